@@ -12,13 +12,15 @@ const BATCH: usize = 1_000;
 const BATCH_BYTES: usize = 1024 * 1024;
 
 /// The server deletes a consumer that has not been asked for this long.
-const INACTIVE_NS: u64 = 30_000_000_000;
+const INACTIVE_NS: u64 = 10_000_000_000;
 
 /// The statuses that end a request without any messages.
 const NO_MESSAGES: [u16; 2] = [404, 408];
 
 /// The error of the API for a consumer that does not exist.
 const NOT_FOUND: u32 = 10014;
+/// The one for a stream or an account that allows no further consumer.
+const TOO_MANY: u32 = 10026;
 
 pub struct Consumer {
     /// `STREAM.CONSUMER`.
@@ -59,17 +61,33 @@ struct Sequences {
 }
 
 impl Consumer {
-    pub fn create(client: &mut Client, stream: &str, subject: Option<&str>, first: u64) -> Result<Self> {
+    /// With `may_wait`, returns `None` if there is no room for it: that of an earlier attempt may be about to go.
+    pub fn create(
+        client: &mut Client,
+        stream: &str,
+        subject: Option<&str>,
+        first: u64,
+        may_wait: bool,
+    ) -> Result<Option<Self>> {
         let config = json!({
             "deliver_policy": "by_start_sequence", "opt_start_seq": first, "ack_policy": "none", "max_deliver": 1,
             "filter_subject": subject, "inactive_threshold": INACTIVE_NS, "mem_storage": true, "num_replicas": 1,
         });
         let body = json!({ "stream_name": stream, "config": config });
         let created = client.request::<Info>(&format!("CONSUMER.CREATE.{stream}"), &body)?;
+        if may_wait && created.as_ref().is_err_and(|error| error.err_code == TOO_MANY) {
+            return Ok(None);
+        }
         let refused = |reason: String| Error::msg(format_args!("the stream {stream} refuses a consumer: {reason}"));
         let info = created.map_err(|error| refused(error.description))?;
         let batch = info.config.max_batch.unwrap_or(BATCH).clamp(1, BATCH);
-        Ok(Self { name: format!("{stream}.{}", info.name), delivered: 0, batch, is_next_large: false })
+        Ok(Some(Self { name: format!("{stream}.{}", info.name), delivered: 0, batch, is_next_large: false }))
+    }
+
+    /// Asks the server to delete it. If that is refused, it goes a little later.
+    pub fn delete(self, client: &mut Client) -> Result<()> {
+        client.publish(&format!("$JS.API.CONSUMER.DELETE.{}", self.name), &[], &[]);
+        client.wire.flush()
     }
 
     /// Appends the next messages, without gaps. Returns why the consumer cannot be used again, if so.

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use millrace::custom::{ConnectorContext, Polled, SourceReader};
-use millrace::{Error, Result};
+use millrace::{Error, Level, Result};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -21,6 +21,10 @@ const NO_MESSAGE: u32 = 10037;
 
 /// How often a reader without messages looks at its stream, in milliseconds.
 const PROGRESS_INTERVAL_MS: u64 = 500;
+
+/// How long the reader waits for room for its consumer, in milliseconds. Release 0.3 has left each behind for 30 s.
+const ROOM_TIMEOUT_MS: i64 = 45_000;
+const ROOM_PAUSE: Duration = Duration::from_millis(500);
 
 /// The reader fails after this many consumers in a row.
 const LOST_CONSUMERS_MAX: u32 = 3;
@@ -108,13 +112,28 @@ pub struct Reader {
     /// The number of consumers that were given up since the last good answer.
     lost_consumers: u32,
     progress_asked_ms: i64,
+    /// Since when the stream has had no room for a consumer.
+    refused_ms: Option<i64>,
+    has_warned_of_deletes: bool,
+    /// The connection then no longer matters, nor whether the user may delete consumers.
+    is_finished: bool,
 }
 
 impl Reader {
     pub fn open(context: &ConnectorContext) -> Result<Self> {
         let options: Options = serde_json::from_str(&context.options)?;
         let client = Client::open(context, &options.broker)?;
-        Ok(Self { context: context.clone(), options, client, consumer: None, lost_consumers: 0, progress_asked_ms: 0 })
+        Ok(Self {
+            context: context.clone(),
+            options,
+            client,
+            consumer: None,
+            lost_consumers: 0,
+            progress_asked_ms: 0,
+            refused_ms: None,
+            has_warned_of_deletes: false,
+            is_finished: false,
+        })
     }
 
     fn stream(&mut self) -> Result<StreamInfo> {
@@ -159,7 +178,7 @@ impl Reader {
     }
 
     /// Creates a consumer that begins at `place`, and moves that past messages that are gone.
-    fn seek(&mut self, place: &mut Place) -> Result<Consumer> {
+    fn seek(&mut self, place: &mut Place) -> Result<Option<Consumer>> {
         if place.stream != self.options.stream {
             let (saved, wanted) = (&place.stream, &self.options.stream);
             return Err(Error::msg(format_args!(
@@ -179,14 +198,37 @@ impl Reader {
         if place.next > 0 {
             place.next = first;
         }
-        Consumer::create(&mut self.client, &place.stream, self.options.subject.as_deref(), first)
+        let now_ms = self.context.now_ms();
+        let may_wait = now_ms - self.refused_ms.unwrap_or(now_ms) < ROOM_TIMEOUT_MS;
+        let consumer =
+            Consumer::create(&mut self.client, &place.stream, self.options.subject.as_deref(), first, may_wait)?;
+        if consumer.is_some() {
+            self.refused_ms = None;
+        } else if self.refused_ms.is_none() {
+            self.refused_ms = Some(now_ms);
+            self.context.log(
+                Level::Warn,
+                &format!("the stream {} has no room for a consumer: waiting for one to go", place.stream),
+            );
+        }
+        Ok(consumer)
     }
 
     /// Moves `place` to a later sequence, whose predecessors have had no message for this reader.
     fn skip(&mut self, place: &mut Place, to: u64, stream: &mut Option<StreamInfo>) -> Result<()> {
         if to > place.next {
             let known = stream.take().map_or_else(|| self.stream(), Ok)?;
-            self.check_dropped(stream.insert(known), place, to)?;
+            let known = stream.insert(known);
+            self.check_dropped(known, place, to)?;
+            let first = place.next.max(known.state.first_seq).max(1);
+            if self.options.subject.is_none() && first < to && !std::mem::replace(&mut self.has_warned_of_deletes, true)
+            {
+                let warning = format!(
+                    "the stream {} has deleted its message {first} before the job has read it, and may delete more",
+                    place.stream
+                );
+                self.context.log(Level::Warn, &warning);
+            }
             place.next = to;
         }
         Ok(())
@@ -247,7 +289,10 @@ impl SourceReader for Reader {
     fn poll(&mut self, split: &str, offset: &str, _bytes_max: usize) -> Result<Polled<Vec<u8>>> {
         let mut place: Place = serde_json::from_str(if offset.is_empty() { split } else { offset })
             .map_err(|_| Error::msg("the saved state is not that of a nats source: give the source a new uid"))?;
-        let mut consumer = self.consumer.take().map_or_else(|| self.seek(&mut place), Ok)?;
+        let Some(mut consumer) = self.consumer.take().map_or_else(|| self.seek(&mut place), |known| Ok(Some(known)))?
+        else {
+            return Ok(Polled::idle(Vec::new(), serde_json::to_string(&place)?, ROOM_PAUSE));
+        };
         let (mut fetched, mut records, mut stream) = (Vec::new(), Vec::new(), None);
         let fault = consumer.fetch(&mut self.client, &mut fetched)?;
         let is_idle = fetched.last().is_none_or(|last| last.pending == 0);
@@ -272,9 +317,15 @@ impl SourceReader for Reader {
                 records.push(self.record(stored));
             }
         }
-        self.consumer = fault.is_none().then_some(consumer);
+        let is_finished = place.next >= self.end(&place);
+        if is_finished {
+            self.is_finished = true;
+            consumer.delete(&mut self.client)?;
+        } else {
+            self.consumer = fault.is_none().then_some(consumer);
+        }
         let offset = serde_json::to_string(&place)?;
-        Ok(match (place.next >= self.end(&place), is_idle) {
+        Ok(match (is_finished, is_idle) {
             (true, _) => Polled::finished(records, offset),
             (false, true) => Polled::idle(records, offset, IDLE),
             (false, false) => Polled::more(records, offset),
@@ -292,7 +343,7 @@ impl SourceReader for Reader {
 
     fn tick(&mut self) -> Result<()> {
         // Answers the server's pings. A message that is dropped here leaves a gap, which the consumer notices.
-        while self.client.next(Duration::ZERO)?.is_some() {}
+        while !self.is_finished && self.client.next(Duration::ZERO)?.is_some() {}
         Ok(())
     }
 }

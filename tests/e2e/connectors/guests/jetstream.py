@@ -25,6 +25,8 @@ async def main(port, authority, command, argument=None):
         await streams.publish("events.other", b"other")
     elif command == "purge":
         await streams.purge_stream("events", subject=argument)
+    elif command == "consumers":
+        print(*(consumer.name for consumer in await streams.consumers_info("events")))
     elif command == "read":
         count = (await streams.stream_info("events")).state.messages
         subscription = await streams.subscribe(argument, ordered_consumer=True)

@@ -78,9 +78,14 @@ async fn the_source_reads_each_message_once_and_reports_dropped_ones() -> Result
 
     // The stream's last message is of another subject.
     let copy = folder.path().join("copy");
+    let earlier = setup.client(&["consumers"], &[])?;
     let job = setup.cluster.run(&bundle(&right, ", bounded = true", &copy)?, Run::default()).await?;
     setup.cluster.wait_finished(&job).await?;
     assert!(rows::sorted_rows(&copy)? == all);
+    assert!(
+        setup.client(&["consumers"], &[])?.split_whitespace().all(|name| earlier.contains(name)),
+        "a consumer is left"
+    );
 
     let from = format!(r#"{right}, stream = "events", subject = "events.none", bounded = true"#);
     let nothing =
