@@ -1,6 +1,7 @@
-//! The source and the sink `mqtt`, for version 5. Version 3.1.1 cannot raise the number of unacknowledged messages, so a
-//! client that acknowledges at checkpoints would stall, and brokers would drop messages.
+//! The source and the sink `mqtt`. Version 3.1.1 is never chosen by itself: it cannot raise the number of unacknowledged
+//! messages, so with a broker's defaults a client that acknowledges at checkpoints is slow, and the broker drops messages.
 
+mod filters;
 mod packet;
 mod publisher;
 mod session;

@@ -25,11 +25,11 @@ fn program(name: &str) -> Result<PathBuf> {
 
 impl Broker {
     /// Starts Mosquitto with its defaults.
-    pub fn mosquitto(folder: &Path) -> Result<Self> {
+    pub fn mosquitto(folder: &Path, further: &str) -> Result<Self> {
         let port = free_port()?;
         let file = folder.join("mosquitto.conf");
         // Changing the user would cancel the signal that ends the process with its test.
-        std::fs::write(&file, format!("listener {port} 127.0.0.1\nallow_anonymous true\nuser root\n"))?;
+        std::fs::write(&file, format!("listener {port} 127.0.0.1\nallow_anonymous true\nuser root\n{further}"))?;
         Self::start(folder, "mosquitto", port, &["-c", &file.to_string_lossy()])
     }
 

@@ -43,7 +43,7 @@ fn main() -> Result<()> {
         }
         ["mosquitto"] => {
             let folder = tempfile::tempdir()?;
-            let server = Broker::mosquitto(folder.path())?;
+            let server = Broker::mosquitto(folder.path(), "")?;
             serve(&json!({"port": server.port}))?;
         }
         _ => bail!(USAGE),

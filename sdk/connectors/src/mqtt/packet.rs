@@ -1,21 +1,42 @@
-//! The packets of MQTT 5.0 that the connectors use. Numbers in comments are sections of its specification.
+//! The packets of MQTT that the connectors use. Numbers in comments are sections of the specification of version 5.0.
 
 use millrace::{Error, Result};
+use serde::Deserialize;
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+pub enum Version {
+    #[serde(rename = "3.1.1")]
+    V3 = 4,
+    #[serde(rename = "5")]
+    V5 = 5,
+}
+
+impl Version {
+    /// Returns properties with their length in front. Version 3.1.1 has none.
+    pub fn properties(self, properties: &[u8]) -> Vec<u8> {
+        if self == Self::V3 { Vec::new() } else { [&variable(properties.len()), properties].concat() }
+    }
+}
 
 /// The first bytes of packets (2.1.2).
 pub const CONNECT: u8 = 0x10;
 pub const PUBLISH_QOS_1: u8 = 0x32;
 pub const PUBACK: u8 = 0x40;
+pub const PUBREC: u8 = 0x50;
+pub const PUBCOMP: u8 = 0x70;
 pub const SUBSCRIBE: u8 = 0x82;
+pub const UNSUBSCRIBE: u8 = 0xa2;
 pub const PINGREQ: u8 = 0xc0;
 pub const DISCONNECT: u8 = 0xe0;
 
 /// Properties (2.2.2.2).
+pub const SUBSCRIPTION_ID: u8 = 0x0b;
 pub const SESSION_EXPIRY: u8 = 0x11;
 pub const SERVER_KEEP_ALIVE: u8 = 0x13;
 pub const RECEIVE_MAXIMUM: u8 = 0x21;
 pub const MAXIMUM_QOS: u8 = 0x24;
 pub const MAXIMUM_PACKET_SIZE: u8 = 0x27;
+pub const HAS_SUBSCRIPTION_IDS: u8 = 0x29;
 
 /// Reason codes from this one on are failures (2.4).
 pub const FAILURES: u8 = 0x80;
@@ -24,7 +45,9 @@ pub enum Packet {
     ConnAck { has_session: bool, reason: u8, numbers: Vec<(u8, u32)> },
     Publish(Message),
     PubAck { id: u16, reason: u8 },
+    PubRel { id: u16 },
     SubAck { reasons: Vec<u8> },
+    UnsubAck { id: u16 },
     PingResp,
     Disconnect { reason: u8 },
 }
@@ -32,6 +55,10 @@ pub enum Packet {
 pub struct Message {
     /// `None` with QoS 0.
     pub id: Option<u16>,
+    /// The first byte of its acknowledgement.
+    pub answer: u8,
+    /// The identifiers of the subscriptions that it is for.
+    pub subscriptions: Vec<u32>,
     pub topic: String,
     pub retain: bool,
     pub payload: Vec<u8>,
@@ -40,13 +67,19 @@ pub struct Message {
 /// Appends a packet whose body consists of these parts.
 pub fn write(out: &mut Vec<u8>, first: u8, parts: &[&[u8]]) {
     out.push(first);
-    let mut length: usize = parts.iter().map(|part| part.len()).sum();
-    while length >= 0x80 {
-        out.push(length as u8 | 0x80);
-        length >>= 7;
-    }
-    out.push(length as u8);
+    out.extend(variable(parts.iter().map(|part| part.len()).sum()));
     parts.iter().for_each(|part| out.extend_from_slice(part));
+}
+
+/// Returns a variable byte integer (1.5.5).
+pub fn variable(mut number: usize) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    while number >= 0x80 {
+        bytes.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    bytes.push(number as u8);
+    bytes
 }
 
 /// Returns a text with its length in front.
@@ -66,8 +99,9 @@ pub fn sizes(bytes: &[u8]) -> Option<(usize, usize)> {
 }
 
 /// Returns `None` for a packet that is malformed, or that a broker must not send to this client.
-pub fn parse(first: u8, body: &[u8]) -> Option<Packet> {
+pub fn parse(version: Version, first: u8, body: &[u8]) -> Option<Packet> {
     let mut body = Reader(body);
+    let properties = |body: &mut Reader<'_>| if version == Version::V3 { Some(Vec::new()) } else { body.properties() };
     Some(match first >> 4 {
         2 => {
             let (flags, reason) = (body.number(1)?, body.number(1)? as u8);
@@ -77,20 +111,32 @@ pub fn parse(first: u8, body: &[u8]) -> Option<Packet> {
         }
         3 => {
             let topic = String::from_utf8(body.sized()?.to_vec()).ok()?;
-            let id = match first >> 1 & 3 {
-                0 => None,
-                1 => Some(body.number(2)? as u16),
+            let (id, answer) = match first >> 1 & 3 {
+                0 => (None, 0),
+                1 => (Some(body.number(2)? as u16), PUBACK),
+                // The session of another client may have subscribed with QoS 2.
+                2 => (Some(body.number(2)? as u16), PUBREC),
                 _ => return None,
             };
-            body.properties()?;
-            Packet::Publish(Message { id, topic, retain: first & 1 == 1, payload: body.0.to_vec() })
+            let numbers = properties(&mut body)?.into_iter();
+            let subscriptions = numbers.filter(|(name, _)| *name == SUBSCRIPTION_ID).map(|(_, id)| id).collect();
+            Packet::Publish(Message {
+                id,
+                answer,
+                subscriptions,
+                topic,
+                retain: first & 1 == 1,
+                payload: body.0.to_vec(),
+            })
         }
         4 => Packet::PubAck { id: body.number(2)? as u16, reason: body.number(1).unwrap_or(0) as u8 },
+        6 => Packet::PubRel { id: body.number(2)? as u16 },
         9 => {
             body.number(2)?;
-            body.properties()?;
+            properties(&mut body)?;
             Packet::SubAck { reasons: body.0.to_vec() }
         }
+        11 => Packet::UnsubAck { id: body.number(2)? as u16 },
         13 => Packet::PingResp,
         14 => Packet::Disconnect { reason: body.number(1).unwrap_or(0) as u8 },
         _ => return None,
@@ -136,7 +182,7 @@ impl<'a> Reader<'a> {
                 id @ (0x01 | 0x17 | 0x19 | 0x24 | 0x25 | 0x28..=0x2a) => numbers.push((id, all.number(1)?)),
                 id @ (0x13 | 0x21..=0x23) => numbers.push((id, all.number(2)?)),
                 id @ (0x02 | 0x11 | 0x18 | 0x27) => numbers.push((id, all.number(4)?)),
-                0x0b => _ = all.variable()?,
+                SUBSCRIPTION_ID => numbers.push((SUBSCRIPTION_ID, all.variable()? as u32)),
                 0x26 => _ = (all.sized()?, all.sized()?),
                 _ => _ = all.sized()?,
             }
@@ -148,11 +194,11 @@ impl<'a> Reader<'a> {
 /// Returns a reason code in words.
 pub fn explain(reason: u8) -> String {
     let meaning = match reason {
-        0x01 | 0x84 => "it does not support MQTT 5",
-        0x85 => "the client id is not valid",
-        0x86 => "the user or the password is wrong",
-        0x87 => "the client is not authorized",
-        0x88 | 0x89 | 0x8b => "it is not available",
+        0x01 | 0x84 => "it does not support this version of MQTT: set \"version\"",
+        0x02 | 0x85 => "the client id is not valid",
+        0x04 | 0x86 => "the user or the password is wrong",
+        0x05 | 0x87 => "the client is not authorized",
+        0x03 | 0x88 | 0x89 | 0x8b => "it is not available",
         0x8d => "the client was silent for too long",
         0x8e => "another client has connected with the same id",
         0x8f | 0x90 => "the topic is not valid",

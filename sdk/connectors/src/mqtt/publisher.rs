@@ -7,18 +7,21 @@ use millrace::custom::{ConnectorContext, SinkWriter};
 use millrace::{Error, Result};
 use serde::Deserialize;
 
-use super::packet::{self, Packet, explain};
+use super::packet::{self, Packet, Version, explain};
 use super::session::{Login, Session};
 use crate::broker::Broker;
 use crate::envelope::Envelope;
 
 /// The most messages that wait for their acknowledgement, unless the broker allows fewer.
 const IN_FLIGHT_MAX: u32 = 1_000;
+/// The same for brokers of version 3.1.1, which cannot say what they allow.
+const IN_FLIGHT_V3: u32 = 20;
 
 #[derive(Deserialize)]
 struct Options {
     #[serde(flatten)]
     broker: Broker,
+    version: Version,
     #[serde(rename = "client-id")]
     client_id: Option<String>,
     topic: Option<String>,
@@ -37,7 +40,8 @@ impl Publisher {
     pub fn open(context: &ConnectorContext) -> Result<Self> {
         let options: Options = serde_json::from_str(&context.options)?;
         let client_id = options.client_id.as_ref().map(|id| format!("{id}-{}", context.subtask)).unwrap_or_default();
-        let session = Session::open(context, &options.broker, &Login { client_id: &client_id, ..Login::default() })?;
+        let login = Login { version: options.version, client_id: &client_id, expiry_s: None, drops_large: false };
+        let session = Session::open(context, &options.broker, &login)?;
         if session.property(packet::MAXIMUM_QOS) == Some(0) {
             return Err(session.wire.error("supports only QoS 0, so it cannot acknowledge messages"));
         }
@@ -50,14 +54,19 @@ impl Publisher {
                 "a record has the topic {topic:?}, to which nothing can be published"
             )));
         }
-        let allowed = self.session.property(packet::RECEIVE_MAXIMUM).unwrap_or(u32::MAX).clamp(1, IN_FLIGHT_MAX);
+        let usual = if self.options.version == Version::V3 { IN_FLIGHT_V3 } else { IN_FLIGHT_MAX };
+        let allowed = self.session.property(packet::RECEIVE_MAXIMUM).unwrap_or(usual).clamp(1, IN_FLIGHT_MAX);
         self.wait_until_at_most(allowed as usize - 1)?;
         while self.last_id == 0 || self.in_flight.contains_key(&self.last_id) {
             self.last_id = self.last_id.wrapping_add(1);
         }
         let (out, first) = (&mut self.session.wire.outgoing, packet::PUBLISH_QOS_1 | u8::from(retain));
         let start = out.len();
-        packet::write(out, first, &[&packet::text(&topic)?, &self.last_id.to_be_bytes(), &[0], payload]);
+        packet::write(
+            out,
+            first,
+            &[&packet::text(&topic)?, &self.last_id.to_be_bytes(), &self.options.version.properties(&[]), payload],
+        );
         let bytes = out.len() - start;
         if let Some(limit) = self.session.property(packet::MAXIMUM_PACKET_SIZE).filter(|limit| bytes > *limit as usize)
         {

@@ -5,14 +5,14 @@ use std::time::Duration;
 use millrace::Result;
 use millrace::custom::ConnectorContext;
 
-use super::packet::{self, Packet, explain};
+use super::packet::{self, Packet, Version, explain};
 use crate::broker::{ANSWER_TIMEOUT, Broker, MESSAGE_BYTES_MAX, Wire};
 
 const KEEP_ALIVE_S: u16 = 60;
 
 /// How a client logs in.
-#[derive(Default)]
 pub struct Login<'a> {
+    pub version: Version,
     /// If it is empty, the broker chooses one.
     pub client_id: &'a str,
     /// How long the broker keeps the session; `None` for a new one that ends with the connection.
@@ -23,6 +23,7 @@ pub struct Login<'a> {
 
 pub struct Session {
     pub wire: Wire,
+    pub version: Version,
     context: ConnectorContext,
     /// Whether the broker has resumed a session.
     pub is_resumed: bool,
@@ -32,16 +33,23 @@ pub struct Session {
     unanswered: u32,
 }
 
+/// Opens a connection without logging in.
+pub fn connect(broker: &Broker) -> Result<Wire> {
+    let mut wire = Wire::open(broker)?;
+    if broker.uses_tls {
+        wire.connection.start_tls(&broker.tls)?;
+    }
+    Ok(wire)
+}
+
 impl Session {
     pub fn open(context: &ConnectorContext, broker: &Broker, login: &Login<'_>) -> Result<Self> {
-        let mut wire = Wire::open(broker)?;
-        if broker.uses_tls {
-            wire.connection.start_tls(&broker.tls)?;
-        }
+        let mut wire = connect(broker)?;
+        let version = login.version;
         let flags = u8::from(broker.user.is_some()) << 7
             | u8::from(broker.password.is_some()) << 6
             | u8::from(login.expiry_s.is_none()) << 1;
-        let mut body = [&packet::text("MQTT")?[..], &[5, flags], &KEEP_ALIVE_S.to_be_bytes()].concat();
+        let mut body = [&packet::text("MQTT")?[..], &[version as u8, flags], &KEEP_ALIVE_S.to_be_bytes()].concat();
         // Mosquitto sends only 20 unacknowledged messages unless the client names a limit.
         let mut properties = vec![packet::RECEIVE_MAXIMUM, 0xff, 0xff, packet::SESSION_EXPIRY];
         properties.extend(login.expiry_s.unwrap_or(0).to_be_bytes());
@@ -49,13 +57,14 @@ impl Session {
             properties
                 .extend([packet::MAXIMUM_PACKET_SIZE].into_iter().chain((MESSAGE_BYTES_MAX as u32).to_be_bytes()));
         }
-        body.extend([properties.len() as u8].into_iter().chain(properties));
+        body.extend(version.properties(&properties));
         for text in [Some(login.client_id), broker.user.as_deref(), broker.password.as_deref()].into_iter().flatten() {
             body.extend(packet::text(text)?);
         }
         packet::write(&mut wire.outgoing, packet::CONNECT, &[&body]);
         let (context, pinged_ms) = (context.clone(), context.now_ms());
-        let mut session = Self { wire, context, is_resumed: false, numbers: Vec::new(), pinged_ms, unanswered: 0 };
+        let mut session =
+            Self { wire, version, context, is_resumed: false, numbers: Vec::new(), pinged_ms, unanswered: 0 };
         match session.answer()? {
             Packet::ConnAck { has_session, reason: 0, numbers } => {
                 Ok(Self { is_resumed: has_session, numbers, ..session })
@@ -77,19 +86,20 @@ impl Session {
         loop {
             match packet::sizes(self.wire.unread()) {
                 Some((_, body)) if body > MESSAGE_BYTES_MAX => {
+                    let remedy = "With MQTT 5, it drops such messages if you set \"lost-messages\" to \"skip\"";
                     return Err(self
                         .wire
-                        .error(format_args!("has sent a message of more than {MESSAGE_BYTES_MAX} bytes. To have it drop such messages, set \"lost-messages\" to \"skip\"")));
+                        .error(format_args!("has sent a message of more than {MESSAGE_BYTES_MAX} bytes. {remedy}")));
                 }
                 Some((header, body)) if self.wire.unread().len() >= header + body => {
                     self.unanswered = 0;
                     let bytes = self.wire.consume(header + body);
-                    match packet::parse(bytes[0], &bytes[header..]) {
+                    match packet::parse(self.version, bytes[0], &bytes[header..]) {
                         Some(Packet::PingResp) => {}
                         Some(Packet::Disconnect { reason }) => {
                             return Err(self.wire.error(format_args!("has ended the connection: {}", explain(reason))));
                         }
-                        None => return Err(self.wire.error("has sent a packet that is not valid in MQTT 5")),
+                        None => return Err(self.wire.error("has sent a packet that is not valid in MQTT")),
                         packet => return Ok(packet),
                     }
                 }
@@ -121,8 +131,14 @@ impl Session {
     }
 
     /// Ends the connection, and makes the broker forget the session.
-    pub fn forget(mut self) -> Result<()> {
-        packet::write(&mut self.wire.outgoing, packet::DISCONNECT, &[&[0, 5, packet::SESSION_EXPIRY, 0, 0, 0, 0]]);
+    pub fn forget(mut self, broker: &Broker, login: &Login<'_>) -> Result<()> {
+        if self.version == Version::V3 {
+            // Only a clean session ends with its connection.
+            self = Self::open(&self.context, broker, &Login { expiry_s: None, ..*login })?;
+            packet::write(&mut self.wire.outgoing, packet::DISCONNECT, &[]);
+        } else {
+            packet::write(&mut self.wire.outgoing, packet::DISCONNECT, &[&[0, 5, packet::SESSION_EXPIRY, 0, 0, 0, 0]]);
+        }
         self.wire.flush()
     }
 }

@@ -1,6 +1,7 @@
 //! The source `mqtt`. It acknowledges a message once a checkpoint covers it, so the broker sends the others again.
 //!
-//! An offset counts the messages of this reader. One that is not empty also says that there has been a session.
+//! An offset counts the messages of this reader. One that is not empty also says that there has been a session. Each further
+//! line of it is a filter that the session may have.
 
 use std::collections::VecDeque;
 
@@ -9,32 +10,42 @@ use millrace::{Level, Result};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::packet::{self, Message};
-use super::session::{Login, Session};
+use super::filters::{self, with_slashes};
+use super::packet::{self, Message, Version};
+use super::session::{self, Login, Session};
 use super::subscription::{Subscription, size};
 use crate::broker::{Broker, IDLE, Lost};
 use crate::envelope;
+
+/// The number of unacknowledged messages after which most brokers of version 3.1.1 send no more.
+const IN_FLIGHT_V3: usize = 20;
+
+/// Filters beyond this size stay out of an offset, in bytes.
+const FILTERS_BYTES_MAX: usize = 32 * 1024;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 struct Options {
     #[serde(flatten)]
     broker: Broker,
+    version: Version,
     topics: Vec<String>,
     client_id: String,
     session_expiry_s: u32,
     lost_messages: Lost,
     envelope: bool,
+    other_topics: bool,
 }
 
 pub struct Subscriber {
     context: ConnectorContext,
     options: Options,
     subscription: Option<Subscription>,
-    /// The number of emitted messages that have an id, and the ids of the last ones, which are not acknowledged.
+    /// The number of emitted messages that have an id, and the answers that the last ones have not got.
     emitted: u64,
-    unacknowledged: VecDeque<u16>,
+    unacknowledged: VecDeque<(u8, u16)>,
     has_warned: bool,
+    has_warned_of_qos: bool,
 }
 
 impl Subscriber {
@@ -47,32 +58,60 @@ impl Subscriber {
             emitted: 0,
             unacknowledged: VecDeque::new(),
             has_warned: false,
+            has_warned_of_qos: false,
         })
     }
 
-    fn subscribe(&self, has_had_session: bool) -> Result<Subscription> {
-        let Options { broker, topics, client_id, session_expiry_s, lost_messages, .. } = &self.options;
-        let login = Login { client_id, expiry_s: Some(*session_expiry_s), drops_large: *lost_messages == Lost::Skip };
+    fn subscribe(&self, offset: &str, is_granted: bool) -> Result<Subscription> {
+        let Options { broker, version, topics, client_id, session_expiry_s, lost_messages, .. } = &self.options;
+        let login = Login {
+            version: *version,
+            client_id,
+            expiry_s: Some(*session_expiry_s),
+            drops_large: *lost_messages == Lost::Skip,
+        };
         let session = Session::open(&self.context, broker, &login)?;
-        if has_had_session && !session.is_resumed {
+        if !offset.is_empty() && !session.is_resumed {
             let lost = format!("the broker has lost the session of {client_id:?}, and perhaps messages");
             if let Err(error) = lost_messages.report(&self.context, &lost) {
                 // Otherwise the next attempt would resume this session, and see no loss.
-                session.forget()?;
+                session.forget(broker, &login)?;
                 return Err(error);
             }
         }
-        Subscription::new(session, topics, self.context.now_ms())
+        // In version 3.1.1, each request brings all retained messages again, which can cause the next gap.
+        let requested = if is_granted && session.is_resumed && *version == Version::V3 { &[] } else { &topics[..] };
+        let mut subscription = Subscription::new(session, requested, self.context.now_ms())?;
+        for removed in offset
+            .split('\n')
+            .skip(1)
+            .filter(|filter| topics.iter().all(|topic| with_slashes(topic) != with_slashes(filter)))
+        {
+            subscription.unsubscribe(removed)?;
+        }
+        Ok(subscription)
+    }
+
+    fn offset(&self, subscription: &Subscription) -> String {
+        let mut offset = self.emitted.to_string();
+        for filter in self.options.topics.iter().chain(subscription.unsubscribing.values()) {
+            if offset.len() + filter.len() < FILTERS_BYTES_MAX {
+                offset.extend(["\n", filter]);
+            }
+        }
+        offset
     }
 
     /// Returns the connection to read from. One with a gap is replaced when that repeats no message.
-    fn connected(&mut self, has_had_session: bool) -> Result<Subscription> {
+    fn connected(&mut self, offset: &str) -> Result<Subscription> {
         match self.subscription.take() {
-            None => self.subscribe(has_had_session),
+            None => self.subscribe(offset, false),
             Some(old) if old.has_gap && old.is_empty() && self.unacknowledged.is_empty() => {
-                self.context.log(Level::Warn, "the broker seems to have dropped packets: connecting again to get them");
+                let warning = "the broker has skipped messages: connecting again to get them. They are lost if its queue \
+                               was full, which in Mosquitto is max_queued_messages";
+                self.context.log(Level::Warn, warning);
                 // The old connection stays open meanwhile, so that the broker never takes the client for absent.
-                self.subscribe(true)
+                self.subscribe(offset, old.is_granted())
             }
             Some(subscription) => Ok(subscription),
         }
@@ -81,8 +120,8 @@ impl Subscriber {
     /// Acknowledges all messages but the newest ones.
     fn acknowledge(&mut self, kept: usize) -> Result<()> {
         let Some(Subscription { session, .. }) = &mut self.subscription else { return Ok(()) };
-        for id in self.unacknowledged.drain(..self.unacknowledged.len().saturating_sub(kept)) {
-            packet::write(&mut session.wire.outgoing, packet::PUBACK, &[&id.to_be_bytes()]);
+        for (answer, id) in self.unacknowledged.drain(..self.unacknowledged.len().saturating_sub(kept)) {
+            packet::write(&mut session.wire.outgoing, answer, &[&id.to_be_bytes()]);
         }
         session.wire.flush()
     }
@@ -92,45 +131,73 @@ impl SourceReader for Subscriber {
     type Record = Vec<u8>;
 
     fn splits(&mut self) -> Result<Vec<String>> {
-        // Shows a wrong address or password to the user who submits the job.
-        let client_id = &format!("{}-probe", self.options.client_id);
-        Session::open(&self.context, &self.options.broker, &Login { client_id, ..Login::default() })?.forget()?;
+        // Shows a wrong address to the user who submits the job. Any login could take over the session, or end it: some brokers
+        // use the user's name as the client id.
+        session::connect(&self.options.broker)?;
         Ok(vec![String::new()])
     }
 
     fn poll(&mut self, _split: &str, offset: &str, bytes_max: usize) -> Result<Polled<Vec<u8>>> {
-        let mut subscription = self.connected(!offset.is_empty())?;
+        let mut subscription = self.connected(offset)?;
         subscription.fill(self.context.now_ms())?;
         let (mut records, mut bytes) = (Vec::new(), 0);
+        let own_id = filters::id_of(&self.options.topics);
         while bytes < bytes_max
             && let Some(message) = subscription.pop()
         {
             bytes += size(&message);
             self.emitted += u64::from(message.id.is_some());
-            self.unacknowledged.extend(message.id);
+            self.unacknowledged.extend(message.id.map(|id| (message.answer, id)));
+            let is_wanted = self.options.other_topics
+                || message.subscriptions.contains(&own_id)
+                || self.options.topics.iter().any(|filter| filters::matches(filter, &message.topic));
+            if !is_wanted {
+                if subscription.unsubscribe(&message.topic)? {
+                    let warning = format!(
+                        "dropping the messages of {:?}, which \"topics\" does not select; see \"other-topics\"",
+                        message.topic
+                    );
+                    self.context.log(Level::Warn, &warning);
+                }
+                continue;
+            }
+            if message.id.is_none()
+                && self.context.checkpointed
+                && !std::mem::replace(&mut self.has_warned_of_qos, true)
+            {
+                let warning = format!(
+                    "a message of {:?} has QoS 0, so a failure can lose such messages. Its publisher has chosen that, or an earlier \
+                     subscription of the session",
+                    message.topic
+                );
+                self.context.log(Level::Warn, &warning);
+            }
             let Message { topic, retain, payload, .. } = message;
             records.push(match self.options.envelope {
                 true => envelope::wrap(json!({ "topic": topic, "retain": retain }), &payload),
                 false => payload,
             });
         }
+        let offset = self.offset(&subscription);
         self.subscription = Some(subscription);
+        let (usual_max, remedy) = match self.options.version {
+            Version::V3 => (IN_FLIGHT_V3, "raise its limit of messages in flight, or use MQTT 5"),
+            Version::V5 => (u16::MAX.into(), "take checkpoints more often"),
+        };
         if !self.context.checkpointed {
             self.acknowledge(0)?;
-        } else if self.unacknowledged.len() >= u16::MAX.into() && !std::mem::replace(&mut self.has_warned, true) {
-            let warning = "65,535 messages wait for a checkpoint, so the broker has to queue or drop further ones: \
-                           take checkpoints more often";
-            self.context.log(Level::Warn, warning);
+        } else if self.unacknowledged.len() >= usual_max && !std::mem::replace(&mut self.has_warned, true) {
+            let warning = format!(
+                "{usual_max} messages wait for a checkpoint, so the broker may queue or drop further ones: {remedy}"
+            );
+            self.context.log(Level::Warn, &warning);
         }
-        Ok(if records.is_empty() {
-            Polled::idle(records, self.emitted, IDLE)
-        } else {
-            Polled::more(records, self.emitted)
-        })
+        Ok(if bytes == 0 { Polled::idle(records, offset, IDLE) } else { Polled::more(records, offset) })
     }
 
     fn checkpointed(&mut self, _split: &str, offset: &str) -> Result<()> {
-        self.acknowledge(usize::try_from(self.emitted.saturating_sub(offset.parse()?))?)
+        let covered = offset.split('\n').next().unwrap_or_default().parse()?;
+        self.acknowledge(usize::try_from(self.emitted.saturating_sub(covered))?)
     }
 
     fn tick(&mut self) -> Result<()> {

@@ -25,7 +25,7 @@ fn publish(broker: &Broker, lines: &[String]) -> Result<()> {
 #[tokio::test]
 async fn the_source_loses_nothing_and_reports_a_lost_session() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let (mut broker, output) = (Broker::mosquitto(folder.path())?, folder.path().join("out"));
+    let (mut broker, output) = (Broker::mosquitto(folder.path(), "")?, folder.path().join("out"));
     let mut cluster = Cluster::start(folder.path(), &["--file-root", "/"])?;
     let url = format!("url = \"mqtt://127.0.0.1:{}\"", broker.port);
     let bundle = |further: &str| {
@@ -94,7 +94,7 @@ async fn the_source_loses_nothing_and_reports_a_lost_session() -> Result<()> {
 #[tokio::test]
 async fn the_sink_publishes_each_envelope_to_its_topic() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let (broker, input) = (Broker::mosquitto(folder.path())?, folder.path().join("in"));
+    let (broker, input) = (Broker::mosquitto(folder.path(), "")?, folder.path().join("in"));
     let cluster = Cluster::start(folder.path(), &["--file-root", "/"])?;
     let port = broker.port.to_string();
     let subscribe = |further: &[&str]| {
@@ -116,9 +116,62 @@ async fn the_sink_publishes_each_envelope_to_its_topic() -> Result<()> {
 
     // Without input or checkpoints, only the ticker can notice that the broker has gone.
     let from = format!(r#"paths = [{:?}], monitor-interval = "1 h""#, folder.path().join("in"));
+    let to = format!(r#"{to}, version = "3.1.1""#);
     let job = cluster.run(&Pipe::new(("file", &from), ("mqtt", &to)).write(folder.path())?, Run::default()).await?;
     subscribe(&["-C", &payloads.len().to_string(), "-W", "60"])?;
     drop(broker);
     assert!(cluster.wait_failed(&job).await?.contains("127.0.0.1"));
+    Ok(())
+}
+
+/// The broker takes a user's name for its client id, so any further login of the job would end the session.
+#[tokio::test]
+async fn the_source_takes_over_a_session_and_reads_only_its_own_topics() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let broker = Broker::mosquitto(folder.path(), "use_username_as_clientid true\n")?;
+    let cluster = Cluster::start(folder.path(), &["--file-root", "/"])?;
+    let port = broker.port.to_string();
+    let server = ["-h", "127.0.0.1", "-p", &port, "-q", "2"];
+    let publish = |topic: &str, text: &str| {
+        Broker::client("mosquitto_pub", &[&server[..], &["-u", "sensor", "-t", topic, "-m", text]].concat())
+    };
+    for (user, version) in [("new", "5"), ("old", "3.1.1")] {
+        let output = folder.path().join(user);
+        let bundle = |topics: &str| {
+            let from = format!(
+                r#"url = "mqtt://127.0.0.1:{port}", user = "{user}", client-id = "{user}", version = "{version}", topics = [{topics}]"#
+            );
+            Pipe::new(("mqtt", &from), ("file", &format!("path = {output:?}"))).write(folder.path())
+        };
+        let session = [&server[..], &["-u", user, "-i", user, "-c"]].concat();
+        Broker::client(
+            "mosquitto_sub",
+            &[&session[..], &["-t", "prod", "-t", "test/#", "-t", "other", "-E"]].concat(),
+        )?;
+        [("other", "x"), ("prod", "1"), ("test/a", "2")]
+            .iter()
+            .try_for_each(|(topic, text)| publish(topic, text).map(drop))?;
+        let job = cluster.run(&bundle(r#""prod", "test/#""#)?, once()).await?;
+        let mut expected = vec!["1".to_owned(), "2".to_owned()];
+        rows_with(&output, &expected).await?;
+        let savepoint = checkpoints::stop_at_last(&cluster, &job, &folder.path().join("savepoints")).await?;
+
+        [("test/b", "y"), ("prod", "3")].iter().try_for_each(|(topic, text)| publish(topic, text).map(drop))?;
+        let job = cluster.run(&bundle(r#""prod""#)?, Run { from: Some(&savepoint), ..once() }).await?;
+        expected.push("3".to_owned());
+        let mut rows = rows_with(&output, &expected).await?;
+        rows.dedup();
+        assert_eq!(rows, expected);
+        checkpoints::stop_at_last(&cluster, &job, &folder.path().join("savepoints")).await?;
+
+        // The session no longer has the other subscriptions.
+        [("test/c", "y"), ("other", "x"), ("prod", "4")]
+            .iter()
+            .try_for_each(|(topic, text)| publish(topic, text).map(drop))?;
+        assert_eq!(
+            Broker::client("mosquitto_sub", &[&session[..], &["-t", "prod", "-C", "1", "-W", "60"]].concat())?,
+            "4\n"
+        );
+    }
     Ok(())
 }

@@ -83,11 +83,19 @@ pub fn stream(options: &Options<'_>, settings: &Settings) -> Result<Access, Tabl
 pub fn mqtt(options: &Options<'_>, settings: &Settings) -> Result<Access, TableError> {
     let data = options.required("topic")?;
     let mut sink = broker("mqtt", options)?;
-    sink.copy(options, &[("client-id", "client-id", Kind::Text)])?;
+    sink.copy(
+        options,
+        &[("client-id", "client-id", Kind::Text), ("version", "version", Kind::Choice(&["5", "3.1.1"]))],
+    )?;
     let mut source = sink.clone();
     source.copy(
         options,
-        &[("topic", "topics", Kind::List), ("scan.session-expiry", "session-expiry", Kind::Duration), LOST],
+        &[
+            ("topic", "topics", Kind::List),
+            ("scan.session-expiry", "session-expiry", Kind::Duration),
+            ("scan.other-topics", "other-topics", Kind::Flag),
+            LOST,
+        ],
     )?;
     sink.copy(options, &[("topic", "topic", Kind::Text), ("sink.retain", "retain", Kind::Flag)])?;
     let offers = &[member("topic", Type::STRING), member("retain", Type::Boolean)];
