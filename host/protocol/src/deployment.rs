@@ -166,6 +166,9 @@ pub struct TaskSettings {
     pub tenant: TenantSettings,
     #[serde(default)]
     pub failed_records: FailedRecordSettings,
+    /// Whether a sink of the job keeps the rows of an attempt that has failed.
+    #[serde(default)]
+    pub has_at_least_once_sink: bool,
 }
 
 impl Default for TaskSettings {
@@ -178,6 +181,7 @@ impl Default for TaskSettings {
             checkpoints: CheckpointSettings::default(),
             tenant: TenantSettings::default(),
             failed_records: FailedRecordSettings::default(),
+            has_at_least_once_sink: false,
         }
     }
 }

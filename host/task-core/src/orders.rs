@@ -61,6 +61,11 @@ impl Orders {
         self.bound();
     }
 
+    /// Takes the orders that fix a source's position.
+    pub fn take_barriers(&mut self) -> Self {
+        Self { triggers: std::mem::take(&mut self.triggers), drain: std::mem::take(&mut self.drain), ..Self::default() }
+    }
+
     /// Returns whether an incomplete checkpoint was aborted.
     pub fn has_aborted(&self, checkpoint: CheckpointId) -> bool {
         self.aborted.contains(&checkpoint) || Some(checkpoint) <= self.aborted_upto

@@ -127,6 +127,13 @@ async fn a_mirror_equals_its_tables_after_kills_a_rescale_and_a_savepoint() -> R
     for table in TABLES {
         assert_eq!(copy.digest(table)?, original.digest(table)?, "{table}");
     }
+    // Several checkpoints are due while this transaction is read.
+    original.run("UPDATE pgbench_accounts SET bid = 0 WHERE aid <= 10000")?;
+    let changed = wait::until("a large transaction", async || {
+        Ok(Some(copy.run("SELECT count(*) FROM pgbench_accounts WHERE aid <= 10000 AND bid = 0")?)
+            .filter(|count| count != "0"))
+    });
+    assert_eq!(changed.await?, "10000");
     assert_eq!(original.run("SELECT count(*) FROM pg_replication_slots")?, "1");
     wait::until("the slot's lag", async || {
         Ok(json!(cluster.client.accumulators(&job).await?).to_string().contains("slotLagBytes").then_some(()))

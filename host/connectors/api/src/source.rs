@@ -24,6 +24,8 @@ pub struct SourceContext {
     pub attempt: u32,
     /// Whether the job takes periodic checkpoints.
     pub checkpointed: bool,
+    /// Whether a sink of the job may have kept rows that an earlier attempt has emitted after its last checkpoint.
+    pub has_at_least_once_sink: bool,
     /// The source's access rules.
     pub reach: Reach,
     pub log: Arc<dyn TaskLog>,
@@ -39,6 +41,7 @@ impl SourceContext {
             parallelism: 1,
             attempt: 0,
             checkpointed: false,
+            has_at_least_once_sink: false,
             reach,
             log,
         }
@@ -102,6 +105,11 @@ pub trait SourceReader: Send {
     /// answer or during a snapshot, the split does not become idle.
     fn is_ready(&self, _split: &[u8]) -> bool {
         true
+    }
+
+    /// Returns whether the last poll has ended within a transaction of the input. Checkpoints then wait for its end.
+    fn is_within_transaction(&self) -> bool {
+        false
     }
 
     /// Reports the split offsets of a completed checkpoint, for services that track their readers' progress.

@@ -9,6 +9,9 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 /// Maximum length of a user's or a server's text in an error, in characters.
 const SHOWN_CHARS_MAX: usize = 500;
 
+pub const PUBLICATION_TOO_YOUNG: &str = "the publication has to be older than the changes in the slot: name such a one in \
+                                         \"publication\"; or drop the slot, and run the job with a snapshot and without its savepoint";
+
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("{0}")]
@@ -57,9 +60,7 @@ impl ServerError {
             "28000" => "check the user in \"url\", and that pg_hba.conf admits this machine with or without TLS",
             "3D000" => "correct the database in \"url\"",
             "42501" => "give the user the rights that docs/connect/postgres.md lists",
-            "42704" if self.message.contains("publication") => {
-                "the publication has to be older than the changes in the slot: drop the slot, and run the job without its savepoint"
-            }
+            "42704" if self.message.contains("publication") => PUBLICATION_TOO_YOUNG,
             "53300" => "raise max_connections or max_wal_senders",
             "53400" => {
                 "drop the slots of jobs that have ended with pg_drop_replication_slot, or raise max_replication_slots"

@@ -5,13 +5,15 @@
 //! Invariants:
 //! - Each change is either part of the snapshot or an event of its own, never both (`overlap.rs`).
 //! - The source confirms only positions that a completed checkpoint has.
-//! - Where the server would skip changes, the source fails (`slot.rs`, `publication.rs`).
+//! - Where the server would skip changes, the source fails (`slot.rs`, `publication.rs`), or copies the table again (`gaps.rs`).
 
 mod changes;
 mod chunks;
 mod columns;
 mod copying;
 mod events;
+mod files;
+mod gaps;
 mod identity;
 mod monitor;
 mod offset;
@@ -21,6 +23,8 @@ mod pgoutput;
 mod publication;
 mod reader;
 mod reading;
+mod relations;
+mod retracting;
 mod slot;
 mod source_table;
 mod status;

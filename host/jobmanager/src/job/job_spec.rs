@@ -64,6 +64,8 @@ pub(crate) fn job_spec(
         .is_some_and(|newest| matches!(newest.kind, SnapshotKind::Move | SnapshotKind::Savepoint { stop: true }));
     let has_progressed = record.has_progressed || !(is_new || has_stopped || records.state().spares_jobs());
     let journals_rows = is_periodic && has_sink(&graph, |sink| sink.journals_rows());
+    let has_at_least_once_sink =
+        has_sink(&graph, |sink| sink.keeps_partial_output() && !sink.repeats_without_checkpoints());
     Ok(JobSpec {
         job: submission.id,
         tenant: tenant.clone(),
@@ -84,6 +86,7 @@ pub(crate) fn job_spec(
         settings: TaskSettings {
             tenant: folders::settings(options, &records.state(), tenant, Some(submission.id)),
             failed_records,
+            has_at_least_once_sink,
             ..settings.task_settings(options, &checkpoints, &folder)
         },
         checkpoints,

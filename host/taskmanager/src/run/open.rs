@@ -293,6 +293,7 @@ impl Opener<'_> {
                     parallelism: self.task.vertex.parallelism,
                     attempt: self.task.attempt.attempt,
                     checkpointed,
+                    has_at_least_once_sink: self.task.settings.has_at_least_once_sink,
                     reach: self.reach(),
                     log,
                 };

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::log::Level;
 use millrace_connector_api::{Arrived, SplitOrder};
 use millrace_graph::{NodeKind, StreamNode};
 use millrace_protocol::{SplitAssignment, SplitRequest, ToJobManager, UpgradeOrder};
 use millrace_task_core::split_queue::{ReadStatus, Reading, SplitQueue, Step};
-use millrace_task_core::{self as task_core, Input, SourceBody, TaskBody};
+use millrace_task_core::{self as task_core, Input, Orders, SourceBody, TaskBody};
 use millrace_types::{Barrier, CheckpointId, EventTime, Failure, FailureKind, NodeId};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -27,6 +28,9 @@ pub(crate) const ASSIGNMENTS_MAX: usize = 16;
 /// Minimum time between two reports of a watermark, in milliseconds.
 const ALIGNMENT_INTERVAL_MS_MIN: u64 = 10;
 
+/// How long a checkpoint waits for the end of a transaction. With a slow sink, it would otherwise time out again and again.
+const POSTPONEMENT_MAX: Duration = Duration::from_secs(120);
+
 /// The source of a task, and the channel that its splits arrive on.
 pub(crate) struct SourceDriver {
     reader: Reader,
@@ -35,6 +39,32 @@ pub(crate) struct SourceDriver {
     alignment: Option<Alignment>,
     /// Signals that idle splits may have more records, if the reader supports it.
     arrived: Option<Arrived>,
+    postponed: Postponed,
+}
+
+/// The orders that wait for the end of the reader's transaction, and since when.
+#[derive(Default)]
+struct Postponed(Option<(Orders, Instant)>);
+
+impl Postponed {
+    /// Returns the orders that can be executed now.
+    fn due(&mut self, new: Option<Orders>, is_within_transaction: bool, shared: &TaskShared) -> Option<Orders> {
+        let (mut orders, since) = match self.0.take() {
+            Some(waiting) => waiting,
+            None if is_within_transaction => (Orders::default(), Instant::now()),
+            None => return new,
+        };
+        orders.join(new.unwrap_or_default());
+        if is_within_transaction && since.elapsed() < POSTPONEMENT_MAX {
+            self.0 = Some((orders.take_barriers(), since)).filter(|(barriers, _)| !barriers.is_empty());
+        } else if is_within_transaction {
+            let text = format!(
+                "a checkpoint has waited {POSTPONEMENT_MAX:?} for the end of a transaction, and now divides it"
+            );
+            shared.line(Level::Warn, "source", &text);
+        }
+        Some(orders).filter(|orders| !orders.is_empty())
+    }
 }
 
 /// The reading state of a source.
@@ -83,7 +113,7 @@ impl SourceDriver {
         });
         let poll_size = PollSize::new(matches!(kind, Some(NodeKind::NativeSource(_))));
         let reader = Reader { node, uid, queue: queue_of(kind), poll_size, began, is_finished: false };
-        Self { reader, assignments, outbound, alignment, arrived: None }
+        Self { reader, assignments, outbound, alignment, arrived: None, postponed: Postponed::default() }
     }
 
     /// Reports the watermark if a report is due.
@@ -106,7 +136,8 @@ impl SourceDriver {
 
     fn next_step(&mut self, chain: &Chain) -> Step {
         let now_ms = self.reader.now_ms();
-        let alignment = self.alignment.as_ref();
+        // A checkpoint must not wait for other sources.
+        let alignment = self.alignment.as_ref().filter(|_| self.postponed.0.is_none());
         self.reader.queue.next_step(now_ms, |split| {
             alignment.is_some_and(|alignment| chain.split_watermark(alignment.node, split) > alignment.watermark_max)
         })
@@ -135,7 +166,8 @@ impl SourceDriver {
                 participation.await_last_checkpoint(&mut task).await?;
                 break;
             }
-            if let Some(orders) = participation.orders.take() {
+            let is_within_transaction = task.operators.chain.is_within_transaction(task.reader.node);
+            if let Some(orders) = self.postponed.due(participation.orders.take(), is_within_transaction, &shared) {
                 if let Some(alignment) = &mut self.alignment
                     && let Some(limit) = orders.limits.get(&alignment.node)
                 {

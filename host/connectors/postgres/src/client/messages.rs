@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
 
-use crate::error::{Error, Result, ServerError, shortened};
+use crate::error::{Error, PUBLICATION_TOO_YOUNG, Result, ServerError, shortened};
 
 /// Maximum size of a message, in bytes. It has room for the largest record, with its bytes in hexadecimal.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -45,7 +45,7 @@ pub fn split(stream: Box<dyn Stream>, timeout: Duration) -> (Input, Output) {
 }
 
 impl Input {
-    /// Returns the next message if it has arrived. An `ErrorResponse` is an error, and notices are left out.
+    /// Returns the next message if it has arrived. An `ErrorResponse` is an error, and harmless notices are left out.
     pub fn buffered(&mut self) -> Result<Option<Message>> {
         while let Some(&[tag, ref length @ ..]) = self.buffer.first_chunk::<HEADER_BYTES>() {
             let length = (u32::from_be_bytes(*length) as usize).checked_sub(4);
@@ -63,6 +63,10 @@ impl Input {
             let body = self.buffer.split_to(length).freeze();
             match tag {
                 b'E' => return Err(Error::Server(server_error(&body))),
+                // From version 18 on, the server only warns of a missing publication, and leaves its changes out.
+                b'N' if body.split(|byte| *byte == 0).any(|field| field == b"RLoadPublications") => {
+                    return Err(Error::unusable(server_error(&body).to_string(), PUBLICATION_TOO_YOUNG));
+                }
                 b'N' | b'S' | b'A' => {}
                 _ => return Ok(Some(Message { tag, body })),
             }

@@ -1,32 +1,23 @@
 //! Turns the replication stream into events, and moves the offset along.
 
-use std::collections::{HashMap, HashSet};
-
 use millrace_connector_api::TaskLog;
 
 use super::chunks::Chunks;
+use super::copying;
 use super::events::{Events, Operation, Origin};
+use super::gaps::Gaps;
 use super::offset::{Log, Lsn, Offset, START_ANEW};
-use super::options::Options;
+use super::options::{OnGap, Options};
 use super::overlap::Overlap;
-use super::pgoutput::{self, Change, Frame, RelationColumn, Transaction, Tuple, Value};
-use super::source_table::{SourceTable, columns_hash};
+use super::pgoutput::{self, Change, Frame, Transaction, Tuple, Value};
+use super::relations::{Relation, Relations};
+use super::source_table::SourceTable;
 use super::status::Status;
 use crate::client::{Input, Session};
 use crate::error::{Error, Result};
-use crate::to_json::Member;
-use crate::types::Kinds;
 
-/// A table, as the stream has last described it.
-struct Relation {
-    /// The position in the lists of tables.
-    at: usize,
-    names: Vec<String>,
-    /// The positions of the key's columns.
-    key: Vec<usize>,
-    hash: u64,
-    events: Events,
-}
+const GAP_REMEDY: &str = "run the job from its checkpoint with gaps = \"copy\", which empties the table's copy and fills it again; \
+                          or with \"ignore\" if the copy is right as it is. In SQL, start a new job, or set 'scan.gaps' = 'ignore'";
 
 pub struct Changes<'a> {
     options: &'a Options,
@@ -35,13 +26,8 @@ pub struct Changes<'a> {
     tables: &'a [SourceTable],
     offset: Offset,
     chunks: &'a mut Chunks,
-    kinds: Kinds,
-    /// Only the tables that the source reads. The publication may have others.
-    relations: HashMap<u32, Relation>,
-    /// The partitioned table that the last frame has described, if it has whole old rows. Its partition comes next.
-    described: Option<u32>,
-    /// Such tables with a partition that logs only keys. The server passes these off as whole rows with nulls.
-    doubtful: HashSet<u32>,
+    relations: Relations<'a>,
+    gaps: Gaps<'a>,
     /// The open transaction, and the number of its changes so far.
     open: Option<(Transaction, u64)>,
     /// Whether the offset has moved since the last chunk.
@@ -64,20 +50,19 @@ impl<'a> Changes<'a> {
             tables,
             offset,
             chunks,
-            kinds: Kinds::default(),
-            relations: HashMap::new(),
-            described: None,
-            doubtful: HashSet::new(),
+            relations: Relations::new(options, tables),
+            gaps: Gaps::new(options, tables, log),
             open: None,
             has_moved: false,
         }
     }
 
-    /// Reads until something fails.
-    pub async fn run(mut self, mut input: Input, status: &Status) -> Result<()> {
+    /// Reads until something fails, or a table has to be copied again. Returns the offset from which that goes on.
+    pub async fn run(mut self, mut input: Input, status: &Status) -> Result<Offset> {
         loop {
             let message = input.buffered()?;
-            if self.chunks.is_full() || (message.is_none() && self.has_moved) {
+            let frees_checkpoints = self.chunks.holds_checkpoints && self.chunks.transaction_room.is_none();
+            if self.chunks.is_full() || frees_checkpoints || (message.is_none() && self.has_moved) {
                 self.chunks.send(&self.offset, false).await?;
                 self.has_moved = false;
             }
@@ -88,10 +73,46 @@ impl<'a> Changes<'a> {
                     tokio::task::yield_now().await;
                     input.fill().await?;
                 }
-                Some(message) if message.tag == b'd' => self.handle(pgoutput::decode(&message.body)?, status).await?,
+                Some(message) if message.tag == b'd' => {
+                    let frame = pgoutput::decode(&message.body)?;
+                    if self.must_copy_before(&frame).await? {
+                        return self.chunks.send(&self.offset, false).await.map(|()| self.offset);
+                    }
+                    self.handle(frame, status).await?;
+                }
                 Some(_) => return Err(std::io::Error::other("the server has ended the replication").into()),
             }
         }
+    }
+
+    /// Looks for gaps between two transactions, and does with them as the options say.
+    async fn must_copy_before(&mut self, frame: &Frame<'_>) -> Result<bool> {
+        let next = match frame {
+            Frame::Keepalive(lsn) if self.open.is_none() => *lsn,
+            Frame::Begin(transaction) => transaction.committed_at,
+            _ => return Ok(false),
+        };
+        self.check_not_skipped(next)?;
+        for (at, gap) in self.gaps.find(&mut self.session, &mut self.offset, next).await {
+            let name = &self.tables[at].table.name;
+            let message = format!("the table {name} has changed without sending its rows: {gap}");
+            match self.options.gaps {
+                OnGap::Fail => return Err(Error::unusable(message, GAP_REMEDY)),
+                OnGap::Ignore => self.log.warn(&message),
+                OnGap::Copy => {
+                    // The copy should not be empty while the snapshot waits.
+                    copying::await_running_transactions(self.session.connection().await?, self.options.timeout.0)
+                        .await?;
+                    self.log.warn(&format!("{message}. It is copied again"));
+                    let events = Events::new(&self.options.url.database, name, Vec::new(), Vec::new());
+                    let origin = Origin::of_snapshot(self.position()?.lsn);
+                    self.chunks.push(&events, Operation::Truncate, (None, None), origin)?;
+                    self.offset.tables[at].is_copied = false;
+                    self.offset.tables[at].ranges.clear();
+                }
+            }
+        }
+        Ok(self.offset.tables.iter().any(|table| !table.is_copied))
     }
 
     fn position(&mut self) -> Result<&mut Log> {
@@ -117,36 +138,34 @@ impl<'a> Changes<'a> {
     }
 
     async fn handle(&mut self, frame: Frame<'_>, status: &Status) -> Result<()> {
-        let described = self.described.take();
         match frame {
             Frame::Keepalive(lsn) => {
                 status.received(lsn);
                 // Otherwise the slot would keep the log for ever while only other tables change.
                 if self.open.is_none() && lsn > self.position()?.lsn {
-                    self.check_not_skipped(lsn)?;
                     self.pass(lsn)?;
                 }
             }
             Frame::Begin(transaction) => {
-                self.check_not_skipped(transaction.committed_at)?;
+                self.chunks.transaction_room = Some(self.options.transaction_size.0);
                 self.position()?.lsn = transaction.committed_at;
                 self.open = Some((transaction, 0));
             }
             Frame::Commit(end) => {
                 self.open = None;
+                self.chunks.transaction_room = None;
                 status.received(end);
                 self.pass(end)?;
             }
             Frame::Relation { oid, is_full, columns } => {
-                self.doubtful.extend(described.filter(|_| !is_full));
-                let is_root = |table: &SourceTable| table.table.oid == oid && table.table.kind == 'p';
-                self.described = (is_full && self.tables.iter().any(is_root)).then_some(oid);
-                self.describe(oid, &columns).await?;
+                self.relations.describe(&mut self.session, oid, is_full, &columns).await?;
             }
             Frame::Change(change) => {
                 let (transaction, count) = self.open.ok_or(Error::Protocol("a change has no transaction"))?;
                 self.open = Some((transaction, count + 1));
+                let partition = self.relations.take_partition(change.table_of_row());
                 if count >= self.position()?.changes {
+                    self.note(transaction, &change, partition);
                     match change {
                         Change::Row { oid, old, new, is_insert } => {
                             self.row(transaction, oid, (old, new), is_insert).await?
@@ -159,31 +178,23 @@ impl<'a> Changes<'a> {
                     self.has_moved = true;
                 }
             }
-            Frame::Other => self.described = described,
+            Frame::Other => {}
         }
         Ok(())
     }
 
-    async fn describe(&mut self, oid: u32, columns: &[RelationColumn<'_>]) -> Result<()> {
-        let Some(at) = self.tables.iter().position(|table| table.table.oid == oid) else { return Ok(()) };
-        let table = &self.tables[at];
-        let mut members = Vec::new();
-        for column in columns {
-            let kind = self.kinds.of(self.session.connection().await?, column.type_oid).await?;
-            members.push(Member::new(column.name, kind, self.options.row_type.as_ref()));
-        }
-        let names: Vec<String> = columns.iter().map(|column| column.name.to_owned()).collect();
-        let added = table.added_columns(&mut self.session, &names, self.options).await?;
-        let key = table.key.iter().filter_map(|key| columns.iter().position(|column| column.name == key.name));
-        let relation = Relation {
-            at,
-            names,
-            key: key.collect(),
-            hash: columns_hash(columns.iter().map(|column| (column.name, column.type_oid, column.type_modifier))),
-            events: Events::new(&self.options.url.database, &table.table.name, members, added),
+    /// Tells the search for gaps what the stream accounts for.
+    fn note(&mut self, transaction: Transaction, change: &Change<'_>, partition: Option<u32>) {
+        let oids = match change {
+            Change::Row { oid, .. } => std::slice::from_ref(oid),
+            Change::Truncate(oids) => oids,
         };
-        self.relations.insert(oid, relation);
-        Ok(())
+        for at in oids.iter().filter_map(|oid| Some(self.relations.get(*oid)?.at)) {
+            let (progress, snapshots) = (&self.offset.tables[at], &self.offset.snapshots);
+            if !(Overlap { table: &self.tables[at], progress, snapshots, transaction }).had_all() {
+                self.gaps.note((at, &mut self.offset.tables[at]), transaction, change, partition);
+            }
+        }
     }
 
     async fn row(
@@ -193,18 +204,7 @@ impl<'a> Changes<'a> {
         (mut old, mut new): (Option<Tuple<'_>>, Option<Tuple<'_>>),
         is_insert: bool,
     ) -> Result<()> {
-        let Some(relation) = self.relations.get(&oid) else { return Ok(()) };
-        if self.doubtful.contains(&oid)
-            && let Some(old) = &mut old
-            && (0..).zip(&*old).all(|(at, value)| *value == Value::Null || relation.key.contains(&at))
-        {
-            old.iter_mut().filter(|value| **value == Value::Null).for_each(|value| *value = Value::NotSent);
-        }
-        for (new, old) in new.iter_mut().flatten().zip(old.iter().flatten()) {
-            if *new == Value::Unchanged && matches!(old, Value::Text(_)) {
-                *new = *old;
-            }
-        }
+        let Some(relation) = self.relations.complete(oid, &mut old, &mut new) else { return Ok(()) };
         let (old, new) = (old.as_deref(), new.as_deref());
         let (progress, snapshots) = (&self.offset.tables[relation.at], &self.offset.snapshots);
         let overlap = Overlap { table: &self.tables[relation.at], progress, snapshots, transaction };
@@ -220,9 +220,8 @@ impl<'a> Changes<'a> {
             return Ok(());
         }
         let name = &relation.events.name;
-        if self.options.full_rows && !is_insert && old.is_none_or(|old| old.contains(&Value::NotSent)) {
-            let remedy = "set \"full-rows\" to false until the job is past these changes. In SQL, start a new job";
-            return Err(Error::unusable(format!("{name} was changed while its replica identity was not FULL"), remedy));
+        if !is_insert {
+            relation.check_whole(old, self.options)?;
         }
         let names = relation.names.iter().map(String::as_str);
         self.offset.tables[relation.at].follow(relation.hash, names, self.options, self.log)?;
@@ -239,28 +238,27 @@ impl<'a> Changes<'a> {
             );
             return Err(Error::unusable(message, START_ANEW));
         }
-        let mut push = |operation, rows| self.chunks.push(&relation.events, operation, rows, origin(transaction));
+        let mut push = |operation, rows, added| {
+            self.offset.tables[relation.at].add_rows(added);
+            self.chunks.push(&relation.events, operation, rows, transaction.into())
+        };
         if lacks_values || (!is_insert && new.is_some() && had == [false; 2] && !has_new_key) {
-            return push(Operation::Update, (old, new));
+            return push(Operation::Update, (old, new), is_insert.into());
         }
         if old.is_some() && !had[0] {
-            push(Operation::Delete, (old, None))?;
+            push(Operation::Delete, (old, None), -1)?;
         }
-        if had[1] { Ok(()) } else { push(Operation::Create, (None, new)) }
+        if had[1] { Ok(()) } else { push(Operation::Create, (None, new), 1) }
     }
 
     fn truncate(&mut self, transaction: Transaction, oid: u32) -> Result<()> {
-        let Some(Relation { at, events, .. }) = self.relations.get(&oid) else { return Ok(()) };
+        let Some(Relation { at, events, .. }) = self.relations.get(oid) else { return Ok(()) };
         let (progress, snapshots) = (&self.offset.tables[*at], &self.offset.snapshots);
         if (Overlap { table: &self.tables[*at], progress, snapshots, transaction }).had_all() {
             return Ok(());
         }
         // This removes the copied rows, also those that are newer. The changes that follow create them again.
         self.offset.tables[*at].ranges.clear();
-        self.chunks.push(events, Operation::Truncate, (None, None), origin(transaction))
+        self.chunks.push(events, Operation::Truncate, (None, None), transaction.into())
     }
-}
-
-fn origin(transaction: Transaction) -> Origin {
-    Origin { transaction: Some(transaction.id), lsn: transaction.committed_at, time_ms: transaction.time_ms }
 }

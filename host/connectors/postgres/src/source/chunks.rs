@@ -22,6 +22,7 @@ pub struct Chunk {
     pub rows: BatchView,
     pub offset: Vec<u8>,
     pub is_last: bool,
+    pub is_within_transaction: bool,
 }
 
 pub struct Chunks {
@@ -35,6 +36,10 @@ pub struct Chunks {
     pub may_combine: bool,
     /// The rows after `rows`, if the table is read as columns.
     pub columns: Option<Columns>,
+    /// How many more bytes the events of the open transaction may take before a checkpoint may divide it.
+    pub transaction_room: Option<u64>,
+    /// Whether the last chunk has ended within such a transaction.
+    pub holds_checkpoints: bool,
 }
 
 impl Chunks {
@@ -45,7 +50,17 @@ impl Chunks {
         may_combine: bool,
     ) -> Self {
         let rows = BatchBuilder::new(BatchFlags::default());
-        Self { sender, arrived, wanted_bytes, rows, event: Vec::new(), may_combine, columns: None }
+        Self {
+            sender,
+            arrived,
+            wanted_bytes,
+            rows,
+            event: Vec::new(),
+            may_combine,
+            columns: None,
+            transaction_room: None,
+            holds_checkpoints: false,
+        }
     }
 
     pub fn push(
@@ -82,6 +97,7 @@ impl Chunks {
                 "name a \"publication\" that leaves the large column out, and run the job without its savepoint";
             return Err(Error::unusable(message, remedy));
         }
+        self.transaction_room = self.transaction_room.and_then(|room| room.checked_sub(self.event.len() as u64));
         self.check_size(events).map(|()| self.rows.push(None, None, &self.event))
     }
 
@@ -100,7 +116,9 @@ impl Chunks {
     /// Sends the events so far, which end at this offset. Waits while the reader is behind.
     pub async fn send(&mut self, offset: &Offset, is_last: bool) -> Result<()> {
         self.columns.iter_mut().filter_map(Columns::take).for_each(|record| self.rows.push(None, None, &record));
-        let chunk = Chunk { rows: self.rows.finish_view(), offset: offset.encode()?, is_last };
+        self.holds_checkpoints = self.transaction_room.is_some();
+        let rows = self.rows.finish_view();
+        let chunk = Chunk { rows, offset: offset.encode()?, is_last, is_within_transaction: self.holds_checkpoints };
         self.sender.send(Ok(chunk)).await.map_err(|_| ConnectorError::Interrupted)?;
         self.arrived.notify_one();
         Ok(())

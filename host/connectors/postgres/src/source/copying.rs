@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_connector_api::{TaskLog, now_ms};
+use millrace_connector_api::TaskLog;
 use tokio::time::{Instant, sleep};
 
 use super::chunks::Chunks;
@@ -101,7 +101,7 @@ async fn copy_table(
     chunks: &mut Chunks,
 ) -> Result<()> {
     let snapshot = offset.snapshots.len() - 1;
-    let origin = Origin { transaction: None, lsn: offset.snapshots[snapshot].lsn, time_ms: now_ms() };
+    let origin = Origin::of_snapshot(offset.snapshots[snapshot].lsn);
     let progress = &mut offset.tables[at];
     let after = progress.ranges.last().and_then(|range| range.last.clone());
     if after.is_some() && progress.order != table.order_hash() {
@@ -138,6 +138,7 @@ async fn copy_table(
             let values: Vec<_> = values.iter().map(|value| value.map_or(Value::Null, Value::Text)).collect();
             chunks.push(events, Operation::Read, (None, Some(&values)), origin)?;
         }
+        offset.tables[at].add_rows(1);
         previous = row.clone();
     }
     reach(offset, None);

@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use super::offset::Lsn;
-use super::pgoutput::Value;
+use super::pgoutput::{Transaction, Value};
 use crate::catalog::TableName;
 use crate::error::{Error, Result};
 use crate::to_json::{Member, UNAVAILABLE};
@@ -25,6 +25,18 @@ pub struct Origin {
     pub transaction: Option<u32>,
     pub lsn: Lsn,
     pub time_ms: i64,
+}
+
+impl Origin {
+    pub fn of_snapshot(lsn: Lsn) -> Self {
+        Self { transaction: None, lsn, time_ms: millrace_connector_api::now_ms() }
+    }
+}
+
+impl From<Transaction> for Origin {
+    fn from(Transaction { id, committed_at, time_ms }: Transaction) -> Self {
+        Self { transaction: Some(id), lsn: committed_at, time_ms }
+    }
 }
 
 /// Writes the events of one table.

@@ -40,6 +40,8 @@ impl fmt::Display for Lsn {
 #[derive(Serialize, Deserialize)]
 enum Stored<O> {
     V1(O),
+    /// With the storage of each table.
+    V2(O, Vec<Option<Storage>>),
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -79,9 +81,58 @@ pub struct Progress {
     /// The rows that were copied, in order. They are forgotten once the log is past their snapshots.
     pub ranges: Vec<Range>,
     pub is_copied: bool,
+    /// `None` until the source has looked at it.
+    #[serde(skip)]
+    pub storage: Option<Storage>,
+}
+
+/// How a table was stored when it last was known to have no gap.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Storage {
+    /// Of the table, or of each of its partitions, in the order of their ids.
+    pub files: Vec<File>,
+    /// The transactions before `next` had ended then, except the `running` ones.
+    pub next: u32,
+    pub running: Vec<u32>,
+    /// The transaction that has put it into its schema.
+    pub placed_by: u32,
+    /// The number of its rows, as the events since its snapshot or a count have it.
+    pub rows: Option<i64>,
+    /// Whether the stream has truncated it since.
+    pub is_truncated: bool,
+}
+
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub struct File {
+    /// Of its table or partition.
+    pub oid: u32,
+    /// Its `relfilenode`; `None` for a partition that is not logged, or that only the stream has named so far.
+    pub node: Option<u32>,
+    /// The table of its large values, or 0.
+    pub toast: u32,
+    /// Stands for the transactions that have attached it.
+    pub links: i64,
+    pub has_had_rows: bool,
+}
+
+impl Storage {
+    pub fn file(&self, oid: u32) -> Option<&File> {
+        self.files.binary_search_by_key(&oid, |file| file.oid).ok().map(|at| &self.files[at])
+    }
+
+    pub fn note_rows(&mut self, oid: u32) {
+        match self.files.binary_search_by_key(&oid, |file| file.oid) {
+            Ok(at) => self.files[at].has_had_rows = true,
+            Err(at) => self.files.insert(at, File { oid, has_had_rows: true, ..File::default() }),
+        }
+    }
 }
 
 impl Progress {
+    pub fn add_rows(&mut self, added: i64) {
+        self.storage.iter_mut().flat_map(|storage| &mut storage.rows).for_each(|rows| *rows += added);
+    }
+
     /// Notes the columns of the next event, and reports a change of them as the options say.
     pub fn follow<'a>(
         &mut self,
@@ -164,13 +215,18 @@ impl Offset {
         if bytes.is_empty() {
             return Ok(Self::default());
         }
-        let Stored::<Self>::V1(offset) = postcard::from_bytes(bytes).map_err(|_| UNREADABLE)?;
+        let (mut offset, storages) = match postcard::from_bytes::<Stored<Self>>(bytes).map_err(|_| UNREADABLE)? {
+            Stored::V1(offset) => (offset, Vec::new()),
+            Stored::V2(offset, storages) => (offset, storages),
+        };
+        offset.tables.iter_mut().zip(storages).for_each(|(table, storage)| table.storage = storage);
         let mut ranges = offset.tables.iter().flat_map(|table| &table.ranges);
         if ranges.all(|range| range.snapshot < offset.snapshots.len()) { Ok(offset) } else { Err(UNREADABLE) }
     }
 
     pub fn encode(&self) -> Result<Vec<u8>, ConnectorError> {
-        postcard::to_stdvec(&Stored::V1(self)).map_err(|_| UNREADABLE)
+        let storages = self.tables.iter().map(|table| table.storage.clone()).collect();
+        postcard::to_stdvec(&Stored::V2(self, storages)).map_err(|_| UNREADABLE)
     }
 
     /// Checks that a source with these options can go on from here.

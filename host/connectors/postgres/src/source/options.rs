@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU16;
 
-use millrace_connector_api::options::{Span, parse_options};
+use millrace_connector_api::options::{ByteSize, Span, parse_options};
 use millrace_connector_api::{ConnectorError, SecretName};
 use millrace_connector_net::tls_options::TlsOptions;
 use millrace_formats::typed::RowType;
@@ -47,6 +47,12 @@ pub struct Options {
     /// What happens when the columns of a table have changed.
     #[serde(default)]
     pub schema_changes: SchemaChanges,
+    /// What happens when a table has changed [without sending rows](postgres.md#gaps).
+    #[serde(default)]
+    pub gaps: OnGap,
+    /// A checkpoint waits for the end of a transaction whose events take at most this size.
+    #[serde(default = "default_transaction_size")]
+    pub transaction_size: ByteSize,
     /// The number of the newest checkpoints whose changes the server keeps.
     #[serde(default = "default_retained")]
     pub retained_checkpoints: NonZeroU16,
@@ -79,6 +85,22 @@ pub enum SchemaChanges {
     Fail,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum OnGap {
+    /// the job fails, and names the table
+    #[default]
+    Fail,
+    /// the source emits a truncate, and copies the table again
+    Copy,
+    /// the task's log warns
+    Ignore,
+}
+
+fn default_transaction_size() -> ByteSize {
+    ByteSize(64 * 1024 * 1024)
+}
+
 fn default_retained() -> NonZeroU16 {
     NonZeroU16::MIN.saturating_add(2)
 }
@@ -96,6 +118,8 @@ impl Options {
             format!("\"slot\" must have 1 to {NAME_BYTES_MAX} lower-case letters, digits and underscores")
         } else if options.chunks && options.snapshot != SnapshotMode::InitialOnly {
             "\"chunks\" cannot have changes: set \"snapshot\" to \"initial-only\"".to_owned()
+        } else if options.gaps == OnGap::Copy && options.snapshot == SnapshotMode::Never {
+            "gaps = \"copy\" takes snapshots: set \"snapshot\" to \"initial\"".to_owned()
         } else {
             return Ok(options);
         };

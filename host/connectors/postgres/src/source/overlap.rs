@@ -34,7 +34,24 @@ impl Overlap<'_> {
         // Later snapshots see more.
         let Some(first) = ranges.iter().position(|range| self.sees(range.snapshot)) else { return Ok(false) };
         let Some(last) = first.checked_sub(1).and_then(|before| ranges[before].last.as_ref()) else { return Ok(true) };
+        self.is_after(last, session, names, row).await
+    }
 
+    /// Returns whether the place of this row has yet to be copied.
+    pub async fn is_uncopied(&self, session: &mut Session, names: &[String], row: &[Value<'_>]) -> Result<bool> {
+        match self.progress.ranges.last().and_then(|range| range.last.as_ref()) {
+            Some(last) => self.is_after(last, session, names, row).await,
+            None => Ok(!self.progress.is_copied),
+        }
+    }
+
+    async fn is_after(
+        &self,
+        last: &[String],
+        session: &mut Session,
+        names: &[String],
+        row: &[Value<'_>],
+    ) -> Result<bool> {
         let value = |name: &String| match row.get(names.iter().position(|other| other == name)?)? {
             Value::Text(text) => Some(Some(*text)),
             Value::Null => Some(None),

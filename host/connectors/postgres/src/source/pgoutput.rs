@@ -51,6 +51,12 @@ pub enum Change<'a> {
     Truncate(Vec<u32>),
 }
 
+impl Change<'_> {
+    pub fn table_of_row(&self) -> Option<u32> {
+        if let Self::Row { oid, .. } = self { Some(*oid) } else { None }
+    }
+}
+
 pub type Tuple<'a> = Vec<Value<'a>>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -20,7 +20,7 @@ pub const MEMBERS: &str = "\
         t.rowfilter, to_json(ARRAY( \
         SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attname = ANY (t.attnames) \
         AND (attgenerated = '' OR current_setting('server_version_num')::int >= 180000))), t.schemaname, t.tablename, \
-        p.pubowner, p.xmin \
+        p.pubowner, p.xmin, r.oid IS NOT NULL, pubinsert AND pubupdate AND pubdelete AND pubtruncate \
     FROM pg_publication p JOIN pg_publication_tables t USING (pubname) \
     JOIN pg_namespace n ON n.nspname = t.schemaname JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = t.tablename \
     LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = c.oid WHERE p.pubname = $1";
@@ -83,7 +83,13 @@ pub async fn selections(connection: &mut Connection, name: &str, tables: &[Table
         };
         let columns =
             serde_json::from_str(&row.get::<String>(3)?).map_err(|_| Error::Protocol("columns have no names"))?;
-        Ok(Selection { columns: Some(columns), row_filter: row.optional(2)?, membership: membership(row)? })
+        Ok(Selection {
+            columns: Some(columns),
+            row_filter: row.optional(2)?,
+            membership: membership(row)?,
+            is_named: row.is(8),
+            has_all_changes: row.is(9),
+        })
     };
     tables.iter().map(selection).collect()
 }
@@ -91,4 +97,33 @@ pub async fn selections(connection: &mut Connection, name: &str, tables: &[Table
 /// Reads a row of [`MEMBERS`].
 pub fn membership(row: &Row) -> Result<Membership> {
     Ok(Membership { hash: row.get(1)?, owner: row.get(6)?, altered_by: row.get(7)? })
+}
+
+/// Checks that the tables have no rows that were written after the position of another reader's slot, but before they were
+/// published. The server leaves such changes out without a word.
+pub async fn check_older_than_slot(
+    connection: &mut Connection,
+    name: &str,
+    slot: &str,
+    tables: &[Table],
+) -> Result<()> {
+    const ADDED_LATER: &str = "\
+        SELECT s.catalog_xmin, r.xmin FROM pg_replication_slots s, pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid \
+        WHERE slot_name = $1 AND pubname = $2 AND prrelid = $3 AND age(r.xmin) BETWEEN 0 AND age(s.catalog_xmin) \
+        AND has_table_privilege(prrelid, 'SELECT')";
+    for table in tables {
+        let Some(row) = connection.query(ADDED_LATER, &[slot, name, &table.oid.to_string()]).await?.pop() else {
+            continue;
+        };
+        let missed =
+            format!("SELECT FROM {} WHERE age(xmin) BETWEEN age($2::xid) + 1 AND age($1::xid) LIMIT 1", table.alone());
+        if !connection.query(&missed, &[&row.get::<String>(0)?, &row.get::<String>(1)?]).await?.is_empty() {
+            let message = format!(
+                "the slot \"{slot}\" may have changes of {} from before it was published in \"{name}\"",
+                table.name
+            );
+            return Err(Error::unusable(message, "take a snapshot; or set gaps = \"ignore\" to go on without them"));
+        }
+    }
+    Ok(())
 }

@@ -39,6 +39,7 @@ pub struct Reader {
 struct Running {
     /// Where the next chunk begins.
     offset: Vec<u8>,
+    is_within_transaction: bool,
     chunks: mpsc::Receiver<Result<Chunk, ConnectorError>>,
     /// Aborts the task when it is dropped.
     _task: JoinSet<()>,
@@ -62,7 +63,7 @@ impl Reader {
         let out = Chunks::new(sender, Arc::clone(&self.arrived), Arc::clone(&self.wanted_bytes), self.may_combine);
         let mut task = JoinSet::new();
         task.spawn(Arc::clone(&self.reading).run(Offset::decode(offset)?, out));
-        Ok(Running { offset: offset.to_vec(), chunks, _task: task })
+        Ok(Running { offset: offset.to_vec(), is_within_transaction: false, chunks, _task: task })
     }
 }
 
@@ -82,6 +83,10 @@ impl SourceReader for Reader {
 
     fn is_ready(&self, _: &[u8]) -> bool {
         self.reading.status.is_streaming.load(Ordering::Relaxed)
+    }
+
+    fn is_within_transaction(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| running.is_within_transaction)
     }
 
     fn wants_checkpoints(&self) -> bool {
@@ -110,9 +115,10 @@ impl SourceReader for Reader {
         };
         let status = match running.chunks.try_recv() {
             Ok(chunk) => {
-                let Chunk { rows, offset, is_last } = chunk?;
+                let Chunk { rows, offset, is_last, is_within_transaction } = chunk?;
                 out.append(&rows);
                 running.offset = offset;
+                running.is_within_transaction = is_within_transaction;
                 match is_last {
                     true => PollStatus::Finished,
                     false if rows.is_empty() && running.chunks.is_empty() => IDLE,

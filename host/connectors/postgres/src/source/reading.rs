@@ -2,24 +2,22 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use millrace_connector_api::SourceContext;
 
 use super::changes::Changes;
 use super::chunks::Chunks;
 use super::monitor::{SlotLag, no_longer_published};
-use super::offset::{Log, Offset, Progress, START_ANEW};
-use super::options::{Options, SnapshotMode};
+use super::offset::{Log, Lsn, Offset, Progress, START_ANEW, Storage};
+use super::options::{OnGap, Options, SnapshotMode};
+use super::retracting::Retracting;
 use super::source_table::{self, Selection, SourceTable};
 use super::status::Status;
-use super::{copying, publication, slot};
+use super::{copying, files, publication, slot};
 use crate::catalog::Table;
 use crate::client::{Connection, Mode, Session};
 use crate::error::{Error, Result};
 use crate::types::Kinds;
-
-const SENDER_TIMEOUT: &str = "SELECT setting FROM pg_settings WHERE name = 'wal_sender_timeout'";
 
 pub struct Reading {
     pub options: Options,
@@ -30,8 +28,13 @@ pub struct Reading {
 
 impl Reading {
     pub async fn run(self: Arc<Self>, offset: Offset, mut chunks: Chunks) {
-        if let Err(error) = Box::pin(self.read(offset, &mut chunks)).await {
-            chunks.fail(error.at(&self.options.url)).await;
+        let mut is_interrupted = self.context.attempt > 0 || !offset.snapshots.is_empty();
+        let mut next = Some(offset);
+        while let Some(offset) = next {
+            next = match Box::pin(self.read(offset, std::mem::take(&mut is_interrupted), &mut chunks)).await {
+                Ok(next) => next,
+                Err(error) => return chunks.fail(error.at(&self.options.url)).await,
+            };
         }
     }
 
@@ -43,8 +46,17 @@ impl Reading {
         self.options.database().connect(&self.context.reach, mode).await
     }
 
-    async fn read(&self, mut offset: Offset, chunks: &mut Chunks) -> Result<()> {
+    /// Returns the offset to go on from, if a table has to be copied again.
+    async fn read(&self, mut offset: Offset, is_interrupted: bool, chunks: &mut Chunks) -> Result<Option<Offset>> {
         offset.check_options(&self.options)?;
+        if self.options.gaps == OnGap::Copy
+            && !self.context.checkpointed
+            && self.options.snapshot == SnapshotMode::Initial
+        {
+            // Its slot ends with the connection.
+            let message = "a job without checkpoints cannot copy a table again";
+            return Err(Error::unusable(message, "run it with -D execution.checkpointing.interval=1s"));
+        }
         if offset.log.is_some() && !self.context.checkpointed {
             // It would confirm what it reads, and so ruin the savepoint.
             let message = "a job without checkpoints cannot go on from a position in a replication slot";
@@ -52,20 +64,21 @@ impl Reading {
         }
         let mut connection = self.connect(Mode::Sql).await?;
         if self.options.snapshot == SnapshotMode::InitialOnly {
-            self.copy(&mut connection, &mut offset, chunks).await?;
-            return chunks.send(&offset, true).await;
+            self.copy(&mut connection, &mut offset, false, chunks).await?;
+            return chunks.send(&offset, true).await.map(|()| None);
         }
         let mut replication = self.connect(Mode::Replication).await?;
         let log = self.open_log(&mut connection, &mut replication, &offset).await?;
         offset.log = Some(log.clone());
+        let retracts = is_interrupted && self.context.has_at_least_once_sink && self.context.checkpointed;
+        self.status.is_streaming.store(false, Ordering::Relaxed);
         // The snapshot may take hours, in which the slot keeps all of the log.
         let tables = tokio::select! {
-            tables = self.copy(&mut connection, &mut offset, chunks) => tables?,
+            tables = self.copy(&mut connection, &mut offset, retracts, chunks) => tables?,
             Err(error) = self.lag.watch(self.session(), &log, &[]) => return Err(error),
         };
 
-        let timeout = replication.execute(SENDER_TIMEOUT).await?.first().map(|row| row.get(0)).transpose()?;
-        slot::start(&mut replication, &log).await?;
+        let timeout = slot::start(&mut replication, &log).await?;
         // Only now is it certain that nobody else moves the slot.
         slot::check(&mut connection, &log).await?;
         drop(connection);
@@ -76,9 +89,9 @@ impl Reading {
         tokio::select! {
             // The stream has the server's reason for closing the connection.
             biased;
-            ended = changes.run(input, &self.status) => ended,
-            ended = self.status.send(output, Duration::from_millis(timeout.unwrap_or(0))) => ended,
-            ended = self.lag.watch(self.session(), &log, &published) => ended,
+            ended = changes.run(input, &self.status) => ended.map(Some),
+            ended = self.status.send(output, timeout) => ended.map(|()| None),
+            ended = self.lag.watch(self.session(), &log, &published) => ended.map(|()| None),
         }
     }
 
@@ -113,11 +126,19 @@ impl Reading {
         let named = options.slot.clone().filter(|_| !is_temporary);
         let slot = named.unwrap_or_else(|| format!("millrace_{}_{}", context.job, context.node));
         context.log.line(&format!("opening the replication slot \"{slot}\", which waits for running transactions"));
+        let was_there =
+            !connection.query("SELECT FROM pg_replication_slots WHERE slot_name = $1", &[&slot]).await?.is_empty();
         let mut lsn = slot::open(replication, connection, &slot, is_temporary).await?;
         if options.snapshot == SnapshotMode::Initial {
             // A slot that existed may be older than the publication. The snapshot has all changes so far.
             copying::await_running_transactions(connection, options.timeout.0).await?;
             lsn = lsn.max(connection.query_one("SELECT pg_current_wal_flush_lsn()", &[]).await?.get(0)?);
+            if context.has_at_least_once_sink && context.checkpointed && context.attempt == 0 {
+                // A later attempt reads the slot from its position on.
+                connection.query("SELECT pg_replication_slot_advance($1, $2)", &[&slot, &lsn.to_string()]).await?;
+            }
+        } else if was_there && options.publication.is_some() && options.gaps == OnGap::Fail {
+            publication::check_older_than_slot(connection, &publication, &slot, &tables).await?;
         }
         let (system, timeline, _) = slot::identify(replication).await?;
         Ok(Log { system, timeline, slot, publication, lsn, changes: 0 })
@@ -128,6 +149,7 @@ impl Reading {
         &self,
         connection: &mut Connection,
         offset: &mut Offset,
+        retracts: bool,
         chunks: &mut Chunks,
     ) -> Result<Vec<SourceTable>> {
         let mut tables = self.describe(connection, offset).await?;
@@ -144,11 +166,60 @@ impl Reading {
         if offset.log.is_some() {
             copying::await_flush(self.session().connection().await?, snapshot.lsn, self.options.timeout.0).await?;
         }
+        let end = snapshot.lsn;
         offset.snapshots.push(snapshot);
         // Columns may have changed before the tables were locked.
         tables = self.describe(connection, offset).await?;
+        if offset.log.is_some() {
+            self.note_storage(connection, &tables, offset).await?;
+        }
+        if let Some(log) = offset.log.as_ref().filter(|_| retracts) {
+            let retracting =
+                Retracting { options: &self.options, session: self.session(), tables: &tables, offset, chunks };
+            self.retract(retracting, log, end).await?;
+        }
         copying::copy(connection, &self.options, &tables, offset, chunks, &*self.context.log).await?;
         Ok(tables)
+    }
+
+    /// Notes how the tables are stored whose copy begins with the connection's snapshot.
+    async fn note_storage(
+        &self,
+        connection: &mut Connection,
+        tables: &[SourceTable],
+        offset: &mut Offset,
+    ) -> Result<()> {
+        for (progress, mut storage) in offset.tables.iter_mut().zip(files::find(connection, tables).await?) {
+            if !progress.is_copied && progress.ranges.is_empty() {
+                files::note_rows(connection, &mut storage).await?;
+                if self.options.gaps != OnGap::Ignore
+                    && storage.files.iter().any(|file| file.node.is_none() && file.has_had_rows)
+                {
+                    let message =
+                        format!("a partition of {} is UNLOGGED, so its changes are not logged", progress.name);
+                    return Err(Error::unusable(
+                        message,
+                        "run ALTER TABLE … SET LOGGED on it, or set gaps = \"ignore\"",
+                    ));
+                }
+                progress.storage = Some(Storage { rows: Some(0), ..storage });
+            }
+        }
+        Ok(())
+    }
+
+    async fn retract(&self, retracting: Retracting<'_>, log: &Log, end: Lsn) -> Result<()> {
+        self.context.log.line("taking back the rows that have changed since the snapshot was interrupted");
+        let mut replication = self.connect(Mode::Replication).await?;
+        // The slot is still where the first attempt has begun, also if no checkpoint has that position.
+        let timeout = slot::start(&mut replication, &Log { lsn: Lsn::default(), ..log.clone() }).await?;
+        let (input, output) = replication.into_parts();
+        let unconfirmed = Status::default();
+        tokio::select! {
+            biased;
+            ended = retracting.run(input, &unconfirmed, end) => ended,
+            ended = unconfirmed.send(output, timeout) => ended,
+        }
     }
 
     /// Looks up the tables, and fits the offset's list of them to the options.
@@ -179,6 +250,7 @@ impl Reading {
                 order: 0,
                 ranges: Vec::new(),
                 is_copied,
+                storage: None,
             });
         };
         match &offset.log {

@@ -23,6 +23,10 @@ const SLOT: &str = "\
     SELECT confirmed_flush_lsn, plugin = 'pgoutput' AND database = current_database(), wal_status = 'lost', active \
     FROM pg_replication_slots WHERE slot_name = $1";
 
+/// A warning may be all that shows missing changes.
+const BEFORE_START: &str =
+    "SET client_min_messages = warning; SELECT setting FROM pg_settings WHERE name = 'wal_sender_timeout'";
+
 pub async fn check_server(connection: &mut Connection) -> Result<()> {
     let row = connection.query_one("SELECT current_setting('wal_level') = 'logical', pg_is_in_recovery()", &[]).await?;
     if !row.is(0) {
@@ -130,8 +134,9 @@ async fn end_of_timeline(replication: &mut Connection, current: u32, earlier: u3
     Ok(end.unwrap_or_default())
 }
 
-/// Starts the stream of changes.
-pub async fn start(replication: &mut Connection, log: &Log) -> Result<()> {
+/// Starts the stream of changes. Returns the server's `wal_sender_timeout`.
+pub async fn start(replication: &mut Connection, log: &Log) -> Result<Duration> {
+    let timeout_ms = replication.execute(BEFORE_START).await?.first().map(|row| row.get(0)).transpose()?;
     // The replication commands know only plain string literals.
     let publications = identifier(&log.publication).replace('\'', "''");
     let (slot, lsn) = (identifier(&log.slot), log.lsn);
@@ -141,7 +146,7 @@ pub async fn start(replication: &mut Connection, log: &Log) -> Result<()> {
     loop {
         match replication.start_replication(&command).await {
             Err(error) if error.has_code("55006") && Instant::now() < deadline => sleep(RELEASE_PAUSE).await,
-            started => return started,
+            started => return started.map(|()| Duration::from_millis(timeout_ms.unwrap_or(0))),
         }
     }
 }

@@ -45,6 +45,9 @@ pub struct Selection {
     /// A condition in SQL.
     pub row_filter: Option<String>,
     pub membership: Membership,
+    /// Whether the publication has the table by its name, and whether it has all kinds of changes.
+    pub is_named: bool,
+    pub has_all_changes: bool,
 }
 
 pub struct SourceTable {

@@ -3,6 +3,7 @@
 mod access;
 mod changes;
 mod drivers;
+mod gaps;
 mod lookups;
 mod random_changes;
 mod sinks;

@@ -56,6 +56,12 @@ impl Chain {
         }
     }
 
+    /// Returns whether a native source has emitted only a part of a transaction.
+    pub(crate) fn is_within_transaction(&self, node: NodeId) -> bool {
+        let segment = self.places.get(&node).and_then(|place| self.segments.get(*place));
+        matches!(segment, Some(Segment::Source(source)) if source.reader.is_within_transaction())
+    }
+
     /// Adds the backlog of a native source to the task's metrics.
     pub(crate) fn watch_backlog(&self, node: NodeId) {
         if let Some(Segment::Source(source)) = self.places.get(&node).and_then(|place| self.segments.get(*place))

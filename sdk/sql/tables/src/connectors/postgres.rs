@@ -23,6 +23,7 @@ const CDC: &[Mapping<'_>] = &[
     ("debezium.publication.name", "publication", Kind::Text),
     ("scan.lsn-commit.checkpoints-num-delay", "retained-checkpoints", Kind::Number),
     ("scan.schema-changes", "schema-changes", Kind::Choice(&["follow", "fail"])),
+    ("scan.gaps", "gaps", Kind::Choice(&["fail", "ignore"])),
 ];
 
 const CDC_IGNORED: &[&str] = &[

@@ -1,0 +1,132 @@
+//! The tables as the replication stream has last described them.
+
+use std::collections::{HashMap, HashSet};
+
+use super::events::Events;
+use super::options::Options;
+use super::pgoutput::{RelationColumn, Tuple, Value};
+use super::source_table::{SourceTable, columns_hash};
+use crate::client::Session;
+use crate::error::{Error, Result};
+use crate::to_json::Member;
+use crate::types::Kinds;
+
+pub struct Relation {
+    /// The position in the lists of tables.
+    pub at: usize,
+    pub names: Vec<String>,
+    /// The positions of the key's columns.
+    pub key: Vec<usize>,
+    pub hash: u64,
+    pub events: Events,
+}
+
+/// A description of a table or a partition.
+#[derive(Clone, Copy)]
+struct Described {
+    oid: u32,
+    is_full: bool,
+}
+
+pub struct Relations<'a> {
+    options: &'a Options,
+    tables: &'a [SourceTable],
+    kinds: Kinds,
+    /// Only the tables that the source reads. The publication may have others.
+    known: HashMap<u32, Relation>,
+    /// The last two descriptions since a change. Before a partition's first change, they are its table's and its own.
+    recent: [Option<Described>; 2],
+    /// The tables with whole old rows, and a partition that logs only keys. The server passes these off as whole rows with nulls.
+    doubtful: HashSet<u32>,
+}
+
+impl<'a> Relations<'a> {
+    pub fn new(options: &'a Options, tables: &'a [SourceTable]) -> Self {
+        Self {
+            options,
+            tables,
+            kinds: Kinds::default(),
+            known: HashMap::new(),
+            recent: [None; 2],
+            doubtful: HashSet::new(),
+        }
+    }
+
+    pub async fn describe(
+        &mut self,
+        session: &mut Session,
+        oid: u32,
+        is_full: bool,
+        columns: &[RelationColumn<'_>],
+    ) -> Result<()> {
+        self.recent = [self.recent[1], Some(Described { oid, is_full })];
+        let Some(at) = self.tables.iter().position(|table| table.table.oid == oid) else { return Ok(()) };
+        let table = &self.tables[at];
+        let mut members = Vec::new();
+        for column in columns {
+            let kind = self.kinds.of(session.connection().await?, column.type_oid).await?;
+            members.push(Member::new(column.name, kind, self.options.row_type.as_ref()));
+        }
+        let names: Vec<String> = columns.iter().map(|column| column.name.to_owned()).collect();
+        let added = table.added_columns(session, &names, self.options).await?;
+        let key = table.key.iter().filter_map(|key| columns.iter().position(|column| column.name == key.name));
+        let relation = Relation {
+            at,
+            names,
+            key: key.collect(),
+            hash: columns_hash(columns.iter().map(|column| (column.name, column.type_oid, column.type_modifier))),
+            events: Events::new(&self.options.url.database, &table.table.name, members, added),
+        };
+        self.known.insert(oid, relation);
+        Ok(())
+    }
+
+    /// Has to be called for each change, with its table if it is one of a row. Returns its partition, if that was just described.
+    pub fn take_partition(&mut self, table: Option<u32>) -> Option<u32> {
+        let [Some(root), Some(partition)] = std::mem::take(&mut self.recent) else { return None };
+        if table != Some(root.oid) || root.oid == partition.oid {
+            return None;
+        }
+        self.doubtful.extend((root.is_full && !partition.is_full).then_some(root.oid));
+        Some(partition.oid)
+    }
+
+    pub fn get(&self, oid: u32) -> Option<&Relation> {
+        self.known.get(&oid)
+    }
+
+    /// Returns the table of a change. Marks what the old row lacks, and fills in what the new one does.
+    pub fn complete<'v>(
+        &self,
+        oid: u32,
+        old: &mut Option<Tuple<'v>>,
+        new: &mut Option<Tuple<'v>>,
+    ) -> Option<&Relation> {
+        let relation = self.get(oid)?;
+        if self.doubtful.contains(&oid)
+            && let Some(old) = old
+            && (0..).zip(&*old).all(|(at, value)| *value == Value::Null || relation.key.contains(&at))
+        {
+            old.iter_mut().filter(|value| **value == Value::Null).for_each(|value| *value = Value::NotSent);
+        }
+        for (new, old) in new.iter_mut().flatten().zip(old.iter().flatten()) {
+            if *new == Value::Unchanged && matches!(old, Value::Text(_)) {
+                *new = *old;
+            }
+        }
+        Some(relation)
+    }
+}
+
+impl Relation {
+    /// Returns whether the old row of an update or a delete is whole, and fails if the options ask for that in vain.
+    pub fn check_whole(&self, old: Option<&[Value<'_>]>, options: &Options) -> Result<bool> {
+        let is_whole = old.is_some_and(|old| !old.contains(&Value::NotSent));
+        if options.full_rows && !is_whole {
+            let remedy = "set \"full-rows\" to false until the job is past these changes. In SQL, start a new job";
+            let name = &self.events.name;
+            return Err(Error::unusable(format!("{name} was changed while its replica identity was not FULL"), remedy));
+        }
+        Ok(is_whole)
+    }
+}

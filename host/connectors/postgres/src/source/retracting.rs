@@ -1,0 +1,98 @@
+//! Takes back what an interrupted attempt may have sent of rows that have changed since. A sink that is not exactly-once has
+//! kept those, and the next snapshot would say nothing of a row that is gone.
+//!
+//! This runs before the rest of a table is copied, and changes nothing for an operator that has never seen such a row: a whole
+//! old row is created and then deleted, and a key alone serves only operators that go by keys.
+
+use super::chunks::Chunks;
+use super::events::{Events, Operation, Origin};
+use super::offset::{Lsn, Offset};
+use super::options::{OnGap, Options};
+use super::overlap::Overlap;
+use super::pgoutput::{self, Change, Frame, Transaction, Value};
+use super::relations::Relations;
+use super::source_table::SourceTable;
+use super::status::Status;
+use crate::client::{Input, Session};
+use crate::error::{Error, Result};
+
+pub struct Retracting<'a> {
+    pub options: &'a Options,
+    pub session: Session,
+    pub tables: &'a [SourceTable],
+    /// It does not move, so another attempt does all of this again.
+    pub offset: &'a Offset,
+    pub chunks: &'a mut Chunks,
+}
+
+impl Retracting<'_> {
+    /// Reads the changes before a place.
+    pub async fn run(mut self, mut input: Input, status: &Status, end: Lsn) -> Result<()> {
+        if self.options.gaps == OnGap::Copy {
+            // No checkpoint may know how these were stored, so a gap would go unnoticed.
+            for table in self.offset.tables.iter().filter(|table| !table.is_copied && table.ranges.is_empty()) {
+                let events = Events::new(&self.options.url.database, &table.name, Vec::new(), Vec::new());
+                self.chunks.push(&events, Operation::Truncate, (None, None), Origin::of_snapshot(end))?;
+            }
+        }
+        let mut relations = Relations::new(self.options, self.tables);
+        let mut open = None;
+        loop {
+            let message = input.next().await?;
+            if message.tag != b'd' {
+                return Err(std::io::Error::other("the server has ended the replication").into());
+            }
+            match pgoutput::decode(&message.body)? {
+                Frame::Keepalive(lsn) if lsn >= end && open.is_none() => return Ok(()),
+                Frame::Begin(transaction) if transaction.committed_at >= end => return Ok(()),
+                Frame::Begin(transaction) => open = Some(transaction),
+                Frame::Commit(lsn) => {
+                    open = None;
+                    status.received(lsn);
+                }
+                Frame::Relation { oid, is_full, columns } => {
+                    relations.describe(&mut self.session, oid, is_full, &columns).await?;
+                }
+                Frame::Change(change) => {
+                    relations.take_partition(change.table_of_row());
+                    self.retract(&relations, open.ok_or(Error::Protocol("a change has no transaction"))?, change)
+                        .await?;
+                }
+                Frame::Keepalive(_) | Frame::Other => {}
+            }
+            if self.chunks.is_full() {
+                self.chunks.send(self.offset, false).await?;
+            }
+            // Otherwise no status would be sent while there is a backlog.
+            tokio::task::consume_budget().await;
+        }
+    }
+
+    async fn retract(&mut self, relations: &Relations<'_>, transaction: Transaction, change: Change<'_>) -> Result<()> {
+        let Offset { tables: progress, snapshots, .. } = self.offset;
+        let (oid, mut old, mut new) = match change {
+            Change::Row { is_insert: true, .. } => return Ok(()),
+            Change::Row { oid, old, new, .. } => (oid, old, new),
+            // If a part of the table is copied, the stream passes the truncate on later.
+            Change::Truncate(oids) => {
+                let is_empty = |at: usize| !progress[at].is_copied && progress[at].ranges.is_empty();
+                let mut emptied = oids.iter().filter_map(|oid| relations.get(*oid)).filter(|it| is_empty(it.at));
+                return emptied.try_for_each(|it| {
+                    self.chunks.push(&it.events, Operation::Truncate, (None, None), transaction.into())
+                });
+            }
+        };
+        let Some(relation) = relations.complete(oid, &mut old, &mut new) else { return Ok(()) };
+        let only_key = |(at, value)| if relation.key.contains(&at) { value } else { Value::NotSent };
+        let old = old.unwrap_or_else(|| new.into_iter().flatten().enumerate().map(only_key).collect());
+        let overlap =
+            Overlap { table: &self.tables[relation.at], progress: &progress[relation.at], snapshots, transaction };
+        if !overlap.is_uncopied(&mut self.session, &relation.names, &old).await? {
+            return Ok(());
+        }
+        if relation.check_whole(Some(&old), self.options)? {
+            self.chunks.push(&relation.events, Operation::Create, (None, Some(&old)), transaction.into())?;
+        }
+        self.chunks.push(&relation.events, Operation::Delete, (Some(&old), None), transaction.into())
+    }
+}

@@ -1,0 +1,292 @@
+//! A database's owner changes tables in ways that send no rows, while a mirror fails at random places. `MILLRACE_SEED=N` repeats
+//! the plan.
+
+use std::hash::{BuildHasher, RandomState};
+
+use anyhow::{Result, ensure};
+use bytes::Bytes;
+use millrace_test_servers::{PostgresServer, Psql};
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::drivers::{PATIENCE, Reading, Writing, error, on, server, until};
+
+/// `@` is the name of a case's table. Only a wide one has a table for large values.
+const PLAIN: &str =
+    "CREATE TABLE @ (k int PRIMARY KEY, v int); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
+const WIDE: &str =
+    "CREATE TABLE @ (k int PRIMARY KEY, v int, t text); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
+const PARTED: &str = "CREATE TABLE @ (k int PRIMARY KEY, v int) PARTITION BY RANGE (k);
+    CREATE TABLE @_a PARTITION OF @ FOR VALUES FROM (0) TO (20); CREATE TABLE @_b PARTITION OF @ FOR VALUES FROM (20) TO (100);
+    CREATE TABLE @_empty PARTITION OF @ FOR VALUES FROM (100) TO (200); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
+
+const BULK_LOAD: &str = "ALTER TABLE @ SET UNLOGGED; INSERT INTO @ VALUES (50, 1); ALTER TABLE @ SET LOGGED";
+const NEW: &str = "CREATE TABLE @_new (LIKE @ INCLUDING ALL)";
+const ATTACH: &str = "ALTER TABLE @ ATTACH PARTITION @_new FOR VALUES FROM (200) TO (300)";
+const CREATE_PARTITION: &str =
+    "CREATE TABLE @_new PARTITION OF @ FOR VALUES FROM (200) TO (300); INSERT INTO @ VALUES (200, 1)";
+
+/// A table, what its owner does, and whether that leaves a gap.
+const CASES: &[(&str, &[&str], bool)] = &[
+    (PLAIN, &["BEGIN", BULK_LOAD, "COMMIT", "INSERT INTO @ VALUES (51, 1)"], true),
+    (WIDE, &["BEGIN", BULK_LOAD, "COMMIT", "VACUUM FULL @"], true),
+    (PLAIN, &["BEGIN; TRUNCATE @", BULK_LOAD, "INSERT INTO @ VALUES (51, 1); COMMIT"], true),
+    (PLAIN, &["BEGIN; ALTER TABLE @ SET UNLOGGED; DELETE FROM @; ALTER TABLE @ SET LOGGED; COMMIT"], true),
+    (WIDE, &["ALTER TABLE @ ALTER v TYPE int USING v * 2"], true),
+    (PARTED, &["ALTER TABLE @ ALTER v TYPE int USING v * 2"], true),
+    (PARTED, &["TRUNCATE @_a"], true),
+    (PARTED, &["TRUNCATE @_a; ANALYZE @_a"], true),
+    (PARTED, &["TRUNCATE @_a; INSERT INTO @ VALUES (1, 7)"], true),
+    (PARTED, &["TRUNCATE @; INSERT INTO @ VALUES (1, 7), (21, 7); TRUNCATE @_a"], true),
+    (PARTED, &["INSERT INTO @ VALUES (100, 1); TRUNCATE @_empty"], true),
+    (PARTED, &["DROP TABLE @_a"], true),
+    (PARTED, &["ALTER TABLE @ DETACH PARTITION @_b"], true),
+    (PARTED, &[CREATE_PARTITION, "DROP TABLE @_new"], true),
+    (PARTED, &[CREATE_PARTITION, "TRUNCATE @_new"], true),
+    (
+        PARTED,
+        &["BEGIN", NEW, "INSERT INTO @_new VALUES (201, 1)", ATTACH, "COMMIT; INSERT INTO @ VALUES (200, 1)"],
+        true,
+    ),
+    (PARTED, &["BEGIN; ALTER TABLE @_a SET UNLOGGED; UPDATE @_a SET v = 0; ALTER TABLE @_a SET LOGGED; COMMIT"], true),
+    (
+        PARTED,
+        &[
+            "ALTER TABLE @ DETACH PARTITION @_a; UPDATE @_a SET v = 0; ALTER TABLE @ ATTACH PARTITION @_a FOR VALUES FROM (0) TO (20)",
+        ],
+        true,
+    ),
+    (PARTED, &["TRUNCATE @_a", "VACUUM FULL @_a"], true),
+    (
+        PARTED,
+        &[
+            "BEGIN",
+            NEW,
+            "SAVEPOINT s; INSERT INTO @_new VALUES (201, 1); RELEASE s",
+            ATTACH,
+            "COMMIT; INSERT INTO @ VALUES (200, 1)",
+        ],
+        true,
+    ),
+    (PARTED, &[NEW, "INSERT INTO @_new SELECT k + 200, v FROM @_a; BEGIN; DROP TABLE @_a", ATTACH, "COMMIT"], true),
+    (
+        PLAIN,
+        &[
+            "TRUNCATE @; INSERT INTO @ VALUES (1, 1); ALTER TABLE @ ALTER v TYPE int USING 5; ALTER TABLE @ ALTER v SET NOT NULL",
+        ],
+        true,
+    ),
+    (PARTED, &["DELETE FROM @ WHERE k < 20", "DROP TABLE @_a"], false),
+    (PARTED, &["DELETE FROM @ WHERE k < 20", "VACUUM (FULL, ANALYZE) @"], false),
+    (PARTED, &["TRUNCATE @", "DROP TABLE @_a"], false),
+    (PLAIN, &["VACUUM FULL @", "CLUSTER @ USING @_pkey"], false),
+    (PLAIN, &["DELETE FROM @", "VACUUM FULL @"], false),
+    (WIDE, &["UPDATE @ SET v = 0", "VACUUM FULL @"], false),
+    (PLAIN, &["TRUNCATE @; INSERT INTO @ VALUES (1, 7), (2, 7); DELETE FROM @ WHERE k = 2"], false),
+    (PARTED, &["VACUUM FULL @"], false),
+    (PARTED, &["TRUNCATE @; INSERT INTO @ VALUES (1, 7)"], false),
+    (PARTED, &["TRUNCATE @_empty", "DROP TABLE @_empty"], false),
+    (PARTED, &["BEGIN", CREATE_PARTITION, "COMMIT"], false),
+    (PARTED, &[NEW, ATTACH, "INSERT INTO @ VALUES (200, 1)"], false),
+];
+
+const SETUP: &str = "CREATE TABLE last (k int PRIMARY KEY, v int); INSERT INTO last VALUES (1, 1);
+    CREATE PUBLICATION everything FOR ALL TABLES WITH (publish_via_partition_root = true)";
+
+struct Mirror {
+    reading: Reading,
+    writing: Writing,
+    sink: Value,
+    checkpoint: (Vec<u8>, Vec<Bytes>),
+}
+
+impl Mirror {
+    async fn copy(&mut self) -> Result<()> {
+        let events = self.reading.next_texts().await?;
+        self.writing.write(&events).await
+    }
+
+    async fn checkpoint(&mut self) -> Result<()> {
+        let committables = self.writing.prepare().await?;
+        self.writing.sink.commit(&committables).await?;
+        self.checkpoint = (self.reading.checkpoint(), committables);
+        Ok(())
+    }
+
+    async fn fail(&mut self) -> Result<()> {
+        self.reading.context.attempt += 1;
+        self.reading.restore(&self.checkpoint.0)?;
+        self.writing = Writing::open(&self.sink, &self.checkpoint.1).await?;
+        Ok(())
+    }
+
+    /// Copies until a condition holds.
+    async fn until(&mut self, from: &mut Psql, mut holds: impl FnMut(&Self, &mut Psql) -> Result<bool>) -> Result<()> {
+        let deadline = Instant::now() + PATIENCE;
+        while !holds(self, from)? {
+            ensure!(Instant::now() < deadline, "the mirror does not catch up:\n{}", self.reading.log.text());
+            // The log has to move, or the source would have nothing to say.
+            from.run("SELECT pg_logical_emit_message(true, '', ''), pg_sleep(0.01)")?;
+            self.copy().await?;
+            self.checkpoint().await?;
+        }
+        Ok(())
+    }
+}
+
+/// Creates both databases with a table for each definition, and returns sessions, the mirror and the tables' names.
+async fn start(
+    server: &PostgresServer,
+    seed: u64,
+    tables: &[&str],
+    guarantee: &str,
+) -> Result<([Psql; 2], Mirror, Vec<String>)> {
+    let (from, to) = (format!("from_{seed}"), format!("to_{seed}"));
+    server
+        .psql("postgres")?
+        .run(&format!("CREATE DATABASE {from}; CREATE DATABASE {to}; CREATE USER {from} REPLICATION"))?;
+    let [mut source, mut copy] = [server.psql(&from)?, server.psql(&to)?];
+    let mut names: Vec<_> = (0..tables.len()).map(|number| format!("t{number}")).collect();
+    for (name, table) in names.iter().zip(tables) {
+        source.run(&table.replace('@', name))?;
+        copy.run(&format!("CREATE TABLE {name} (k int PRIMARY KEY, v int, t text)"))?;
+    }
+    names.push("last".to_owned());
+    source.run(&format!("{SETUP}; GRANT SELECT ON {} TO {from}", names.join(", ")))?;
+    copy.run("CREATE TABLE last (k int PRIMARY KEY, v int)")?;
+    // This user has only the rights that the manual lists.
+    let url = server.url(&from).replace("://test@", &format!("://{from}@"));
+    ensure!(url != server.url(&from));
+    let mut reading =
+        Reading::start(json!({ "url": url, "tables": names, "publication": "everything", "gaps": "copy" }))?;
+    reading.context.has_at_least_once_sink = guarantee == "at-least-once";
+    reading.restore(&[])?;
+    let sink = json!({ "url": server.url(&to), "format": "debezium-json", "guarantee": guarantee });
+    let mirror = Mirror { reading, writing: Writing::open(&sink, &[]).await?, sink, checkpoint: Default::default() };
+    Ok(([source, copy], mirror, names))
+}
+
+fn are_equal(from: &mut Psql, to: &mut Psql, tables: &[String]) -> Result<bool> {
+    let rows = tables
+        .iter()
+        .map(|table| format!("SELECT '{table}', k, v FROM {table}"))
+        .collect::<Vec<_>>()
+        .join(" UNION ALL ");
+    Ok(from.run(&format!("{rows} ORDER BY 1, 2"))? == to.run(&format!("{rows} ORDER BY 1, 2"))?)
+}
+
+fn act(from: &mut Psql, table: &str, statements: &[&str]) -> Result<()> {
+    statements.iter().try_for_each(|sql| from.run(&sql.replace('@', table)).map(drop))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn each_gap_is_copied_again_and_maintenance_is_none() -> Result<()> {
+    let server = PostgresServer::start(&["autovacuum=off"])?;
+    let tables: Vec<_> = CASES.iter().map(|(table, ..)| *table).collect();
+    let ([mut from, mut to], mut mirror, names) = start(&server, 0, &tables, "exactly-once").await?;
+    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await?;
+    CASES.iter().zip(&names).try_for_each(|((_, statements, _), name)| act(&mut from, name, statements))?;
+    // The look that finds this gap has seen all the others.
+    from.run("ALTER TABLE last ALTER v TYPE int USING 2")?;
+    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await?;
+    let log = mirror.reading.log.text();
+    for ((_, statements, is_gap), name) in CASES.iter().zip(&names) {
+        assert_eq!(
+            log.contains(&format!("public.{name} has changed without")),
+            *is_gap,
+            "{name}: {statements:?}\n{log}"
+        );
+    }
+    Ok(())
+}
+
+async fn round(server: &PostgresServer, seed: u64) -> Result<()> {
+    let rng = &mut StdRng::seed_from_u64(seed);
+    let eligible: Vec<_> = CASES.iter().filter(|(.., is_gap)| seed % 4 >= 2 || !is_gap).collect();
+    let cases: Vec<_> = eligible.sample(rng, 4).copied().collect();
+    let tables: Vec<_> = cases.iter().map(|(table, ..)| *table).collect();
+    let guarantee = ["at-least-once", "exactly-once"][seed as usize % 2];
+    let ([mut from, mut to], mut mirror, names) = start(server, seed, &tables, guarantee).await?;
+    if cases.iter().all(|(.., is_gap)| !is_gap) {
+        mirror.reading.options["gaps"] = json!("ignore");
+        mirror.reading.restore(&[])?;
+    }
+    mirror.reading.bytes = rng.random_range(200..3_000);
+    let steps: Vec<_> = cases.iter().map(|_| rng.random_range(0..30)).collect();
+    for step in 0..30 {
+        for (((_, statements, _), name), _) in cases.iter().zip(&names).zip(&steps).filter(|(_, due)| **due == step) {
+            // The owner may have to wait for a snapshot.
+            let (mut owner, name, statements) = (server.psql(&format!("from_{seed}"))?, name.clone(), *statements);
+            let acting = tokio::task::spawn_blocking(move || act(&mut owner, &name, statements));
+            while !acting.is_finished() {
+                from.run("SELECT pg_logical_emit_message(true, '', '')")?;
+                mirror.copy().await?;
+            }
+            acting.await??;
+        }
+        from.run("SELECT pg_logical_emit_message(true, '', '')")?;
+        mirror.copy().await?;
+        if rng.random_bool(0.3) {
+            mirror.checkpoint().await?;
+        }
+        // These come between the rows that an attempt has sent and the snapshot of the next one.
+        for name in &names[..cases.len()] {
+            let key = rng.random_range(3..20);
+            from.run(&format!(
+                "DELETE FROM {name} WHERE k = {key}; UPDATE {name} SET v = {step} WHERE k = {key} + 10"
+            ))?;
+        }
+        if rng.random_bool(0.15) || step == 2 {
+            mirror.fail().await?;
+        }
+    }
+    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await?;
+    drop(mirror);
+    until(&mut from, "SELECT bool_and(NOT active) FROM pg_replication_slots", async || Ok(())).await?;
+    from.run("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots").map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_mirror_ends_equal_with_both_guarantees_whatever_the_owner_does_between_failures() -> Result<()> {
+    let server = PostgresServer::start(&[])?;
+    let first = std::env::var("MILLRACE_SEED")
+        .map_or(Ok(RandomState::new().hash_one(0) % 1_000_000_000), |seed| seed.parse())?;
+    for seed in (first..).take(if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 40 } else { 2 }) {
+        round(&server, seed).await.map_err(|error| error.context(format!("MILLRACE_SEED={seed}")))?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_gap_stops_each_attempt_and_so_does_a_publication_that_is_younger_than_its_slot() -> Result<()> {
+    let (server, mut psql) = server(&[], &PARTED.replace('@', "t"))?;
+    let mut reading = Reading::start(on(&server, json!({ "tables": ["t"] })))?;
+    reading.events(30).await?;
+    psql.run("TRUNCATE t_a")?;
+    for _ in 0..2 {
+        assert!(
+            error(reading.events(1).await).contains("public.t has changed without sending its rows: t_a was emptied")
+        );
+        reading.restore(&reading.offset.clone())?;
+    }
+    reading.options["gaps"] = json!("ignore");
+    reading.restore(&reading.offset.clone())?;
+    while !reading.log.text().contains("t_a was emptied") {
+        reading.next_texts().await?;
+    }
+    drop(reading);
+
+    psql.run("CREATE TABLE u (k int PRIMARY KEY); CREATE PUBLICATION p; SELECT FROM pg_create_logical_replication_slot('old', 'pgoutput')")?;
+    psql.run("INSERT INTO u VALUES (1); ALTER PUBLICATION p ADD TABLE u")?;
+    for (publication, expected) in
+        [(json!("p"), "from before it was published"), (Value::Null, "publication \"millrace_")]
+    {
+        let options = json!({ "tables": ["u"], "slot": "old", "snapshot": "never", "publication": publication });
+        let failure = error(Reading::start(on(&server, options))?.events(1).await);
+        assert!(failure.contains(expected), "{failure}");
+    }
+    Ok(())
+}
