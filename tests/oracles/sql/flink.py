@@ -33,14 +33,15 @@ class Flink:
     """
 
     def __init__(self, folder: Path, sources: list[Path], options: list[str], port: int) -> None:
-        folder.mkdir(parents=True, exist_ok=True)
+        # Flink unpacks a jar there, which must not be on the class path of the next start.
+        (folder / "tmp").mkdir(parents=True, exist_ok=True)
         path = f"{folder}:{libraries()}/*:{folder}/*"
         compiler = ["javac", *(f"-J{option}" for option in QUICK), "-proc:none", "-encoding", "UTF-8"]
         subprocess.run([*compiler, "-cp", path, "-d", folder, *sources], check=True)
         (folder / "log4j2.properties").write_text("rootLogger.level = OFF\n")
         command = ["java", *options, *(f"--add-opens=java.base/java.{name}=ALL-UNNAMED" for name in OPENED)]
         command += ["-Dfile.encoding=UTF-8", "-Duser.timezone=UTC", "-Duser.language=en", "-Duser.country=US"]
-        command += [f"-Djava.io.tmpdir={folder}", f"-Dlog4j.configurationFile={folder}/log4j2.properties"]
+        command += [f"-Djava.io.tmpdir={folder}/tmp", f"-Dlog4j.configurationFile={folder}/log4j2.properties"]
         command += [f"-Doracle.port={port}", "-cp", path, sources[0].stem]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
