@@ -24,8 +24,10 @@ IN_A_SMALL_SANDBOX = [
     (400_000, "SELECT COUNT(*), SUM(n) FROM (SELECT COUNT(DISTINCT pad) AS n FROM t GROUP BY v % 50000)"),
     (
         300_000,
-        "SELECT COUNT(*), SUM(v + CHAR_LENGTH(pad)) FROM "
-        "(SELECT * FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY i % 1500 ORDER BY v, i) <= 100)",
+        (
+            "SELECT COUNT(*), SUM(v + CHAR_LENGTH(pad)) FROM "
+            "(SELECT * FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY i % 1500 ORDER BY v, i) <= 100)"
+        ),
     ),
     (
         3_000,
@@ -33,8 +35,10 @@ IN_A_SMALL_SANDBOX = [
     ),
     (
         300_000,
-        "SELECT COUNT(*), SUM(CHAR_LENGTH(b.pad)) FROM (SELECT * FROM t WHERE i < 4) a "
-        "JOIN t FOR SYSTEM_TIME AS OF a.arrived b ON a.i = b.zero",
+        (
+            "SELECT COUNT(*), SUM(CHAR_LENGTH(b.pad)) FROM (SELECT * FROM t WHERE i < 4) a "
+            "JOIN t FOR SYSTEM_TIME AS OF a.arrived b ON a.i = b.zero"
+        ),
     ),
 ]
 
