@@ -190,7 +190,8 @@ impl<'a> Changes<'a> {
             Change::Truncate(oids) => oids,
         };
         for at in oids.iter().filter_map(|oid| Some(self.relations.get(*oid)?.at)) {
-            let (progress, snapshots) = (&self.offset.tables[at], &self.offset.snapshots);
+            let progress = &self.offset.tables[at];
+            let snapshots = &self.offset.snapshots;
             if !(Overlap { table: &self.tables[at], progress, snapshots, transaction }).had_all() {
                 self.gaps.note((at, &mut self.offset.tables[at]), transaction, change, partition);
             }

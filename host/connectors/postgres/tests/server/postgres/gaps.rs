@@ -144,7 +144,8 @@ async fn start(
     tables: &[&str],
     guarantee: &str,
 ) -> Result<([Psql; 2], Mirror, Vec<String>)> {
-    let (from, to) = (format!("from_{seed}"), format!("to_{seed}"));
+    let from = format!("from_{seed}");
+    let to = format!("to_{seed}");
     server
         .psql("postgres")?
         .run(&format!("CREATE DATABASE {from}; CREATE DATABASE {to}; CREATE USER {from} REPLICATION"))?;
@@ -219,7 +220,9 @@ async fn round(server: &PostgresServer, seed: u64) -> Result<()> {
     for step in 0..30 {
         for (((_, statements, _), name), _) in cases.iter().zip(&names).zip(&steps).filter(|(_, due)| **due == step) {
             // The owner may have to wait for a snapshot.
-            let (mut owner, name, statements) = (server.psql(&format!("from_{seed}"))?, name.clone(), *statements);
+            let mut owner = server.psql(&format!("from_{seed}"))?;
+            let name = name.clone();
+            let statements = *statements;
             let acting = tokio::task::spawn_blocking(move || act(&mut owner, &name, statements));
             while !acting.is_finished() {
                 from.run("SELECT pg_logical_emit_message(true, '', '')")?;
