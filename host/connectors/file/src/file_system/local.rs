@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
+use std::num::NonZeroU64;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,6 +16,9 @@ use tokio::runtime::Handle;
 use super::interface::{FileSystem, Found, Input, Staged, Upload};
 use super::listing::{Need, check_paths, is_missing, list_files};
 use super::stamp::{FileStamp, age_ms};
+
+/// An open file goes to the disk in pieces of this size, in bytes.
+const WRITE_BACK_BYTES: u64 = 4 * 1024 * 1024;
 
 /// Time without writes after which a file counts as complete, in milliseconds.
 const FRESH_MS: i64 = 2_000;
@@ -208,9 +212,17 @@ impl Upload for LocalUpload {
             let call = LeaderCall::ReserveFileBytes { bytes: stored_bytes(bytes.len() as u64) };
             self.local.runtime.block_on(leader.call(call))?;
         }
+        let before = self.staged.bytes / WRITE_BACK_BYTES;
         self.staged.bytes += bytes.len() as u64;
+        let passed = NonZeroU64::new((self.staged.bytes / WRITE_BACK_BYTES - before) * WRITE_BACK_BYTES);
         let (path, file) = self.file()?;
-        file.write_all(bytes).map_err(ConnectorError::io("write", path))
+        file.write_all(bytes).map_err(ConnectorError::io("write", path))?;
+        // This advice has Linux begin to write, so that a checkpoint does not wait for the whole file.
+        if passed.is_some() {
+            let _only_advice =
+                rustix::fs::fadvise(&*file, before * WRITE_BACK_BYTES, passed, rustix::fs::Advice::DontNeed);
+        }
+        Ok(())
     }
 
     fn held_bytes(&self) -> usize {
