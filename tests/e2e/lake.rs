@@ -12,3 +12,4 @@ mod matrix;
 mod refusals;
 mod tenants;
 mod typed_rows;
+mod upserts;

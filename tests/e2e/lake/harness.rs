@@ -151,9 +151,9 @@ pub fn source(options: &Value) -> Result<Box<dyn SourceConnector>> {
     parse(CONNECTORS.sources, "file", options)
 }
 
-/// Returns the sink `iceberg` if the options have a table, and otherwise the sink `file`.
+/// Returns the sink `iceberg` if the options have a catalog, and otherwise the sink `file`.
 pub fn sink(options: &Value) -> Result<Box<dyn SinkConnector>> {
-    match options["table"].is_null() {
+    match options["catalog"].is_null() {
         true => parse(CONNECTORS.sinks, "file", options),
         false => parse(millrace_connector_iceberg::CONNECTORS.sinks, "iceberg", options),
     }

@@ -46,6 +46,17 @@ def ids(name):
     return sorted(catalog().load_table(name).scan(selected_fields=["id"]).to_arrow()["id"].to_pylist())
 
 
+def lines(name):
+    """Returns the sorted rows as text, on which both readers have to agree."""
+    table = catalog().load_table(name)
+    first, second = (
+        sorted(" ".join(map(str, row.values())) for row in rows.to_pylist())
+        for rows in [table.scan().to_arrow(), duck().sql(f"FROM lake.{name}").to_arrow_table()]
+    )
+    assert first == second, (first, second)
+    return first
+
+
 def snapshots(name):
     return len(catalog().load_table(name).snapshots())
 

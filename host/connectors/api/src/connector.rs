@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_graph::Format;
 
+use crate::change_events::{Description, Source};
 use crate::{AsyncFunction, AsyncSettings, ConnectorError, Reach, Sink, SinkContext, SourceContext, SourceReader};
 
 /// The order in which the splits of a source are read.
@@ -134,12 +135,23 @@ pub trait SourceConnector: Send + Sync {
         self.splits(seen, readers, reach).await
     }
 
+    /// Removes what the options name on the server, and what only this source's checkpoints need. Returns a line for each thing.
+    ///
+    /// # Errors
+    /// If something is in use, or cannot be removed.
+    async fn remove(&self, _reach: &Reach) -> Result<Vec<String>, ConnectorError> {
+        Ok(Vec::new())
+    }
+
     /// Creates a reader of splits. Does no IO before the first poll.
     ///
     /// # Errors
     /// If the source cannot be read here with these options.
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError>;
 }
+
+/// Takes a row as a JSON object.
+pub type EachRow = Box<dyn FnMut(&[u8]) + Send>;
 
 /// A sink with parsed options.
 #[async_trait]
@@ -177,6 +189,11 @@ pub trait SinkConnector: Send + Sync {
         false
     }
 
+    /// Returns whether a barrier must not overtake what the subtasks hand over to their committer.
+    fn needs_aligned_barriers(&self) -> bool {
+        false
+    }
+
     /// Returns the sink's one committer, if it has one: another sink, which runs with a single subtask and gets what all
     /// subtasks of this one [hand over](Sink::hand_over) as raw records.
     fn committer(&self) -> Option<Box<dyn SinkConnector>> {
@@ -202,6 +219,17 @@ pub trait SinkConnector: Send + Sync {
     /// If the sink cannot be written to. The probe must return within seconds.
     async fn probe(&self, _reach: &Reach) -> Result<(), ConnectorError> {
         Ok(())
+    }
+
+    /// Reads the described columns of the table to which a source's change events go. A column that it lacks is left out.
+    ///
+    /// # Errors
+    /// If the table cannot be read.
+    async fn read_back(&self, _: &Source<'_>, _: &Description, _: &Reach, _: EachRow) -> Result<(), ConnectorError> {
+        Err(ConnectorError::Service {
+            message: "this sink cannot read what it has written".to_owned(),
+            remedy: "compare the rows with another client",
+        })
     }
 
     /// Creates a writer. Commits the prepared output of the restored checkpoint. Then removes the output that earlier

@@ -15,6 +15,7 @@ mod async_io;
 mod backlog;
 mod bad_records;
 mod blocking;
+pub mod change_events;
 mod clock;
 mod connector;
 mod endpoints;
@@ -39,7 +40,8 @@ pub use bad_records::{BadRecord, BadRecords};
 pub use blocking::{BLOCKING_NS, blocking, thread_processor_ns};
 pub use clock::now_ms;
 pub use connector::{
-    Arrived, AsyncOperator, Listing, OperatorConnector, Revision, Saved, SinkConnector, SourceConnector, SplitOrder,
+    Arrived, AsyncOperator, EachRow, Listing, OperatorConnector, Revision, Saved, SinkConnector, SourceConnector,
+    SplitOrder,
 };
 pub use endpoints::{Endpoints, Permit};
 pub use entry::{Connectors, Entry};

@@ -20,6 +20,7 @@ use millrace_connector_api::Reach;
 use s3_options::{S3_SCHEME, S3Options};
 
 pub use interface::{FileSystem, Found, Input, Staged, Upload, Watched, in_parallel};
+pub use s3_key::Key;
 pub use s3_options::check_options;
 
 /// The file systems of a connector. Cheap to clone.

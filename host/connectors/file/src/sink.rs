@@ -25,6 +25,11 @@ mod task;
 mod tests;
 mod writer;
 
+pub use committable::Committable;
+pub use journal::{Journal, Segments};
 pub use layout::{Closed, Layout, Publication};
-pub use names::run_of;
+pub use names::{Names, run_of};
+pub use parts::Parts;
+pub use records::unwritable;
+pub use recovery::roll_back;
 pub use task::open;

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Request, StatusCode};
 use millrace_connector_api::{ConnectorError, Reach, Secrets};
+use millrace_connector_file::file_system::Key;
 use millrace_connector_net::http_client::{HttpClient, NoResponse, escaped};
 use millrace_connector_net::http_headers::Headers;
 use millrace_connector_net::oauth::{ClientCredentials, Tokens};
@@ -16,7 +17,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
-use super::options::CatalogOptions;
+use super::options::{CatalogOptions, Options};
 use super::table::{FORMAT_VERSION, Table};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -47,6 +48,8 @@ pub struct Catalog {
     options: CatalogOptions,
     http: HttpClient,
     tokens: Tokens,
+    /// The service and the key for which requests are signed.
+    signing: Option<(String, Key)>,
     secrets: Secrets,
     runtime: Handle,
     /// The URL that the paths of tables follow, once the catalog has named its prefix.
@@ -73,7 +76,7 @@ fn short_json(body: &[u8]) -> Value {
 /// Returns the error for a table that the sink cannot use.
 pub fn unusable(table: &str, reason: impl std::fmt::Display) -> ConnectorError {
     ConnectorError::Service {
-        message: format!("cannot append to the Iceberg table \"{table}\": {reason}"),
+        message: format!("cannot write to the Iceberg table \"{table}\": {reason}"),
         remedy: "check the table, and the option \"catalog\". To go on without the files of the checkpoint, give the sink a \
                  new uid and run the job with --allow-non-restored-state",
     }
@@ -81,16 +84,18 @@ pub fn unusable(table: &str, reason: impl std::fmt::Display) -> ConnectorError {
 
 impl Catalog {
     /// Must be called in the runtime.
-    pub fn new(options: &CatalogOptions, reach: &Reach) -> Self {
+    pub fn new(Options { catalog: options, s3, .. }: &Options, reach: &Reach) -> Result<Self, ConnectorError> {
         let tls = options.tls.clone().unwrap_or_default();
-        Self {
+        let signing = options.signing_name.clone().zip(s3.as_ref());
+        Ok(Self {
+            signing: signing.map(|(name, s3)| Key::new(s3, &options.url, reach).map(|key| (name, key))).transpose()?,
             options: options.clone(),
             http: HttpClient::new(reach, Headers::default(), tls.clone(), RESPONSE_BYTES_MAX),
             tokens: Tokens::new(reach, tls),
             secrets: reach.secrets.clone(),
             runtime: Handle::current(),
             root: None,
-        }
+        })
     }
 
     /// Tries until there is a result, or a limit is reached.
@@ -199,7 +204,10 @@ impl Catalog {
         if let Some(token) = self.runtime.block_on(self.token(table))? {
             request = request.header(AUTHORIZATION, format!("Bearer {token}"));
         }
-        let request = request.body(body.map(Value::to_string).unwrap_or_default().into());
+        let request = match (request.body(body.map(Value::to_string).unwrap_or_default().into()), &self.signing) {
+            (Ok(request), Some((service, key))) => Ok(self.runtime.block_on(key.sign(service, request))?),
+            (request, _) => request,
+        };
         let response = match self.runtime.block_on(self.http.send_within(request, REQUEST_TIMEOUT)) {
             Ok(response) => response,
             Err(NoResponse::Unreached(reason)) => return Err(Setback::Passing(reason)),

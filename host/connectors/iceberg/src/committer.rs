@@ -1,7 +1,6 @@
-//! The one committer of a sink: collects the files of all subtasks, and appends them when their checkpoint is complete.
+//! The one committer of a sink: collects the files of all subtasks, and commits them when their checkpoint is complete.
 //! Files that are never committed stay, for Iceberg's removal of orphan files.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
@@ -14,9 +13,9 @@ use millrace_graph::Format;
 use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::BatchView;
 
-use super::append::{append, rollback_warning};
 use super::catalog::Catalog;
-use super::data_file::{Batch, BatchId, DataFile, Target};
+use super::commit::Tables;
+use super::data_file::{Batch, BatchId, ChangeSet, DataFile, Target, decode_changes};
 use super::options::Options;
 
 /// Maximum length of the descriptions of all uncommitted files, in bytes.
@@ -37,21 +36,26 @@ impl SinkConnector for CommitterPlan {
     }
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
+        let table = self.0.table.clone().unwrap_or_else(|| self.0.catalog.url.clone());
+        let systems = FileSystems::new(&context.reach, self.0.s3.as_ref());
         let committer = Committer {
-            table: self.0.table.clone(),
-            catalog: Arc::new(Mutex::new(Catalog::new(&self.0.catalog, &context.reach))),
-            systems: FileSystems::new(&context.reach, self.0.s3.as_ref()),
+            tables: Arc::new(Mutex::new(Tables::new(
+                Catalog::new(&self.0, &context.reach)?,
+                systems,
+                self.0.compression,
+            ))),
             run: run_of(&context),
             attempt: context.attempt,
             checkpointed: context.checkpointed,
-            files: BTreeMap::new(),
-            files_bytes: 0,
-            pending: Pending::new(&self.0.table),
+            sets: Vec::new(),
+            sets_bytes: 0,
+            pending: Pending::new(&table),
+            table,
         };
-        committer.append(context.restored.iter().flat_map(|restored| &restored.committables)).await?;
-        let newest = context.restored.and_then(|restored| stored::decode::<Batch>(restored.committables.last()?));
-        let catalog = Arc::clone(&committer.catalog);
-        let check = move |batch| rollback_warning(&mut catalog.lock().unwrap_or_else(PoisonError::into_inner), &batch);
+        committer.apply(context.restored.iter().flat_map(|restored| &restored.committables)).await?;
+        let newest = context.restored.and_then(|restored| Batch::decode(restored.committables.last()?));
+        let tables = Arc::clone(&committer.tables);
+        let check = move |batch| tables.lock().unwrap_or_else(PoisonError::into_inner).rollback_warning(&batch);
         if let Some(warning) = blocking(move || Ok(newest.and_then(check))).await? {
             context.log.warn(&warning);
         }
@@ -61,14 +65,13 @@ impl SinkConnector for CommitterPlan {
 
 struct Committer {
     table: String,
-    catalog: Arc<Mutex<Catalog>>,
-    systems: FileSystems,
+    tables: Arc<Mutex<Tables>>,
     run: String,
     attempt: u32,
     checkpointed: bool,
     /// The files since the last barrier, and the length of their descriptions.
-    files: BTreeMap<Target, Vec<DataFile>>,
-    files_bytes: usize,
+    sets: Vec<ChangeSet>,
+    sets_bytes: usize,
     /// The uncommitted batches, oldest first.
     pending: Pending<Bytes>,
 }
@@ -76,16 +79,17 @@ struct Committer {
 impl Committer {
     fn seal(&mut self, checkpoint: u64) -> Result<(), ConnectorError> {
         let id = BatchId { run: self.run.clone(), attempt: self.attempt, checkpoint, made_at_ms: now_ms() };
-        let batch = stored::encode(&Batch { id, files: std::mem::take(&mut self.files).into_iter().collect() });
-        self.files_bytes = 0;
+        self.sets.sort_by_key(|set| !set.is_replayed);
+        let batch = Batch { id, sets: std::mem::take(&mut self.sets) }.encode();
+        self.sets_bytes = 0;
         self.pending.push(batch.clone(), batch)
     }
 
-    async fn append(&self, batches: impl Iterator<Item = &Bytes>) -> Result<(), ConnectorError> {
+    async fn apply(&self, batches: impl Iterator<Item = &Bytes>) -> Result<(), ConnectorError> {
         let batches: Vec<Batch> =
-            batches.map(|bytes| stored::decode(bytes).ok_or(UNREADABLE)).collect::<Result<_, _>>()?;
-        let (catalog, systems) = (Arc::clone(&self.catalog), self.systems.clone());
-        blocking(move || append(&mut catalog.lock().unwrap_or_else(PoisonError::into_inner), &systems, &batches)).await
+            batches.map(|bytes| Batch::decode(bytes).ok_or(UNREADABLE)).collect::<Result<_, _>>()?;
+        let tables = Arc::clone(&self.tables);
+        blocking(move || tables.lock().unwrap_or_else(PoisonError::into_inner).commit(&batches)).await
     }
 }
 
@@ -93,11 +97,18 @@ impl Committer {
 impl Sink for Committer {
     async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
         for record in batch.rows() {
+            self.sets_bytes += record.payload.len();
+            if let Some(set) = decode_changes(record.payload) {
+                self.sets.push(set);
+                continue;
+            }
             let (target, file): (Target, DataFile) = stored::decode(record.payload).ok_or(UNREADABLE)?;
-            self.files.entry(target).or_default().push(file);
-            self.files_bytes += record.payload.len();
+            match self.sets.last_mut().filter(|set| set.target == target) {
+                Some(set) => set.files.push(file),
+                None => self.sets.push(ChangeSet::of_append(target, vec![file])),
+            }
         }
-        if self.files_bytes + self.pending.byte_len() > PENDING_BYTES_MAX {
+        if self.sets_bytes + self.pending.byte_len() > PENDING_BYTES_MAX {
             return Err(ConnectorError::Limit {
                 what: format!(
                     "the uncommitted files of the Iceberg table \"{}\" take too many bytes to list",
@@ -115,23 +126,23 @@ impl Sink for Committer {
     }
 
     async fn prepare(&mut self, checkpoint: CheckpointId, _: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
-        if !self.files.is_empty() {
+        if !self.sets.is_empty() {
             self.seal(checkpoint.0)?;
         }
         Ok(self.pending.prepare())
     }
 
     async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
-        self.append(self.pending.due(committables).iter()).await?;
+        self.apply(self.pending.due(committables).iter()).await?;
         self.pending.remove(committables);
         Ok(())
     }
 
     async fn finish(&mut self) -> Result<(), ConnectorError> {
-        self.pending.check_end(self.checkpointed, !self.files.is_empty())?;
-        if !self.files.is_empty() || self.pending.items().len() > 0 {
+        self.pending.check_end(self.checkpointed, !self.sets.is_empty())?;
+        if !self.sets.is_empty() || self.pending.items().len() > 0 {
             self.seal(BatchId::END)?;
-            self.append(self.pending.items()).await?;
+            self.apply(self.pending.items()).await?;
         }
         Ok(())
     }

@@ -1,16 +1,25 @@
-//! The sink `iceberg`: appends to a table of Apache Iceberg, through a REST catalog.
+//! The sink `iceberg`: appends rows to tables of Apache Iceberg, or applies changes to them, through a REST catalog.
 //!
-//! The subtasks write Parquet files, and hand their descriptions to one committer when the files roll. The committer
-//! appends them in one snapshot when their checkpoint is complete.
+//! The subtasks write Parquet files, and hand their descriptions to one committer when the files roll. The committer adds
+//! them to each table in one snapshot when their checkpoint is complete. With changes (`changes.rs`), it also finds the rows
+//! that they replace (`lookup.rs`), and writes position deletes for those (`docs/decisions/087-iceberg-upserts.md`).
 
-mod append;
 mod catalog;
+mod changes;
+mod commit;
 mod committer;
 mod connector;
 mod data_file;
+mod deletes;
+mod evolution;
+mod keys;
+mod layout;
+mod live;
+mod lookup;
 mod manifest;
 mod marks;
 mod options;
+mod reading;
 mod table;
 mod transform;
 mod types;

@@ -1,4 +1,4 @@
-//! Writes manifests, which list data files, and manifest lists. Both are Avro files whose fields Iceberg knows by id.
+//! Writes manifests, which list data files or delete files, and manifest lists. Both are Avro files whose fields Iceberg knows by id.
 
 use bytes::Bytes;
 use millrace_connector_file::format::ColumnStatistics;
@@ -12,9 +12,33 @@ use serde_json::{Map, Value, json};
 use super::data_file::{DataFile, Target};
 use super::table::{FORMAT_VERSION, Table};
 
-/// The status of a file that its snapshot has added, and the content of files and manifests that have rows.
+/// The status of a file that its snapshot has added, or removed.
 const ADDED: i64 = 1;
-const DATA: i64 = 0;
+pub const DELETED: i64 = 2;
+
+/// The content of a file. A manifest of either kind of deletes has the second.
+pub const DATA: i64 = 0;
+pub const POSITION_DELETES: i64 = 1;
+
+/// A file in a new manifest.
+pub struct Listed<'a> {
+    pub file: &'a DataFile,
+    pub content: i64,
+    pub format: &'a str,
+    /// If the snapshot removes the file: its data sequence number and its file sequence number.
+    pub removed: Option<[i64; 2]>,
+}
+
+impl<'a> Listed<'a> {
+    pub fn added(file: &'a DataFile, content: i64) -> Self {
+        Self { file, content, format: "PARQUET", removed: None }
+    }
+}
+
+/// Returns the content of a manifest. Its files have all rows, or all deletes.
+fn content_of(files: &[Listed<'_>]) -> i64 {
+    files.first().map_or(DATA, |listed| listed.content.min(POSITION_DELETES))
+}
 
 /// The branches of an optional field.
 const ABSENT: i64 = 0;
@@ -45,7 +69,7 @@ fn file_of(schema: &Value, metadata: &[(&str, String)], count: usize, values: &[
     container.put_block(count as u64, values, &mut file).map(|()| file.into())
 }
 
-pub fn manifest(table: &Table, target: &Target, snapshot_id: i64, files: &[&DataFile]) -> Result<Bytes, String> {
+pub fn manifest(table: &Table, target: &Target, snapshot_id: i64, files: &[Listed<'_>]) -> Result<Bytes, String> {
     let partition: Value = serde_json::from_str(&target.partition_schema).map_err(|error| error.to_string())?;
     let data_file = vec![
         required("content", 134, "int"),
@@ -67,12 +91,14 @@ pub fn manifest(table: &Table, target: &Target, snapshot_id: i64, files: &[&Data
         required("data_file", 2, record("r2", data_file)),
     ];
     let mut values = Vec::new();
-    for file in files {
-        // The sequence numbers are inherited from the manifest list.
-        [ADDED, PRESENT, snapshot_id, ABSENT, ABSENT, DATA]
-            .into_iter()
-            .for_each(|number| put_long(&mut values, number));
-        put_data_file(&mut values, file);
+    for listed in files {
+        let head: &[i64] = match listed.removed {
+            // The sequence numbers are inherited from the manifest list.
+            None => &[ADDED, PRESENT, snapshot_id, ABSENT, ABSENT],
+            Some([data, file]) => &[DELETED, PRESENT, snapshot_id, PRESENT, data, PRESENT, file],
+        };
+        head.iter().for_each(|number| put_long(&mut values, *number));
+        put_data_file(&mut values, listed);
     }
     // Expiring snapshots may remove the schema that the files were written with. Readers go by the ids of fields.
     let schema = table.schema(target.schema_id).or_else(|_| table.schema(table.current_schema_id))?;
@@ -82,14 +108,15 @@ pub fn manifest(table: &Table, target: &Target, snapshot_id: i64, files: &[&Data
         ("partition-spec", table.spec(target.spec_id)?.to_string()),
         ("partition-spec-id", target.spec_id.to_string()),
         ("format-version", FORMAT_VERSION.to_string()),
-        ("content", "data".to_owned()),
+        ("content", if content_of(files) == DATA { "data" } else { "deletes" }.to_owned()),
     ];
     file_of(&record("manifest_entry", entry), &metadata, files.len(), &values)
 }
 
-fn put_data_file(out: &mut Vec<u8>, file: &DataFile) {
+fn put_data_file(out: &mut Vec<u8>, Listed { file, content, format, .. }: &Listed<'_>) {
+    put_long(out, *content);
     put_bytes(out, file.path.as_bytes());
-    put_bytes(out, b"PARQUET");
+    put_bytes(out, format.as_bytes());
     out.extend_from_slice(&file.partition);
     put_long(out, file.rows as i64);
     put_long(out, file.bytes as i64);
@@ -124,14 +151,15 @@ pub struct NewSnapshot {
 }
 
 /// Returns the entry of a new manifest for [`manifest_list`].
-pub fn entry(path: &str, bytes: usize, target: &Target, snapshot: NewSnapshot, files: &[&DataFile]) -> Value {
+pub fn entry(path: &str, bytes: usize, target: &Target, snapshot: NewSnapshot, files: &[Listed<'_>]) -> Value {
+    let [added, deleted] = [false, true].map(|removed| files.iter().filter(move |it| it.removed.is_some() == removed));
     json!({
-        "manifest_path": path, "manifest_length": bytes, "partition_spec_id": target.spec_id, "content": DATA,
+        "manifest_path": path, "manifest_length": bytes, "partition_spec_id": target.spec_id, "content": content_of(files),
         "sequence_number": snapshot.sequence_number, "min_sequence_number": snapshot.sequence_number,
         "added_snapshot_id": snapshot.id,
-        "added_files_count": files.len(), "existing_files_count": 0, "deleted_files_count": 0,
-        "added_rows_count": files.iter().map(|file| file.rows).sum::<u64>(),
-        "existing_rows_count": 0, "deleted_rows_count": 0,
+        "added_files_count": added.clone().count(), "existing_files_count": 0, "deleted_files_count": deleted.clone().count(),
+        "added_rows_count": added.map(|it| it.file.rows).sum::<u64>(),
+        "existing_rows_count": 0, "deleted_rows_count": deleted.map(|it| it.file.rows).sum::<u64>(),
     })
 }
 
@@ -182,7 +210,7 @@ pub fn manifest_list(snapshot: NewSnapshot, entries: &[Value]) -> Result<Bytes, 
 }
 
 /// Older writers call the counts `added_data_files_count` and so on, and lists of version 1 lack three fields.
-fn field_of(entry: &Value, name: &str) -> Value {
+pub fn field_of(entry: &Value, name: &str) -> Value {
     let found = entry.get(name).or_else(|| entry.get(name.replace("_files_", "_data_files_"))).cloned();
     let is_zero = matches!(name, "content" | "sequence_number" | "min_sequence_number");
     found.unwrap_or_else(|| if is_zero { json!(0) } else { Value::Null })

@@ -1,11 +1,11 @@
-//! What an append needs of a table's metadata, and how that partitions rows.
+//! What the sink needs of a table's metadata, and how that partitions rows.
 
 use std::collections::BTreeMap;
 
 use millrace_connector_file::partition::Partitioner;
 use millrace_formats::avro::encode::{is_name, schema_of};
 use millrace_formats::typed::{Cell, Kind, RowType, Type};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::transform::Transform;
@@ -14,7 +14,7 @@ use super::types::row_of;
 /// The only version of the table format that is written.
 pub const FORMAT_VERSION: u32 = 2;
 
-#[derive(Deserialize)]
+#[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Table {
     pub format_version: u32,
@@ -23,14 +23,16 @@ pub struct Table {
     #[serde(default)]
     pub last_sequence_number: i64,
     pub current_schema_id: i64,
-    schemas: Vec<Value>,
+    pub schemas: Vec<Value>,
+    #[serde(default)]
+    pub last_column_id: usize,
     pub default_spec_id: i64,
     partition_specs: Vec<Value>,
     #[serde(default)]
     pub properties: BTreeMap<String, String>,
     /// Some catalogs write -1 for none.
     current_snapshot_id: Option<i64>,
-    #[serde(default)]
+    #[serde(default, skip_serializing)]
     snapshots: Vec<Snapshot>,
     /// The branches and tags.
     #[serde(default)]
@@ -57,6 +59,31 @@ impl Table {
             .find(|it| it.snapshot_id == id)
             .map(Some)
             .ok_or_else(|| format!("it lacks its snapshot {id}"))
+    }
+
+    /// Returns only what it takes to write files as they are written now.
+    pub fn for_files(mut self) -> Self {
+        self.schemas.retain(|schema| schema["schema-id"] == self.current_schema_id);
+        self.partition_specs.retain(|spec| spec["spec-id"] == self.default_spec_id);
+        self.properties.retain(|name, _| name.starts_with("write.") && name.ends_with(".path"));
+        Self {
+            last_sequence_number: 0,
+            current_snapshot_id: None,
+            snapshots: Vec::new(),
+            refs: BTreeMap::new(),
+            ..self
+        }
+    }
+
+    /// Returns the names of its identifier fields.
+    pub fn identifiers(&self) -> Result<Vec<String>, String> {
+        let schema = self.schema(self.current_schema_id)?;
+        let name = |id: &Value| {
+            let field = schema["fields"].as_array()?.iter().find(|field| field["id"] == *id)?;
+            field["name"].as_str().map(str::to_owned)
+        };
+        let names: Option<_> = schema["identifier-field-ids"].as_array().into_iter().flatten().map(name).collect();
+        names.ok_or_else(|| "one of its identifier fields is nested".to_owned())
     }
 
     /// Returns the first snapshot that fits, if the table is known to have been rolled back to one before it.

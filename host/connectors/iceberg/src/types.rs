@@ -56,7 +56,7 @@ fn type_of(of: &Value, id: &Value, is_required: bool, depth: usize) -> Result<Ty
     Ok(Type { kind, is_nullable: !is_required, id: Some(id) })
 }
 
-fn primitive_of(name: &str) -> Option<Kind> {
+pub fn primitive_of(name: &str) -> Option<Kind> {
     if let Some((_, kind)) = PRIMITIVES.into_iter().find(|(known, _)| *known == name) {
         return Some(kind);
     }
@@ -69,8 +69,17 @@ fn primitive_of(name: &str) -> Option<Kind> {
 }
 
 /// Returns the schema and the partition spec of a table that is created.
-pub fn new_table(schema: &RowType, partition_by: &[String]) -> Result<(Value, Value), String> {
-    let described = struct_of(schema, &mut 0).map_err(|reason| format!("option \"schema\": {reason}"))?;
+pub fn new_table(schema: &RowType, partition_by: &[String], key: &[String]) -> Result<(Value, Value), String> {
+    let mut described = struct_of(schema, &mut 0).map_err(|reason| format!("option \"schema\": {reason}"))?;
+    let identifier = |name: &String| {
+        let at = schema.position(name)?;
+        let Type { kind, is_nullable, .. } = &schema.fields()[at].of;
+        (!is_nullable && kind.is_scalar() && !matches!(kind, Kind::Float | Kind::Double)).then_some(at + 1)
+    };
+    // Iceberg takes only such fields as identifiers. The sink itself needs none.
+    if let Some(ids) = key.iter().map(identifier).collect::<Option<Vec<_>>>().filter(|ids| !ids.is_empty()) {
+        described["identifier-field-ids"] = json!(ids);
+    }
     let field = |(number, text): (usize, &String)| {
         let (function, arguments) = call_of(text).unwrap_or(("identity", text));
         let (transform, name) = match (function, arguments.split_once(',')) {
@@ -100,7 +109,8 @@ fn struct_of(row: &RowType, last_id: &mut usize) -> Result<Value, String> {
     Ok(json!({ "type": "struct", "fields": fields.collect::<Result<Value, String>>()? }))
 }
 
-fn described(kind: &Kind, last_id: &mut usize) -> Result<Value, String> {
+/// Returns the JSON of a type, whose parts get the next ids.
+pub fn described(kind: &Kind, last_id: &mut usize) -> Result<Value, String> {
     let id = *last_id + 1;
     let widened = match kind {
         Kind::Row(row) => return struct_of(row, last_id),

@@ -1,13 +1,13 @@
-//! Refuses a job whose sinks claim what a running job of the same tenant has claimed.
+//! Refuses a job whose sinks claim what a running job of the same tenant has claimed, or cannot work with its checkpoints.
 //!
-//! This catches a mistake while the user waits. No sink relies on it: jobs of other tenants and other clusters are not
+//! Comparing claims catches a mistake while the user waits. No sink relies on it: jobs of other tenants and other clusters are not
 //! compared, nor are two jobs that are submitted at the same moment.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use millrace_catalog::sink;
-use millrace_graph::{NodeKind, StreamGraph};
+use millrace_graph::{NodeKind, StreamGraph, StreamNode};
 use millrace_types::{JobId, JobStatus};
 
 use crate::dispatcher::TenantDispatcher;
@@ -46,6 +46,21 @@ impl TenantDispatcher {
             }
         }
         Ok(())
+    }
+}
+
+/// Refuses unaligned checkpoints for a job with a sink that needs aligned ones.
+pub(super) fn check_alignment(graph: &StreamGraph, is_unaligned: bool) -> Result<(), DispatcherError> {
+    let needs_aligned = |node: &&StreamNode| match &node.kind {
+        NodeKind::NativeSink(connector) => sink(connector).is_ok_and(|sink| sink.needs_aligned_barriers()),
+        _ => false,
+    };
+    match graph.nodes.iter().find(needs_aligned).filter(|_| is_unaligned) {
+        Some(node) => Err(DispatcherError::Invalid(format!(
+            "the sink \"{}\" could apply changes out of order: set execution.checkpointing.unaligned.enabled to false",
+            node.name
+        ))),
+        None => Ok(()),
     }
 }
 

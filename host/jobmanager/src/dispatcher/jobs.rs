@@ -20,7 +20,7 @@ use crate::checkpoints::source_starts::SourceStarts;
 use crate::checkpoints::start;
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
-use crate::dispatcher::warnings;
+use crate::dispatcher::{claims, warnings};
 use crate::error::DispatcherError;
 use crate::job::archive;
 use crate::job::job_spec::{JobInputs, job_spec};
@@ -116,6 +116,7 @@ impl TenantDispatcher {
         services.records.wait_until_current().await?;
         let job = request.job.unwrap_or_else(|| JobId::from_bytes(rand::random()));
         self.check_claims(job, &plan.stream_graph).await?;
+        claims::check_alignment(&plan.stream_graph, checkpoints.unaligned)?;
         let folder = start::checkpoint_folder(&services.options, &settings, (&self.tenant, job)).await?;
         if checkpoints.interval_ms.is_some() {
             shared_folder::check(&services.options.storage, &services.gateways, &folder.parent()).await?;

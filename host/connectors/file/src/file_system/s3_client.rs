@@ -6,11 +6,10 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http::{Method, Response, StatusCode};
-use millrace_connector_api::{ConnectorError, Origin, Reach};
+use millrace_connector_api::{ConnectorError, Reach};
 use millrace_connector_net::http_client::{HttpClient, NoResponse, escaped};
 use millrace_connector_net::http_headers::Headers;
-use millrace_types::{Backoff, ROLE_SCHEME};
-use object_store::aws::AwsAuthorizer;
+use millrace_types::Backoff;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Handle;
@@ -35,7 +34,6 @@ pub struct Client {
     pub bucket: String,
     /// Without a slash at its end.
     url: String,
-    region: String,
     key: Key,
     http: HttpClient,
     runtime: Handle,
@@ -86,14 +84,10 @@ impl Client {
             true => format!("{endpoint}/{bucket}"),
             false => endpoint.replacen("://", &format!("://{bucket}."), 1),
         };
-        reach.endpoints.check_url(&url)?;
-        if let (true, Ok((origin, _))) = (options.role, Origin::split(&url)) {
-            reach.endpoints.check(ROLE_SCHEME, &origin.host, origin.port)?;
-        }
+        let key = Key::new(options, &url, reach)?;
         let http =
             HttpClient::new(reach, Headers::default(), options.tls.clone().unwrap_or_default(), RESPONSE_BYTES_MAX);
-        let (bucket, region, key) = (bucket.to_owned(), options.region().to_owned(), Key::new(options, &reach.secrets));
-        Ok(Self { bucket, url, region, key, http, runtime })
+        Ok(Self { bucket: bucket.to_owned(), url, key, http, runtime })
     }
 
     pub fn failed(&self, request: &Request<'_>, words: &str) -> ConnectorError {
@@ -160,12 +154,8 @@ impl Client {
             builder = builder.header(http::header::CONTENT_LENGTH, body.len());
         }
         let builder = headers.iter().fold(builder, |builder, (name, value)| builder.header(*name, *value));
-        let mut signed = builder.body(body.clone().into()).map_err(|error| self.failed(request, &error.to_string()))?;
-        if let Some(key) = self.key.get().await? {
-            let signature = AwsAuthorizer::new(&key, "s3", &self.region).try_authorize(&mut signed, None);
-            signature.map_err(|error| self.failed(request, &error.to_string()))?;
-        }
-        Ok(self.http.send_within(Ok(signed.map(|_| body.clone())), REQUEST_TIMEOUT).await)
+        let unsigned = builder.body(body.clone()).map_err(|error| self.failed(request, &error.to_string()))?;
+        Ok(self.http.send_within(Ok(self.key.sign("s3", unsigned).await?), REQUEST_TIMEOUT).await)
     }
 }
 

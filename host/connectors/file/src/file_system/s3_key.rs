@@ -1,4 +1,4 @@
-//! The key that signs a job's requests to S3.
+//! The key that signs a job's requests to S3, and to the catalogs of AWS.
 //!
 //! Invariant: it comes from the secrets that the options name, or from the role of the machine or pod if that is granted.
 //! No job gets a key from the environment or from the cluster's options.
@@ -6,9 +6,12 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use millrace_connector_api::{ConnectorError, SecretName, Secrets};
+use bytes::Bytes;
+use http::Request;
+use millrace_connector_api::{ConnectorError, Origin, Reach, SecretName, Secrets};
+use millrace_types::ROLE_SCHEME;
 use object_store::RetryConfig;
-use object_store::aws::{AmazonS3Builder, AwsCredential, AwsCredentialProvider};
+use object_store::aws::{AmazonS3Builder, AwsAuthorizer, AwsCredential, AwsCredentialProvider};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -57,8 +60,13 @@ fn role() -> Result<&'static AwsCredentialProvider, String> {
 }
 
 impl Key {
-    pub fn new(options: &S3Options, secrets: &Secrets) -> Self {
-        Self { options: options.clone(), secrets: secrets.clone(), cached: Mutex::default() }
+    /// Returns the key for requests to a URL, if the job may use it there.
+    pub fn new(options: &S3Options, url: &str, reach: &Reach) -> Result<Self, ConnectorError> {
+        reach.endpoints.check_url(url)?;
+        if let (true, Ok((origin, _))) = (options.role, Origin::split(url)) {
+            reach.endpoints.check(ROLE_SCHEME, &origin.host, origin.port)?;
+        }
+        Ok(Self { options: options.clone(), secrets: reach.secrets.clone(), cached: Mutex::default() })
     }
 
     async fn secret(&self, name: Option<&SecretName>) -> Result<Option<String>, ConnectorError> {
@@ -71,8 +79,21 @@ impl Key {
         Ok(Some(value))
     }
 
+    /// Signs a request to a service of AWS with SigV4, unless requests are anonymous.
+    pub async fn sign(&self, service: &str, request: Request<Bytes>) -> Result<Request<Bytes>, ConnectorError> {
+        let Some(key) = self.get().await? else { return Ok(request) };
+        let body = request.body().clone();
+        let mut signed = request.map(Into::into);
+        let signature = AwsAuthorizer::new(&key, service, self.options.region()).try_authorize(&mut signed, None);
+        signature.map_err(|error| ConnectorError::Service {
+            message: format!("a request cannot be signed: {error}"),
+            remedy: "check the option \"s3\"",
+        })?;
+        Ok(signed.map(|_| body))
+    }
+
     /// Returns `None` if requests are anonymous.
-    pub async fn get(&self) -> Result<Option<Arc<AwsCredential>>, ConnectorError> {
+    async fn get(&self) -> Result<Option<Arc<AwsCredential>>, ConnectorError> {
         if self.options.role {
             let key = async { role()?.get_credential().await.map_err(|error| error.to_string()) };
             return key.await.map(Some).map_err(|reason| ConnectorError::Service {

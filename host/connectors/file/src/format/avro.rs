@@ -5,5 +5,5 @@ mod input;
 mod output;
 
 pub use container::Container;
-pub use input::{AvroRows, read_all};
+pub use input::{AvroRows, plain_schema, read_all, read_plain};
 pub use output::AvroOutput;

@@ -88,6 +88,14 @@ impl Emitter {
         stored.convert(declared, Digits::Drop, &of_path)
     }
 
+    /// Takes all loaded rows, with their declared types.
+    pub fn take(&mut self) -> Result<Option<Chunk>, String> {
+        match self.loaded.take() {
+            Some((stored, false)) => self.convert(stored).map(Some).map_err(|(_, reason)| reason),
+            loaded => Ok(loaded.map(|(converted, _)| converted)),
+        }
+    }
+
     pub fn is_ready(&self) -> bool {
         self.loaded.as_ref().is_some_and(|(chunk, _)| self.next < chunk.len())
     }

@@ -83,6 +83,10 @@ impl Journal {
         Self { written: Segments { stem, count: 0 }, batches: Vec::new(), bytes: 0 }
     }
 
+    pub fn held_bytes(&self) -> usize {
+        self.batches.capacity()
+    }
+
     pub fn is_full(&self) -> bool {
         self.written.count >= SEGMENTS_MAX || self.bytes >= JOURNAL_BYTES_MAX
     }
@@ -107,7 +111,7 @@ impl Journal {
         });
         systems.of(&path).put(&path, segment.map_err(ConnectorError::io("compress", path.as_ref()))?.into())?;
         self.written.count += 1;
-        self.batches.clear();
+        self.batches = Vec::new();
         Ok(())
     }
 }

@@ -75,7 +75,7 @@ pub struct Parts {
     /// The newest checkpoint that the subtask was restored from or took part in.
     pub after: u64,
     /// Numbers of the files that were begun, and of the rows.
-    begun: u64,
+    pub begun: u64,
     rows: u64,
     held_bytes: usize,
     /// Keeps its memory for the rows that come as JSON.
@@ -130,12 +130,17 @@ impl Parts {
             timestamps.clear();
             values = 0;
             if let Some((record, chunk)) = record.zip(chunk) {
-                let records = Records { payloads: &[], chunk: Some(&chunk) };
-                self.write_rows(&records, &vec![record.timestamp; chunk.len()], record.payload.len())?;
+                self.write_chunk(&chunk, record.timestamp)?;
             }
         }
         self.typed = typed;
         Ok(())
+    }
+
+    /// Writes rows that have the layout's types.
+    pub fn write_chunk(&mut self, chunk: &Chunk, timestamp: Option<i64>) -> Result<(), ConnectorError> {
+        let records = Records { payloads: &[], chunk: Some(chunk) };
+        self.write_rows(&records, &vec![timestamp; chunk.len()], chunk.rows.byte_len())
     }
 
     /// Writes each run of rows with one partition. `bytes` is about the size of all rows.
@@ -251,6 +256,15 @@ impl Parts {
             let part = part.close(&self.layout)?;
             closed.lock().unwrap_or_else(PoisonError::into_inner).push(part);
             Ok(())
+        })
+    }
+
+    /// Makes the closed files visible.
+    pub fn publish(&self) -> Result<(), ConnectorError> {
+        let systems = &self.systems;
+        in_parallel(self.closed.iter(), |file| {
+            let lost = || ConnectorError::PreparedLost { path: file.staged.path.clone() };
+            systems.of(&file.staged.path).publish(&file.staged)?.then_some(()).ok_or_else(lost)
         })
     }
 

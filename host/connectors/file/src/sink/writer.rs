@@ -160,10 +160,7 @@ impl Writer {
                 }
             }
             Publication::ByCommitter(describe) => {
-                in_parallel(self.parts.closed.iter(), |file| {
-                    let lost = || ConnectorError::PreparedLost { path: file.staged.path.clone() };
-                    self.systems.of(&file.staged.path).publish(&file.staged)?.then_some(()).ok_or_else(lost)
-                })?;
+                self.parts.publish()?;
                 self.for_committer.extend(self.parts.closed.drain(..).map(describe));
             }
         }

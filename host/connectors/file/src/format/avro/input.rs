@@ -38,10 +38,43 @@ pub fn read_all(path: &str, content: Bytes) -> Result<Vec<Value>, ConnectorError
     Ok(values)
 }
 
+/// Passes on the JSON of each value of a file that is in memory, as if its schema had no logical types. Returns the schema.
+pub fn read_plain(
+    path: &str,
+    content: Bytes,
+    mut each: impl FnMut(&[u8]) -> Result<(), String>,
+) -> Result<Value, ConnectorError> {
+    let (path, bytes) = (path.to_owned(), content.len() as u64);
+    let piece = Piece { input: Arc::new(content), path, bytes, range: 0..bytes };
+    let mut rows = AvroRows::open(&piece, Wanted::default(), None)?;
+    rows.schema = plain_schema(&rows.described).map_err(|reason| piece.unreadable("Avro", reason))?;
+    while rows.has_value()? {
+        rows.take_json()?;
+        each(&rows.json).map_err(|reason| piece.unreadable("Avro", reason))?;
+    }
+    Ok(rows.described)
+}
+
+/// Parses a schema without its logical types, so that each value can be read and written again exactly.
+pub fn plain_schema(described: &Value) -> Result<Schema, String> {
+    fn plain(value: &Value) -> Value {
+        match value {
+            Value::Array(items) => items.iter().map(plain).collect(),
+            Value::Object(members) => {
+                let kept = members.iter().filter(|(name, _)| *name != "logicalType");
+                kept.map(|(name, member)| (name.clone(), plain(member))).collect()
+            }
+            other => other.clone(),
+        }
+    }
+    Schema::parse([plain(described).to_string().as_str()])
+}
+
 pub struct AvroRows {
     piece: Piece,
     container: Container,
     schema: Schema,
+    described: Value,
     /// The names of the fields.
     names: Vec<String>,
     /// The declared fields that do not come from the path.
@@ -90,7 +123,20 @@ impl AvroRows {
         let (position, declared, emitter) =
             (Position { block: file.position(), rows: 0 }, wanted.in_file(), Emitter::new(wanted));
         let (values, json) = Default::default();
-        Ok(Self { piece, container, schema, names, declared, emitter, file, position, values, left: 0, json })
+        Ok(Self {
+            piece,
+            container,
+            schema,
+            described,
+            names,
+            declared,
+            emitter,
+            file,
+            position,
+            values,
+            left: 0,
+            json,
+        })
     }
 
     fn wrong(&self, reason: &str) -> ConnectorError {

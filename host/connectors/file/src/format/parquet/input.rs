@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use millrace_connector_api::ConnectorError;
 use millrace_formats::json::within;
-use millrace_formats::typed::{RowType, check_name, check_pair};
+use millrace_formats::typed::{Chunk, Field, RowType, check_name, check_pair};
 use millrace_types::RECORD_BYTES_MAX;
 use millrace_wire::BatchBuilder;
 use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
@@ -42,6 +42,46 @@ pub struct ParquetRows {
 impl ParquetRows {
     pub fn open(piece: Piece, wanted: Wanted, resumed: Option<Position>) -> Result<Self, ConnectorError> {
         let metadata = guarded(|| footer::read(&piece)).map_err(|fault| piece.unreadable("Parquet", fault))?;
+        Self::with_metadata(piece, metadata, wanted, resumed)
+    }
+
+    /// Opens a file of a table, to read the columns that have the ids of these fields. A file without ids goes by names.
+    /// Also returns the fields that the file lacks, which are null.
+    pub fn by_ids(piece: Piece, fields: &[Field]) -> Result<(Self, Vec<String>), ConnectorError> {
+        let metadata = guarded(|| footer::read(&piece)).map_err(|fault| piece.unreadable("Parquet", fault))?;
+        let stored = metadata.file_metadata().schema().get_fields();
+        let has_ids = stored.iter().any(|column| column.get_basic_info().has_id());
+        let mut lacking = Vec::new();
+        let renamed = fields.iter().map(|Field { name, of, .. }| {
+            let found = stored.iter().map(|column| column.get_basic_info()).find(|column| match has_ids {
+                true => column.has_id() && Some(column.id()) == of.id,
+                false => column.name() == name,
+            });
+            lacking.extend(found.is_none().then(|| name.clone()));
+            (found.map_or_else(|| format!("\0{name}"), |column| column.name().to_owned()), of.kind.clone().nullable())
+        });
+        let schema = RowType::new(renamed).map_err(|reason| piece.misfit(reason))?;
+        let wanted = Wanted { schema: Some(Arc::new(schema)), ..Wanted::default() };
+        Ok((Self::with_metadata(piece, metadata, wanted, None)?, lacking))
+    }
+
+    /// Returns the next rows, with the wanted types.
+    pub fn next_chunk(&mut self) -> Result<Option<Chunk>, ConnectorError> {
+        while guarded(|| self.load()).map_err(|fault| self.piece.unreadable("Parquet", fault))? {
+            if let Some(chunk) = self.emitter.take().map_err(|reason| self.piece.misfit(reason))? {
+                self.position.rows += chunk.len() as u64;
+                return Ok(Some(chunk));
+            }
+        }
+        Ok(None)
+    }
+
+    fn with_metadata(
+        piece: Piece,
+        metadata: ParquetMetaData,
+        wanted: Wanted,
+        resumed: Option<Position>,
+    ) -> Result<Self, ConnectorError> {
         let plan = Plan::new(metadata.file_metadata().schema_descr(), &wanted)
             .map_err(|reason| piece.unreadable("Parquet", reason))?;
         let declared = wanted.in_file();

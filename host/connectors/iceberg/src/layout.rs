@@ -1,0 +1,62 @@
+//! Where and how the data files of a table are written.
+
+use std::sync::Arc;
+
+use millrace_connector_api::ConnectorError;
+use millrace_connector_file::file_system::FileSystems;
+use millrace_connector_file::file_system::s3_options::S3_SCHEME;
+use millrace_connector_file::format::Columns;
+use millrace_connector_file::format::parquet::ParquetOutput;
+use millrace_connector_file::sink::{Layout, Publication};
+use millrace_connector_file::stored;
+
+use super::catalog::unusable;
+use super::data_file::{DataFile, Target};
+use super::options::Options;
+use super::table::Table;
+
+pub fn layout(
+    options: &Options,
+    name: &str,
+    table: &Table,
+    systems: &FileSystems,
+) -> Result<(Layout, Target), ConnectorError> {
+    let wrong = |reason| unusable(name, reason);
+    let (schema, partitions) = table.rows().map_err(wrong)?;
+    let schema = Arc::new(schema);
+    let canonical = |folder: &str| {
+        if !folder.starts_with(S3_SCHEME) && !folder.starts_with("file:/") && !folder.starts_with('/') {
+            return Err(wrong(format!(
+                "its files are in \"{folder}\", and only s3:// and local folders are supported"
+            )));
+        }
+        systems.of(folder).folder(folder)
+    };
+    canonical(&table.folder("metadata"))?;
+    let stated = table.folder("data");
+    let folder = canonical(&stated)?;
+    let target = Target {
+        name: name.to_owned(),
+        uuid: table.table_uuid.clone(),
+        schema_id: table.current_schema_id,
+        spec_id: table.default_spec_id,
+        partition_schema: partitions.avro_schema.clone(),
+    };
+    let of_files = target.clone();
+    let describe = move |closed| stored::encode(&(&of_files, DataFile::new(&stated, closed)));
+    let layout = Layout {
+        folder,
+        base: canonical(&table.location)?,
+        is_plain: false,
+        is_own_folder: false,
+        prefix: "part".to_owned(),
+        suffix: ".parquet".to_owned(),
+        format: Box::new(ParquetOutput::new(Columns::without(&schema, &[]), options.compression).map_err(wrong)?),
+        schema: Some(schema),
+        partitioner: Box::new(partitions),
+        roll_bytes: options.roll_size.0,
+        roll_interval: Some(options.commit_interval.0),
+        publication: Publication::ByCommitter(Box::new(describe)),
+    };
+    Ok((layout, target))
+}

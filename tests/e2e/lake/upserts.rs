@@ -1,0 +1,112 @@
+//! Seeded changes of an Iceberg table against a list of rows, through restores, rescales and another engine's compactions.
+
+use anyhow::{Context, Result, ensure};
+use millrace_types::SnapshotKind;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+
+use super::harness::{Lake, refused, seeds};
+use super::job::Job;
+
+/// Rolls the files, whatever the interval.
+const ROLLING: SnapshotKind = SnapshotKind::Upgrade;
+
+/// An id, a day that decides the partition, and a text.
+type Row = (u32, u32, String);
+
+pub async fn changes_are_applied(lake: &mut Lake) -> Result<()> {
+    for seed in seeds(2) {
+        story(lake, seed).await.with_context(|| format!("seed {seed}"))?;
+    }
+    a_description_extends_its_table(lake).await
+}
+
+fn event(op: &str, before: Option<&Row>, after: Option<&Row>) -> String {
+    let row = |(id, day, text): &Row| json!({ "id": id, "at": format!("2026-01-0{day}T08:00:00Z"), "text": text });
+    json!({ "op": op, "before": before.map(row), "after": after.map(row) }).to_string()
+}
+
+/// With an odd seed the table has no key, and many equal rows.
+async fn story(lake: &mut Lake, seed: u64) -> Result<()> {
+    let (rng, name, has_key) = (&mut StdRng::seed_from_u64(seed), format!("changes.t{seed}"), seed.is_multiple_of(2));
+    let options = json!({
+        "schema": "id INT NOT NULL, at TIMESTAMP_LTZ, text STRING", "partition-by": [if seed % 4 < 2 { "at" } else { "day(at)" }],
+        "format": "debezium-json", "key": if has_key { vec!["id"] } else { vec![] }, "commit-interval": "100000 h",
+    });
+    let mut job = Job::new(&lake.table(&name, &options), &lake.reach);
+    let mut parallelism = 2;
+    job.start(parallelism, None).await?;
+    let mut rows: Vec<Row> = Vec::new();
+    let mut saved = (job.complete(SnapshotKind::Checkpoint).await?, rows.clone());
+    for step in 0..14 {
+        if parallelism == 1 && rng.random_bool(0.3) {
+            rows.clear();
+            job.write(0, &[event("t", None, None)]).await?;
+        }
+        for _ in 0..rng.random_range(0..40) {
+            let id = rng.random_range(0..25);
+            let new = (id, rng.random_range(1..3), rng.random_range(0..if has_key { 1000 } else { 2 }).to_string());
+            let old = rows.iter().position(|row| row.0 == id).filter(|_| has_key || rng.random_bool(0.5));
+            let change = match old.map(|at| rows.swap_remove(at)) {
+                Some(old) if rng.random_bool(0.3) => event("d", Some(&old), None),
+                old => {
+                    rows.push(new.clone());
+                    event(if old.is_some() { "u" } else { "c" }, old.as_ref().filter(|_| !has_key), Some(&new))
+                }
+            };
+            job.write(id as usize, &[change]).await?;
+        }
+        let prepared = job.prepare(if rng.random_bool(0.5) { ROLLING } else { SnapshotKind::Checkpoint }).await?;
+        // This moves the rows between their change set and its commit.
+        if step % 6 == 5 {
+            lake.oracle.call("iceberg.maintain", json!([name]))?;
+        }
+        if rng.random_bool(0.8) {
+            job.notify(&prepared, || rng.random_bool(0.6)).await?;
+            saved = (prepared, rows.clone());
+        }
+        if rng.random_bool(0.4) {
+            parallelism = rng.random_range(1..4);
+            job.start(parallelism, Some(&saved.0)).await?;
+            rows.clone_from(&saved.1);
+        }
+    }
+    job.finish().await?;
+    let mut expected: Vec<_> =
+        rows.iter().map(|(id, day, text)| format!("{id} 2026-01-0{day} 08:00:00+00:00 {text}")).collect();
+    expected.sort();
+    let found = lake.oracle.call("iceberg.lines", json!([name]))?;
+    ensure!(found == json!(expected), "{found} instead of {expected:?}");
+    Ok(())
+}
+
+async fn a_description_extends_its_table(lake: &mut Lake) -> Result<()> {
+    let source = json!({ "schema": "public", "table": "grown" });
+    let describe = |types: &[&str], first: bool| {
+        let columns =
+            ["id", "v"].iter().zip(types).map(|(name, typed)| json!({ "name": name, "type": "", "typed": typed }));
+        json!({ "op": "s", "source": source, "key": ["id"], "first": first, "columns": columns.collect::<Value>() })
+            .to_string()
+    };
+    let row = |row: Value| json!({ "op": "u", "source": source, "after": row }).to_string();
+    let options = json!({ "table": null, "namespace": "changes", "format": "debezium-json", "evolve": true });
+    let mut job = Job::new(&lake.table("", &options), &lake.reach);
+    job.start(1, None).await?;
+    job.write(0, &[describe(&["INT"], true), row(json!({ "id": 1 })), row(json!({ "id": 2 }))]).await?;
+    let saved = job.complete(SnapshotKind::Checkpoint).await?;
+    let wider =
+        [describe(&["BIGINT", "STRING"], false), row(json!({ "id": 1, "v": "a" })), row(json!({ "id": 1_i64 << 40 }))];
+    job.write(0, &wider).await?;
+    job.start(1, Some(&saved)).await?;
+    job.write(0, &wider).await?;
+    job.complete(ROLLING).await?;
+    let found = lake.oracle.call("iceberg.lines", json!(["changes.grown"]))?;
+    ensure!(found == json!(["1 a", "1099511627776 None", "2 None"]), "{found}");
+    refused(job.write(0, &[describe(&["BIGINT", "DATE"], false)]).await, "cannot become \"date\"")?;
+    refused(job.write(0, &[describe(&["INT"], true)]).await, "has rows already")?;
+    refused(
+        job.write(0, &[row(json!({ "id": 1, "v": "__debezium_unavailable_value" }))]).await,
+        "REPLICA IDENTITY FULL",
+    )
+}
