@@ -20,7 +20,7 @@ const COLUMNS: &str = "\
         a.attidentity = 'a', a.attgenerated = 'v', format_type(a.atttypid, a.atttypmod), \
         (SELECT opcnamespace::regnamespace FROM pg_opclass JOIN pg_am ON pg_am.oid = opcmethod \
          WHERE amname = 'btree' AND opcdefault AND opcintype = base.oid), \
-        ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = base.oid ORDER BY enumsortorder), base.modifier \
+        ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = base.oid ORDER BY enumsortorder), base.modifier, a.attndims \
     FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid, LATERAL ( \
         WITH RECURSIVE types (oid, next, modifier) AS ( \
             SELECT t.oid, t.typbasetype, greatest(a.atttypmod, t.typtypmod) UNION \
@@ -54,11 +54,13 @@ impl fmt::Display for TableName {
 #[derive(Debug, Clone)]
 pub struct Column {
     pub name: String,
-    number: i16,
+    pub number: i16,
     pub type_oid: u32,
     pub type_modifier: i32,
     /// The modifier of the type within its domains.
     pub base_modifier: i32,
+    /// The number of dimensions with which an array was declared.
+    pub dimensions: u8,
     /// The type in SQL, as it was declared.
     pub declared_type: String,
     /// The type in SQL, without its domains, length or precision. A cast to it cuts nothing off.
@@ -159,6 +161,7 @@ impl Table {
                 type_oid: row.get(2)?,
                 type_modifier: row.get(3)?,
                 base_modifier: row.get(14)?,
+                dimensions: row.get(15)?,
                 type_name: row.get(4)?,
                 collation: row.optional(5)?,
                 kind: kinds.of(connection, row.get(2)?).await?,

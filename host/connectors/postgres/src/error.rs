@@ -16,6 +16,9 @@ pub const PUBLICATION_TOO_YOUNG: &str = "the publication has to be older than th
 pub enum Error {
     #[error("{0}")]
     Server(ServerError),
+    /// A statement for several rows has failed, and does not say for which.
+    #[error("{0}")]
+    InCombinedRows(ServerError),
     #[error("the connection failed: {0}")]
     Connection(#[from] std::io::Error),
     #[error("the server's answer is not understood: {0}")]
@@ -104,7 +107,7 @@ impl Error {
         let message = format!("{database}: {self}");
         let remedy = match self {
             Self::Other(error) => return error,
-            Self::Server(error) => error.remedy(),
+            Self::Server(error) | Self::InCombinedRows(error) => error.remedy(),
             Self::Connection(_) => "check that the server runs, and that this machine reaches the host in \"url\"",
             Self::Protocol(_) => "check that \"url\" names a PostgreSQL server, not a pool or another service",
             Self::Unusable { remedy, .. } => remedy,

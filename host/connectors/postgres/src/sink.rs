@@ -9,6 +9,7 @@
 //! - The transaction that applies parts also counts them as committed (`staging.rs`).
 
 mod applying;
+mod mirroring;
 mod options;
 mod part;
 mod records;
@@ -18,7 +19,8 @@ mod target;
 mod writer;
 
 use async_trait::async_trait;
-use millrace_connector_api::{ConnectorError, Reach, Sink, SinkConnector, SinkContext};
+use millrace_connector_api::change_events::{Description, Source};
+use millrace_connector_api::{ConnectorError, EachRow, Reach, Sink, SinkConnector, SinkContext};
 use millrace_graph::Format;
 
 use self::options::{Guarantee, RecordFormat};
@@ -63,9 +65,27 @@ impl SinkConnector for PostgresSink {
             if self.0.table.is_some() {
                 Target::find(&mut connection, &mut Kinds::default(), &TableName::default(), &self.0).await?;
             }
+            if self.0.evolve {
+                mirroring::check_rights(&mut connection, &self.0).await?;
+            }
             Ok(())
         };
         database.probe(checks).await
+    }
+
+    async fn read_back(
+        &self,
+        source: &Source<'_>,
+        description: &Description,
+        reach: &Reach,
+        each: EachRow,
+    ) -> Result<(), ConnectorError> {
+        let name = TableName { schema: source.schema.to_string(), table: source.table.to_string() };
+        let read = async {
+            let mut connection = self.0.database().connect(reach, Mode::Sql).await?;
+            mirroring::read(&mut connection, &name, description, &self.0, each).await
+        };
+        read.await.map_err(|error| error.at(&self.0.url))
     }
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {

@@ -5,12 +5,14 @@
 //! Invariants:
 //! - Each change is either part of the snapshot or an event of its own, never both (`overlap.rs`).
 //! - The source confirms only positions that a completed checkpoint has.
-//! - Where the server would skip changes, the source fails (`slot.rs`, `publication.rs`), or copies the table again (`gaps.rs`).
+//! - Where the server would skip changes, the source fails (`slot.rs`, `publication.rs`), or copies the table again (`gaps.rs`, `shapes.rs`).
 
 mod changes;
 mod chunks;
 mod columns;
 mod copying;
+mod describing;
+mod discovery;
 mod events;
 mod files;
 mod gaps;
@@ -25,6 +27,7 @@ mod reader;
 mod reading;
 mod relations;
 mod retracting;
+mod shapes;
 mod slot;
 mod source_table;
 mod status;
@@ -40,7 +43,6 @@ use self::options::SnapshotMode;
 use self::reader::Reader;
 use crate::client::Mode;
 use crate::error::Error;
-use crate::types::Kinds;
 
 pub use self::options::Options;
 
@@ -72,7 +74,12 @@ impl SourceConnector for PostgresSource {
         let (options, database) = (&self.0, self.0.database());
         let checks = async {
             let mut connection = database.connect(reach, Mode::Sql).await?;
-            let tables = source_table::find(&mut connection, &mut Kinds::default(), options).await?;
+            let names = if options.discovers() {
+                discovery::check(&mut connection, options).await?
+            } else {
+                options.tables.clone()
+            };
+            let tables = source_table::find(&mut connection, &names, options).await?;
             if self.is_endless() {
                 slot::check_server(&mut connection).await?;
                 database.connect(reach, Mode::Replication).await?;
@@ -103,6 +110,15 @@ impl SourceConnector for PostgresSource {
 
     async fn splits(&self, _: Option<&[u8]>, _: u32, _: &Reach) -> Result<Listing, ConnectorError> {
         Ok(vec![SPLIT.to_vec()].into())
+    }
+
+    async fn remove(&self, reach: &Reach) -> Result<Vec<String>, ConnectorError> {
+        let Some(slot) = &self.0.slot else { return Ok(Vec::new()) };
+        let has_publication = self.0.discovers() && self.0.publication.is_none();
+        let removed = async {
+            slot::remove(&mut self.0.database().connect(reach, Mode::Sql).await?, slot, has_publication).await
+        };
+        removed.await.map_err(|error| error.at(&self.0.url))
     }
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {

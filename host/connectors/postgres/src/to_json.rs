@@ -10,9 +10,6 @@ use crate::client::Money;
 use crate::error::{Error, Result};
 use crate::types::Kind;
 
-/// What Debezium writes in place of a large value that an update has left as it was.
-pub const UNAVAILABLE: &str = "__debezium_unavailable_value";
-
 /// PostgreSQL's limit.
 const DIMENSIONS_MAX: usize = 6;
 

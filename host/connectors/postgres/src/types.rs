@@ -7,7 +7,7 @@ use crate::error::Result;
 use millrace_formats::typed::{self, check_pair};
 
 /// Maximum number of domains and arrays around a type. Anything deeper counts as text.
-const NESTING_MAX: usize = 16;
+pub const NESTING_MAX: usize = 16;
 
 /// Maximum number of types that are remembered.
 const KNOWN_MAX: usize = 10_000;

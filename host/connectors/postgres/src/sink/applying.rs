@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
+use std::iter::repeat_n;
 
 use millrace_connector_api::TaskLog;
 
@@ -19,6 +20,9 @@ const CHANGES_PER_SAVEPOINT: usize = 500;
 /// The server answers at least this often, so that slow statements do not pass for silence.
 const CHANGES_PER_ANSWER: usize = 32;
 
+/// Rows that follow each other share a statement with about this many values.
+const VALUES_PER_STATEMENT: usize = 256;
+
 /// What to do about a row that a checkpoint has, so that no new code can change it.
 const STUCK: &str = "correct the table, and the job goes on; or run it from its checkpoint with rejected = \"skip\"";
 
@@ -30,6 +34,8 @@ pub struct Rules<'a> {
     pub may_repeat: bool,
     /// Whether a checkpoint has the changes.
     pub is_staged: bool,
+    /// Whether rows may share a statement. If that fails, the transaction is repeated without.
+    pub combines: bool,
     pub log: &'a dyn TaskLog,
 }
 
@@ -39,6 +45,8 @@ pub struct Prepared<'a> {
     part: &'a Part,
     /// The SQL of each statement.
     texts: Vec<String>,
+    /// For each statement, the number of rows that its second form takes; 1 if it has none.
+    combined: Vec<usize>,
     /// The part's tables as they are now.
     pub tables: Vec<Table>,
 }
@@ -46,23 +54,35 @@ pub struct Prepared<'a> {
 impl<'a> Prepared<'a> {
     pub async fn new(connection: &'a mut Connection, kinds: &mut Kinds, part: &'a Part) -> Result<Self> {
         let (mut tables, mut texts, mut pipeline) = (HashMap::new(), Vec::new(), Pipeline::default());
+        let (mut combined, mut longest_runs) = (Vec::new(), vec![0; part.statements.len()]);
+        for run in runs(&part.changes) {
+            longest_runs[run[0].statement] = run.len().max(longest_runs[run[0].statement]);
+        }
         for (at, statement) in part.statements.iter().enumerate() {
             let table = match tables.entry(&statement.table) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(new) => new.insert(Table::find_exactly(connection, kinds, &statement.table).await?),
             };
-            texts.push(statement.sql(table)?);
+            texts.push(statement.sql(table, 1)?);
             pipeline.prepare(&at.to_string(), &texts[at])?;
+            let rows = statement.combined_width(table).map(|width| VALUES_PER_STATEMENT.div_ceil(width));
+            combined.push(rows.filter(|rows| *rows <= longest_runs[at]).unwrap_or(1));
+            if combined[at] > 1 {
+                pipeline.prepare(&format!("{at}+"), &statement.sql(table, combined[at])?)?;
+            }
         }
         match connection.run(pipeline).await?.error {
             Some(error) => Err(Error::Server(error)),
-            None => Ok(Self { connection, part, texts, tables: tables.into_values().collect() }),
+            None => Ok(Self { connection, part, texts, combined, tables: tables.into_values().collect() }),
         }
     }
 
     /// Has the server parse the values, without changing a row.
     pub async fn check(mut self) -> Result<()> {
         let changes = &self.part.changes;
+        if self.run_combined(false).await?.0.error.is_none() {
+            return Ok(());
+        }
         let Outcome { bound, error, .. } = self.run(changes, false).await?;
         error.map_or(Ok(()), |error| Err(self.refused(changes.get(bound), error, MISFIT)))
     }
@@ -73,9 +93,22 @@ impl<'a> Prepared<'a> {
             return self.apply_or_skip(rules).await;
         }
         let changes = &self.part.changes;
-        let Outcome { changed, error, .. } = self.run(changes, true).await?;
-        if let Some(error) = error {
-            return Err(self.refused(changes.get(changed.len()), error, if rules.is_staged { STUCK } else { MISFIT }));
+        if !rules.combines {
+            self.combined.fill(1);
+        }
+        let (Outcome { changed, error, .. }, sizes) = self.run_combined(true).await?;
+        let is_combined = sizes.get(changed.len()) > Some(&1);
+        let changed: Vec<u64> = changed.into_iter().zip(sizes).flat_map(|(rows, size)| repeat_n(rows, size)).collect();
+        match error {
+            Some(error) if is_combined && !error.is_conflict() => return Err(Error::InCombinedRows(error)),
+            Some(error) => {
+                return Err(self.refused(
+                    changes.get(changed.len()),
+                    error,
+                    if rules.is_staged { STUCK } else { MISFIT },
+                ));
+            }
+            None => {}
         }
         let mut faults = self.without_row(changes, &changed);
         if rules.may_repeat {
@@ -112,6 +145,27 @@ impl<'a> Prepared<'a> {
         Ok(())
     }
 
+    /// Runs all changes. Also returns the number of rows in each statement.
+    async fn run_combined(&mut self, executes: bool) -> Result<(Outcome, Vec<usize>)> {
+        let (mut pipeline, mut sizes) = (Pipeline::default(), Vec::new());
+        for run in runs(&self.part.changes) {
+            let at = run[0].statement;
+            let whole = run.chunks_exact(self.combined[at]);
+            for rows in whole.clone().chain(whole.remainder().chunks(1)) {
+                let values: Vec<_> = rows.iter().flat_map(|row| row.values.iter().map(Option::as_deref)).collect();
+                pipeline.bind(&format!("{at}{}", if rows.len() > 1 { "+" } else { "" }), &values, Encoding::Text)?;
+                if executes {
+                    pipeline.execute()?;
+                }
+                sizes.push(rows.len());
+                if sizes.len() % CHANGES_PER_ANSWER == 0 {
+                    pipeline.flush();
+                }
+            }
+        }
+        Ok((self.connection.run(pipeline).await?, sizes))
+    }
+
     async fn run(&mut self, changes: &[Change], executes: bool) -> Result<Outcome> {
         let mut pipeline = Pipeline::default();
         for (number, change) in (1..).zip(changes) {
@@ -145,4 +199,9 @@ impl<'a> Prepared<'a> {
         let values = shortened(&serde_json::json!(change.values).to_string());
         format!("a change of {table} failed: {reason}. It was {sql} with {values}")
     }
+}
+
+/// Returns the changes that follow each other and have one statement.
+fn runs(changes: &[Change]) -> impl Iterator<Item = &[Change]> {
+    changes.chunk_by(|one, next| one.statement == next.statement)
 }

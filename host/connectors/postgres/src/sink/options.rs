@@ -36,6 +36,9 @@ pub struct Options {
     /// Whether fields without a column are left out. Otherwise the record does not fit.
     #[serde(default)]
     pub ignore_unknown_fields: bool,
+    /// Whether the tables that the source [describes](postgres.md#following-a-database) are created, and get its new columns and wider types.
+    #[serde(default)]
+    pub evolve: bool,
     /// Whether the event of a `TRUNCATE` empties the table.
     #[serde(default = "default_truncates")]
     pub truncates: bool,

@@ -1,6 +1,6 @@
 //! Reads the sink's records, and turns each into changes of rows.
 
-use serde::Deserialize;
+use millrace_connector_api::change_events::{Change, Description, Event, KIND};
 
 use super::options::RecordFormat;
 use super::part::NewChange;
@@ -10,36 +10,18 @@ use crate::catalog::{Column, TableName};
 use crate::error::{Error, Result, shortened};
 use crate::from_json::Object;
 
-/// The field of an object that has its kind of change, in Flink's notation.
-const KIND: &str = "@kind";
-
 pub enum Operation<'a> {
     Insert(Object<'a>),
     Update { before: Option<Object<'a>>, after: Object<'a> },
     Delete(Object<'a>),
     Truncate,
+    Describe(Description),
 }
 
 pub struct Record<'a> {
     /// The table that an event names. Its schema may be empty.
     pub table: Option<TableName>,
     pub operation: Operation<'a>,
-}
-
-#[derive(Deserialize)]
-struct Event<'a> {
-    op: char,
-    #[serde(borrow)]
-    before: Option<Object<'a>>,
-    #[serde(borrow)]
-    after: Option<Object<'a>>,
-    source: Option<Source>,
-}
-
-#[derive(Deserialize)]
-struct Source {
-    schema: Option<String>,
-    table: Option<String>,
 }
 
 impl<'a> Record<'a> {
@@ -57,19 +39,20 @@ impl<'a> Record<'a> {
             };
             return Ok(Some(Self { table: None, operation }));
         }
-        let event: Option<Event<'a>> =
-            serde_json::from_slice(payload).map_err(|error| bad(&format!("is not a change event: {error}")))?;
-        let Some(Event { op, before, after, source }) = event else { return Ok(None) };
-        let operation = match (op, before, after) {
-            ('c' | 'r', _, Some(after)) => Operation::Insert(after),
-            ('u', before, Some(after)) => Operation::Update { before, after },
-            ('d', Some(before), _) => Operation::Delete(before),
-            ('t', ..) => Operation::Truncate,
-            ('m', ..) => return Ok(None),
-            _ => return Err(bad("has an unknown \"op\", or lacks its row")),
+        let event = Event::parse(payload).map_err(|reason| bad(&format!("is refused: {reason}")))?;
+        let Some(Event { source, change }) = event else { return Ok(None) };
+        let row = |json: &'a str| serde_json::from_str(json).map_err(|_| bad("has a row that is not a JSON object"));
+        let operation = match change {
+            Change::Insert(after) => Operation::Insert(row(after)?),
+            Change::Update { before, after } => {
+                Operation::Update { before: before.map(row).transpose()?, after: row(after)? }
+            }
+            Change::Delete(before) => Operation::Delete(row(before)?),
+            Change::Truncate => Operation::Truncate,
+            Change::Describe(description) => Operation::Describe(description),
         };
-        let table = source
-            .and_then(|Source { schema, table }| Some(TableName { schema: schema.unwrap_or_default(), table: table? }));
+        let table = TableName { schema: source.schema.into_owned(), table: source.table.into_owned() };
+        let table = Some(table).filter(|name| !name.table.is_empty());
         Ok(Some(Self { table, operation }))
     }
 
@@ -91,6 +74,7 @@ impl<'a> Record<'a> {
                 return Err(Error::unusable(message, "set \"key\", or set rejected = \"skip\""));
             }
             Operation::Delete(row) => vec![delete(target, &target.values(row, true)?)?],
+            Operation::Describe(_) => Vec::new(),
             Operation::Truncate => vec![NewChange { action: Action::DeleteAll, values: Vec::new(), key: None }],
             Operation::Update { before, after } => {
                 let before = before.as_ref().map(|before| target.values(before, true)).transpose()?;

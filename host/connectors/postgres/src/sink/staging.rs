@@ -34,6 +34,7 @@ impl Staging {
         let (writers, parts) = staging.tables();
         // A user who may not create tables can use those that another has created.
         if !staging.has_tables(connection).await? {
+            // The server takes longer to compress a part than to write it.
             let create = format!(
                 "SELECT pg_advisory_xact_lock(hashtext('millrace staging'));
                  CREATE TABLE IF NOT EXISTS {writers} (
@@ -42,7 +43,8 @@ impl Staging {
                      committed bigint NOT NULL DEFAULT 0, kept bigint NOT NULL DEFAULT 0);
                  CREATE TABLE IF NOT EXISTS {parts} (
                      writer uuid REFERENCES {writers} ON DELETE CASCADE, number bigint, changes bytea NOT NULL,
-                     PRIMARY KEY (writer, number))"
+                     PRIMARY KEY (writer, number));
+                 ALTER TABLE {parts} ALTER changes SET STORAGE EXTERNAL"
             );
             let remedy =
                 "the sink creates two tables of its own: grant CREATE on that schema, or set \"staging-schema\"";

@@ -1,4 +1,4 @@
-//! The statements that change one row each.
+//! The statements that change rows: one each, or several new ones.
 //!
 //! Parts store these descriptions instead of SQL, so that a user who can write a part cannot run SQL as the sink's user.
 
@@ -86,11 +86,28 @@ impl Statement {
         }
     }
 
-    /// Returns the SQL for the table as it is now.
-    pub fn sql(&self, table: &Table) -> Result<String> {
+    /// Returns the number of values of each row, if one statement for several rows does the same as one for each.
+    pub fn combined_width(&self, table: &Table) -> Option<usize> {
+        match &self.action {
+            // A trigger could tell the difference.
+            _ if table.kind != 'r' || table.has_triggers => None,
+            Action::Insert { columns } => Some(columns),
+            Action::Upsert { columns, fixed, updates_first: false, .. } if fixed.is_empty() => Some(columns),
+            _ => None,
+        }
+        .map(Vec::len)
+        .filter(|width| *width > 0)
+    }
+
+    /// Returns the SQL for the table as it is now, and for so many rows.
+    pub fn sql(&self, table: &Table, rows: usize) -> Result<String> {
         let (name, alone) = (table.name.quoted(), table.alone());
         let insert = |columns: &[String]| {
-            let (names, values) = (list(columns, ", ", |name, _| name), list(columns, ", ", |_, value| value));
+            let row = |row| {
+                (1..=columns.len()).map(|at| format!("${}", row * columns.len() + at)).collect::<Vec<_>>().join(", ")
+            };
+            let (names, values) =
+                (list(columns, ", ", |name, _| name), (0..rows).map(row).collect::<Vec<_>>().join("), ("));
             match columns.is_empty() {
                 true => format!("INSERT INTO {name} DEFAULT VALUES"),
                 false => format!("INSERT INTO {name} AS stored ({names}) OVERRIDING SYSTEM VALUE VALUES ({values})"),

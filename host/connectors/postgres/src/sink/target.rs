@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use millrace_connector_api::change_events::UNAVAILABLE;
 use millrace_formats::numbers::parse_scaled;
 use millrace_formats::typed::RowType;
 use tokio::time::Instant;
@@ -13,7 +14,6 @@ use crate::catalog::{Column, Table, TableName};
 use crate::client::Connection;
 use crate::error::{Error, Result, shortened};
 use crate::from_json::{Object, to_text};
-use crate::to_json::UNAVAILABLE;
 use crate::types::{Kind, Kinds};
 
 /// `character` and `character varying`, whose modifier is their length and a header.

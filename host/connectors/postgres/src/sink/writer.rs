@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::applying::{Prepared, Rules};
+use super::mirroring;
 use super::options::{Guarantee, Options, RecordFormat, Rejected};
 use super::part::{Part, PartBuilder};
 use super::records::{Operation, Record};
@@ -105,7 +106,8 @@ impl Writer {
         let is_replayed = self.context.attempt > 0 || self.context.restored.is_some();
         let is_staged = matches!(transaction, Transaction::Staged(..));
         let may_repeat = is_replayed && !is_staged && self.options.format == RecordFormat::DebeziumJson;
-        let rules = Rules { rejected: self.options.rejected, may_repeat, is_staged, log: &*self.context.log };
+        let mut rules =
+            Rules { rejected: self.options.rejected, may_repeat, is_staged, combines: true, log: &*self.context.log };
         let mut tries = 1;
         loop {
             let connection = self.session.connection().await?;
@@ -125,6 +127,10 @@ impl Writer {
             };
             let Err(error) = ran.await else { return Ok(()) };
             self.session.close();
+            if matches!(error, Error::InCombinedRows(_)) {
+                rules.combines = false;
+                continue;
+            }
             if tries == TRIES_MAX || !matches!(&error, Error::Server(error) if error.is_conflict()) {
                 return Err(error);
             }
@@ -159,6 +165,13 @@ impl Writer {
         else {
             return self.reject(Error::unusable("a change event names no table", "set \"table\""), payload);
         };
+        if let Operation::Describe(mut description) = record.operation {
+            self.flush().await?;
+            self.targets.remove(&name);
+            // Such a sink may have kept the rows of an earlier attempt.
+            description.first &= self.staging.is_some() || self.context.attempt == 0;
+            return mirroring::follow(self.session.connection().await?, &name, &description, &self.options).await;
+        }
         let is_used = self.targets.get(&name).is_some_and(|target| self.builder.has_table(target.table.oid));
         if let Some(target) = self.targets.get(&name)
             && (is_used || target.described.elapsed() < TARGET_AGE_MAX)

@@ -1,17 +1,24 @@
 //! Turns the replication stream into events, and moves the offset along.
 
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
 use millrace_connector_api::TaskLog;
+use tokio::time::Instant;
 
 use super::chunks::Chunks;
 use super::copying;
+use super::discovery::{self, Match};
 use super::events::{Events, Operation, Origin};
-use super::gaps::Gaps;
+use super::gaps::{Gaps, PAUSE_FACTOR, PAUSE_MIN};
+use super::monitor::Gauges;
 use super::offset::{Log, Lsn, Offset, START_ANEW};
 use super::options::{OnGap, Options};
 use super::overlap::Overlap;
 use super::pgoutput::{self, Change, Frame, Transaction, Tuple, Value};
 use super::relations::{Relation, Relations};
-use super::source_table::SourceTable;
+use super::shapes::{self, Reshaped};
+use super::source_table::{SourceTable, columns_hash};
 use super::status::Status;
 use crate::client::{Input, Session};
 use crate::error::{Error, Result};
@@ -19,15 +26,26 @@ use crate::error::{Error, Result};
 const GAP_REMEDY: &str = "run the job from its checkpoint with gaps = \"copy\", which empties the table's copy and fills it again; \
                           or with \"ignore\" if the copy is right as it is. In SQL, start a new job, or set 'scan.gaps' = 'ignore'";
 
+const CATALOG_PAUSE_MAX: Duration = Duration::from_secs(30);
+
 pub struct Changes<'a> {
     options: &'a Options,
     log: &'a dyn TaskLog,
+    gauges: &'a Gauges,
     session: Session,
     tables: &'a [SourceTable],
+    /// What `include` has matched when the tables were found.
+    matches: &'a [Match],
+    /// When to look at the columns again, and for new tables.
+    catalog_due: Instant,
     offset: Offset,
     chunks: &'a mut Chunks,
     relations: Relations<'a>,
     gaps: Gaps<'a>,
+    /// The hash of the columns in each table's last description.
+    described: Vec<u64>,
+    /// A table whose last change cannot be applied to a copy, with the reason.
+    unfit: Option<(usize, &'static str)>,
     /// The open transaction, and the number of its changes so far.
     open: Option<(Transaction, u64)>,
     /// Whether the offset has moved since the last chunk.
@@ -37,27 +55,32 @@ pub struct Changes<'a> {
 impl<'a> Changes<'a> {
     pub fn new(
         options: &'a Options,
-        log: &'a dyn TaskLog,
+        (log, gauges): (&'a dyn TaskLog, &'a Gauges),
         session: Session,
-        tables: &'a [SourceTable],
+        (tables, matches): (&'a [SourceTable], &'a [Match]),
         offset: Offset,
         chunks: &'a mut Chunks,
     ) -> Self {
         Self {
             options,
             log,
+            gauges,
             session,
             tables,
+            matches,
+            catalog_due: Instant::now(),
+            described: tables.iter().map(SourceTable::columns_hash).collect(),
             offset,
             chunks,
             relations: Relations::new(options, tables),
             gaps: Gaps::new(options, tables, log),
+            unfit: None,
             open: None,
             has_moved: false,
         }
     }
 
-    /// Reads until something fails, or a table has to be copied again. Returns the offset from which that goes on.
+    /// Reads until something fails, or the tables have to be found or copied again. Returns the offset from which that goes on.
     pub async fn run(mut self, mut input: Input, status: &Status) -> Result<Offset> {
         loop {
             let message = input.buffered()?;
@@ -75,44 +98,104 @@ impl<'a> Changes<'a> {
                 }
                 Some(message) if message.tag == b'd' => {
                     let frame = pgoutput::decode(&message.body)?;
-                    if self.must_copy_before(&frame).await? {
+                    if self.must_begin_again(&frame).await? {
+                        self.chunks.transaction_room = None;
                         return self.chunks.send(&self.offset, false).await.map(|()| self.offset);
                     }
                     self.handle(frame, status).await?;
+                    if let Some((at, gap)) = self.unfit.take() {
+                        self.handle_gap(at, gap).await?;
+                        self.chunks.transaction_room = None;
+                        return self.chunks.send(&self.offset, false).await.map(|()| self.offset);
+                    }
                 }
                 Some(_) => return Err(std::io::Error::other("the server has ended the replication").into()),
             }
         }
     }
 
-    /// Looks for gaps between two transactions, and does with them as the options say.
-    async fn must_copy_before(&mut self, frame: &Frame<'_>) -> Result<bool> {
+    /// Looks for gaps and new tables, usually between two transactions.
+    async fn must_begin_again(&mut self, frame: &Frame<'_>) -> Result<bool> {
         let next = match frame {
             Frame::Keepalive(lsn) if self.open.is_none() => *lsn,
             Frame::Begin(transaction) => transaction.committed_at,
+            // A change with new columns may not fit the copy's rows.
+            Frame::Relation { oid, columns, .. } if self.options.gaps == OnGap::Copy => {
+                let hash =
+                    columns_hash(columns.iter().map(|column| (column.name, column.type_oid, column.type_modifier)));
+                if self.offset.tables.iter().any(|table| table.oid == *oid && table.columns != hash) {
+                    self.look_at_columns().await?;
+                }
+                return Ok(self.has_uncopied());
+            }
             _ => return Ok(false),
         };
         self.check_not_skipped(next)?;
-        for (at, gap) in self.gaps.find(&mut self.session, &mut self.offset, next).await {
-            let name = &self.tables[at].table.name;
-            let message = format!("the table {name} has changed without sending its rows: {gap}");
-            match self.options.gaps {
-                OnGap::Fail => return Err(Error::unusable(message, GAP_REMEDY)),
-                OnGap::Ignore => self.log.warn(&message),
-                OnGap::Copy => {
-                    // The copy should not be empty while the snapshot waits.
-                    copying::await_running_transactions(self.session.connection().await?, self.options.timeout.0)
-                        .await?;
-                    self.log.warn(&format!("{message}. It is copied again"));
+        if self.catalog_due <= Instant::now() {
+            let began = Instant::now();
+            if self.look_at_columns().await? || self.has_other_tables().await? {
+                return Ok(true);
+            }
+            self.catalog_due = Instant::now() + PAUSE_MIN.max(began.elapsed() * PAUSE_FACTOR).min(CATALOG_PAUSE_MAX);
+        }
+        for (at, gap) in self.gaps.find(&mut self.session, &mut self.offset, next).await? {
+            self.handle_gap(at, &gap).await?;
+        }
+        Ok(self.has_uncopied())
+    }
+
+    fn has_uncopied(&self) -> bool {
+        self.offset.tables.iter().any(|table| !table.is_copied)
+    }
+
+    async fn has_other_tables(&mut self) -> Result<bool> {
+        let Some(log) = self.offset.log.as_ref().filter(|_| self.options.discovers()) else { return Ok(false) };
+        Ok(discovery::matching(self.session.connection().await?, self.options, &log.publication).await? != self.matches)
+    }
+
+    /// Returns whether a table has to be described or copied again. Unlike a change of files, the stream explains none of this.
+    async fn look_at_columns(&mut self) -> Result<bool> {
+        let shapes = shapes::find(self.session.connection().await?, self.tables, &self.offset, self.options).await?;
+        let mut is_outdated = false;
+        for (at, (shape, change)) in shapes.into_iter().enumerate().filter_map(|(at, found)| Some((at, found?))) {
+            match change {
+                Some(Reshaped::Revalued(gap)) => self.handle_gap(at, &gap).await?,
+                Some(Reshaped::Altered(gap)) if self.options.gaps == OnGap::Copy => self.handle_gap(at, gap).await?,
+                Some(Reshaped::Altered(how)) => self.log.warn(&format!(
+                    "in the table {}, {how}. The server sends no rows for that: alter the copy in the same way",
+                    self.tables[at].table.name
+                )),
+                Some(Reshaped::Extended) => is_outdated |= self.options.describe,
+                None => {}
+            }
+            self.offset.tables[at].shape = Some(shape);
+        }
+        Ok(is_outdated || self.has_uncopied())
+    }
+
+    async fn handle_gap(&mut self, at: usize, gap: &str) -> Result<()> {
+        let name = &self.tables[at].table.name;
+        let message = format!("the table {name} has changed without sending its rows: {gap}");
+        match self.options.gaps {
+            OnGap::Fail => return Err(Error::unusable(message, GAP_REMEDY)),
+            OnGap::Ignore => self.log.warn(&message),
+            OnGap::Copy => {
+                // The copy should not be empty while the snapshot waits.
+                copying::await_running_transactions(self.session.connection().await?, self.options.timeout.0).await?;
+                self.log.warn(&format!("{message}. It is copied again"));
+                if self.options.describe {
+                    // The truncate follows the new description, which the sink may refuse.
+                    self.offset.note_stale(name);
+                } else {
                     let events = Events::new(&self.options.url.database, name, Vec::new(), Vec::new());
                     let origin = Origin::of_snapshot(self.position()?.lsn);
                     self.chunks.push(&events, Operation::Truncate, (None, None), origin)?;
-                    self.offset.tables[at].is_copied = false;
-                    self.offset.tables[at].ranges.clear();
                 }
+                self.offset.tables[at].is_copied = false;
+                self.offset.tables[at].ranges.clear();
             }
         }
-        Ok(self.offset.tables.iter().any(|table| !table.is_copied))
+        Ok(())
     }
 
     fn position(&mut self) -> Result<&mut Log> {
@@ -141,6 +224,9 @@ impl<'a> Changes<'a> {
         match frame {
             Frame::Keepalive(lsn) => {
                 status.received(lsn);
+                if self.open.is_none() {
+                    self.gauges.behind_since_ms.store(0, Ordering::Relaxed);
+                }
                 // Otherwise the slot would keep the log for ever while only other tables change.
                 if self.open.is_none() && lsn > self.position()?.lsn {
                     self.pass(lsn)?;
@@ -150,6 +236,7 @@ impl<'a> Changes<'a> {
                 self.chunks.transaction_room = Some(self.options.transaction_size.0);
                 self.position()?.lsn = transaction.committed_at;
                 self.open = Some((transaction, 0));
+                self.gauges.behind_since_ms.store(transaction.time_ms, Ordering::Relaxed);
             }
             Frame::Commit(end) => {
                 self.open = None;
@@ -220,12 +307,29 @@ impl<'a> Changes<'a> {
         if had == [true; 2] {
             return Ok(());
         }
+        if self.options.describe && self.options.gaps == OnGap::Copy {
+            let now = self.tables[relation.at].columns.iter().map(|column| &column.name);
+            if now.zip(&relation.names).any(|(now, then)| now != then) {
+                self.unfit = Some((relation.at, "it had other columns for a while"));
+            } else if self.options.typed && new.is_some_and(|new| new.contains(&Value::Unchanged)) {
+                self.unfit =
+                    Some((relation.at, "an update lacks a large value, which REPLICA IDENTITY FULL would send"));
+            }
+            if self.unfit.is_some() {
+                return Ok(());
+            }
+        }
         let name = &relation.events.name;
         if !is_insert {
             relation.check_whole(old, self.options)?;
         }
         let names = relation.names.iter().map(String::as_str);
         self.offset.tables[relation.at].follow(relation.hash, names, self.options, self.log)?;
+        if let Some(description) = &relation.description
+            && std::mem::replace(&mut self.described[relation.at], relation.hash) != relation.hash
+        {
+            self.chunks.push_description(&relation.events, description)?;
+        }
 
         let has_new_key =
             old.zip(new).is_some_and(|(old, new)| relation.key.iter().any(|at| old.get(*at) != new.get(*at)));

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use millrace_connector_api::change_events::Description;
 use millrace_connector_api::{Arrived, ConnectorError};
 use millrace_types::RECORD_BYTES_MAX;
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
@@ -72,6 +73,12 @@ impl Chunks {
     ) -> Result<()> {
         self.event.clear();
         events.write(operation, rows, origin, &mut self.event)?;
+        self.push_event(events)
+    }
+
+    pub fn push_description(&mut self, events: &Events, description: &Description) -> Result<()> {
+        self.event.clear();
+        events.write_description(description, &mut self.event)?;
         self.push_event(events)
     }
 

@@ -1,5 +1,6 @@
 //! Copies the rows of tables from a snapshot, in an order in which a later snapshot can go on.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,6 +10,7 @@ use tokio::time::{Instant, sleep};
 use super::chunks::Chunks;
 use super::columns::Columns;
 use super::events::{Events, Operation, Origin};
+use super::monitor::Gauges;
 use super::offset::{Lsn, Offset, Range, START_ANEW, Snapshot};
 use super::options::Options;
 use super::pgoutput::Value;
@@ -51,6 +53,14 @@ async fn wait(connection: &mut Connection, (condition, value): (&str, &str), lim
     Ok(())
 }
 
+/// Returns the number of rows that the server's statistics give these tables.
+pub async fn estimate(connection: &mut Connection, tables: &[&Table]) -> Result<i64> {
+    let oids: Vec<String> = tables.iter().map(|table| table.oid.to_string()).collect();
+    let rows = "SELECT coalesce(sum(greatest(reltuples, pg_stat_get_live_tuples(oid))), 0)::int8 FROM pg_class \
+                WHERE relkind = 'r' AND coalesce(pg_partition_root(oid), oid) = ANY ($1::oid[])";
+    connection.query_one(rows, &[&format!("{{{}}}", oids.join(","))]).await?.get(0)
+}
+
 /// Begins the transaction that copies these tables. Locks them first: to an older snapshot, a table that was rewritten
 /// looks empty. Returns the snapshot.
 pub async fn begin(connection: &mut Connection, tables: &[&Table]) -> Result<Snapshot> {
@@ -70,7 +80,7 @@ pub async fn copy(
     tables: &[SourceTable],
     offset: &mut Offset,
     chunks: &mut Chunks,
-    log: &dyn TaskLog,
+    (log, gauges): (&dyn TaskLog, &Gauges),
 ) -> Result<()> {
     for (at, table) in tables.iter().enumerate() {
         if !offset.tables[at].is_copied {
@@ -79,13 +89,14 @@ pub async fn copy(
             let members = table
                 .columns
                 .iter()
-                .map(|column| Member::new(&column.name, column.kind.clone(), options.row_type.as_ref()));
+                .map(|column| Member::new(&column.name, column.kind.clone(), table.row_type.as_ref()));
             let events = Events::new(&options.url.database, &table.table.name, members.collect(), Vec::new());
             let verb = if offset.tables[at].ranges.is_empty() { "begins" } else { "goes on" };
             log.line(&format!("the snapshot of {} {verb}", events.name));
-            let declared = options.row_type.as_ref().filter(|_| options.chunks && chunks.may_combine);
+            let declared = table.row_type.as_ref().filter(|_| options.chunks && chunks.may_combine);
             chunks.columns = declared.and_then(|declared| Columns::new(declared, &table.columns));
-            copy_table(connection, options, table, &events, (offset, at), chunks).await?;
+            copy_table(connection, options, table, &events, (offset, at), (chunks, gauges)).await?;
+            gauges.tables_to_copy.fetch_sub(1, Ordering::Relaxed);
         }
     }
     log.line("the snapshot is complete");
@@ -98,7 +109,7 @@ async fn copy_table(
     table: &SourceTable,
     events: &Events,
     (offset, at): (&mut Offset, usize),
-    chunks: &mut Chunks,
+    (chunks, gauges): (&mut Chunks, &Gauges),
 ) -> Result<()> {
     let snapshot = offset.snapshots.len() - 1;
     let origin = Origin::of_snapshot(offset.snapshots[snapshot].lsn);
@@ -139,6 +150,7 @@ async fn copy_table(
             chunks.push(events, Operation::Read, (None, Some(&values)), origin)?;
         }
         offset.tables[at].add_rows(1);
+        gauges.rows_copied.fetch_add(1, Ordering::Relaxed);
         previous = row.clone();
     }
     reach(offset, None);

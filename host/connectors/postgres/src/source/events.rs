@@ -6,7 +6,8 @@ use super::offset::Lsn;
 use super::pgoutput::{Transaction, Value};
 use crate::catalog::TableName;
 use crate::error::{Error, Result};
-use crate::to_json::{Member, UNAVAILABLE};
+use crate::to_json::Member;
+use millrace_connector_api::change_events::{DESCRIBES, Description, UNAVAILABLE};
 use millrace_formats::text::write_string;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,6 +84,13 @@ impl Events {
             Operation::Truncate => 't',
         };
         Ok(write!(out, r#","lsn":{},"ts_ms":{time_ms}}},"op":"{op}","ts_ms":{time_ms}}}"#, lsn.0)?)
+    }
+
+    pub fn write_description(&self, description: &Description, out: &mut Vec<u8>) -> Result<()> {
+        serde_json::to_writer(&mut *out, description).map_err(std::io::Error::from)?;
+        out.pop();
+        out.extend_from_slice(&self.source);
+        Ok(write!(out, r#"}},"op":"{DESCRIBES}"}}"#)?)
     }
 
     fn write_row(&self, row: Option<&[Value<'_>]>, out: &mut Vec<u8>) -> Result<()> {

@@ -16,13 +16,13 @@ use super::options::{OnGap, Options};
 use super::pgoutput::{Change, Transaction};
 use super::source_table::SourceTable;
 use crate::client::{Connection, Session};
-use crate::error::Result;
+use crate::error::{Error, Result};
 
 /// The pause between two looks is at least this, and this many times as long as a look.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-const PAUSE_FACTOR: u32 = 20;
-/// The log warns each time that this many looks in a row have failed.
-const FAILURES_PER_WARNING: u32 = 60;
+pub const PAUSE_MIN: Duration = Duration::from_secs(1);
+pub const PAUSE_FACTOR: u32 = 20;
+/// The source fails when this many looks in a row have failed. The log warns when as many have met a locked table.
+const FAILURES_MAX: u32 = 60;
 
 /// A table without a snapshot is counted when the source first looks at it, unless it has this many rows.
 const FIRST_COUNT_MAX: i64 = 1_000_000;
@@ -51,13 +51,15 @@ pub struct Gaps<'a> {
     log: &'a dyn TaskLog,
     due: Instant,
     failures: u32,
+    /// The number of looks in a row that have met a locked table.
+    locked: u32,
     /// The look that the stream has not reached.
     pending: Option<Look>,
 }
 
 impl<'a> Gaps<'a> {
     pub fn new(options: &'a Options, tables: &'a [SourceTable], log: &'a dyn TaskLog) -> Self {
-        Self { options, tables, log, due: Instant::now(), failures: 0, pending: None }
+        Self { options, tables, log, due: Instant::now(), failures: 0, locked: 0, pending: None }
     }
 
     /// Notes a change of the table at a position. `partition` is named only for its first change.
@@ -91,7 +93,12 @@ impl<'a> Gaps<'a> {
     }
 
     /// Returns the tables that have a gap, each with its cause. The stream has brought all transactions before `next`.
-    pub async fn find(&mut self, session: &mut Session, offset: &mut Offset, next: Lsn) -> Vec<(usize, String)> {
+    pub async fn find(
+        &mut self,
+        session: &mut Session,
+        offset: &mut Offset,
+        next: Lsn,
+    ) -> Result<Vec<(usize, String)>> {
         if self.pending.is_none() && self.due <= Instant::now() {
             let began = Instant::now();
             match async { self.look(session.connection().await?, offset).await }.await {
@@ -99,11 +106,9 @@ impl<'a> Gaps<'a> {
                 Err(error) => {
                     session.close();
                     self.failures += 1;
-                    if self.failures.is_multiple_of(FAILURES_PER_WARNING)
-                        || began.elapsed() > PAUSE_MIN * FAILURES_PER_WARNING
-                    {
-                        self.log
-                            .warn(&format!("the source cannot check for now whether its tables have gaps: {error}"));
+                    if self.failures >= FAILURES_MAX && self.options.gaps != OnGap::Ignore {
+                        let message = format!("the source cannot check whether its tables have gaps: {error}");
+                        return Err(Error::unusable(message, "remove the cause, or set gaps = \"ignore\""));
                     }
                 }
             }
@@ -122,13 +127,13 @@ impl<'a> Gaps<'a> {
             }
             offset.tables[at].storage = Some(changed.storage);
         }
-        gaps
+        Ok(gaps)
     }
 
-    async fn look(&self, connection: &mut Connection, offset: &mut Offset) -> Result<Option<Look>> {
+    async fn look(&mut self, connection: &mut Connection, offset: &mut Offset) -> Result<Option<Look>> {
         let snapshot = copying::begin(connection, &[]).await?;
         connection.execute(SETTINGS).await?;
-        let mut changed = BTreeMap::new();
+        let (mut changed, mut locked) = (BTreeMap::new(), None);
         for (at, now) in files::find(connection, self.tables).await?.into_iter().enumerate() {
             // The monitor reports a table that was dropped.
             if now.placed_by == 0 && now.files.is_empty() {
@@ -148,12 +153,16 @@ impl<'a> Gaps<'a> {
             connection.execute("SAVEPOINT look").await?;
             match self.examine(connection, &self.tables[at], offset.tables[at].storage.as_ref(), now).await {
                 Ok(examined) => drop(changed.insert(at, examined)),
-                Err(error) if error.has_code(LOCK_NOT_AVAILABLE) => {}
+                Err(error) if error.has_code(LOCK_NOT_AVAILABLE) => locked = Some(&self.tables[at].table.name),
                 Err(error) => return Err(error),
             }
             connection.execute("ROLLBACK TO look; RELEASE look").await?;
         }
         connection.execute("COMMIT").await?;
+        self.locked = locked.map_or(0, |_| self.locked + 1);
+        if let Some(name) = locked.filter(|_| self.locked.is_multiple_of(FAILURES_MAX)) {
+            self.log.warn(&format!("the table {name} has new files, and is checked for a gap when its lock ends"));
+        }
         if changed.is_empty() {
             return Ok(None);
         }
@@ -180,7 +189,7 @@ impl<'a> Gaps<'a> {
             }
             return Ok(Changed { storage, evidence });
         };
-        let is_read = |name: &String| match &self.options.row_type {
+        let is_read = |name: &String| match self.options.row_type_of(&table.table.name) {
             Some(declared) => declared.kind_of(name).is_some(),
             None => table.columns.iter().any(|column| column.name == *name) || table.table.position(name).is_err(),
         };

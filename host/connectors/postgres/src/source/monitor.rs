@@ -1,10 +1,11 @@
-//! Watches what the stream does not show: how much log the slot keeps, and whether the tables are still published.
+//! Watches what the stream does not show: how far the source is behind, how much log the slot keeps, and whether the tables are still published.
 
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use millrace_connector_api::Backlog;
+use millrace_connector_api::{Backlog, now_ms};
 use millrace_protocol::PendingRecords;
 
 use super::offset::{Log, Progress, START_ANEW};
@@ -20,22 +21,42 @@ const LAG: &str = "\
         wal_status = 'lost' \
     FROM pg_replication_slots WHERE slot_name = $1";
 
-/// The bytes of log after the slot's confirmed place, and all that the slot keeps. `None` while they are unknown.
 #[derive(Debug, Default)]
-pub struct SlotLag(Mutex<Option<(i64, i64)>>);
+pub struct Gauges {
+    /// The bytes of log after the slot's confirmed place, and all that the slot keeps. `None` while they are unknown.
+    slot: Mutex<Option<(i64, i64)>>,
+    pub tables_to_copy: AtomicI64,
+    pub tables_left_out: AtomicI64,
+    /// Of the last snapshot in this attempt. The second is the server's estimate.
+    pub rows_copied: AtomicI64,
+    pub rows_to_copy: AtomicI64,
+    /// When the last transaction that was read has committed, or 0 if the server has had nothing to send since.
+    pub behind_since_ms: AtomicI64,
+}
 
-impl Backlog for SlotLag {
+impl Backlog for Gauges {
     fn pending(&self) -> Option<PendingRecords> {
         None
     }
 
     fn gauges(&self) -> Vec<(&'static str, i64)> {
-        let lag = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        lag.into_iter().flat_map(|(lag, retained)| [("slotLagBytes", lag), ("slotRetainedBytes", retained)]).collect()
+        let Some((lag, retained)) = *self.slot.lock().unwrap_or_else(PoisonError::into_inner) else {
+            return Vec::new();
+        };
+        let since_ms = self.behind_since_ms.load(Ordering::Relaxed);
+        vec![
+            ("slotLagBytes", lag),
+            ("slotRetainedBytes", retained),
+            ("currentFetchEventTimeLag", if since_ms == 0 { 0 } else { (now_ms() - since_ms).max(0) }),
+            ("tablesToCopy", self.tables_to_copy.load(Ordering::Relaxed)),
+            ("tablesLeftOut", self.tables_left_out.load(Ordering::Relaxed)),
+            ("snapshotRows", self.rows_copied.load(Ordering::Relaxed)),
+            ("snapshotRowsEstimate", self.rows_to_copy.load(Ordering::Relaxed)),
+        ]
     }
 }
 
-impl SlotLag {
+impl Gauges {
     /// Runs until changes may be missing.
     pub async fn watch(&self, mut session: Session, log: &Log, tables: &[Progress]) -> Result<()> {
         let mut tables = tables.to_vec();
@@ -50,7 +71,7 @@ impl SlotLag {
                 // If the server is away, the stream fails, too.
                 Err(_) => None,
             };
-            *self.0.lock().unwrap_or_else(PoisonError::into_inner) = lag;
+            *self.slot.lock().unwrap_or_else(PoisonError::into_inner) = lag;
             tokio::time::sleep(INTERVAL).await;
         }
     }

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use millrace_connector_api::{ConnectorError, TaskLog};
 use serde::{Deserialize, Serialize};
 
-use super::options::{Options, SchemaChanges, SnapshotMode};
+use super::options::{Options, SchemaChanges, SnapshotMode, TABLES_MAX};
 use crate::catalog::TableName;
 use crate::error::{Error, Result};
 
@@ -42,6 +42,8 @@ enum Stored<O> {
     V1(O),
     /// With the storage of each table.
     V2(O, Vec<Option<Storage>>),
+    /// Also with the shape of each table, and the stale copies.
+    V3(O, Vec<(Option<Storage>, Option<Shape>)>, Vec<TableName>),
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -52,6 +54,9 @@ pub struct Offset {
     pub tables: Vec<Progress>,
     /// The snapshots that ranges refer to.
     pub snapshots: Vec<Snapshot>,
+    /// The names under which the source has emitted rows that are no longer right, oldest first.
+    #[serde(skip)]
+    pub stale: Vec<TableName>,
 }
 
 /// Where the changes come from, and how far they were read.
@@ -84,6 +89,19 @@ pub struct Progress {
     /// `None` until the source has looked at it.
     #[serde(skip)]
     pub storage: Option<Storage>,
+    #[serde(skip)]
+    pub shape: Option<Shape>,
+}
+
+/// The columns of a table, as far as they decide its values. The numbers of columns and of enums' labels only grow.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shape {
+    pub last_column: i16,
+    pub last_label: u32,
+    /// These three are hashes.
+    pub columns: i32,
+    pub names: i32,
+    pub labels: i32,
 }
 
 /// How a table was stored when it last was known to have no gap.
@@ -215,18 +233,27 @@ impl Offset {
         if bytes.is_empty() {
             return Ok(Self::default());
         }
-        let (mut offset, storages) = match postcard::from_bytes::<Stored<Self>>(bytes).map_err(|_| UNREADABLE)? {
+        let (mut offset, looks) = match postcard::from_bytes::<Stored<Self>>(bytes).map_err(|_| UNREADABLE)? {
             Stored::V1(offset) => (offset, Vec::new()),
-            Stored::V2(offset, storages) => (offset, storages),
+            Stored::V2(offset, storages) => (offset, storages.into_iter().map(|storage| (storage, None)).collect()),
+            Stored::V3(offset, looks, stale) => (Self { stale, ..offset }, looks),
         };
-        offset.tables.iter_mut().zip(storages).for_each(|(table, storage)| table.storage = storage);
+        offset.tables.iter_mut().zip(looks).for_each(|(table, look)| (table.storage, table.shape) = look);
         let mut ranges = offset.tables.iter().flat_map(|table| &table.ranges);
         if ranges.all(|range| range.snapshot < offset.snapshots.len()) { Ok(offset) } else { Err(UNREADABLE) }
     }
 
     pub fn encode(&self) -> Result<Vec<u8>, ConnectorError> {
-        let storages = self.tables.iter().map(|table| table.storage.clone()).collect();
-        postcard::to_stdvec(&Stored::V2(self, storages)).map_err(|_| UNREADABLE)
+        let looks = self.tables.iter().map(|table| (table.storage.clone(), table.shape)).collect();
+        postcard::to_stdvec(&Stored::V3(self, looks, self.stale.clone())).map_err(|_| UNREADABLE)
+    }
+
+    /// Notes that a truncate has to precede the next snapshot of a table with this name. If it is forgotten, the sink
+    /// refuses that snapshot.
+    pub fn note_stale(&mut self, name: &TableName) {
+        self.stale.retain(|other| other != name);
+        self.stale.push(name.clone());
+        self.stale.drain(..self.stale.len().saturating_sub(TABLES_MAX));
     }
 
     /// Checks that a source with these options can go on from here.

@@ -1,5 +1,6 @@
 //! The options of the source.
 
+use std::collections::BTreeMap;
 use std::num::NonZeroU16;
 
 use millrace_connector_api::options::{ByteSize, Span, parse_options};
@@ -9,10 +10,11 @@ use millrace_formats::typed::RowType;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::catalog::TableName;
 use crate::client::{Database, Url, default_timeout};
 
 /// Each offset describes all tables.
-const TABLES_MAX: usize = 1_000;
+pub const TABLES_MAX: usize = 1_000;
 
 /// PostgreSQL's limit.
 const NAME_BYTES_MAX: usize = 63;
@@ -27,7 +29,23 @@ pub struct Options {
     /// The user's password.
     pub password: Option<SecretName>,
     /// The tables, each `SCHEMA.TABLE` or `TABLE`.
+    #[serde(default)]
     pub tables: Vec<String>,
+    /// Instead of `tables`: patterns such as `*` or `sales.order_*`. The source [follows](postgres.md#following-a-database) the tables that match.
+    #[serde(default)]
+    pub include: Vec<String>,
+    /// Patterns of tables that `include` leaves out.
+    #[serde(default)]
+    pub exclude: Vec<String>,
+    /// Whether events [describe](postgres.md#following-a-database) each table ahead of its rows, so that a sink can create it.
+    #[serde(default)]
+    pub describe: bool,
+    /// With `describe`: whether values are those of typed rows, and always whole, as the sink `iceberg` needs them.
+    #[serde(default)]
+    pub typed: bool,
+    /// With `describe`: whether a truncate precedes a table's first snapshot. Otherwise its copy has to be empty.
+    #[serde(default)]
+    pub truncate_first: bool,
     /// Whether the rows that exist already are read.
     #[serde(default)]
     pub snapshot: SnapshotMode,
@@ -40,6 +58,10 @@ pub struct Options {
     pub full_rows: bool,
     /// Columns with their [declared types](postgres.md#declared-types), to which their values are converted.
     pub row_type: Option<RowType>,
+    /// Instead of `row-type`: one for each table, by its exact `SCHEMA.TABLE`.
+    #[serde(default)]
+    #[schemars(with = "BTreeMap<String, String>")]
+    pub row_types: BTreeMap<String, Option<RowType>>,
     /// With `initial-only`: whether records are rows instead of events, and may be [chunks](typed-rows.md#columns) of the
     /// columns in `row-type`. The stream's format is then `raw`.
     #[serde(default)]
@@ -112,8 +134,17 @@ impl Options {
             let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
             is_plain && (1..=NAME_BYTES_MAX).contains(&name.len())
         };
-        let reason = if !(1..=TABLES_MAX).contains(&options.tables.len()) {
-            format!("\"tables\" must name 1 to {TABLES_MAX} tables")
+        let is_declared = options.row_type.is_some() || !options.row_types.is_empty();
+        let reason = if options.tables.len() > TABLES_MAX || options.tables.is_empty() != options.discovers() {
+            format!("\"tables\" must name 1 to {TABLES_MAX} tables, unless \"include\" takes its place")
+        } else if !options.exclude.is_empty() && !options.discovers() {
+            "\"exclude\" needs \"include\"".to_owned()
+        } else if options.discovers() && options.snapshot == SnapshotMode::Never {
+            "\"include\" takes snapshots of new tables: set \"snapshot\" to \"initial\"".to_owned()
+        } else if (options.typed || options.truncate_first) && !options.describe {
+            "\"typed\" and \"truncate-first\" need describe = true".to_owned()
+        } else if options.describe && (is_declared || options.chunks) {
+            "\"describe\" replaces declared types".to_owned()
         } else if !options.slot.iter().all(is_slot) {
             format!("\"slot\" must have 1 to {NAME_BYTES_MAX} lower-case letters, digits and underscores")
         } else if options.chunks && options.snapshot != SnapshotMode::InitialOnly {
@@ -124,6 +155,14 @@ impl Options {
             return Ok(options);
         };
         Err(ConnectorError::Options { kind: "source", connector: "postgres", reason })
+    }
+
+    pub(super) fn discovers(&self) -> bool {
+        !self.include.is_empty()
+    }
+
+    pub(super) fn row_type_of(&self, table: &TableName) -> Option<&RowType> {
+        self.row_types.get(&table.to_string()).map_or(self.row_type.as_ref(), Option::as_ref)
     }
 
     pub(super) fn database(&self) -> Database {

@@ -25,8 +25,11 @@ pub const MEMBERS: &str = "\
     JOIN pg_namespace n ON n.nspname = t.schemaname JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = t.tablename \
     LEFT JOIN pg_publication_rel r ON r.prpubid = p.oid AND r.prrelid = c.oid WHERE p.pubname = $1";
 
-/// Returns the name of the publication. Jobs that read the same tables share one.
-pub fn name(options: &Options, tables: &[Table]) -> String {
+/// Returns the name of the publication. Jobs that read the same tables share one; a source with patterns has its own.
+pub fn name(options: &Options, tables: &[Table], slot: &str) -> String {
+    if options.discovers() && options.publication.is_none() {
+        return slot.to_owned();
+    }
     let mut oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
     oids.sort_unstable();
     options.publication.clone().unwrap_or_else(|| format!("millrace_{:016x}", xxh3_64(format!("{oids:?}").as_bytes())))

@@ -47,7 +47,7 @@ struct Running {
 
 impl Reader {
     pub fn new(options: Options, context: SourceContext) -> Self {
-        let reading = Arc::new(Reading { options, context, status: Status::default(), lag: Arc::default() });
+        let reading = Arc::new(Reading { options, context, status: Status::default(), gauges: Arc::default() });
         Self {
             reading,
             arrived: Arrived::default(),
@@ -78,7 +78,7 @@ impl SourceReader for Reader {
     }
 
     fn backlog(&self) -> Option<Arc<dyn Backlog>> {
-        Some(self.reading.lag.clone())
+        Some(self.reading.gauges.clone())
     }
 
     fn is_ready(&self, _: &[u8]) -> bool {

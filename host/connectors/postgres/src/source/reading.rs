@@ -4,26 +4,30 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use millrace_connector_api::SourceContext;
+use millrace_connector_api::change_events::Description;
 
 use super::changes::Changes;
 use super::chunks::Chunks;
-use super::monitor::{SlotLag, no_longer_published};
+use super::describing::Describer;
+use super::discovery::{self, Match};
+use super::events::{Events, Operation, Origin};
+use super::identity::GENERATED_VERSION;
+use super::monitor::{Gauges, no_longer_published};
 use super::offset::{Log, Lsn, Offset, Progress, START_ANEW, Storage};
 use super::options::{OnGap, Options, SnapshotMode};
 use super::retracting::Retracting;
 use super::source_table::{self, Selection, SourceTable};
 use super::status::Status;
-use super::{copying, files, publication, slot};
+use super::{copying, files, publication, shapes, slot};
 use crate::catalog::Table;
 use crate::client::{Connection, Mode, Session};
 use crate::error::{Error, Result};
-use crate::types::Kinds;
 
 pub struct Reading {
     pub options: Options,
     pub context: SourceContext,
     pub status: Status,
-    pub lag: Arc<SlotLag>,
+    pub gauges: Arc<Gauges>,
 }
 
 impl Reading {
@@ -46,10 +50,10 @@ impl Reading {
         self.options.database().connect(&self.context.reach, mode).await
     }
 
-    /// Returns the offset to go on from, if a table has to be copied again.
+    /// Returns the offset to go on from, if the tables have to be found or copied again.
     async fn read(&self, mut offset: Offset, is_interrupted: bool, chunks: &mut Chunks) -> Result<Option<Offset>> {
         offset.check_options(&self.options)?;
-        if self.options.gaps == OnGap::Copy
+        if (self.options.gaps == OnGap::Copy || self.options.discovers())
             && !self.context.checkpointed
             && self.options.snapshot == SnapshotMode::Initial
         {
@@ -63,19 +67,29 @@ impl Reading {
             return Err(Error::unusable(message, "run it with -D execution.checkpointing.interval=1s"));
         }
         let mut connection = self.connect(Mode::Sql).await?;
+        let (names, mut matches) = self.find_names(&mut connection, &mut offset).await?;
         if self.options.snapshot == SnapshotMode::InitialOnly {
-            self.copy(&mut connection, &mut offset, false, chunks).await?;
+            self.copy(&mut connection, &names, &mut offset, false, chunks).await?;
             return chunks.send(&offset, true).await.map(|()| None);
         }
         let mut replication = self.connect(Mode::Replication).await?;
-        let log = self.open_log(&mut connection, &mut replication, &offset).await?;
+        let log = self.open_log(&mut connection, &mut replication, &names, &offset).await?;
+        if self.options.discovers() {
+            // The source has just published some of them.
+            for now in discovery::matching(&mut connection, &self.options, &log.publication).await? {
+                matches
+                    .iter_mut()
+                    .filter(|known| known.oid == now.oid)
+                    .for_each(|known| known.published.clone_from(&now.published));
+            }
+        }
         offset.log = Some(log.clone());
         let retracts = is_interrupted && self.context.has_at_least_once_sink && self.context.checkpointed;
         self.status.is_streaming.store(false, Ordering::Relaxed);
         // The snapshot may take hours, in which the slot keeps all of the log.
         let tables = tokio::select! {
-            tables = self.copy(&mut connection, &mut offset, retracts, chunks) => tables?,
-            Err(error) = self.lag.watch(self.session(), &log, &[]) => return Err(error),
+            tables = self.copy(&mut connection, &names, &mut offset, retracts, chunks) => tables?,
+            Err(error) = self.gauges.watch(self.session(), &log, &[]) => return Err(error),
         };
 
         let timeout = slot::start(&mut replication, &log).await?;
@@ -84,15 +98,55 @@ impl Reading {
         drop(connection);
         self.status.is_streaming.store(true, Ordering::Relaxed);
         let (input, output) = replication.into_parts();
-        let published = offset.tables.clone();
-        let changes = Changes::new(&self.options, &*self.context.log, self.session(), &tables, offset, chunks);
+        // With patterns, the stream's own looks notice this, and tables may go.
+        let published = if self.options.discovers() { Vec::new() } else { offset.tables.clone() };
+        let reports = (&*self.context.log, &*self.gauges);
+        let changes = Changes::new(&self.options, reports, self.session(), (&tables, &matches), offset, chunks);
         tokio::select! {
             // The stream has the server's reason for closing the connection.
             biased;
             ended = changes.run(input, &self.status) => ended.map(Some),
             ended = self.status.send(output, timeout) => ended.map(|()| None),
-            ended = self.lag.watch(self.session(), &log, &published) => ended.map(|()| None),
+            ended = self.gauges.watch(self.session(), &log, &published) => ended.map(|()| None),
         }
+    }
+
+    fn slot_name(&self) -> String {
+        // Without checkpoints nothing can go on from the slot, so it ends with the connection.
+        let named = self.options.slot.clone().filter(|_| self.context.checkpointed);
+        named.unwrap_or_else(|| format!("millrace_{}_{}", self.context.job, self.context.node))
+    }
+
+    /// Returns the names of the tables to read. With patterns, also returns all that match, and forgets the tables that have gone.
+    async fn find_names(&self, connection: &mut Connection, offset: &mut Offset) -> Result<(Vec<String>, Vec<Match>)> {
+        let Self { options, context: SourceContext { log, .. }, .. } = self;
+        if !options.discovers() {
+            return Ok((options.tables.clone(), Vec::new()));
+        }
+        let publication =
+            offset.log.as_ref().map(|log| log.publication.clone()).or_else(|| options.publication.clone());
+        let matches =
+            discovery::matching(connection, options, &publication.unwrap_or_else(|| self.slot_name())).await?;
+        let is_same = |table: &Match, known: &Progress| table.oid == known.oid && table.name == known.name;
+        for gone in
+            offset.tables.extract_if(.., |known| !matches.iter().any(|table| is_same(table, known))).collect::<Vec<_>>()
+        {
+            log.warn(&format!("the table {} was dropped, renamed or excluded; its copy stays as it is", gone.name));
+            offset.note_stale(&gone.name);
+        }
+        let mut names = Vec::new();
+        for table in &matches {
+            let is_known = offset.tables.iter().any(|known| is_same(table, known));
+            if is_known && !table.missing.is_empty() {
+                log.warn(&format!("the table {} now needs {}", table.name, table.missing.replace('\n', " ")));
+            }
+            match if is_known { None } else { table.obstacle(connection, options).await? } {
+                Some(obstacle) => log.warn(&format!("the table {} is left out for now: {obstacle}", table.name)),
+                None => names.push(table.name.quoted()),
+            }
+        }
+        self.gauges.tables_left_out.store((matches.len() - names.len()) as i64, Ordering::Relaxed);
+        Ok((names, matches))
     }
 
     /// Publishes the tables. Then checks the offset's slot, or opens a slot if this is the start.
@@ -100,17 +154,24 @@ impl Reading {
         &self,
         connection: &mut Connection,
         replication: &mut Connection,
+        names: &[String],
         offset: &Offset,
     ) -> Result<Log> {
         let Self { options, context, .. } = self;
-        let tables = source_table::find(connection, &mut Kinds::default(), options).await?;
+        let tables = source_table::find(connection, names, options).await?;
         let is_new =
             |table: &&Table| offset.tables.iter().all(|known| known.name != table.name && known.oid != table.oid);
         let new: Vec<&Table> = tables.iter().filter(is_new).collect();
-        let publication =
-            offset.log.as_ref().map_or_else(|| publication::name(options, &tables), |log| log.publication.clone());
-        if !new.is_empty() {
-            publication::check(connection, options, &tables).await?;
+        let slot = self.slot_name();
+        let publication = offset
+            .log
+            .as_ref()
+            .map_or_else(|| publication::name(options, &tables, &slot), |log| log.publication.clone());
+        if !new.is_empty() || offset.log.is_none() {
+            // With patterns, each new table was checked by itself, and cannot stop the others.
+            if !options.discovers() {
+                publication::check(connection, options, &tables).await?;
+            }
             // It has to be older than the slot: the server looks it up as it was at the time of each change.
             if options.publication.is_none() {
                 publication::publish(connection, &publication, &new).await?;
@@ -121,14 +182,10 @@ impl Reading {
             slot::check(connection, log).await?;
             return Ok(Log { timeline, ..log.clone() });
         }
-        // Without checkpoints nothing can go on from the slot, so it ends with the connection.
-        let is_temporary = !context.checkpointed;
-        let named = options.slot.clone().filter(|_| !is_temporary);
-        let slot = named.unwrap_or_else(|| format!("millrace_{}_{}", context.job, context.node));
         context.log.line(&format!("opening the replication slot \"{slot}\", which waits for running transactions"));
         let was_there =
             !connection.query("SELECT FROM pg_replication_slots WHERE slot_name = $1", &[&slot]).await?.is_empty();
-        let mut lsn = slot::open(replication, connection, &slot, is_temporary).await?;
+        let mut lsn = slot::open(replication, connection, &slot, !context.checkpointed).await?;
         if options.snapshot == SnapshotMode::Initial {
             // A slot that existed may be older than the publication. The snapshot has all changes so far.
             copying::await_running_transactions(connection, options.timeout.0).await?;
@@ -148,13 +205,16 @@ impl Reading {
     async fn copy(
         &self,
         connection: &mut Connection,
+        names: &[String],
         offset: &mut Offset,
         retracts: bool,
         chunks: &mut Chunks,
     ) -> Result<Vec<SourceTable>> {
-        let mut tables = self.describe(connection, offset).await?;
+        let mut tables = self.describe(connection, names, offset).await?;
         let uncopied = || tables.iter().zip(&offset.tables).filter(|(_, progress)| !progress.is_copied);
+        self.gauges.tables_to_copy.store(uncopied().count() as i64, Ordering::Relaxed);
         if uncopied().next().is_none() {
+            self.emit_descriptions(&tables, offset, chunks).await?;
             chunks.send(offset, false).await?;
             return Ok(tables);
         }
@@ -162,6 +222,8 @@ impl Reading {
             copying::await_running_transactions(connection, self.options.timeout.0).await?;
         }
         let uncopied: Vec<&Table> = uncopied().map(|(table, _)| &table.table).collect();
+        self.gauges.rows_copied.store(0, Ordering::Relaxed);
+        self.gauges.rows_to_copy.store(copying::estimate(connection, &uncopied).await?, Ordering::Relaxed);
         let snapshot = copying::begin(connection, &uncopied).await?;
         if offset.log.is_some() {
             copying::await_flush(self.session().connection().await?, snapshot.lsn, self.options.timeout.0).await?;
@@ -169,17 +231,40 @@ impl Reading {
         let end = snapshot.lsn;
         offset.snapshots.push(snapshot);
         // Columns may have changed before the tables were locked.
-        tables = self.describe(connection, offset).await?;
+        tables = self.describe(connection, names, offset).await?;
         if offset.log.is_some() {
             self.note_storage(connection, &tables, offset).await?;
         }
+        self.emit_descriptions(&tables, offset, chunks).await?;
         if let Some(log) = offset.log.as_ref().filter(|_| retracts) {
             let retracting =
                 Retracting { options: &self.options, session: self.session(), tables: &tables, offset, chunks };
             self.retract(retracting, log, end).await?;
         }
-        copying::copy(connection, &self.options, &tables, offset, chunks, &*self.context.log).await?;
+        copying::copy(connection, &self.options, &tables, offset, chunks, (&*self.context.log, &self.gauges)).await?;
         Ok(tables)
+    }
+
+    /// Describes all tables to the sink, and empties the copies that their snapshots replace.
+    async fn emit_descriptions(&self, tables: &[SourceTable], offset: &mut Offset, chunks: &mut Chunks) -> Result<()> {
+        let Offset { tables: progress, stale, .. } = &mut *offset;
+        stale.retain(|name| !progress.iter().any(|table| table.name == *name && table.is_copied));
+        for (table, progress) in tables.iter().zip(&offset.tables) {
+            let begins = !progress.is_copied && progress.ranges.is_empty();
+            let truncates = begins && (self.options.truncate_first || offset.stale.contains(&progress.name));
+            let events = Events::new(&self.options.url.database, &progress.name, Vec::new(), Vec::new());
+            if let Some(description) = table.description.clone() {
+                chunks.push_description(&events, &Description { first: begins && !truncates, ..description })?;
+            }
+            if truncates {
+                let lsn = offset.log.as_ref().map(|log| log.lsn).unwrap_or_default();
+                chunks.push(&events, Operation::Truncate, (None, None), Origin::of_snapshot(lsn))?;
+            }
+            if chunks.is_full() {
+                chunks.send(offset, false).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Notes how the tables are stored whose copy begins with the connection's snapshot.
@@ -189,8 +274,12 @@ impl Reading {
         tables: &[SourceTable],
         offset: &mut Offset,
     ) -> Result<()> {
-        for (progress, mut storage) in offset.tables.iter_mut().zip(files::find(connection, tables).await?) {
+        let shapes = shapes::find(connection, tables, offset, &self.options).await?;
+        for ((progress, mut storage), shape) in
+            offset.tables.iter_mut().zip(files::find(connection, tables).await?).zip(shapes)
+        {
             if !progress.is_copied && progress.ranges.is_empty() {
+                progress.shape = shape.map(|(shape, _)| shape);
                 files::note_rows(connection, &mut storage).await?;
                 if self.options.gaps != OnGap::Ignore
                     && storage.files.iter().any(|file| file.node.is_none() && file.has_had_rows)
@@ -223,14 +312,28 @@ impl Reading {
     }
 
     /// Looks up the tables, and fits the offset's list of them to the options.
-    async fn describe(&self, connection: &mut Connection, offset: &mut Offset) -> Result<Vec<SourceTable>> {
-        let tables = source_table::find(connection, &mut Kinds::default(), &self.options).await?;
+    async fn describe(
+        &self,
+        connection: &mut Connection,
+        names: &[String],
+        offset: &mut Offset,
+    ) -> Result<Vec<SourceTable>> {
+        let tables = source_table::find(connection, names, &self.options).await?;
         let selections = match &offset.log {
             Some(log) => publication::selections(connection, &log.publication, &tables).await?,
+            // Such a snapshot is compared with a mirror.
+            None if self.options.describe => {
+                tables.iter().map(|table| publishable(table, connection.version)).collect()
+            }
             None => vec![Selection::default(); tables.len()],
         };
-        let tables: Vec<_> =
+        let mut tables: Vec<_> =
             tables.into_iter().zip(selections).map(|(table, part)| SourceTable::new(table, part)).collect();
+        let mut describer = Describer::default();
+        for table in &mut tables {
+            (table.description, table.row_type) =
+                describer.describe(connection, table, &table.declared(), &self.options).await?;
+        }
         offset.tables = tables.iter().map(|table| self.progress(table, offset)).collect::<Result<_>>()?;
         Ok(tables)
     }
@@ -251,6 +354,7 @@ impl Reading {
                 ranges: Vec::new(),
                 is_copied,
                 storage: None,
+                shape: None,
             });
         };
         match &offset.log {
@@ -261,4 +365,11 @@ impl Reading {
             None => Err(Error::unusable(format!("the table {name} was replaced while it was read"), START_ANEW)),
         }
     }
+}
+
+/// Selects the columns whose changes the server can send.
+fn publishable(table: &Table, version: u32) -> Selection {
+    let columns =
+        table.columns.iter().filter(|it| !it.is_virtual && (!it.is_generated || version >= GENERATED_VERSION));
+    Selection { columns: Some(columns.map(|column| column.name.clone()).collect()), ..Selection::default() }
 }

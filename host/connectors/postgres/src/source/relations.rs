@@ -2,6 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
+use millrace_connector_api::change_events::Description;
+
+use super::describing::Describer;
 use super::events::Events;
 use super::options::Options;
 use super::pgoutput::{RelationColumn, Tuple, Value};
@@ -19,6 +22,7 @@ pub struct Relation {
     pub key: Vec<usize>,
     pub hash: u64,
     pub events: Events,
+    pub description: Option<Description>,
 }
 
 /// A description of a table or a partition.
@@ -32,6 +36,7 @@ pub struct Relations<'a> {
     options: &'a Options,
     tables: &'a [SourceTable],
     kinds: Kinds,
+    describer: Describer,
     /// Only the tables that the source reads. The publication may have others.
     known: HashMap<u32, Relation>,
     /// The last two descriptions since a change. Before a partition's first change, they are its table's and its own.
@@ -46,6 +51,7 @@ impl<'a> Relations<'a> {
             options,
             tables,
             kinds: Kinds::default(),
+            describer: Describer::default(),
             known: HashMap::new(),
             recent: [None; 2],
             doubtful: HashSet::new(),
@@ -62,10 +68,14 @@ impl<'a> Relations<'a> {
         self.recent = [self.recent[1], Some(Described { oid, is_full })];
         let Some(at) = self.tables.iter().position(|table| table.table.oid == oid) else { return Ok(()) };
         let table = &self.tables[at];
+        let declared: Vec<_> =
+            columns.iter().map(|column| (column.name, column.type_oid, column.type_modifier)).collect();
+        let (description, row_type) =
+            self.describer.describe(session.connection().await?, table, &declared, self.options).await?;
         let mut members = Vec::new();
         for column in columns {
             let kind = self.kinds.of(session.connection().await?, column.type_oid).await?;
-            members.push(Member::new(column.name, kind, self.options.row_type.as_ref()));
+            members.push(Member::new(column.name, kind, row_type.as_ref()));
         }
         let names: Vec<String> = columns.iter().map(|column| column.name.to_owned()).collect();
         let added = table.added_columns(session, &names, self.options).await?;
@@ -74,7 +84,8 @@ impl<'a> Relations<'a> {
             at,
             names,
             key: key.collect(),
-            hash: columns_hash(columns.iter().map(|column| (column.name, column.type_oid, column.type_modifier))),
+            hash: columns_hash(declared.into_iter()),
+            description,
             events: Events::new(&self.options.url.database, &table.table.name, members, added),
         };
         self.known.insert(oid, relation);

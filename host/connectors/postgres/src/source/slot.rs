@@ -150,3 +150,23 @@ pub async fn start(replication: &mut Connection, log: &Log) -> Result<Duration> 
         }
     }
 }
+
+/// Drops a slot of this database, and the publication with its name. Returns a line for each.
+pub async fn remove(connection: &mut Connection, slot: &str, has_publication: bool) -> Result<Vec<String>> {
+    let drop = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots \
+                WHERE slot_name = $1 AND database = current_database()";
+    let deadline = Instant::now() + RELEASE_TIMEOUT / 10;
+    let dropped = loop {
+        match connection.query(drop, &[slot]).await {
+            Err(error) if error.has_code("55006") && Instant::now() < deadline => sleep(RELEASE_PAUSE).await,
+            dropped => break dropped?,
+        }
+    };
+    let mut removed = Vec::from_iter(dropped.first().map(|_| format!("the replication slot \"{slot}\"")));
+    if has_publication && !connection.query("SELECT FROM pg_publication WHERE pubname = $1", &[slot]).await?.is_empty()
+    {
+        connection.execute(&format!("DROP PUBLICATION {}", identifier(slot))).await?;
+        removed.push(format!("the publication \"{slot}\""));
+    }
+    Ok(removed)
+}

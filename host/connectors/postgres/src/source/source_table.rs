@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use millrace_connector_api::change_events::Description;
 use millrace_formats::typed::RowType;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
@@ -13,16 +14,23 @@ use crate::error::{Error, Result};
 use crate::to_json::Member;
 use crate::types::Kinds;
 
-/// Finds the tables of the options, and checks that their rows can be read.
-pub async fn find(connection: &mut Connection, kinds: &mut Kinds, options: &Options) -> Result<Vec<Table>> {
-    let (mut tables, mut found) = (Vec::new(), BTreeSet::new());
-    for name in &options.tables {
+/// A column's name, the id of its type, and its modifier.
+pub type Declared<'a> = (&'a str, u32, i32);
+
+/// Finds tables, and checks that their rows can be read.
+pub async fn find(connection: &mut Connection, names: &[String], options: &Options) -> Result<Vec<Table>> {
+    let (mut tables, mut found, kinds) = (Vec::new(), BTreeSet::new(), &mut Kinds::default());
+    for name in names {
         let table = Table::find(connection, kinds, name).await?;
         if options.snapshot != SnapshotMode::Never {
             // Row security would hide rows from the snapshot, but not their changes.
             connection.execute(&format!("SET row_security = off; SELECT * FROM {} LIMIT 0", table.alone())).await?;
         }
-        options.row_type.iter().try_for_each(|row| table.check_declared(row))?;
+        if !options.row_types.is_empty() && !options.row_types.contains_key(&table.name.to_string()) {
+            let message = format!("the table {name} is called {}", table.name);
+            return Err(Error::unusable(message, "tables that share a slot need their exact names"));
+        }
+        options.row_type_of(&table.name).iter().try_for_each(|row| table.check_declared(row))?;
         if found.insert(table.oid) {
             tables.push(table);
         }
@@ -57,6 +65,9 @@ pub struct SourceTable {
     pub columns: Vec<Column>,
     /// The columns that identify a row. Empty if there are none.
     pub key: Vec<Column>,
+    pub description: Option<Description>,
+    /// The types to which the values of the snapshot are converted.
+    pub row_type: Option<RowType>,
 }
 
 impl SourceTable {
@@ -67,7 +78,7 @@ impl SourceTable {
         let names = table.identity_key().or(table.primary_key()).unwrap_or_default();
         let key: Option<_> =
             names.iter().map(|name| columns.iter().find(|column| column.name == *name).cloned()).collect();
-        Self { key: key.unwrap_or_default(), table, selection, columns }
+        Self { key: key.unwrap_or_default(), table, selection, columns, description: None, row_type: None }
     }
 
     /// Returns the declared columns that the stream's description of the table lacks, with their values in its rows.
@@ -83,7 +94,8 @@ impl SourceTable {
         const COLUMNS: &str = "SELECT attname, array_to_string(attmissingval, ''), \
                                (atthasmissing OR NOT (atthasdef OR attnotnull))::int FROM pg_attribute \
                                WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = ''";
-        let declared = options.row_type.iter().flat_map(RowType::fields);
+        let row_type = options.row_type_of(&self.table.name);
+        let declared = row_type.into_iter().flat_map(RowType::fields);
         let mut added = Vec::new();
         for name in declared.map(|field| &field.name).filter(|name| !sent.contains(name)) {
             let rows = session.connection().await?.query(COLUMNS, &[&self.table.oid.to_string()]).await?;
@@ -105,7 +117,7 @@ impl SourceTable {
                     "declare the columns that the changes have, or start from a new snapshot",
                 ));
             };
-            added.push((Member::new(name, self.columns[at].kind.clone(), options.row_type.as_ref()), value));
+            added.push((Member::new(name, self.columns[at].kind.clone(), row_type), value));
         }
         Ok(added)
     }
@@ -159,8 +171,12 @@ impl SourceTable {
         format!("SELECT {}", self.is_after(&self.sort_key(parameters(self.sorted_by(), 0)), self.sorted_by().len()))
     }
 
+    pub fn declared(&self) -> Vec<Declared<'_>> {
+        self.columns.iter().map(|column| (column.name.as_str(), column.type_oid, column.type_modifier)).collect()
+    }
+
     pub fn columns_hash(&self) -> u64 {
-        columns_hash(self.columns.iter().map(|column| (column.name.as_str(), column.type_oid, column.type_modifier)))
+        columns_hash(self.declared().into_iter())
     }
 
     pub fn order_hash(&self) -> u64 {

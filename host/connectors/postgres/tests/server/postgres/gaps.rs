@@ -19,6 +19,8 @@ const PLAIN: &str =
     "CREATE TABLE @ (k int PRIMARY KEY, v int); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
 const WIDE: &str =
     "CREATE TABLE @ (k int PRIMARY KEY, v int, t text); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
+const LABELLED: &str = "CREATE TYPE @_label AS ENUM ('a'); CREATE TABLE @ (k int PRIMARY KEY, v int, t @_label);
+    INSERT INTO @ SELECT k, k, 'a' FROM generate_series(1, 30) k";
 const PARTED: &str = "CREATE TABLE @ (k int PRIMARY KEY, v int) PARTITION BY RANGE (k);
     CREATE TABLE @_a PARTITION OF @ FOR VALUES FROM (0) TO (20); CREATE TABLE @_b PARTITION OF @ FOR VALUES FROM (20) TO (100);
     CREATE TABLE @_empty PARTITION OF @ FOR VALUES FROM (100) TO (200); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
@@ -79,6 +81,12 @@ const CASES: &[(&str, &[&str], bool)] = &[
         ],
         true,
     ),
+    (PLAIN, &["ALTER TABLE @ DROP v, ADD v int"], true),
+    (PARTED, &["ALTER TABLE @ DROP v, ADD v int DEFAULT 3"], true),
+    (PLAIN, &["ALTER TABLE @ ADD t text DEFAULT 'a'; ALTER TABLE @ ALTER t DROP DEFAULT"], true),
+    (LABELLED, &["ALTER TYPE @_label RENAME VALUE 'a' TO 'b'"], true),
+    (LABELLED, &["ALTER TYPE @_label ADD VALUE 'b' BEFORE 'a'"], false),
+    (PLAIN, &["ALTER TABLE @ ADD t varchar(3)", "ALTER TABLE @ ALTER t TYPE text"], false),
     (PARTED, &["DELETE FROM @ WHERE k < 20", "DROP TABLE @_a"], false),
     (PARTED, &["DELETE FROM @ WHERE k < 20", "VACUUM (FULL, ANALYZE) @"], false),
     (PARTED, &["TRUNCATE @", "DROP TABLE @_a"], false),

@@ -48,7 +48,7 @@ async fn the_slot_follows_the_checkpoints_and_a_position_that_it_has_passed_is_r
     })
     .await?;
     let gauges = reading.reader.backlog().unwrap().gauges();
-    assert!(matches!(gauges[..], [("slotLagBytes", lag), ("slotRetainedBytes", retained)] if lag <= retained));
+    assert!(matches!(gauges[..], [("slotLagBytes", lag), ("slotRetainedBytes", retained), ..] if lag <= retained));
     let last = reading.checkpoint();
     assert!(errors(&mut reading, &first).await?.contains("no longer has the changes"));
 

@@ -1,0 +1,105 @@
+//! Describes the columns of a table for a sink that creates it: in types that any PostgreSQL server has, and as typed rows.
+
+use std::collections::HashMap;
+
+use millrace_connector_api::change_events::{DescribedColumn, Description};
+use millrace_formats::typed::{PRECISION_MAX, RowType};
+
+use super::options::Options;
+use super::source_table::{Declared, SourceTable};
+use crate::client::Connection;
+use crate::error::{Error, Result};
+use crate::types::{Kind, Kinds, NESTING_MAX};
+
+/// Maximum number of types that are remembered.
+const KNOWN_MAX: usize = 10_000;
+
+/// Another server lacks this one's enums and extensions, and has other objects behind the types `reg…`.
+const TYPE: &str = "\
+    SELECT typbasetype, typtypmod, CASE WHEN typinput = 'array_in'::regproc THEN typelem ELSE 0 END, \
+        CASE WHEN typnamespace = 'pg_catalog'::regnamespace AND typtype IN ('b', 'r', 'm') AND typname !~ '^(reg|pg_|aclitem)' \
+        THEN format_type(oid, $2) END \
+    FROM pg_type WHERE oid = $1";
+
+const INTEGERS: [u32; 2] = [21, 23];
+const HEADER_BYTES: i32 = 4;
+
+#[derive(Default)]
+pub struct Describer {
+    kinds: Kinds,
+    /// By id and modifier: both types of a single value, and whether the type is an array of those.
+    known: HashMap<(u32, i32), (String, String, bool)>,
+}
+
+impl Describer {
+    /// Returns the description of some columns, if the options ask for one, and the types to which their values are converted.
+    pub async fn describe(
+        &mut self,
+        connection: &mut Connection,
+        table: &SourceTable,
+        columns: &[Declared<'_>],
+        options: &Options,
+    ) -> Result<(Option<Description>, Option<RowType>)> {
+        if !options.describe {
+            return Ok((None, options.row_type_of(&table.table.name).cloned()));
+        }
+        let key = table.key.iter().map(|column| column.name.clone()).collect();
+        let mut description = Description { columns: Vec::new(), key, first: false };
+        for (name, oid, modifier) in columns {
+            let (mut stored, mut typed, is_array) = self.types(connection, *oid, *modifier).await?;
+            if is_array {
+                let dimensions = table.columns.iter().find(|column| column.name == *name).map_or(1, |it| it.dimensions);
+                stored += "[]";
+                typed = (0..dimensions.max(1)).fold(typed, |item, _| format!("ARRAY<{item}>"));
+            }
+            description.columns.push(DescribedColumn { name: (*name).to_owned(), stored, typed });
+        }
+        let untyped =
+            |reason| Error::unusable(format!("{} has no typed rows: {reason}", table.table.name), "leave it out");
+        let row_type = options.typed.then(|| description.row_type()).transpose().map_err(untyped)?;
+        Ok((Some(description), row_type))
+    }
+
+    async fn types(&mut self, connection: &mut Connection, oid: u32, modifier: i32) -> Result<(String, String, bool)> {
+        if let Some(known) = self.known.get(&(oid, modifier)) {
+            return Ok(known.clone());
+        }
+        let (mut base, mut base_modifier, mut arrays, mut stored) = (oid, modifier, 0, None);
+        for _ in 0..NESTING_MAX {
+            let Some(row) = connection.query(TYPE, &[&base.to_string(), &base_modifier.to_string()]).await?.pop()
+            else {
+                break;
+            };
+            match (row.get(0)?, row.get(2)?) {
+                (0, 0) => {
+                    stored = row.optional::<String>(3)?.filter(|name| !name.contains('"'));
+                    break;
+                }
+                (0, element) => (base, arrays) = (element, arrays + 1),
+                (domain_base, _) => (base, base_modifier) = (domain_base, base_modifier.max(row.get(1)?)),
+            }
+        }
+        let typed = typed(&self.kinds.of(connection, base).await?, base, base_modifier);
+        let typed = (1..arrays).fold(typed, |item, _| format!("ARRAY<{item}>"));
+        let found = (stored.unwrap_or_else(|| "text".to_owned()), typed, arrays > 0);
+        if self.known.len() < KNOWN_MAX {
+            self.known.insert((oid, modifier), found.clone());
+        }
+        Ok(found)
+    }
+}
+
+/// Returns a type that holds the values exactly.
+fn typed(kind: &Kind, oid: u32, modifier: i32) -> String {
+    let (precision, scale) = ((modifier - HEADER_BYTES) >> 16, (modifier - HEADER_BYTES) << 21 >> 21);
+    match kind {
+        Kind::Integer if INTEGERS.contains(&oid) => "INT".to_owned(),
+        Kind::Numeric if modifier >= 0 && precision <= PRECISION_MAX.into() && (0..=precision).contains(&scale) => {
+            format!("DECIMAL({precision}, {scale})")
+        }
+        Kind::Money(money) => format!("DECIMAL(19, {})", money.digits),
+        // Not all engines read Iceberg's own UUIDs.
+        Kind::Numeric | Kind::Uuid => "STRING".to_owned(),
+        _ => kind.typed().to_string(),
+    }
+}

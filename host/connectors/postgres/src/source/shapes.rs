@@ -1,0 +1,93 @@
+//! Finds the changes of a table's columns that give its rows other values, although the server leaves its files as they are.
+
+use super::offset::{Offset, Shape};
+use super::options::Options;
+use super::source_table::SourceTable;
+use crate::client::Connection;
+use crate::error::Result;
+
+/// For each table, given its last column and its last label at an earlier look: its shape within those, its whole shape, and
+/// its new columns. A longer text or more digits change no value. It takes no locks.
+const SHAPES: &str = "\
+    WITH RECURSIVE known AS (SELECT * FROM unnest($1::oid[], $2::int2[], $3::oid[]) WITH ORDINALITY AS k(root, last, label, position)), \
+    columns AS (SELECT root, attnum, attname, atttypid, attnum > last AS is_new, atthasmissing OR atthasdef OR attnotnull AS is_filled, \
+        concat_ws(' ', attnum, attname, CASE WHEN typcategory <> 'S' THEN atttypid || ' ' || (atttypmod < 0) END, \
+            EXISTS (SELECT FROM pg_index WHERE indrelid = root AND indisprimary AND attnum = ANY (indkey))) AS text \
+        FROM known JOIN pg_attribute ON attrelid = root AND attnum > 0 AND NOT attisdropped JOIN pg_type t ON t.oid = atttypid), \
+    types(root, oid) AS (SELECT root, atttypid FROM columns UNION \
+        SELECT root, greatest(typbasetype, typelem) FROM types JOIN pg_type USING (oid) WHERE oid >= 16384), \
+    labels AS (SELECT root, max(e.oid) AS last, hashtext(string_agg(e.oid || enumlabel, ' ' ORDER BY e.oid)) AS whole, \
+        hashtext(string_agg(e.oid || enumlabel, ' ' ORDER BY e.oid) FILTER (WHERE e.oid <= label AND EXISTS ( \
+            SELECT FROM old_types o WHERE (o.root, o.oid) = (types.root, types.oid)))) AS old \
+        FROM types JOIN known USING (root) JOIN pg_enum e ON enumtypid = types.oid GROUP BY root), \
+    old_types(root, oid) AS (SELECT root, atttypid FROM columns WHERE NOT is_new UNION \
+        SELECT root, greatest(typbasetype, typelem) FROM old_types JOIN pg_type USING (oid) WHERE oid >= 16384), \
+    shapes AS (SELECT root, max(attnum) AS last, hashtext(string_agg(text, ',' ORDER BY attnum)) AS whole, \
+        hashtext(string_agg(text, ',' ORDER BY attnum) FILTER (WHERE NOT is_new)) AS old, \
+        hashtext(string_agg(attname, ',' ORDER BY attname)) AS names, json_agg(attname) FILTER (WHERE is_new) AS added, \
+        bool_or(is_new AND is_filled) AS is_filled FROM columns GROUP BY root) \
+    SELECT s.last, s.whole, s.names, coalesce(l.last, 0), coalesce(l.whole, 0), coalesce(s.old, 0), coalesce(l.old, 0), s.added, \
+        s.is_filled OR s.added IS NOT NULL AND EXISTS (SELECT FROM pg_class WHERE oid = root AND relkind = 'p') \
+    FROM known LEFT JOIN shapes s USING (root) LEFT JOIN labels l USING (root) ORDER BY position";
+
+/// How the columns of a table have changed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Reshaped {
+    /// A column was added, and is null in all rows.
+    Extended,
+    /// The same statement on the copy keeps that right.
+    Altered(&'static str),
+    /// Later events have other values under the same name.
+    Revalued(String),
+}
+
+/// Returns the shape of each table, unless it was dropped, and how that differs from the one in the offset.
+pub async fn find(
+    connection: &mut Connection,
+    tables: &[SourceTable],
+    offset: &Offset,
+    options: &Options,
+) -> Result<Vec<Option<(Shape, Option<Reshaped>)>>> {
+    let array = |number: &dyn Fn(usize) -> i64| {
+        format!("{{{}}}", (0..tables.len()).map(|at| number(at).to_string()).collect::<Vec<_>>().join(","))
+    };
+    let known = |at: usize| offset.tables[at].shape.unwrap_or_default();
+    let oids = array(&|at| tables[at].table.oid.into());
+    let (columns, labels) = (array(&|at| known(at).last_column.into()), array(&|at| known(at).last_label.into()));
+    let rows = connection.query(SHAPES, &[&oids, &columns, &labels]).await?;
+    let found = rows.iter().zip(tables).zip(&offset.tables).map(|((row, table), progress)| {
+        let Some(last_column) = row.optional(0)? else { return Ok(None) };
+        let now = Shape {
+            last_column,
+            columns: row.get(1)?,
+            names: row.get(2)?,
+            last_label: row.get(3)?,
+            labels: row.get(4)?,
+        };
+        let Some(before) = progress.shape else { return Ok(Some((now, None))) };
+        let added: Vec<String> =
+            row.optional::<String>(7)?.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
+        let is_altered = before.columns != row.get::<i32>(5)?;
+        let declared = options.row_type_of(&table.table.name);
+        let is_replaced = |name: &&String| {
+            let was_there =
+                table.columns.iter().any(|column| column.name == **name && column.number <= before.last_column);
+            let is_read = declared.is_none_or(|row| row.position(name).is_some());
+            is_read && (was_there || is_altered && (declared.is_some() || before.names == now.names))
+        };
+        let change = match added.iter().find(is_replaced) {
+            Some(name) => Some(Reshaped::Revalued(format!("its column {name:?} was dropped and added again"))),
+            None if is_altered => {
+                Some(Reshaped::Altered("a column was dropped, renamed or converted, or its key was changed"))
+            }
+            None if before.labels != row.get::<i32>(6)? => {
+                Some(Reshaped::Revalued("a value of an enum was renamed".to_owned()))
+            }
+            None if row.is(8) => Some(Reshaped::Altered("a column was added, and may have a value in all rows")),
+            None => added.first().map(|_| Reshaped::Extended),
+        };
+        // The number of a dropped column is not used again.
+        Ok(Some((Shape { last_column: now.last_column.max(before.last_column), ..now }, change)))
+    });
+    found.collect()
+}
