@@ -14,6 +14,7 @@ mod lookup;
 mod messaging;
 mod postgres;
 mod random;
+mod upserts;
 
 use sql_scalar::Settings;
 

@@ -39,7 +39,7 @@ pub fn source(table: &Table, endpoint: Endpoint, is_bounded: bool, layout: Layou
         let fast = FastDecoder::new(&plan.layout.payload, &needed).filter(|_| has_inserts);
         Box::new(RecordDecoder { plan: plan.clone(), fast, key: Rows::new(needed.clone()), rows: Rows::new(needed) })
     };
-    Ok(Source { endpoint, is_bounded, decoder: Rc::new(decoder), projection: None })
+    Ok(Source { endpoint, is_bounded, decoder: Rc::new(decoder), projection: None, sharing: None })
 }
 
 struct Plan {

@@ -30,7 +30,7 @@ pub fn sink(table: &Table, endpoint: Endpoint, layout: Layout) -> Sink {
 }
 
 pub fn sink_of(endpoint: Endpoint, encoder: impl Encoder + Clone + 'static) -> Sink {
-    Sink { endpoint, encoder: Some(Rc::new(move || Box::new(encoder.clone()))), warning: None }
+    Sink { endpoint, encoder: Some(Rc::new(move || Box::new(encoder.clone()))), warning: None, for_updates: None }
 }
 
 /// Appends a record, or nothing if `write` fails.

@@ -28,6 +28,7 @@ mod results;
 mod rows;
 mod scanner;
 mod schema;
+mod shared_slot;
 mod table;
 mod text;
 mod times;
@@ -36,8 +37,9 @@ mod units;
 pub use connectors::{check, lookup, sink, source};
 pub use functions::{check_function_type, function};
 pub use results::results;
+pub use shared_slot::shared_source;
 pub use table::{
-    ChangelogMode, Column, Decoder, DecoderFactory, Encoder, Endpoint, Projection, Remote, RemoteCodec, Sink, Source,
-    Table, TableError,
+    ChangelogMode, Column, Decoder, DecoderFactory, Encoder, Endpoint, Projection, Remote, RemoteCodec, Sharing, Sink,
+    Source, Table, TableError,
 };
 pub use units::{duration_ms, size_bytes};

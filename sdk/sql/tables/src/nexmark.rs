@@ -54,6 +54,7 @@ pub(crate) fn source(table: &Table) -> Result<Source, TableError> {
     let options = events.map_or_else(|| "{}".to_owned(), |rows| format!(r#"{{"rows":{rows}}}"#));
     Ok(Source {
         projection: None,
+        sharing: None,
         endpoint: Endpoint {
             connector: NativeConnector { connector: "datagen".to_owned(), options },
             format: Format::Raw,

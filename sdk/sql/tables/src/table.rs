@@ -86,6 +86,15 @@ pub struct Source {
     pub is_bounded: bool,
     pub decoder: DecoderFactory,
     pub projection: Option<Projection>,
+    pub sharing: Option<Sharing>,
+}
+
+/// Tables that name the same replication slot have one source.
+#[derive(Clone)]
+pub struct Sharing {
+    pub slot: String,
+    /// Skips the records of the other tables.
+    pub decoder: DecoderFactory,
 }
 
 pub trait Decoder {
@@ -113,6 +122,8 @@ pub struct Sink {
     /// Without one, each change is an empty record, which the sink's metrics count.
     pub encoder: Option<Rc<dyn Fn() -> Box<dyn Encoder>>>,
     pub warning: Option<String>,
+    /// Takes its place if a query updates or deletes rows.
+    pub for_updates: Option<Box<Sink>>,
 }
 
 pub trait Encoder {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use millrace::Environment;
-use millrace::graph::{Chaining, Edge, Format, GuestCode, Node, NodeKind, Partitioning};
+use millrace::graph::{Chaining, Edge, Format, GuestCode, NativeConnector, Node, NodeKind, Partitioning};
 use millrace::raw::{self, RawFactory};
 use sql_operators::keyed::{self, Head};
 use sql_operators::remote::Messages;
@@ -14,7 +14,7 @@ use sql_scalar::Expr;
 use sql_scalar::Settings;
 use sql_syntax::{Position, Result};
 use sql_tables::Projection;
-use sql_tables::{DecoderFactory, RemoteCodec};
+use sql_tables::{DecoderFactory, RemoteCodec, Sharing};
 
 use super::flow::{Digest, Flow, Tail};
 use super::show::shorten;
@@ -62,6 +62,14 @@ pub(super) struct Planned {
     lines: Vec<(Option<usize>, String)>,
 }
 
+pub(super) struct SlotReader {
+    pub sharing: Sharing,
+    /// The source of this table alone.
+    pub connector: NativeConnector,
+    pub source: usize,
+    pub decoder: usize,
+}
+
 #[derive(Default)]
 pub(crate) struct Graph {
     pub(super) nodes: Vec<Planned>,
@@ -72,6 +80,8 @@ pub(crate) struct Graph {
     /// While a join's constant side is added: a digest of that join. It is part of the uids of that side's sources, so that a
     /// changed join gets their rows again.
     pub(super) reader: Option<Digest>,
+    /// The tables that name a replication slot.
+    pub(super) slot_readers: Vec<SlotReader>,
     /// The nodes that equal parts of the script share.
     pub(super) shared: Vec<(Digest, usize)>,
     pub has_endless_source: bool,
@@ -240,17 +250,32 @@ impl Graph {
         }
     }
 
-    /// Connects a foreign node with the next one, which decodes its records.
+    /// Connects a foreign node with the next one to be added, which decodes its records.
     pub(super) fn connect_decoder(&mut self, source: usize, format: Format) {
         let source = source as u32;
         self.edges.push(Edge {
             source,
             source_port: 0,
-            target: source + 1,
+            target: self.nodes.len() as u32,
             target_port: 0,
             partitioning: Partitioning::Forward,
             format,
         });
+    }
+
+    /// Makes a source read the tables of all its decoders, if it has several. Returns false if it cannot.
+    pub(super) fn share_source(&mut self, source: usize) -> bool {
+        let readers: Vec<_> = self.slot_readers.iter().filter(|reader| reader.source == source).collect();
+        if readers.len() < 2 {
+            return true;
+        }
+        for reader in &readers {
+            if let Code::Decode { decoder, .. } = &mut self.nodes[reader.decoder].code {
+                decoder.clone_from(&reader.sharing.decoder);
+            }
+        }
+        let shared = sql_tables::shared_source(readers.iter().map(|reader| &reader.connector));
+        shared.map(|connector| self.nodes[source].node.kind = NodeKind::NativeSource(connector)).is_some()
     }
 
     pub fn explain(&self) -> String {

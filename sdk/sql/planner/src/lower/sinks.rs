@@ -59,18 +59,27 @@ impl Lowering<'_> {
         let key = &table.table.primary_key;
         let filters_by_key =
             !self.session.drops_nulls || table.table.required.iter().all(|column| key.contains(column));
-        self.copies_upserts = sink.endpoint.mode == ChangelogMode::Upsert && filters_by_key && copies_by_key(rel, key);
+        let for_updates = sink.for_updates.as_deref().unwrap_or(&sink);
+        self.copies_upserts =
+            for_updates.endpoint.mode == ChangelogMode::Upsert && filters_by_key && copies_by_key(rel, key);
         let flow = self.lower(rel, &conditions, &rel.all_columns())?;
+        let is_updating = flow.is_updating();
+        let sink = if is_updating { for_updates.clone() } else { sink };
         self.remember_rows(&table, &sink, &flow);
         if let Some(at) = flow.updates.filter(|_| sink.endpoint.mode == ChangelogMode::Append) {
             return at.fail(format!(
                 "this updates or deletes rows, but the table '{}' takes only inserts; use windows or bounds in time, or write to \
-                 'upsert-kafka' or 'jdbc' with a PRIMARY KEY, or in the format 'debezium-json'",
+                 'upsert-kafka', 'jdbc' or 'iceberg' with a PRIMARY KEY, or in the format 'debezium-json'",
                 table.table.name
             ));
         }
         match targets.iter_mut().find(|target| target.table.is_same(&table)) {
-            Some(target) => target.flows.push(flow),
+            Some(target) => {
+                target.flows.push(flow);
+                if is_updating {
+                    target.sink = sink;
+                }
+            }
             None => targets.push(Target { session: self.session.clone(), table, sink, flows: vec![flow] }),
         }
         Ok(())

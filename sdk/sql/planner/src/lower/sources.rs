@@ -13,7 +13,7 @@ use sql_tables::ChangelogMode;
 
 use super::changes::{Changes, Replay, Sender};
 use super::flow::{Field, Flow, Partial, digest};
-use super::graph::{Code, own_kind};
+use super::graph::{Code, SlotReader, own_kind};
 use super::lowering::{Lowering, Stateful};
 use super::relations::passed;
 use super::show::show;
@@ -61,7 +61,10 @@ impl Lowering<'_> {
             needed.iter_mut().enumerate().for_each(|(column, is_needed)| *is_needed |= used.contains(&column));
             uses.push(conditions.iter().map(|condition| folded(condition, &self.session.settings)).collect());
             if let Some((source, connector)) = projection.as_ref().map(|(node, narrow)| (*node, narrow(needed, uses))) {
+                let reader = self.graph.slot_readers.iter_mut().find(|reader| reader.decoder == flow.tails[0].node);
+                reader.into_iter().for_each(|reader| reader.connector.clone_from(&connector));
                 self.graph.nodes[source].node.kind = NodeKind::NativeSource(connector);
+                self.graph.share_source(source);
             }
         }
         Ok(Partial { columns: (0..flow.width()).collect(), flow })
@@ -70,7 +73,7 @@ impl Lowering<'_> {
     fn add_source(&mut self, at: Position, scan: &Scan, is_lookup: bool) -> Result<Flow> {
         let table = &scan.table.table;
         let settings = &self.session.settings;
-        let sql_tables::Source { endpoint, is_bounded, decoder, projection } =
+        let sql_tables::Source { endpoint, is_bounded, decoder, projection, sharing } =
             scan.table.locate(sql_tables::source(table, settings))?;
         if is_lookup && (!is_bounded || scan.mode != ChangelogMode::Append) {
             return at.fail(
@@ -82,15 +85,25 @@ impl Lowering<'_> {
         let is_single = endpoint.is_single || is_lookup;
         let identity = digest(&(&table.name, &endpoint.identity, &scan.table.hint, self.graph.reader));
         let is_watching = !is_bounded && endpoint.connector.connector == "file";
-        let kind = NodeKind::NativeSource(endpoint.connector);
-        let source =
-            self.graph.add(&format!("source {}", table.name), identity, &table.name, kind, Code::Foreign, is_single);
+        let kind = NodeKind::NativeSource(endpoint.connector.clone());
+        let shares = |reader: &&SlotReader| sharing.as_ref().is_some_and(|own| own.slot == reader.sharing.slot);
+        let shared = self.graph.slot_readers.iter().find(shares).map(|reader| reader.source);
+        let source = shared.unwrap_or_else(|| {
+            self.graph.add(&format!("source {}", table.name), identity, &table.name, kind, Code::Foreign, is_single)
+        });
         self.graph.connect_decoder(source, endpoint.format);
         let upsert_key = (scan.mode == ChangelogMode::Upsert).then(|| table.primary_key.clone());
         let (needed, projection) = (vec![false; table.columns.len()], projection.map(|narrow| (source, narrow)));
         let code = Code::Decode { decoder, needed, uses: Vec::new(), projection, upsert_key };
         let title = format!("Decode {}", table.name);
         let node = self.graph.add(&title, identity, &title, own_kind(), code, is_single);
+        let reader = |sharing| SlotReader { sharing, connector: endpoint.connector, source, decoder: node };
+        self.graph.slot_readers.extend(sharing.map(reader));
+        if !self.graph.share_source(source) {
+            return at.fail(
+                "tables with one 'slot.name' must be different tables of the database, and agree in their other options",
+            );
+        }
         // A change of unused columns still prolongs the life of its row.
         self.graph.nodes[node].steps.passes_unchanged =
             self.session.ttl_ms.is_some() && scan.mode != ChangelogMode::Append;
@@ -106,7 +119,7 @@ impl Lowering<'_> {
                 origins: Vec::from_iter((scan.mode != ChangelogMode::Append).then_some(source)),
                 ..Changes::default()
             },
-            ..Flow::of_head(node, fields.collect(), digest(&self.graph.nodes[source].node.uid))
+            ..Flow::of_head(node, fields.collect(), digest(&self.graph.nodes[shared.map_or(source, |_| node)].node.uid))
         };
         if let Some(watermark) = &scan.watermark {
             let mut columns = flow.all_columns();

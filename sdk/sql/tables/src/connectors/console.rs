@@ -13,7 +13,7 @@ use crate::text::cast_to_string;
 
 pub fn blackhole(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     let endpoint = Native::new("discard").endpoint(Format::Raw, ChangelogMode::Retract, "");
-    Ok(Access { sink: Ok(Sink { endpoint, encoder: None, warning: None }), ..Access::none(options) })
+    Ok(Access { sink: Ok(Sink { endpoint, encoder: None, warning: None, for_updates: None }), ..Access::none(options) })
 }
 
 pub fn print(options: &Options<'_>, settings: &Settings) -> Result<Access, TableError> {

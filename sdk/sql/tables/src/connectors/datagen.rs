@@ -76,7 +76,13 @@ pub fn open(options: &Options<'_>, settings: &Settings) -> Result<Access, TableE
         Box::new(Rows { columns: columns.clone(), needed: needed.to_vec(), row: vec![Value::Null; columns.len()] })
     };
     let endpoint = native.endpoint(Format::Raw, ChangelogMode::Append, &table.name);
-    let source = Source { endpoint, is_bounded: builder.rows.is_some(), decoder: Rc::new(decoder), projection: None };
+    let source = Source {
+        endpoint,
+        is_bounded: builder.rows.is_some(),
+        decoder: Rc::new(decoder),
+        projection: None,
+        sharing: None,
+    };
     Ok(Access { source: Ok(source), ..Access::none(options) })
 }
 

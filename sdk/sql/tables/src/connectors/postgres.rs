@@ -1,20 +1,19 @@
 //! The connectors `postgres-cdc` and `jdbc`.
 
-use millrace::batch::BatchWriter;
 use millrace::graph::Format;
-use sql_scalar::{Row, Settings, Type};
+use sql_scalar::{Settings, Type};
 
 use super::access::{Access, plain_sink};
 use super::lookup::{self, Service};
+use super::upserts;
 use crate::dialect::Dialect;
-use crate::encoder::{PayloadWriter, record, sink_of};
 use crate::layout::Layout;
 use crate::metadata::{self, Direction, INSTANT, Origin};
 use crate::native::{FAIL_OR_SKIP, Kind, Mapping, Native};
 use crate::options::Options;
 use crate::payload::{Codec, Debezium, Payload, names_at};
-use crate::table::{ChangelogMode, Encoder, Endpoint, Sink, Source, Table, TableError};
-use crate::{chunks, decoder};
+use crate::table::{ChangelogMode, Endpoint, Source, Table, TableError};
+use crate::{chunks, decoder, shared_slot};
 
 const DEFAULT_PORT: u16 = 5432;
 
@@ -92,7 +91,9 @@ pub fn cdc(options: &Options<'_>, settings: &Settings) -> Result<Access, TableEr
     if let Some(mode) = options.choice("debezium.database.sslmode", &ssl_modes)? {
         url.extend(["?sslmode=", mode]);
     }
-    let name = format!("{}.{}", options.text("schema-name").unwrap_or("public"), options.required("table-name")?);
+    let names = (options.text("schema-name").unwrap_or("public"), options.required("table-name")?);
+    let name = format!("{}.{}", names.0, names.1);
+    let slot = options.text("slot.name").map(|slot| format!("{url} {slot}"));
     let snapshot =
         match options.choice("scan.startup.mode", &["initial", "latest-offset", "committed-offset", "snapshot"])? {
             None | Some("initial") => "initial",
@@ -123,7 +124,9 @@ pub fn cdc(options: &Options<'_>, settings: &Settings) -> Result<Access, TableEr
     let metadata = metadata::resolve(table, &offers, Direction::Read, settings)?;
     let layout = Layout { metadata, ..Layout::plain(Payload::without(table, codec, &[])?) };
     let endpoint = Endpoint { is_single: true, ..native.endpoint(Format::Json, mode, &format!("{database}.{name}")) };
-    Ok(Access { source: Ok(typed_source(table, native, endpoint, is_bounded, layout)?), ..Access::none(options) })
+    let source = typed_source(table, native, endpoint, is_bounded, layout)?;
+    let sharing = slot.filter(|_| !is_bounded).map(|slot| shared_slot::sharing(slot, names, source.decoder.clone()));
+    Ok(Access { source: Ok(Source { sharing, ..source }), ..Access::none(options) })
 }
 
 fn typed_source(
@@ -169,7 +172,10 @@ pub fn jdbc(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     Ok(Access {
         source: typed_source(table, source, endpoint, true, Layout::plain(row.clone()))
             .and_then(|source| chunks::source(table, source, row.clone())),
-        sink: jdbc_sink(table, sink, &data, row.clone()),
+        sink: match table.primary_key.is_empty() {
+            true => plain_sink(table, &sink, &data, row.clone()),
+            false => upserts::sink(table, sink, &data, &row),
+        },
         lookup: Some(Box::new(move |table, keys, needed| {
             asker.set("key", names_at(table, keys));
             asker.set("columns", names_at(table, needed));
@@ -187,40 +193,5 @@ fn check_cache(options: &Options<'_>) -> Result<(), TableError> {
     match options.choice("lookup.cache", &["NONE", "PARTIAL"])? {
         Some("PARTIAL") => options.required(EXPIRY).map(drop),
         _ => options.refuse(EXPIRY, "needs 'lookup.cache' = 'PARTIAL'"),
-    }
-}
-
-fn jdbc_sink(table: &Table, mut native: Native, data: &str, row: Payload) -> Result<Sink, TableError> {
-    if table.primary_key.is_empty() {
-        return plain_sink(table, &native, data, row);
-    }
-    let key = Payload::new(table, row.codec.clone(), table.primary_key.clone())?;
-    native.set("key", key.names());
-    let endpoint = native.endpoint(Format::Json, ChangelogMode::Upsert, data);
-    Ok(sink_of(
-        endpoint,
-        Upserts { table: table.name.clone(), key: PayloadWriter::new(&key), row: PayloadWriter::new(&row) },
-    ))
-}
-
-#[derive(Clone)]
-struct Upserts {
-    table: String,
-    key: PayloadWriter,
-    row: PayloadWriter,
-}
-
-impl Encoder for Upserts {
-    fn encode(&mut self, [before, after]: [Option<Row<'_>>; 2], out: &mut BatchWriter) -> millrace::Result<()> {
-        match (before, after) {
-            (_, Some(row)) => record(&self.table, out, |out| self.row.write(row, false, out)),
-            (Some(row), None) => record(&self.table, out, |out| {
-                self.key.write(row, true, out)?;
-                out.pop();
-                out.extend_from_slice(br#","@kind":"-D"}"#);
-                Ok(())
-            }),
-            (None, None) => Ok(()),
-        }
     }
 }
