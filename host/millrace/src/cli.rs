@@ -8,6 +8,7 @@ mod drain;
 mod hidden;
 mod hosted;
 mod manual;
+mod mirror;
 mod project;
 mod run;
 mod sql;
@@ -31,6 +32,7 @@ pub(crate) use drain::Drain;
 pub(crate) use hidden::parse;
 pub(crate) use hosted::{Files, FilesAction, Savepoints, SavepointsAction, Secret, SecretAction};
 pub(crate) use manual::{Completions, Man};
+pub(crate) use mirror::Mirror;
 pub(crate) use project::{Build, Dev, Language, New, UpdateSdk};
 pub(crate) use run::Run;
 pub(crate) use sql::Sql;
@@ -72,6 +74,8 @@ pub(crate) enum Command {
     Run(Run),
     /// Run SQL: a file, or statements in a shell.
     Sql(Sql),
+    /// Keep a copy of a PostgreSQL database in Iceberg, PostgreSQL or Kafka.
+    Mirror(Mirror),
     /// List the jobs and the bundles of a cluster.
     List(List),
     /// Show a bundle's manifest and plan without running it.

@@ -20,6 +20,7 @@ pub(crate) mod list;
 pub(crate) mod login;
 pub(crate) mod logs;
 pub(crate) mod manual;
+pub(crate) mod mirror;
 pub(crate) mod new;
 mod offline;
 mod own_cluster;

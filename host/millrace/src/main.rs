@@ -24,6 +24,7 @@ fn main() -> ExitCode {
         Command::Yarn(options) => commands::yarn::run(&options),
         Command::Run(options) => commands::block_on(commands::run::run(options)),
         Command::Sql(options) => commands::block_on(commands::sql::run(options)),
+        Command::Mirror(options) => commands::block_on(commands::mirror::run(options)),
         Command::List(options) => commands::block_on(commands::list::run(options)),
         Command::Info(options) => commands::block_on(commands::info::run(options)),
         Command::Cancel(options) => commands::block_on(commands::cancel::run(options)),

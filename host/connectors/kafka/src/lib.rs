@@ -8,6 +8,7 @@
 
 mod bad_records;
 mod broker_guard;
+mod change_topics;
 mod columns;
 mod committable;
 mod credentials;

@@ -30,6 +30,10 @@ impl SinkConnector for KafkaSink {
         self.options.guarantee == Guarantee::ExactlyOnce
     }
 
+    fn depends_on_order(&self) -> bool {
+        self.options.topic_prefix.is_some()
+    }
+
     fn claims(&self) -> Vec<String> {
         let prefix = self.options.transactional_id_prefix.as_ref().filter(|_| self.publishes_with_checkpoints());
         let Some(prefix) = prefix else { return Vec::new() };

@@ -81,6 +81,9 @@ pub enum Lost {
 pub struct SinkOptions {
     /// Topic to write to. Required unless the records name their topics. Brokers may create it.
     pub topic: Option<String>,
+    /// Instead of `topic`: records are change events, and go to the topic `PREFIX.SCHEMA.TABLE` with their rows' keys, as
+    /// those of Debezium do. The source has to [describe](postgres.md#following-a-database) its tables.
+    pub topic_prefix: Option<String>,
     /// Kafka's client properties, as a table or as the text of a properties file. Besides those below, the properties of
     /// other clients are [understood](kafka-access.md#pasting-a-configuration).
     pub properties: Properties,
@@ -199,7 +202,11 @@ impl SinkOptions {
 
     fn check(&self) -> Result<(), String> {
         self.properties.check()?;
-        if self.topic.is_none() && !self.fields.contains(&Column::Topic) {
+        if let Some(prefix) = &self.topic_prefix {
+            let is_plain = self.topic.is_none() && self.fields.is_empty() && self.format == WrittenFormat::Raw;
+            first_fault([(!is_plain, "topic-prefix", "it replaces \"topic\", \"fields\" and \"format\"")])?;
+            check_topic_name("topic-prefix", prefix)?;
+        } else if self.topic.is_none() && !self.fields.contains(&Column::Topic) {
             return Err("option \"topic\" is missing".to_owned());
         }
         self.topic.iter().filter(|topic| !topic.is_empty()).try_for_each(|topic| check_topic_name("topic", topic))?;

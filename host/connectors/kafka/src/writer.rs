@@ -13,6 +13,7 @@ use millrace_types::{CheckpointId, EventTime, SnapshotKind};
 use millrace_wire::{BatchView, Row};
 use tokio::time::Instant;
 
+use crate::change_topics::{ChangeTopics, NO_KEY, Route};
 use crate::columns::{self, Parts};
 use crate::losses::Loss;
 use crate::remedies::explain;
@@ -45,6 +46,7 @@ pub struct KafkaWriter {
     encoders: [Option<Encoder>; 2],
     /// Buffers for the encoded key and value.
     encoded: [Vec<u8>; 2],
+    change_topics: ChangeTopics,
     bad_records: BadRecords,
     log: Arc<dyn TaskLog>,
 }
@@ -84,6 +86,7 @@ impl KafkaWriter {
             turn: context.subtask as usize,
             encoders,
             encoded: Default::default(),
+            change_topics: ChangeTopics::default(),
             bad_records: BadRecords::default(),
             log: Arc::clone(&context.log),
         };
@@ -173,6 +176,36 @@ impl KafkaWriter {
         Ok(parts)
     }
 
+    async fn write_changes(&mut self, prefix: &str, batch: &BatchView) -> Result<(), ConnectorError> {
+        self.producer.ready().await.map_err(explain)?;
+        let now = now_ms();
+        for Row { payload, .. } in batch.rows() {
+            let (topic, route) = match self.change_topics.route(prefix, payload) {
+                Ok(Some(routed)) => routed,
+                Ok(None) => continue,
+                Err(reason) => {
+                    self.bad_records.add(payload, None, bad_record(&reason))?;
+                    continue;
+                }
+            };
+            self.learn(&topic).await?;
+            let all = self.topics.get(&topic).filter(|all| !all.is_empty());
+            let all = all.ok_or_else(|| bad_record(&format!("topic \"{topic}\" has no partitions")))?;
+            let (numbers, key, is_delete) = match &route {
+                Route::Keyed { key, is_delete } => {
+                    (&all[partition_of_key(key, all.len())..][..1], &key[..], *is_delete)
+                }
+                Route::First => (&all[..1], NO_KEY, false),
+                Route::All => (&all[..], NO_KEY, false),
+            };
+            let mut writer = self.producer.writer();
+            for value in [Some(payload)].into_iter().chain(is_delete.then_some(None)) {
+                numbers.iter().for_each(|number| writer.append(*number, now, Some(key), value, [].into_iter()));
+            }
+        }
+        Ok(())
+    }
+
     /// Writes rows up to the first one whose topic is not cached. Returns the number of rows written, and that topic.
     fn write_known<'a>(
         &self,
@@ -254,6 +287,9 @@ impl Sink for KafkaWriter {
         if self.topics_since.elapsed() >= PARTITIONS_KNOWN_FOR {
             self.topics.clear();
             self.topics_since = Instant::now();
+        }
+        if let Some(prefix) = self.options.topic_prefix.clone() {
+            return self.write_changes(&prefix, batch).await;
         }
         if let Some(topic) = self.options.topic.clone() {
             self.learn(&topic).await?;

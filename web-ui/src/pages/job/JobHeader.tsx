@@ -1,7 +1,8 @@
 /** Summary of a job: name, state, times and tasks, with its actions. */
 import { CopyButton } from "@mantine/core";
-import type { ExceptionEntry, JobDetails } from "../../api/types";
-import { formatCount } from "../../format/numbers";
+import { usePath } from "../../api/queries";
+import type { ExceptionEntry, JobAccumulators, JobDetails } from "../../api/types";
+import { formatCount, plural, toNumber } from "../../format/numbers";
 import { elapsed, formatDateTime, formatDuration } from "../../format/times";
 import { isTerminal } from "../../live/jobs";
 import { StateBadge } from "../../ui/parts";
@@ -40,10 +41,30 @@ export function JobHeader({ job, failures }: JobHeaderProps) {
         <Fact label="Duration">{formatDuration(elapsed(job["start-time"], job["end-time"], now))}</Fact>
         <Fact label="Tasks">{isTerminal(job.state) ? formatCount(tasks) : `${running} of ${tasks} running`}</Fact>
         <Fact label="Scheduler">{job.schedulerType.toLowerCase()}</Fact>
+        {job.state === "RUNNING" && <DatabaseFacts job={job.jid} />}
       </dl>
       {job["waiting-for"] !== undefined && <p className="banner tone-warn" role="status">Waiting: {job["waiting-for"]}</p>}
       <LastFailure job={job} failures={failures} />
     </div>
+  );
+}
+
+/** Shows how far the job's sources of database changes have come. */
+function DatabaseFacts({ job }: { job: string }) {
+  const found = usePath<JobAccumulators>(`/jobs/${job}/accumulators`).data?.["user-task-accumulators"];
+  const gauge = (name: string) => toNumber(found?.find((one) => one.name === name)?.value);
+  const tables = gauge("tablesToCopy");
+  if (tables === null) return null;
+  const rows = gauge("snapshotRows") ?? 0;
+  const estimate = Math.max(rows, gauge("snapshotRowsEstimate") ?? 0);
+  const leftOut = gauge("tablesLeftOut") ?? 0;
+  return (
+    <>
+      {tables > 0
+        ? <Fact label="Copying">{formatCount(rows)} of about {formatCount(estimate)} rows, {plural(tables, "table")} to go</Fact>
+        : <Fact label="Behind the database">{formatDuration(gauge("currentFetchEventTimeLag"))}</Fact>}
+      {leftOut > 0 && <Fact label="Left out">{plural(leftOut, "table")}; the log says why</Fact>}
+    </>
   );
 }
 

@@ -1,0 +1,187 @@
+//! `millrace mirror`: runs a job of one source and one sink, and finds it again by its name.
+
+mod plan;
+mod verify;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use millrace_client::Client;
+use millrace_client::api::RunRequest;
+use millrace_connector_api::Reach;
+use millrace_types::JobStatus;
+use serde_json::json;
+
+use self::plan::Plan;
+use crate::cli::Mirror;
+use crate::commands::failures::Failures;
+use crate::commands::{POLL, client, print_done, run as running, upload};
+use crate::config::parse_definitions;
+use crate::progress::{Progress, grouped, job_line, plural, println_stdout, span};
+
+const INTERVAL: &str = "execution.checkpointing.interval";
+
+/// Pause between two looks at the job.
+const LOOK: Duration = Duration::from_millis(500);
+
+pub(crate) async fn run(options: Mirror) -> Result<()> {
+    let plan = Plan::new(&options)?;
+    if options.verify {
+        return verify::run(&options, &plan).await;
+    }
+    if let Some(path) = &options.bundle {
+        return write_bundle(&options, &plan, path);
+    }
+    let client = client(&options.cluster)?;
+    let jobs = client.jobs().await?.jobs;
+    let known = jobs.into_iter().find(|job| job.name == plan.name && !job.state.is_terminal()).map(|job| job.jid);
+    if options.remove {
+        return remove(&client, &options, &plan, known).await;
+    }
+    let progress = Progress::new(options.cluster.json);
+    let is_own = known.is_none();
+    let job = match known {
+        Some(job) if options.overwrite || options.detached => bail!(
+            "this mirror runs already, as job {job}. To change it, run `millrace cancel --keep-checkpoints {job}`, and then \
+             this command again"
+        ),
+        Some(job) => job,
+        None => start(&client, &options, &plan, &progress).await?,
+    };
+    if !options.cluster.json {
+        progress.output(&format!("Job {job} mirrors {}.", plan.title));
+    }
+    tokio::select! {
+        followed = follow(&client, &job, &progress, options.detached) => followed?,
+        _ = tokio::signal::ctrl_c() => if is_own {
+            progress.set_step("stopping");
+            client.cancel_keeping_checkpoints(&job).await?;
+            await_end(&client, &job).await?;
+            progress.done();
+            let stopped = "Stopped. The same command goes on from here; until then the database keeps its log. --remove ends that.";
+            return print_done(&options.cluster, &json!({ "jobid": job, "status": JobStatus::Canceled }), stopped);
+        },
+    }
+    progress.done();
+    print_done(
+        &options.cluster,
+        &json!({ "jobid": job }),
+        "It goes on. The same command without -d shows its progress.",
+    )
+}
+
+fn job_options(options: &Mirror, plan: &Plan) -> Result<BTreeMap<String, String>> {
+    let mut all = BTreeMap::from([(INTERVAL.to_owned(), plan.checkpoint_interval.to_owned())]);
+    all.extend(parse_definitions(&options.define)?);
+    Ok(all)
+}
+
+fn write_bundle(options: &Mirror, plan: &Plan, path: &Path) -> Result<()> {
+    std::fs::write(path, plan.bundle()?).with_context(|| format!("cannot write {}", path.display()))?;
+    let job = json!({ "jobs": { "mirror": { "bundle": path, "options": job_options(options, plan)? } } });
+    if options.cluster.json {
+        return super::print_json(&job);
+    }
+    toml::to_string(&job)?.lines().for_each(println_stdout);
+    Ok(())
+}
+
+/// Starts the job, from the newest checkpoint or savepoint that an earlier one has left.
+async fn start(client: &Client, options: &Mirror, plan: &Plan, progress: &Progress) -> Result<String> {
+    let folder = tempfile::tempdir()?;
+    let path = folder.path().join("mirror.mrb");
+    std::fs::write(&path, plan.bundle()?)?;
+    let bundle = upload(client, &path, progress).await?;
+    let mut configuration = job_options(options, plan)?;
+    let stored = client.savepoints().await?.savepoints.into_iter();
+    let earlier = stored.filter(|stored| stored.job_name.as_ref() == Some(&plan.name)).max_by_key(|it| it.created_at);
+    if let Some(earlier) = earlier.filter(|_| !options.overwrite) {
+        progress.warn(&format!("Going on from {}.", earlier.location));
+        configuration.entry("execution.state-recovery.path".to_owned()).or_insert(earlier.location);
+    }
+    // A job that fails for good must not take its position with it.
+    let retention = "execution.checkpointing.externalized-checkpoint-retention";
+    configuration.entry(retention.to_owned()).or_insert_with(|| "RETAIN_ON_CANCELLATION".to_owned());
+    progress.set_step("checking both sides");
+    let started =
+        client.run(&bundle, &RunRequest { flink_configuration: Some(configuration), ..RunRequest::default() }).await?;
+    started.warnings.iter().for_each(|warning| progress.warn(&format!("Warning: {warning}.")));
+    Ok(started.jobid)
+}
+
+/// Shows the copy's progress and then the lag. With `until_running`, returns when both sides have accepted the tables.
+async fn follow(client: &Client, job: &str, progress: &Progress, until_running: bool) -> Result<()> {
+    let (mut failures, mut was_copying, mut left_out) = (Failures::default(), true, 0);
+    loop {
+        let history = failures.ask(client, job).await?;
+        let details = client.job(job).await?;
+        if details.state.is_terminal() {
+            return running::report(client, &details, false).await;
+        }
+        let has_checkpoint = client.checkpoints(job).await?.latest.completed.is_some();
+        for failure in history.map(|history| failures.new_failures(history, details.state)).unwrap_or_default() {
+            if !has_checkpoint {
+                client.cancel(job).await?;
+                await_end(client, job).await?;
+                bail!(
+                    "{failure}\nThe job is cancelled. Unless you try again, run this command with --remove to drop its slot"
+                );
+            }
+            progress.warn(&format!("The job failed and is restarting: {failure}"));
+        }
+        let gauges = client.accumulators(job).await?.user_task_accumulators;
+        let gauge = |name: &str| gauges.iter().find(|it| it.name == name).and_then(|it| it.value.parse::<u64>().ok());
+        let count = |name| gauge(name).unwrap_or(0);
+        let (copied, estimate) = (count("snapshotRows"), count("snapshotRowsEstimate"));
+        match gauge("tablesToCopy") {
+            None => progress.set_step(job_line(&details)),
+            Some(_) if until_running && has_checkpoint => return Ok(()),
+            Some(0) => {
+                if std::mem::take(&mut was_copying) && !until_running {
+                    progress.warn("All tables are copied. Following their changes.");
+                }
+                progress
+                    .set_step(format!("{} behind the database", span(count("currentFetchEventTimeLag").cast_signed())));
+            }
+            Some(tables) => {
+                was_copying = true;
+                let (rows, tables) = (grouped(estimate.max(copied)), plural(tables, "table", "tables"));
+                progress.set_step(format!("copying: {} of about {rows} rows, {tables} to go", grouped(copied)));
+            }
+        }
+        if std::mem::replace(&mut left_out, count("tablesLeftOut")) < left_out {
+            let tables = plural(left_out, "table is", "tables are");
+            progress.warn(&format!("{tables} left out. `millrace logs {job}` names the statements that are missing."));
+        }
+        tokio::time::sleep(LOOK).await;
+    }
+}
+
+async fn await_end(client: &Client, job: &str) -> Result<()> {
+    while !client.status(job).await?.status.is_terminal() {
+        tokio::time::sleep(POLL).await;
+    }
+    Ok(())
+}
+
+async fn remove(client: &Client, options: &Mirror, plan: &Plan, job: Option<String>) -> Result<()> {
+    let mut removed = Vec::new();
+    if let Some(job) = job {
+        client.cancel(&job).await?;
+        await_end(client, &job).await?;
+        removed.push(format!("the job {job}"));
+    }
+    removed.extend(millrace_catalog::source(&plan.source())?.remove(&Reach::unrestricted()).await?);
+    // Without the slot, nothing can go on from them.
+    for stored in client.savepoints().await?.savepoints.iter().filter(|it| it.job_name.as_ref() == Some(&plan.name)) {
+        client.remove_savepoint(&stored.id).await?;
+        removed.push(stored.location.clone());
+    }
+    let sentence = match removed.is_empty() {
+        true => "There is nothing to remove. --from and --to have to be as when the mirror was started.".to_owned(),
+        false => format!("Removed {}.", removed.join(", ")),
+    };
+    print_done(&options.cluster, &json!({ "removed": removed }), &sentence)
+}

@@ -1,0 +1,144 @@
+//! Turns the arguments into the options of a source and a sink.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result, bail};
+use millrace_graph::NativeConnector;
+use millrace_storage::{Manifest, digest_of, write_bundle};
+use percent_encoding::percent_decode_str;
+use serde_json::{Value, json};
+
+use crate::cli::Mirror;
+
+pub(super) struct Plan {
+    /// Both sides, without their users and parameters.
+    pub title: String,
+    /// The job's name, which depends only on the two URLs.
+    pub name: String,
+    pub source: Value,
+    pub sink: Value,
+    connector: &'static str,
+    pub checkpoint_interval: &'static str,
+    /// How long a change usually takes to show in the copy.
+    pub delay_ms: u64,
+}
+
+impl Plan {
+    pub fn new(options: &Mirror) -> Result<Self> {
+        let Mirror { from, to, .. } = options;
+        let id = format!(
+            "{:.12}",
+            digest_of(format!("{from} {to}").as_bytes()).to_string().rsplit(':').next().unwrap_or_default()
+        );
+        let database = from.split('?').next().and_then(|url| url.splitn(4, '/').nth(3)).filter(|name| !name.is_empty());
+        let database = decoded(database.context("--from: write postgres://USER@HOST:PORT/DATABASE")?)?;
+        let include = if options.table.is_empty() { json!(["*"]) } else { json!(options.table) };
+        let mut source = json!({
+            "url": from, "include": include, "exclude": options.exclude, "describe": true, "gaps": "copy",
+            "slot": format!("millrace_mirror_{id}"), "truncate-first": options.overwrite,
+        });
+        let (connector, mut sink) = match to.split_once("://") {
+            Some(("postgres" | "postgresql", _)) => {
+                if place(from) == place(to) {
+                    bail!("--from and --to name the same database");
+                }
+                ("postgres", json!({ "url": to, "format": "debezium-json", "evolve": true }))
+            }
+            Some(("iceberg+http" | "iceberg+https", _)) => {
+                source["typed"] = json!(true);
+                ("iceberg", iceberg(to, &database)?)
+            }
+            Some(("kafka", rest)) => {
+                let (brokers, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+                let prefix = if prefix.is_empty() { &database } else { prefix };
+                ("kafka", json!({ "topic-prefix": prefix, "properties": { "bootstrap.servers": brokers } }))
+            }
+            _ => bail!("--to: write postgres://…, iceberg+https://… or kafka://…"),
+        };
+        options.source.iter().try_for_each(|option| set(&mut source, option)).context("--source")?;
+        options.sink.iter().try_for_each(|option| set(&mut sink, option)).context("--sink")?;
+        let commit_ms = match &sink["commit-interval"] {
+            Value::String(text) => millrace_types::parse_duration_ms(text).context("--sink commit-interval")?,
+            other => other.as_u64().unwrap_or(if connector == "iceberg" { 60_000 } else { 0 }),
+        };
+        let title = format!("{} to {}", place(from), place(to));
+        let plan = Self {
+            name: format!("mirror of {database:.60} ({id})"),
+            checkpoint_interval: if commit_ms >= 30_000 { "5 s" } else { "1 s" },
+            delay_ms: 2 * commit_ms + 5_000,
+            title,
+            source,
+            sink,
+            connector,
+        };
+        // This also keeps a password out of the bundle.
+        millrace_catalog::source(&plan.source())?;
+        millrace_catalog::sink(&plan.sink())?;
+        Ok(plan)
+    }
+
+    pub fn source(&self) -> NativeConnector {
+        NativeConnector { connector: "postgres".to_owned(), options: self.source.to_string() }
+    }
+
+    pub fn sink(&self) -> NativeConnector {
+        NativeConnector { connector: self.connector.to_owned(), options: self.sink.to_string() }
+    }
+
+    pub fn bundle(&self) -> Result<Vec<u8>> {
+        let manifest = json!({
+            "application": { "name": "mirror", "version": "1" },
+            "graph": {
+                "name": self.name,
+                "nodes": {
+                    "changes": { "native-source": { "connector": "postgres", "options": self.source } },
+                    "copy": { "native-sink": { "connector": self.connector, "options": self.sink } },
+                },
+                "edges": [{ "from": "changes", "to": "copy", "partitioning": "forward", "format": "json" }],
+            },
+        });
+        Ok(write_bundle(&Manifest::parse(toml::to_string(&manifest)?.as_bytes())?, &BTreeMap::new())?)
+    }
+}
+
+fn decoded(text: &str) -> Result<String> {
+    Ok(percent_decode_str(text).decode_utf8().context("a URL is not UTF-8")?.into_owned())
+}
+
+/// Returns the host and the path of a URL.
+fn place(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    rest.split('?').next().and_then(|rest| rest.rsplit('@').next()).unwrap_or_default()
+}
+
+fn iceberg(url: &str, database: &str) -> Result<Value> {
+    let (catalog, query) = url.split_once('?').unwrap_or((url, ""));
+    let catalog = json!({ "url": catalog.trim_start_matches("iceberg+") });
+    let mut sink = json!({ "catalog": catalog, "namespace": database, "format": "debezium-json", "evolve": true });
+    for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
+        match parameter.split_once('=') {
+            Some(("warehouse", name)) => sink["catalog"]["warehouse"] = json!(decoded(name)?),
+            Some(("namespace", name)) => sink["namespace"] = json!(decoded(name)?),
+            _ => bail!("--to: its parameters may be warehouse and namespace; --sink sets other options"),
+        }
+    }
+    Ok(sink)
+}
+
+/// Sets an option from `KEY=VALUE`. A value is text, unless it is a number, a truth value, a list or a quoted text in JSON.
+fn set(options: &mut Value, option: &str) -> Result<()> {
+    let (key, text) = option.split_once('=').context("write KEY=VALUE")?;
+    let value = serde_json::from_str(text).ok().filter(|value: &Value| !value.is_null()).unwrap_or_else(|| json!(text));
+    // Kafka's properties have dots in their own names.
+    let path =
+        key.strip_prefix("properties.").map_or_else(|| key.split('.').collect(), |name| vec!["properties", name]);
+    let mut place = options;
+    for name in path {
+        if !place.is_object() && !place.is_null() {
+            bail!("{key}: what precedes \"{name}\" has no options of its own");
+        }
+        place = &mut place[name];
+    }
+    *place = value;
+    Ok(())
+}

@@ -1,0 +1,258 @@
+//! Compares each table with its copy: first by checksums of ranges of the keys' hashes, then row by row in the ranges that differ.
+//!
+//! The copy is always a little behind. So a row counts as different only if it is so twice, and has not changed in between.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use millrace_connector_api::change_events::{Change, Description, Event, Source};
+use millrace_connector_api::{PollStatus, Reach, SinkConnector, SourceContext, TaskLog};
+use millrace_graph::NativeConnector;
+use millrace_wire::{BatchBuilder, BatchFlags};
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+
+use super::plan::Plan;
+use crate::cli::Mirror;
+use crate::commands::print_json;
+use crate::progress::{Progress, plural, println_stdout, span};
+
+const RANGES: u64 = 1 << 16;
+
+/// Maximum number of rows of one table that are compared one by one, and of those that are named.
+const COMPARED_MAX: u64 = 1_000_000;
+const NAMED_MAX: usize = 100;
+
+const POLL_BYTES: usize = 1024 * 1024;
+
+struct Table {
+    source: Source<'static>,
+    description: Description,
+}
+
+/// The number of rows with some keys, and the sum of their hashes.
+type Checksum = (u64, u64);
+
+/// What one side has of a table.
+#[derive(Default)]
+struct Rows {
+    ranges: BTreeMap<u64, Checksum>,
+    /// By key, within the chosen ranges.
+    keys: BTreeMap<String, Checksum>,
+}
+
+struct Reader {
+    hasher: RandomState,
+    description: Description,
+    chosen: BTreeSet<u64>,
+    rows: Rows,
+}
+
+impl Reader {
+    fn add(&mut self, json: &[u8]) {
+        let members: BTreeMap<String, &RawValue> = serde_json::from_slice(json).unwrap_or_default();
+        let value = |name: &String| members.get(name).map_or("null", |value| value.get());
+        let Description { columns, key, .. } = &self.description;
+        let names = columns.iter().map(|column| &column.name);
+        let of_key: Vec<&String> = if key.is_empty() { names.clone().collect() } else { key.iter().collect() };
+        let key = of_key.iter().map(|name| format!("{name} = {}", value(name))).collect::<Vec<_>>().join(", ");
+        let (range, hash) =
+            (self.hasher.hash_one(&key) % RANGES, self.hasher.hash_one(names.map(value).collect::<Vec<_>>()));
+        let of_key = self.chosen.contains(&range).then(|| self.rows.keys.entry(key).or_default());
+        for (count, sum) in [self.rows.ranges.entry(range).or_default()].into_iter().chain(of_key) {
+            *count += 1;
+            *sum = sum.wrapping_add(hash);
+        }
+    }
+}
+
+struct Silent;
+
+impl TaskLog for Silent {
+    fn line(&self, _: &str) {}
+}
+
+/// Reads a snapshot, until it ends or `each` returns false.
+async fn read_source(options: &Value, mut each: impl FnMut(Event<'_>) -> bool) -> Result<()> {
+    let source =
+        millrace_catalog::source(&NativeConnector { connector: "postgres".to_owned(), options: options.to_string() })?;
+    source.probe(&Reach::unrestricted()).await?;
+    let mut reader = source.reader(SourceContext::alone(Reach::unrestricted(), Arc::new(Silent)))?;
+    let (arrived, mut offset) = (reader.arrived().context("the source cannot wake its reader")?, Vec::new());
+    loop {
+        let mut out = BatchBuilder::new(BatchFlags::default());
+        let polled = reader.poll(&[], &offset, &mut out, POLL_BYTES).await?;
+        for record in out.finish_view().rows() {
+            if !Event::parse(record.payload).map_err(|reason| anyhow!(reason))?.is_none_or(&mut each) {
+                return Ok(());
+            }
+        }
+        match polled.status {
+            PollStatus::Finished => return Ok(()),
+            PollStatus::More => {}
+            _ => arrived.notified().await,
+        }
+        offset = polled.offset;
+    }
+}
+
+struct Sides {
+    source: Value,
+    sink: Box<dyn SinkConnector>,
+    hasher: RandomState,
+}
+
+impl Sides {
+    async fn tables(&self) -> Result<Vec<Table>> {
+        let mut tables = Vec::new();
+        read_source(&self.source, |Event { source, change }| {
+            let Change::Describe(description) = change else { return false };
+            let source = Source { schema: source.schema.into_owned().into(), table: source.table.into_owned().into() };
+            tables.push(Table { source, description });
+            true
+        })
+        .await?;
+        Ok(tables)
+    }
+
+    /// Returns what the source has of a table, and then what its copy has.
+    async fn read(&self, Table { source, description }: &Table, chosen: &BTreeSet<u64>) -> Result<[Rows; 2]> {
+        let reader = || Reader {
+            hasher: self.hasher.clone(),
+            description: description.clone(),
+            chosen: chosen.clone(),
+            rows: Rows::default(),
+        };
+        let (mut original, copy, mut options) = (reader(), Arc::new(Mutex::new(reader())), self.source.clone());
+        let quoted = [&source.schema, &source.table].map(|name| format!("\"{}\"", name.replace('"', "\"\"")));
+        (options["tables"], options["include"], options["exclude"]) = (json!([quoted.join(".")]), json!([]), json!([]));
+        read_source(&options, |event| {
+            if let Change::Insert(row) = event.change {
+                original.add(row.as_bytes());
+            }
+            true
+        })
+        .await?;
+        let shared = Arc::clone(&copy);
+        let add = move |json: &[u8]| shared.lock().unwrap_or_else(PoisonError::into_inner).add(json);
+        self.sink.read_back(source, description, &Reach::unrestricted(), Box::new(add)).await?;
+        let copy = std::mem::take(&mut copy.lock().unwrap_or_else(PoisonError::into_inner).rows);
+        Ok([original.rows, copy])
+    }
+}
+
+fn differing<K: Ord>([one, other]: [&BTreeMap<K, Checksum>; 2]) -> BTreeSet<&K> {
+    one.keys().chain(other.keys()).filter(|key| one.get(key) != other.get(key)).collect()
+}
+
+/// What is known about a table.
+#[derive(Default)]
+struct Finding {
+    rows: u64,
+    chosen: BTreeSet<u64>,
+    /// The number of ranges that differ, and are not compared row by row.
+    unexamined: usize,
+    /// The keys that differed, with the source's rows then.
+    suspects: BTreeMap<String, Option<Checksum>>,
+    /// Each key with what is wrong.
+    different: Vec<(String, &'static str)>,
+    /// The number of rows that differed, and have changed since.
+    changing: u64,
+}
+
+async fn first_look(sides: &Sides, table: &Table) -> Result<Finding> {
+    let [original, copy] = sides.read(table, &BTreeSet::new()).await?;
+    let mut finding = Finding { rows: original.ranges.values().map(|(count, _)| count).sum(), ..Finding::default() };
+    let mut compared = 0;
+    for range in differing([&original.ranges, &copy.ranges]) {
+        compared += [&original, &copy].iter().filter_map(|side| Some(side.ranges.get(range)?.0)).max().unwrap_or(0);
+        if compared <= COMPARED_MAX || finding.chosen.is_empty() {
+            finding.chosen.insert(*range);
+        } else {
+            finding.unexamined += 1;
+        }
+    }
+    if !finding.chosen.is_empty() {
+        let [original, copy] = sides.read(table, &finding.chosen).await?;
+        let keys = differing([&original.keys, &copy.keys]).into_iter();
+        finding.suspects = keys.map(|key| (key.clone(), original.keys.get(key).copied())).collect();
+    }
+    Ok(finding)
+}
+
+async fn second_look(sides: &Sides, table: &Table, finding: &mut Finding) -> Result<()> {
+    let [original, copy] = sides.read(table, &finding.chosen).await?;
+    for (key, before) in std::mem::take(&mut finding.suspects) {
+        match (original.keys.get(&key).copied(), copy.keys.get(&key).copied()) {
+            (now, copied) if copied == now || copied == before => {}
+            (now, _) if now != before => finding.changing += 1,
+            (_, None) => finding.different.push((key, "is missing in the copy")),
+            (None, _) => finding.different.push((key, "is only in the copy")),
+            _ => finding.different.push((key, "differs")),
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn run(options: &Mirror, plan: &Plan) -> Result<()> {
+    let wait_ms =
+        options.wait.as_deref().map_or(Ok(plan.delay_ms), millrace_types::parse_duration_ms).context("--wait")?;
+    let mut source = plan.source.clone();
+    (source["snapshot"], source["truncate-first"]) = (json!("initial-only"), json!(false));
+    let sides = Sides { source, sink: millrace_catalog::sink(&plan.sink())?, hasher: RandomState::new() };
+    let (progress, tables) = (Progress::new(options.cluster.json), sides.tables().await?);
+    let name = |table: &Table| format!("{}.{}", table.source.schema, table.source.table);
+    let mut findings = Vec::new();
+    for table in &tables {
+        progress.set_step(format!("comparing {}", name(table)));
+        findings.push(first_look(&sides, table).await.with_context(|| name(table))?);
+    }
+    if findings.iter().any(|finding| !finding.suspects.is_empty()) {
+        progress.set_step(format!("some rows differ: waiting {} for the mirror", span(wait_ms.cast_signed())));
+        tokio::time::sleep(Duration::from_millis(wait_ms)).await;
+    }
+    for (table, finding) in tables.iter().zip(&mut findings).filter(|(_, finding)| !finding.suspects.is_empty()) {
+        second_look(&sides, table, finding).await.with_context(|| name(table))?;
+    }
+    progress.done();
+    let named: Vec<_> = tables.iter().map(name).zip(&findings).collect();
+    print(&named, options.cluster.json)?;
+    let different = findings.iter().map(|finding| finding.different.len() as u64).sum();
+    ensure!(different == 0, "{} from the database", plural(different, "row differs", "rows differ"));
+    let is_certain = findings.iter().all(|finding| finding.changing == 0 && finding.unexamined == 0);
+    ensure!(
+        is_certain,
+        "no row is known to differ, but some change too often to tell: compare again while fewer are written"
+    );
+    Ok(())
+}
+
+fn print(findings: &[(String, &Finding)], is_json: bool) -> Result<()> {
+    if is_json {
+        let table = |(name, Finding { rows, different, changing, unexamined, .. }): &(String, &Finding)| {
+            let named: Vec<_> =
+                different.iter().take(NAMED_MAX).map(|(key, fault)| json!({ "key": key, "fault": fault })).collect();
+            json!({
+                "table": name, "rows": rows, "different": different.len(), "named": named, "changing": changing,
+                "unexaminedRanges": unexamined,
+            })
+        };
+        return print_json(&json!({ "tables": findings.iter().map(table).collect::<Vec<_>>() }));
+    }
+    for (name, Finding { rows, different, changing, unexamined, .. }) in findings {
+        let counts = [
+            (different.len() as u64, "different"),
+            (*changing, "still changing"),
+            (*unexamined as u64, "further ranges differ"),
+        ];
+        let faults: Vec<_> =
+            counts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")).collect();
+        let outcome = if faults.is_empty() { "equal".to_owned() } else { faults.join(", ") };
+        println_stdout(&format!("{name}: {}, {outcome}", plural(*rows, "row", "rows")));
+        different.iter().take(NAMED_MAX).for_each(|(key, fault)| println_stdout(&format!("  {key:.300} {fault}")));
+    }
+    Ok(())
+}

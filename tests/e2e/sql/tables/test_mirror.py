@@ -1,0 +1,175 @@
+"""`millrace mirror`, and SQL from PostgreSQL to Iceberg. The database's own rows are the expected ones."""
+
+import contextlib
+import json
+import re
+import subprocess
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import boto3
+import pytest
+from botocore.auth import SigV4Auth
+from botocore.awsrequest import AWSRequest
+from botocore.credentials import Credentials
+from clients import BINARY, Kafka, Postgres, Sql, standalone, table
+from pyiceberg.catalog import Catalog, load_catalog
+from services import PASSWORD, ROOT, run, until
+
+KEYS = ["s3.access-key=${secret:lake_id}", "s3.secret-key=${secret:lake}"]
+
+
+def psql(url: str, statements: str) -> list[str]:
+    return sorted(run("psql", "-XqAt", "-vON_ERROR_STOP=1", url, text=statements).splitlines())
+
+
+def database(postgres: Postgres, name: str) -> str:
+    postgres.run(f"CREATE DATABASE {name}")
+    return f"postgres://test@127.0.0.1:{postgres.port}/{name}"
+
+
+@pytest.fixture(scope="module")
+def lake(s3: dict[str, str]) -> Catalog:
+    key, secret = s3["access_key"], s3["secret_key"]
+    access = {"endpoint_url": s3["endpoint"], "aws_access_key_id": key, "aws_secret_access_key": secret}
+    boto3.client("s3tables", region_name="us-east-1", **access).create_table_bucket(name="mirrors")
+    options = {"s3.endpoint": s3["endpoint"], "s3.region": "us-east-1", "s3.access-key-id": key, "s3.secret-access-key": secret}
+    return load_catalog("test", type="rest", uri=s3["catalog"], warehouse="s3://mirrors", credential=f"{key}:{secret}", **options)
+
+
+def lines(lake: Catalog, name: str, *columns: str) -> list[str]:
+    """Returns rows as psql prints them."""
+    rows = lake.load_table(name).scan().to_arrow().to_pylist() if lake.table_exists(name) else []
+    return sorted("|".join("" if row.get(column) is None else str(row[column]) for column in columns) for row in rows)
+
+
+def test_the_first_mirror_of_the_manual(sql: Sql, postgres: Postgres) -> None:
+    shop, copy = database(postgres, "first_shop"), database(postgres, "first_copy")
+    steps = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/connect/mirror.md").read_text(), re.DOTALL)
+    prelude = f"""SHOP={shop} COPY={copy}; millrace() {{ '{BINARY}' "$@" -m {sql.address}; }}\n"""
+    printed = [run("bash", "-ec", prelude + step) for step in steps]
+    assert "public.orders: 2 rows, equal\npublic.stock: 1 row, equal" in printed[1]
+    assert psql(copy, "TABLE orders") == ["1|tea|2.50", "2|milk|"]
+    assert psql(shop, "SELECT slot_name FROM pg_replication_slots WHERE database = 'first_shop'; TABLE pg_publication") == []
+    psql(copy, "UPDATE orders SET item = 'rum' WHERE id = 2; INSERT INTO stock VALUES ('gin', 1)")
+    with pytest.raises(RuntimeError, match='(?s)id = 2 differs.*item = "gin" is only in the copy'):
+        run(BINARY, "mirror", "--from", shop, "--to", copy, "--verify", "--wait=0s")
+    with pytest.raises(RuntimeError, match="public.orders has rows already"):
+        run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "-d")
+    run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "-d", "--overwrite")
+    until(lambda: psql(copy, "TABLE orders; TABLE stock"), psql(shop, "TABLE orders; TABLE stock"))
+    run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "--remove")
+
+
+def test_pgbench_reaches_iceberg_through_a_kill_and_new_columns(
+    tmp_path: Path, postgres: Postgres, s3: dict[str, str], lake: Catalog, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shop = database(postgres, "bench")
+    run("pgbench", "--initialize", "--init-steps=dtGp", shop)
+    psql(shop, f"CREATE USER reader PASSWORD '{PASSWORD}'; DELETE FROM pgbench_accounts WHERE aid % 20 > 0")
+    monkeypatch.setenv("MILLRACE_SECRET_LAKE_ID", s3["access_key"])
+    monkeypatch.setenv("MILLRACE_SECRET_LAKE", s3["secret_key"])
+    monkeypatch.setenv("MILLRACE_SECRET_SHOP", PASSWORD)
+    sink = [
+        f"catalog.client-id={s3['access_key']}",
+        "catalog.client-secret=${secret:lake}",
+        f"s3.endpoint={s3['endpoint']}",
+        *KEYS,
+    ]
+    mirror = [str(BINARY), "mirror", "--from", shop.replace("test@", "reader@"), "--source=password=${secret:shop}"]
+    mirror += [
+        f"--to=iceberg+{s3['catalog']}?warehouse=s3://mirrors",
+        "--sink=commit-interval=2s",
+        *(f"--sink={it}" for it in sink),
+    ]
+    flags = [f"--http-origin={s3['endpoint']}", f"--http-origin={s3['catalog']}"]
+    load = ["pgbench", "--no-vacuum", "--transactions=150", shop]
+    with standalone(tmp_path, flags, {}) as address:
+        with pytest.raises(RuntimeError, match="pgbench_history REPLICA IDENTITY FULL") as refusal:
+            run(*mirror, "-m", address, "-d")
+        # The login gets only what the error names.
+        psql(shop, "\n".join(re.findall(r"^  (.*;)$", str(refusal.value), re.MULTILINE)))
+        run(*mirror, "-m", address, "-d")
+        run(*load)
+    with standalone(tmp_path, flags, {}) as address:
+        with subprocess.Popen(load, stdout=subprocess.DEVNULL):
+            psql(shop, "ALTER TABLE pgbench_tellers ADD note int; ALTER TABLE pgbench_history ADD mark int DEFAULT 7")
+        psql(shop, "UPDATE pgbench_tellers SET note = tid; DELETE FROM pgbench_history WHERE tid = 3; TRUNCATE pgbench_branches")
+        psql(shop, "ALTER TABLE pgbench_accounts RENAME aid TO id; ALTER TABLE pgbench_tellers ADD long text")
+        psql(shop, "UPDATE pgbench_tellers SET long = (SELECT string_agg(md5(n::text), '') FROM generate_series(1, 200) n)")
+        psql(shop, "UPDATE pgbench_tellers SET note = note + 1")
+        for name, columns in [("accounts", "id, abalance"), ("tellers", "tbalance, note, long"), ("history", "aid, delta, mark")]:
+            expected = psql(shop, f"SELECT {columns} FROM pgbench_{name}")
+            until(lambda name=name, columns=columns: lines(lake, f"bench.pgbench_{name}", *columns.split(", ")), expected)
+        assert run(*mirror, "--verify").count("equal") == 4
+        run(*mirror, "-m", address, "--remove")
+
+
+def test_topics_get_keys_and_tombstones(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
+    shop = database(postgres, "topics")
+    psql(shop, "CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'a')")
+    mirror = [str(BINARY), "mirror", "-m", sql.address, "--from", shop, "--to", f"kafka://{kafka.address}"]
+    run(*mirror, "-d")
+    psql(shop, "UPDATE t SET v = 'b'; DELETE FROM t")
+    until(
+        lambda: [(it.key(), it.value() and json.loads(it.value())["op"]) for it in kafka.read("topics.public.t")],
+        [(b'{"id":1}', op) for op in ["r", "u", "d", None]],
+    )
+    run(*mirror, "--remove")
+
+
+def test_tables_of_one_slot_are_joined_into_iceberg(sql: Sql, postgres: Postgres, s3: dict[str, str], lake: Catalog) -> None:
+    postgres.run("""
+        CREATE TABLE lefts (id int PRIMARY KEY, v int); CREATE TABLE rights (id int PRIMARY KEY, v text);
+        ALTER TABLE lefts REPLICA IDENTITY FULL; ALTER TABLE rights REPLICA IDENTITY FULL;
+        INSERT INTO lefts VALUES (1, 10), (2, 20); INSERT INTO rights VALUES (1, 'a'), (2, 'b'), (3, 'c');
+    """)
+    options = f"connector=iceberg uri={s3['catalog']} warehouse=s3://mirrors credential={s3['access_key']}:${{secret:lake}} "
+    options += f"catalog-database=joined sink.commit-interval=0s s3.endpoint={s3['endpoint']} {' '.join(KEYS)}"
+    sql.start(
+        table("a", "id INT PRIMARY KEY NOT ENFORCED, v INT", postgres.cdc("lefts") + "slot.name=both")
+        + table("b", "id INT PRIMARY KEY NOT ENFORCED, v STRING", postgres.cdc("rights") + "slot.name=both")
+        + table("o", "id INT PRIMARY KEY NOT ENFORCED, n INT, t STRING", options)
+        + "INSERT INTO o SELECT a.id, a.v, b.v FROM a JOIN b ON a.id = b.id"
+    )
+    until(lambda: lines(lake, "joined.o", "id", "n", "t"), ["1|10|a", "2|20|b"])
+    postgres.run("UPDATE rights SET v = 'z' WHERE id = 1; UPDATE lefts SET id = 3 WHERE id = 2")
+    until(lambda: lines(lake, "joined.o", "id", "n", "t"), ["1|10|z", "3|20|c"])
+
+
+class Glue(BaseHTTPRequestHandler):
+    """A catalog without tables. It has botocore sign each request again."""
+
+    signed: list[bool]
+
+    def do_GET(self) -> None:
+        given = self.headers["Authorization"]
+        headers = {name: self.headers[name] for name in given.split("SignedHeaders=")[1].split(",")[0].split(";")}
+        request = AWSRequest(self.command, f"http://{self.headers['Host']}{self.path}", headers)
+        request.context["timestamp"] = self.headers["X-Amz-Date"]
+        signer = SigV4Auth(Credentials("id", "key"), "glue", "eu-west-1")
+        self.signed.append(
+            given.endswith(signer.signature(signer.string_to_sign(request, signer.canonical_request(request)), request))
+        )
+        self.send_response(200 if "/config" in self.path else 403)
+        self.end_headers()
+        self.wfile.write(b'{"overrides": {"prefix": "arn%3Aaws%3As3tables%3Aeu-west-1%3A1%3Abucket%2Fb"}}')
+
+
+def test_requests_to_a_catalog_are_signed_as_botocore_signs_them(tmp_path: Path) -> None:
+    Glue.signed = []
+    with ThreadingHTTPServer(("127.0.0.1", 0), Glue) as web, contextlib.ExitStack() as stack:
+        threading.Thread(target=web.serve_forever).start()
+        stack.callback(web.shutdown)
+        url = f"http://127.0.0.1:{web.server_port}"
+        secrets = {"MILLRACE_SECRET_LAKE_ID": "id", "MILLRACE_SECRET_LAKE": "key"}
+        address = stack.enter_context(standalone(tmp_path, [f"--http-origin={url}"], secrets))
+        options = (
+            f"connector=iceberg uri={url}/iceberg warehouse=1:s3tablescatalog/b catalog-database=a.é rest.signing-name=glue "
+        )
+        with pytest.raises(RuntimeError, match="403"):
+            Sql(address, tmp_path).run(
+                table("o", "n INT", f"{options} s3.region=eu-west-1 {' '.join(KEYS)}") + "INSERT INTO o VALUES (1)"
+            )
+    assert Glue.signed == [True, True]
