@@ -11,7 +11,6 @@ use anyhow::{Context, Result, bail};
 use millrace_client::Client;
 use millrace_client::api::RunRequest;
 use millrace_connector_api::Reach;
-use millrace_types::JobStatus;
 use serde_json::json;
 
 use self::plan::Plan;
@@ -47,7 +46,10 @@ pub(crate) async fn run(options: Mirror) -> Result<()> {
             "this mirror runs already, as job {job}. To change it, run `millrace cancel --keep-checkpoints {job}`, and then \
              this command again"
         ),
-        Some(job) => job,
+        Some(job) => {
+            progress.warn("This mirror runs already, with the tables and options that it was started with.");
+            job
+        }
         None => start(&client, &options, &plan, &progress).await?,
     };
     if !options.cluster.json {
@@ -61,7 +63,7 @@ pub(crate) async fn run(options: Mirror) -> Result<()> {
             await_end(&client, &job).await?;
             progress.done();
             let stopped = "Stopped. The same command goes on from here; until then the database keeps its log. --remove ends that.";
-            return print_done(&options.cluster, &json!({ "jobid": job, "status": JobStatus::Canceled }), stopped);
+            return print_done(&options.cluster, &json!({ "jobid": job }), stopped);
         },
     }
     progress.done();
@@ -129,6 +131,9 @@ async fn follow(client: &Client, job: &str, progress: &Progress, until_running: 
                     "{failure}\nThe job is cancelled. Unless you try again, run this command with --remove to drop its slot"
                 );
             }
+            if until_running {
+                bail!("{failure}\nJob {job} restarts, and goes on when that is corrected");
+            }
             progress.warn(&format!("The job failed and is restarting: {failure}"));
         }
         let gauges = client.accumulators(job).await?.user_task_accumulators;
@@ -173,7 +178,10 @@ async fn remove(client: &Client, options: &Mirror, plan: &Plan, job: Option<Stri
         await_end(client, &job).await?;
         removed.push(format!("the job {job}"));
     }
-    removed.extend(millrace_catalog::source(&plan.source())?.remove(&Reach::unrestricted()).await?);
+    let dropped = millrace_catalog::source(&plan.source())?.remove(&Reach::unrestricted()).await;
+    removed.extend(
+        dropped.context("the slot stays; if `millrace apply` runs this mirror, first take it out of that file")?,
+    );
     // Without the slot, nothing can go on from them.
     for stored in client.savepoints().await?.savepoints.iter().filter(|it| it.job_name.as_ref() == Some(&plan.name)) {
         client.remove_savepoint(&stored.id).await?;

@@ -1,6 +1,7 @@
 """`millrace mirror`, and SQL from PostgreSQL to Iceberg. The database's own rows are the expected ones."""
 
 import contextlib
+import functools
 import json
 import re
 import subprocess
@@ -59,6 +60,12 @@ def test_the_first_mirror_of_the_manual(sql: Sql, postgres: Postgres) -> None:
         run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "-d")
     run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "-d", "--overwrite")
     until(lambda: psql(copy, "TABLE orders; TABLE stock"), psql(shop, "TABLE orders; TABLE stock"))
+    # No look at the catalog sees the columns that these changes have.
+    psql(shop, "BEGIN; ALTER TABLE orders ADD e int; UPDATE orders SET e = 4; ALTER TABLE orders RENAME e TO f; COMMIT")
+    psql(shop, "BEGIN; ALTER TABLE stock ADD e int; UPDATE stock SET e = 4; ALTER TABLE stock DROP e, ADD e int; COMMIT")
+    psql(shop, "INSERT INTO stock VALUES ('ale', 1, 2)")
+    both = "SELECT to_jsonb(o) -> 'f' FROM orders o; TABLE stock"
+    until(lambda: psql(copy, both), psql(shop, both))
     run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "--remove")
 
 
@@ -101,7 +108,7 @@ def test_pgbench_reaches_iceberg_through_a_kill_and_new_columns(
         psql(shop, "UPDATE pgbench_tellers SET note = note + 1")
         for name, columns in [("accounts", "id, abalance"), ("tellers", "tbalance, note, long"), ("history", "aid, delta, mark")]:
             expected = psql(shop, f"SELECT {columns} FROM pgbench_{name}")
-            until(lambda name=name, columns=columns: lines(lake, f"bench.pgbench_{name}", *columns.split(", ")), expected)
+            until(functools.partial(lines, lake, f"bench.pgbench_{name}", *columns.split(", ")), expected)
         assert run(*mirror, "--verify").count("equal") == 4
         run(*mirror, "-m", address, "--remove")
 

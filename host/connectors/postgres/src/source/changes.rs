@@ -44,6 +44,8 @@ pub struct Changes<'a> {
     gaps: Gaps<'a>,
     /// The hash of the columns in each table's last description.
     described: Vec<u64>,
+    /// The columns that have come since, by their tables. They are described between two transactions.
+    added: Vec<(usize, String)>,
     /// A table whose last change cannot be applied to a copy, with the reason.
     unfit: Option<(usize, &'static str)>,
     /// The open transaction, and the number of its changes so far.
@@ -74,6 +76,7 @@ impl<'a> Changes<'a> {
             chunks,
             relations: Relations::new(options, tables),
             gaps: Gaps::new(options, tables, log),
+            added: Vec::new(),
             unfit: None,
             open: None,
             has_moved: false,
@@ -133,7 +136,8 @@ impl<'a> Changes<'a> {
         self.check_not_skipped(next)?;
         if self.catalog_due <= Instant::now() {
             let began = Instant::now();
-            if self.look_at_columns().await? || self.has_other_tables().await? {
+            self.look_at_columns().await?;
+            if self.has_uncopied() || !self.added.is_empty() || self.has_other_tables().await? {
                 return Ok(true);
             }
             self.catalog_due = Instant::now() + PAUSE_MIN.max(began.elapsed() * PAUSE_FACTOR).min(CATALOG_PAUSE_MAX);
@@ -153,10 +157,9 @@ impl<'a> Changes<'a> {
         Ok(discovery::matching(self.session.connection().await?, self.options, &log.publication).await? != self.matches)
     }
 
-    /// Returns whether a table has to be described or copied again. Unlike a change of files, the stream explains none of this.
-    async fn look_at_columns(&mut self) -> Result<bool> {
+    /// Unlike a change of files, a change of columns need not wait for the stream, which explains none of it.
+    async fn look_at_columns(&mut self) -> Result<()> {
         let shapes = shapes::find(self.session.connection().await?, self.tables, &self.offset, self.options).await?;
-        let mut is_outdated = false;
         for (at, (shape, change)) in shapes.into_iter().enumerate().filter_map(|(at, found)| Some((at, found?))) {
             match change {
                 Some(Reshaped::Revalued(gap)) => self.handle_gap(at, &gap).await?,
@@ -165,12 +168,14 @@ impl<'a> Changes<'a> {
                     "in the table {}, {how}. The server sends no rows for that: alter the copy in the same way",
                     self.tables[at].table.name
                 )),
-                Some(Reshaped::Extended) => is_outdated |= self.options.describe,
-                None => {}
+                Some(Reshaped::Extended(names)) if self.options.describe => {
+                    self.added.extend(names.into_iter().map(|name| (at, name)))
+                }
+                Some(Reshaped::Extended(_)) | None => {}
             }
             self.offset.tables[at].shape = Some(shape);
         }
-        Ok(is_outdated || self.has_uncopied())
+        Ok(())
     }
 
     async fn handle_gap(&mut self, at: usize, gap: &str) -> Result<()> {
@@ -309,7 +314,10 @@ impl<'a> Changes<'a> {
         }
         if self.options.describe && self.options.gaps == OnGap::Copy {
             let now = self.tables[relation.at].columns.iter().map(|column| &column.name);
-            if now.zip(&relation.names).any(|(now, then)| now != then) {
+            let is_added = |name: &String| self.added.iter().any(|(at, added)| *at == relation.at && added == name);
+            if !relation.names.iter().skip(now.len()).all(is_added)
+                || now.zip(&relation.names).any(|(now, then)| now != then)
+            {
                 self.unfit = Some((relation.at, "it had other columns for a while"));
             } else if self.options.typed && new.is_some_and(|new| new.contains(&Value::Unchanged)) {
                 self.unfit =

@@ -22,19 +22,20 @@ const SHAPES: &str = "\
         FROM types JOIN known USING (root) JOIN pg_enum e ON enumtypid = types.oid GROUP BY root), \
     old_types(root, oid) AS (SELECT root, atttypid FROM columns WHERE NOT is_new UNION \
         SELECT root, greatest(typbasetype, typelem) FROM old_types JOIN pg_type USING (oid) WHERE oid >= 16384), \
-    shapes AS (SELECT root, max(attnum) AS last, hashtext(string_agg(text, ',' ORDER BY attnum)) AS whole, \
+    shapes AS (SELECT root, hashtext(string_agg(text, ',' ORDER BY attnum)) AS whole, \
         hashtext(string_agg(text, ',' ORDER BY attnum) FILTER (WHERE NOT is_new)) AS old, \
         hashtext(string_agg(attname, ',' ORDER BY attname)) AS names, json_agg(attname) FILTER (WHERE is_new) AS added, \
         bool_or(is_new AND is_filled) AS is_filled FROM columns GROUP BY root) \
-    SELECT s.last, s.whole, s.names, coalesce(l.last, 0), coalesce(l.whole, 0), coalesce(s.old, 0), coalesce(l.old, 0), s.added, \
-        s.is_filled OR s.added IS NOT NULL AND EXISTS (SELECT FROM pg_class WHERE oid = root AND relkind = 'p') \
-    FROM known LEFT JOIN shapes s USING (root) LEFT JOIN labels l USING (root) ORDER BY position";
+    SELECT CASE WHEN s.root IS NOT NULL THEN relnatts END, s.whole, s.names, coalesce(l.last, 0), coalesce(l.whole, 0), coalesce(s.old, 0), coalesce(l.old, 0), s.added, \
+        s.is_filled OR s.added IS NOT NULL AND relkind = 'p', \
+        EXISTS (SELECT FROM pg_attribute WHERE attrelid = known.root AND attisdropped AND attnum > known.last) \
+    FROM known LEFT JOIN shapes s USING (root) LEFT JOIN labels l USING (root) LEFT JOIN pg_class c ON c.oid = known.root ORDER BY position";
 
 /// How the columns of a table have changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reshaped {
-    /// A column was added, and is null in all rows.
-    Extended,
+    /// These columns were added, and are null in all rows.
+    Extended(Vec<String>),
     /// The same statement on the copy keeps that right.
     Altered(&'static str),
     /// Later events have other values under the same name.
@@ -83,11 +84,11 @@ pub async fn find(
             None if before.labels != row.get::<i32>(6)? => {
                 Some(Reshaped::Revalued("a value of an enum was renamed".to_owned()))
             }
+            None if row.is(9) => Some(Reshaped::Altered("a column was added and dropped")),
             None if row.is(8) => Some(Reshaped::Altered("a column was added, and may have a value in all rows")),
-            None => added.first().map(|_| Reshaped::Extended),
+            None => (!added.is_empty()).then_some(Reshaped::Extended(added)),
         };
-        // The number of a dropped column is not used again.
-        Ok(Some((Shape { last_column: now.last_column.max(before.last_column), ..now }, change)))
+        Ok(Some((now, change)))
     });
     found.collect()
 }
