@@ -202,7 +202,7 @@ _lint-python:
     scripts/python -m mypy --strict --scripts-are-modules scripts/check scripts/docs tests/bench/languages/{measure,skipping}.py tests/platforms
     scripts/python -m mypy --strict tests/bench/state
     scripts/python -m mypy --strict --exclude udfs tests/oracles/sql tests/bench/sql tests/oracles/datastream/ask.py
-    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables
+    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables tests/bench/mirror.py
 
 _lint-go:
     test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false . ./internal/... ./millracehttp ./millracenet
@@ -249,6 +249,10 @@ bench *ARGS: guests
 bench-sql *ARGS: build
     cargo build {{beside_binary}} --package millrace-test-servers --bin millrace-test-server
     scripts/python tests/bench/sql/measure.py {{ARGS}}
+
+# Measure mirrors of PostgreSQL: `sink`, with further binaries to compare, or `lag`.
+bench-mirror PART *ARGS: build compile
+    scripts/python tests/bench/mirror.py {{PART}} target/release/millrace {{ARGS}}
 
 # Build packages in target/packages: all formats, or `archive`, `deb`, `wheel`.
 package *FORMATS: build
