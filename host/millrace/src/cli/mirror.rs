@@ -10,7 +10,7 @@ use super::ClusterArgs;
 #[command(after_help = "Examples:
   millrace mirror --from postgres://cdc@db/shop --to postgres://app@replica/shop -d
   millrace mirror --from postgres://cdc@db/shop --to 'iceberg+https://catalog.example.com?warehouse=lake' \\
-      --source 'password=${secret:shop}' --sink 'catalog.token=${secret:catalog}' --sink s3.role=true
+      --source 'password=${secret:shop}' --sink 'catalog.token=${secret:catalog}' --sink s3.region=eu-west-1
   millrace mirror --from postgres://cdc@db/shop --to kafka://broker:9092/shop --table 'sales.*'
 
 The same command goes on where it has stopped. `millrace connectors` lists the options of --source and --sink.
