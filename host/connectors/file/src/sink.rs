@@ -20,6 +20,7 @@ pub mod options;
 mod parts;
 mod records;
 mod recovery;
+mod shared;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -32,4 +33,5 @@ pub use names::{Names, run_of};
 pub use parts::Parts;
 pub use records::unwritable;
 pub use recovery::roll_back;
+pub use shared::{HandsOver, SharedWriter};
 pub use task::open;

@@ -1,6 +1,6 @@
 //! Connects a writer to its task: collects batches, and calls the writer in blocking threads.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -11,6 +11,7 @@ use millrace_wire::BatchView;
 
 use super::layout::Layout;
 use super::records::without_bad_records;
+use super::shared::{HandsOver, SharedWriter};
 use super::writer::Writer;
 use crate::file_system::FileSystems;
 
@@ -28,21 +29,30 @@ pub async fn open(
 ) -> Result<Box<dyn Sink>, ConnectorError> {
     let checkpointed = context.checkpointed;
     let writer = blocking(move || Writer::open(layout(&systems)?, systems, &context)).await?;
-    let (layout, bad_records) = (Arc::clone(&writer.layout), BadRecords::default());
-    let (writer, batches, for_committer) = (Arc::new(Mutex::new(writer)), Vec::new(), Vec::new());
-    Ok(Box::new(PartSink { writer, layout, bad_records, checkpointed, batches, bytes: 0, for_committer }))
+    Ok(Box::new(PartSink {
+        layout: Arc::clone(&writer.layout),
+        writer: SharedWriter::new(writer),
+        bad_records: BadRecords::default(),
+        checkpointed,
+        batches: Vec::new(),
+        bytes: 0,
+    }))
+}
+
+impl HandsOver for Writer {
+    fn hand_over(&mut self) -> Vec<Bytes> {
+        std::mem::take(&mut self.for_committer)
+    }
 }
 
 struct PartSink {
-    /// Shared with the blocking thread. Later calls wait for that thread, even if its future was dropped.
-    writer: Arc<Mutex<Writer>>,
+    writer: SharedWriter<Writer>,
     layout: Arc<Layout>,
     bad_records: BadRecords,
     checkpointed: bool,
     /// The batches that the writer has not got yet, and their length.
     batches: Vec<BatchView>,
     bytes: usize,
-    for_committer: Vec<Bytes>,
 }
 
 impl PartSink {
@@ -51,16 +61,9 @@ impl PartSink {
         &mut self,
         work: impl FnOnce(&mut Writer) -> Result<T, ConnectorError> + Send + 'static,
     ) -> Result<T, ConnectorError> {
-        let (writer, batches) = (Arc::clone(&self.writer), std::mem::take(&mut self.batches));
+        let batches = std::mem::take(&mut self.batches);
         self.bytes = 0;
-        let done = blocking(move || {
-            let mut writer = writer.lock().unwrap_or_else(PoisonError::into_inner);
-            writer.write(&batches)?;
-            Ok((work(&mut writer)?, std::mem::take(&mut writer.for_committer)))
-        });
-        let (result, for_committer) = done.await?;
-        self.for_committer.extend(for_committer);
-        Ok(result)
+        self.writer.call(move |writer| writer.write(&batches).and_then(|()| work(writer))).await
     }
 }
 
@@ -96,7 +99,7 @@ impl Sink for PartSink {
     }
 
     fn hand_over(&mut self) -> Vec<Bytes> {
-        std::mem::take(&mut self.for_committer)
+        self.writer.hand_over()
     }
 
     async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
@@ -121,7 +124,7 @@ impl Sink for PartSink {
 /// A task that is dropped cannot wait for a server, but removes its local files.
 impl Drop for PartSink {
     fn drop(&mut self) {
-        if let (true, Ok(mut writer)) = (self.layout.is_plain, self.writer.try_lock()) {
+        if let Some(mut writer) = self.writer.if_idle().filter(|_| self.layout.is_plain) {
             writer.abort();
         }
     }
