@@ -40,10 +40,8 @@ def psql(url: str, *statements: str) -> str:
 
 
 def until(url: str, condition: str) -> None:
-    deadline = time.monotonic() + WAIT_S_MAX
-    while psql(url, condition) != "t":
-        assert time.monotonic() < deadline, condition
-        time.sleep(0.1)
+    """Waits in the server: a process for each look would take a third of a processor."""
+    psql(url, f"DO $$ BEGIN WHILE NOT ({condition}) LOOP PERFORM pg_sleep(0.02); COMMIT; END LOOP; END $$")
 
 
 @contextlib.contextmanager

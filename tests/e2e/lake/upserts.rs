@@ -1,12 +1,14 @@
 //! Seeded changes of an Iceberg table against a list of rows, through restores, rescales and another engine's compactions.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context, Result, ensure};
 use millrace_types::SnapshotKind;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use super::harness::{Lake, refused, seeds};
+use super::harness::{Lake, is_long, refused, seeds};
 use super::job::Job;
 
 /// Rolls the files, whatever the interval.
@@ -19,7 +21,40 @@ pub async fn changes_are_applied(lake: &mut Lake) -> Result<()> {
     for seed in seeds(2) {
         story(lake, seed).await.with_context(|| format!("seed {seed}"))?;
     }
+    if is_long() {
+        changes_exceed_every_buffer(lake).await?;
+    }
+    rows_are_found_by_the_ids_of_their_fields(lake).await?;
     a_description_extends_its_table(lake).await
+}
+
+/// Keys of 160 MB are more than a subtask holds, and take the committer several passes.
+async fn changes_exceed_every_buffer(lake: &mut Lake) -> Result<()> {
+    const KEYS: u32 = 80_000;
+    let options = json!({ "schema": "name STRING NOT NULL, id INT", "key": ["name"], "commit-interval": "100000 h" });
+    let mut job = Job::new(&lake.table("changes.large", &options), &lake.reach);
+    job.start(1, None).await?;
+    let mut ids = BTreeMap::new();
+    for version in 0..3 {
+        for key in 0..KEYS {
+            let id = version * KEYS + key;
+            let is_deleted = id.is_multiple_of(7);
+            let row =
+                json!({ "@kind": if is_deleted { "-D" } else { "+U" }, "name": format!("{key:02000}"), "id": id });
+            job.write(0, &[row.to_string()]).await?;
+            ids.insert(key, Some(id).filter(|_| !is_deleted));
+        }
+        // The last two versions share a commit.
+        if version == 0 {
+            job.complete(ROLLING).await?;
+        }
+    }
+    let saved = job.prepare(ROLLING).await?;
+    job.start(1, Some(&saved)).await?;
+    job.finish().await?;
+    let expected: Value = ids.into_values().flatten().collect();
+    ensure!(lake.oracle.call("iceberg.ids", json!(["changes.large"]))? == expected);
+    Ok(())
 }
 
 fn event(op: &str, before: Option<&Row>, after: Option<&Row>) -> String {
@@ -29,7 +64,9 @@ fn event(op: &str, before: Option<&Row>, after: Option<&Row>) -> String {
 
 /// With an odd seed the table has no key, and many equal rows.
 async fn story(lake: &mut Lake, seed: u64) -> Result<()> {
-    let (rng, name, has_key) = (&mut StdRng::seed_from_u64(seed), format!("changes.t{seed}"), seed.is_multiple_of(2));
+    let rng = &mut StdRng::seed_from_u64(seed);
+    let name = format!("changes.t{seed}");
+    let has_key = seed.is_multiple_of(2);
     let options = json!({
         "schema": "id INT NOT NULL, at TIMESTAMP_LTZ, text STRING", "partition-by": [if seed % 4 < 2 { "at" } else { "day(at)" }],
         "format": "debezium-json", "key": if has_key { vec!["id"] } else { vec![] }, "commit-interval": "100000 h",
@@ -104,9 +141,42 @@ async fn a_description_extends_its_table(lake: &mut Lake) -> Result<()> {
     let found = lake.oracle.call("iceberg.lines", json!(["changes.grown"]))?;
     ensure!(found == json!(["1 a", "1099511627776 None", "2 None"]), "{found}");
     refused(job.write(0, &[describe(&["BIGINT", "DATE"], false)]).await, "cannot become \"date\"")?;
+    refused(job.write(0, &[row(json!({ "id": { "@error": "NaN is no number" } }))]).await, "NaN is no number")?;
     refused(job.write(0, &[describe(&["INT"], true)]).await, "has rows already")?;
+    for (op, value) in [("u", "__debezium_unavailable_value"), ("c", "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==")] {
+        let event =
+            json!({ "op": op, "source": source, "before": { "id": 1, "n": 2 }, "after": { "id": 1, "v": value } });
+        refused(job.write(0, &[event.to_string()]).await, "REPLICA IDENTITY FULL")?;
+    }
     refused(
-        job.write(0, &[row(json!({ "id": 1, "v": "__debezium_unavailable_value" }))]).await,
-        "REPLICA IDENTITY FULL",
-    )
+        job.write(0, &[describe(&["BIGINT", "STRING"], false).replace("\"v\"", "\"V\"")]).await,
+        "could not tell it",
+    )?;
+
+    let late =
+        describe(&["INT"], false).replace("grown", "dropped").replace(r#""first""#, r#""continues":true,"first""#);
+    refused(job.write(0, &[late]).await, "its source has sent rows before")?;
+
+    // A key that is a float is required, but no identifier. Its source drops it.
+    let describe = |types: &[&str]| describe(types, false).replace("grown", "floats");
+    let by_float = describe(&["INT", "DOUBLE"]).replace(r#""key":["id"]"#, r#""key":["v"]"#);
+    job.write(0, &[by_float, describe(&["INT"]), row(json!({ "id": 1 })).replace("grown", "floats")]).await?;
+    job.complete(ROLLING).await?;
+    ensure!(lake.oracle.call("iceberg.lines", json!(["changes.floats"]))? == json!(["1 None"]));
+    Ok(())
+}
+
+/// One file has ids, and one has them only by the table's name mapping. Fields have been renamed since.
+async fn rows_are_found_by_the_ids_of_their_fields(lake: &mut Lake) -> Result<()> {
+    lake.oracle.call("iceberg.create_and_rename", json!(["changes.renamed"]))?;
+    let mut job = Job::new(&lake.table("changes.renamed", &json!({ "format": "debezium-json" })), &lake.reach);
+    job.start(1, None).await?;
+    let delete = |n: i32| {
+        let before = json!({ "id": n, "m": -n, "pair": { "x": n, "b": -n }, "items": [{ "c": n }] });
+        json!({ "op": "d", "before": before }).to_string()
+    };
+    job.write(0, &[1, 4].map(delete)).await?;
+    job.finish().await?;
+    ensure!(lake.oracle.call("iceberg.ids", json!(["changes.renamed"]))? == json!([2, 3]));
+    Ok(())
 }

@@ -115,6 +115,19 @@ def swap_names(name, one, other):
         catalog().load_table(name).update_schema().rename_column(old, new).commit()
 
 
+def create_and_rename(name):
+    """Appends two rows, imports a file with two more, and renames fields at each level."""
+    rows = pa.Table.from_pylist([{"id": n, "n": -n, "pair": {"a": n, "b": -n}, "items": [{"old": n}]} for n in range(1, 5)])
+    table = catalog().create_table(name, rows.schema)
+    table.append(rows[:2])
+    path = f"{table.location()}/data/imported.parquet"
+    with table.io.new_output(path).create() as file:
+        pq.write_table(rows[2:], file)
+    table.add_files([path])
+    for old, new in [("n", "m"), ("pair.a", "x"), ("items.element.old", "c")]:
+        catalog().load_table(name).update_schema().rename_column(old, new).commit()
+
+
 def set_properties(name, properties):
     with catalog().load_table(name).transaction() as transaction:
         transaction.set_properties(properties)

@@ -1,19 +1,39 @@
 //! Change events in Debezium's JSON, and the events that describe a table ahead of its rows.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use millrace_formats::typed::RowType;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 /// What Debezium writes in place of a large value that an update has left as it was.
 pub const UNAVAILABLE: &str = "__debezium_unavailable_value";
 
+/// [`UNAVAILABLE`] as Debezium writes it for a text, for bytes, and for the only item of an array of texts or UUIDs.
+const UNAVAILABLE_TEXTS: [&str; 3] =
+    [UNAVAILABLE, "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==", "b68a35a7-17ad-35b3-af2a-ae46edb4545a"];
+
+/// The same for an array of integers.
+const UNAVAILABLE_NUMBERS: &str =
+    "[95,95,100,101,98,101,122,105,117,109,95,117,110,97,118,97,105,108,97,98,108,101,95,118,97,108,117,101]";
+
 /// The field of a row that has its kind of change, in Flink's notation.
 pub const KIND: &str = "@kind";
 
 /// The `op` of a [`Description`].
 pub const DESCRIBES: char = 's';
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum RecordFormat {
+    /// objects whose fields are columns
+    #[default]
+    Json,
+    /// change events, such as those of the source `postgres`
+    DebeziumJson,
+}
 
 /// What an event does. Rows are JSON objects.
 #[derive(Debug)]
@@ -50,6 +70,12 @@ pub struct Description {
     /// Whether the table's first snapshot follows, so that its copy has to be empty.
     #[serde(default)]
     pub first: bool,
+    /// Whether the source has sent rows that it will not send again, so that a copy that is created now would lack them.
+    #[serde(default)]
+    pub continues: bool,
+    /// Tells the table from all others on running servers, so that a sink does not write to it.
+    #[serde(default)]
+    pub origin: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,6 +87,10 @@ pub struct DescribedColumn {
     /// Its type in typed rows.
     pub typed: String,
 }
+
+/// What to do if the copy of a table that [continues](Description::continues) is missing.
+pub const COPY_AGAIN: &str =
+    "run `millrace mirror` with --overwrite, or once with --exclude for this table. Another job needs a new snapshot";
 
 impl DescribedColumn {
     fn kind(&self) -> Result<millrace_formats::typed::Type, String> {
@@ -108,5 +138,36 @@ impl<'a> Event<'a> {
             _ => return Err("it has an unknown \"op\", or lacks its row".to_owned()),
         };
         Ok(Some(Self { source: source.unwrap_or_default(), change }))
+    }
+}
+
+/// Returns whether the JSON of a value is a placeholder.
+pub fn is_unavailable(json: &[u8]) -> bool {
+    if json.len() < UNAVAILABLE.len() {
+        return false;
+    }
+    let item = json.strip_prefix(b"[").and_then(|items| items.strip_suffix(b"]")).map_or(json, <[u8]>::trim_ascii);
+    let text = item.strip_prefix(b"\"").and_then(|text| text.strip_suffix(b"\""));
+    json == UNAVAILABLE_NUMBERS.as_bytes() || UNAVAILABLE_TEXTS.iter().any(|known| text == Some(known.as_bytes()))
+}
+
+/// Returns whether a row has a placeholder.
+pub fn has_unavailable(row: &str) -> bool {
+    let may_have = UNAVAILABLE_TEXTS.iter().chain([&UNAVAILABLE_NUMBERS]).any(|text| row.contains(text));
+    let members = || serde_json::from_str::<BTreeMap<String, &RawValue>>(row).unwrap_or_default();
+    may_have && members().values().any(|value| is_unavailable(value.get().as_bytes()))
+}
+
+/// Spells the real value in `json[start..]` differently if it equals a placeholder. It stays the same JSON.
+pub fn tell_from_unavailable(json: &mut Vec<u8>, start: usize) {
+    if !is_unavailable(&json[start..]) {
+        return;
+    }
+    match (start..json.len()).find(|at| json[*at] == b'"') {
+        Some(quote) => {
+            let escape = format!("\\u{:04x}", json[quote + 1]);
+            json.splice(quote + 1..quote + 2, escape.into_bytes());
+        }
+        None => json.insert(start + 1, b' '),
     }
 }

@@ -68,7 +68,8 @@ impl Tables {
             let table = catalog.load(name)?.filter(|table| table.table_uuid == uuid);
             let table =
                 table.ok_or_else(|| unusable(name, "it was dropped or replaced after its files had been written"))?;
-            let (mut due, mut newest) = (Vec::new(), None);
+            let mut due = Vec::new();
+            let mut newest = None;
             for (batch, set) in sets {
                 if !Marks(&table.properties).cover(batch).map_err(|reason| unusable(name, reason))? {
                     due.drain(..if set.truncates { due.len() } else { 0 });
@@ -180,7 +181,9 @@ impl Commit<'_> {
         for (number, set) in (1..).zip(self.sets) {
             files.extend(set.files.iter().map(|file| candidate(&set.target, file, "PARQUET", number, None)));
         }
-        Lookup { name: self.name, schemas: &schemas, systems: self.systems }.find(self.sets, &mut files)?;
+        let mapping = self.table.name_mapping().map_err(wrong)?;
+        Lookup { name: self.name, schemas: &schemas, mapping: &mapping, systems: self.systems }
+            .find(self.sets, &mut files)?;
 
         let mut partitions = BTreeMap::<_, (_, Vec<_>)>::new();
         files.retain(|file| file.removed.count > 0);
@@ -247,7 +250,8 @@ impl Commit<'_> {
         kept: Vec<Value>,
     ) -> Result<String, Setback> {
         let wrong = |reason| unusable(self.name, reason);
-        let (folder, unique) = (self.table.folder("metadata"), unique());
+        let folder = self.table.folder("metadata");
+        let unique = unique();
         let system = self.systems.of(&folder);
         let mut entries = Vec::new();
         for (number, (target, files)) in manifests.iter().enumerate() {

@@ -59,7 +59,8 @@ impl SinkConnector for Iceberg {
     }
 
     async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        let (options, mut catalog) = (Arc::clone(&self.0), Catalog::new(&self.0, reach)?);
+        let options = Arc::clone(&self.0);
+        let mut catalog = Catalog::new(&self.0, reach)?;
         let systems = FileSystems::new(reach, options.s3.as_ref());
         let probed = blocking(move || {
             // Without a table of its own, the sink asks for any one, which tries the address and the login.
@@ -90,13 +91,15 @@ impl SinkConnector for Iceberg {
         each: EachRow,
     ) -> Result<(), ConnectorError> {
         let name = self.0.table_of(source).map_err(|reason| unusable(&source.table, reason))?;
-        let (mut catalog, systems) = (Catalog::new(&self.0, reach)?, FileSystems::new(reach, self.0.s3.as_ref()));
+        let mut catalog = Catalog::new(&self.0, reach)?;
+        let systems = FileSystems::new(reach, self.0.s3.as_ref());
         let names: Vec<String> = description.columns.iter().map(|column| column.name.clone()).collect();
         blocking(move || reading::read(&mut catalog, &systems, &name, &names, each)).await
     }
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
-        let (options, creates) = (self.0, context.subtask == 0);
+        let options = self.0;
+        let creates = context.subtask == 0;
         let mut catalog = Catalog::new(&options, &context.reach)?;
         let systems = FileSystems::new(&context.reach, options.s3.as_ref());
         let Some(name) = options.table.clone().filter(|_| !options.takes_changes()) else {

@@ -76,7 +76,8 @@ pub fn write(
 fn encode(files: &[(&DataFile, &Positions)], compression: SinkCompression) -> Result<Vec<u8>, String> {
     let schema = Arc::new(schema()?);
     let mut encoder = ParquetOutput::new(Columns::without(&schema, &[]), compression)?.begin()?;
-    let (mut chunk, mut content) = (Chunk::new(schema), Vec::new());
+    let mut chunk = Chunk::new(schema);
+    let mut content = Vec::new();
     let mut rows =
         files.iter().flat_map(|(file, positions)| positions.iter().map(|position| (&file.path, position))).peekable();
     while let Some((path, position)) = rows.next() {

@@ -37,6 +37,11 @@ pub fn find_table(
             (Some(table), _) => return Ok(table),
             (None, None) => return Err(catalog.failed(name, MISSING).into()),
             (None, Some(schema)) => {
+                if wanted.is_exact {
+                    let checked =
+                        Growth { last_id: 0, is_exact: true }.add_fields(&mut json!({ "fields": [] }), schema);
+                    checked.map_err(wrong)?;
+                }
                 if wanted.creates {
                     let (schema, spec) = new_table(schema, &options.partition_by, wanted.key).map_err(wrong)?;
                     catalog.create(name, &schema, &spec)?;
@@ -45,11 +50,12 @@ pub fn find_table(
             }
         };
         let current = table.schema(table.current_schema_id).map_err(wrong)?;
-        let (mut grown, mut growth) =
-            (current.clone(), Growth { last_id: table.last_column_id, is_exact: wanted.is_exact });
+        let mut grown = current.clone();
+        let mut growth = Growth { last_id: table.last_column_id, is_exact: wanted.is_exact };
         growth.add_fields(&mut grown, schema).map_err(|reason| misfit(name, &reason))?;
         if options.evolve && wanted.is_exact {
             release_identifiers(&mut grown, wanted.key);
+            release_dropped(&mut grown, schema);
         }
         if grown == *current {
             return Ok(table);
@@ -85,10 +91,18 @@ fn release_identifiers(schema: &mut Value, key: &[String]) {
     }
 }
 
+/// Makes the fields optional that the source has lost. A key with a float is required without being an identifier.
+fn release_dropped(schema: &mut Value, source: &RowType) {
+    let fields = schema["fields"].as_array_mut().into_iter().flatten();
+    for field in fields.filter(|field| field["name"].as_str().is_some_and(|name| source.position(name).is_none())) {
+        field["required"] = json!(false);
+    }
+}
+
 fn misfit(table: &str, reason: &str) -> ConnectorError {
     ConnectorError::Service {
         message: format!("the Iceberg table \"{table}\" cannot follow its source: {reason}"),
-        remedy: "rename or drop that column of the Iceberg table, and the sink adds it again with the new type",
+        remedy: "rename or drop that column of the Iceberg table, and the sink adds what is missing",
     }
 }
 
@@ -105,6 +119,10 @@ impl Growth {
             if let Some(known) = fields.iter_mut().find(|known| known["name"] == *field.name) {
                 self.widen(&mut known["type"], &field.of.kind).map_err(within)?;
                 continue;
+            }
+            let mut names = fields.iter().filter_map(|known| known["name"].as_str());
+            if let Some(twin) = names.find(|known| known.to_lowercase() == field.name.to_lowercase()) {
+                return Err(within(format!("Spark and DuckDB could not tell it from the column {twin:?}")));
             }
             self.last_id += 1;
             let id = self.last_id;

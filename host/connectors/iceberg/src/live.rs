@@ -11,7 +11,7 @@ use bytes::Bytes;
 use millrace_connector_api::ConnectorError;
 use millrace_connector_file::file_system::{FileSystems, Watched, in_parallel};
 use millrace_connector_file::format::avro::{plain_schema, read_all, read_plain};
-use millrace_connector_file::format::parquet::ParquetRows;
+use millrace_connector_file::format::parquet::{MappedField, ParquetRows};
 use millrace_connector_file::format::{ColumnStatistics, Piece};
 use millrace_formats::typed::{Cell, Chunk, Field};
 use serde::Deserialize;
@@ -97,6 +97,7 @@ pub fn scan(
     systems: &FileSystems,
     (name, file, format): (&str, &DataFile, &str),
     fields: &[Field],
+    mapping: &[MappedField],
     mut each: impl FnMut(u64, &Chunk),
 ) -> Result<Vec<String>, Setback> {
     let DataFile { path, rows: stated, .. } = file;
@@ -107,7 +108,7 @@ pub fn scan(
     let found = system.look(path)?.ok_or_else(|| Setback::Passing(format!("\"{path}\" does not exist")))?;
     let input = Arc::new(Watched::new(system.open(&found)?));
     let piece = Piece { input: input.clone(), path: path.clone(), bytes: found.bytes, range: 0..found.bytes };
-    let (mut rows, lacking) = input.explain(ParquetRows::by_ids(piece, fields))?;
+    let (mut rows, lacking) = input.explain(ParquetRows::by_ids(piece, fields, mapping))?;
     let mut position = 0;
     while let Some(chunk) = input.explain(rows.next_chunk())?.filter(|_| position <= *stated) {
         each(position, &chunk);
@@ -156,7 +157,8 @@ impl Live {
         let mut unread: HashMap<&str, &Value> =
             entries.iter().map(|entry| (entry["manifest_path"].as_str().unwrap_or_default(), entry)).collect();
         self.manifests.retain(|path, _| unread.remove(path.as_str()).is_some());
-        let (manifests, bounded) = (Mutex::new(&mut self.manifests), self.bounded);
+        let manifests = Mutex::new(&mut self.manifests);
+        let bounded = self.bounded;
         for_each(unread.into_iter().collect(), |(path, entry)| {
             let files = read_manifest((name, table), (path, entry), bounded, systems)?;
             manifests.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned(), files);
@@ -170,7 +172,8 @@ impl Live {
             let files = self.manifests.values().flatten().filter(move |live| live.content == content);
             files.map(|live| (live.file.path.as_str(), live)).collect::<HashMap<_, _>>()
         };
-        let (data, mut deletes) = (of_content(DATA), of_content(POSITION_DELETES));
+        let data = of_content(DATA);
+        let mut deletes = of_content(POSITION_DELETES);
         self.deleted.retain(|path, _| data.contains_key(path.as_str()));
         // A rollback brings rows back, and so does a file that is added again.
         let has_lost_deletes = self.applied.iter().any(|path| !deletes.contains_key(path.as_str()))
@@ -193,7 +196,7 @@ impl Live {
         let known = Mutex::new((&mut self.deleted, &mut self.applied));
         let locked = || known.lock().unwrap_or_else(PoisonError::into_inner);
         for_each(deletes.into_values().collect(), |live| {
-            let lacking = scan(systems, (name, &live.file, &live.format), schema.fields(), |_, chunk| {
+            let lacking = scan(systems, (name, &live.file, &live.format), schema.fields(), &[], |_, chunk| {
                 let mut known = locked();
                 for row in 0..chunk.len() {
                     if let (Cell::Bytes(path), Cell::Integer(position)) = (chunk.get(0, row), chunk.get(1, row))

@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use millrace_connector_file::file_system::FileSystems;
+use millrace_connector_file::format::parquet::MappedField;
 use millrace_formats::typed::{Field, Kind, RowType};
 
 use super::catalog::{Setback, unusable};
@@ -37,6 +38,7 @@ pub struct Lookup<'a> {
     pub name: &'a str,
     /// The current one comes first. The others have the fields that were dropped.
     pub schemas: &'a [RowType],
+    pub mapping: &'a [MappedField],
     pub systems: &'a FileSystems,
 }
 
@@ -46,7 +48,8 @@ type Wanted = HashMap<Box<[u8]>, AtomicUsize>;
 impl Lookup<'_> {
     pub fn find(&self, sets: &[&ChangeSet], files: &mut [Candidate<'_>]) -> Result<(), Setback> {
         let mut lists = (1..).zip(sets).filter_map(|(number, set)| Some((number, set.removed.as_ref()?))).peekable();
-        let (mut wanted, mut bytes) = (Wanted::new(), 0);
+        let mut wanted = Wanted::new();
+        let mut bytes = 0;
         while let Some((number, removed)) = lists.next() {
             let content = live::read(self.systems, &removed.path, keys::LIST_BYTES_MAX)?;
             let decoded = keys::decode_list(&content, |key| {
@@ -80,7 +83,7 @@ impl Lookup<'_> {
             files.iter_mut().filter(may_match).collect(),
             |Candidate { file, format, set, deleted, removed, .. }| {
                 let mut row_key = Vec::new();
-                let lacking = scan(self.systems, (self.name, file, format), &fields, |first, chunk| {
+                let lacking = scan(self.systems, (self.name, file, format), &fields, self.mapping, |first, chunk| {
                     for (row, position) in (0..chunk.len()).zip(first..) {
                         if deleted.is_some_and(|it| it.contains(position)) || removed.contains(position) {
                             continue;

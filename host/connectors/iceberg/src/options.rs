@@ -1,5 +1,6 @@
 //! The options of the sink `iceberg`.
 
+pub use millrace_connector_api::change_events::RecordFormat;
 use millrace_connector_api::change_events::Source;
 use millrace_connector_api::options::{ByteSize, Span, first_fault, parse_checked};
 use millrace_connector_api::{ConnectorError, SecretName};
@@ -9,7 +10,7 @@ use millrace_connector_file::sink::options::SinkCompression;
 use millrace_connector_net::tls_options::TlsOptions;
 use millrace_formats::typed::RowType;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 use super::types::new_table;
 
@@ -81,16 +82,6 @@ pub struct CatalogOptions {
     pub tls: Option<TlsOptions>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum RecordFormat {
-    /// rows
-    #[default]
-    Json,
-    /// change events, such as those of the source `postgres`
-    DebeziumJson,
-}
-
 fn is_wrong(name: &str) -> bool {
     name.is_empty() || name.contains(char::is_control)
 }
@@ -132,7 +123,8 @@ impl Options {
 
     fn check(&self) -> Result<(), String> {
         let CatalogOptions { url, token, client_id, client_secret, signing_name, .. } = &self.catalog;
-        let (has_table, has_events) = (self.table.is_some(), self.format == RecordFormat::DebeziumJson);
+        let has_table = self.table.is_some();
+        let has_events = self.format == RecordFormat::DebeziumJson;
         let is_table = |name: &String| name.contains('.') && !name.split('.').any(is_wrong);
         let is_namespace = |name: &String| !has_table && !name.split('.').any(is_wrong);
         let has_key = self.s3.as_ref().is_some_and(|s3| s3.role || s3.access_key.is_some());

@@ -20,9 +20,11 @@ pub fn read(
     let Some(table) = catalog.persist(name, |catalog| catalog.load(name))? else { return Ok(()) };
     let (schema, _) = table.rows().map_err(|reason| unusable(name, reason))?;
     let fields: Vec<Field> = schema.fields().iter().filter(|field| names.contains(&field.name)).cloned().collect();
+    let mapping = table.name_mapping().map_err(|reason| unusable(name, reason))?;
     let labels: Vec<Vec<u8>> = fields.iter().map(|field| label(&field.name)).collect();
     let mut read = || {
-        let (mut live, mut json) = (Live::default(), Vec::new());
+        let mut live = Live::default();
+        let mut json = Vec::new();
         live.list((name, &table), &manifests_of(name, &table, systems)?, None, systems)?;
         if live.has_equality_deletes() {
             return Err(unusable(name, "it has equality deletes: compact it with another engine").into());
@@ -30,7 +32,7 @@ pub fn read(
         live.apply_deletes(name, systems)?;
         for file in live.files().filter(|file| file.content == DATA) {
             let deleted = live.deleted(&file.file.path);
-            scan(systems, (name, &file.file, &file.format), &fields, |first, chunk| {
+            scan(systems, (name, &file.file, &file.format), &fields, &mapping, |first, chunk| {
                 for row in (0..chunk.len()).filter(|row| deleted.is_none_or(|it| !it.contains(first + *row as u64))) {
                     json.clear();
                     for (at, (field, label)) in fields.iter().zip(&labels).enumerate() {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use millrace_connector_file::format::parquet::MappedField;
 use millrace_connector_file::partition::Partitioner;
 use millrace_formats::avro::encode::{is_name, schema_of};
 use millrace_formats::typed::{Cell, Kind, RowType, Type};
@@ -59,6 +60,12 @@ impl Table {
             .find(|it| it.snapshot_id == id)
             .map(Some)
             .ok_or_else(|| format!("it lacks its snapshot {id}"))
+    }
+
+    pub fn name_mapping(&self) -> Result<Vec<MappedField>, String> {
+        const PROPERTY: &str = "schema.name-mapping.default";
+        let Some(json) = self.properties.get(PROPERTY) else { return Ok(Vec::new()) };
+        serde_json::from_str(json).map_err(|error| format!("its property {PROPERTY} is damaged: {error}"))
     }
 
     /// Returns only what it takes to write files as they are written now.

@@ -10,7 +10,9 @@ use crate::error::{Error, Result, shortened};
 use crate::types::{Kind, Kinds};
 
 const TABLE: &str = "\
-    SELECT c.oid, n.nspname, c.relname, c.relkind, c.relpersistence = 'p', c.relreplident, c.relhastriggers \
+    SELECT c.oid, n.nspname, c.relname, c.relkind, c.relpersistence = 'p', c.relreplident, c.relhastriggers, \
+        c.relhasrules OR c.relrowsecurity OR EXISTS (SELECT FROM pg_constraint k JOIN pg_depend d ON d.objid = k.oid \
+            AND d.classid = k.tableoid AND d.refclassid = 'pg_proc'::regclass WHERE k.conrelid = c.oid) \
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f') AND";
 
 const COLUMNS: &str = "\
@@ -109,6 +111,8 @@ pub struct Table {
     pub replica_identity: char,
     /// Foreign keys are triggers, too, on both of their tables.
     pub has_triggers: bool,
+    /// Whether it has rules, row security, or a check that calls a function of the user's own. `COPY` would treat those differently.
+    pub needs_insert: bool,
     pub columns: Vec<Column>,
     pub indexes: Vec<UniqueIndex>,
 }
@@ -193,9 +197,17 @@ impl Table {
             is_logged: row.is(4),
             replica_identity: row.get(5)?,
             has_triggers: row.is(6),
+            needs_insert: row.is(7),
             columns,
             indexes,
         })
+    }
+
+    /// Returns a text that no other table has. A server that was restored from a backup has the same system identifier and ids.
+    pub async fn origin(&self, connection: &mut Connection) -> Result<String> {
+        const ORIGIN: &str = "SELECT concat_ws('/', extract(epoch FROM pg_postmaster_start_time()), oid, $1::oid) \
+                              FROM pg_database WHERE datname = current_database()";
+        connection.query_one(ORIGIN, &[&self.oid.to_string()]).await?.get(0)
     }
 
     pub fn primary_key(&self) -> Option<&[String]> {

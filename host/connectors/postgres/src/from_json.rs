@@ -1,5 +1,6 @@
 //! Converts values from JSON to PostgreSQL's text. Numbers keep all their digits.
 
+use std::borrow::{Borrow, Cow};
 use std::collections::BTreeMap;
 
 use base64::Engine;
@@ -7,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use millrace_formats::calendar::DAY_SECONDS;
 use millrace_formats::numbers::{parse_scaled, write_plain};
 use millrace_formats::typed::{self, Cell, INFINITE_DAYS, check_pair, parse_text};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::client::Money;
@@ -16,28 +18,41 @@ use crate::types::Kind;
 const DIMENSIONS_MAX: usize = 6;
 
 /// The members of a JSON object, not yet parsed.
-pub type Object<'a> = BTreeMap<String, &'a RawValue>;
+pub type Object<'a> = BTreeMap<Name<'a>, &'a RawValue>;
 
-/// Returns the text of a value, or `None` for null. The server checks whether the text fits the column's type.
+/// The name of a member. Serde would copy a bare `Cow`.
+#[derive(PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+pub struct Name<'a>(#[serde(borrow)] pub Cow<'a, str>);
+
+impl Borrow<str> for Name<'_> {
+    fn borrow(&self) -> &str {
+        &self.0
+    }
+}
+
+/// A value in PostgreSQL's text, or `None` for null.
+pub type Text<'a> = Option<Cow<'a, str>>;
+
+/// Returns the text of a value. The server checks whether the text fits the column's type.
 /// With a `declared` type, the value is that of a typed row.
-pub fn to_text(kind: &Kind, declared: Option<&typed::Kind>, value: &RawValue) -> Result<Option<String>, String> {
+pub fn to_text<'a>(kind: &Kind, declared: Option<&typed::Kind>, value: &'a RawValue) -> Result<Text<'a>, String> {
     let json = value.get();
     let text = match (json.as_bytes().first(), kind) {
         (Some(b'n'), _) => return Ok(None),
         (Some(b'"'), _) if let Some(text) = declared.map(|it| of_declared(kind, it, json)).transpose()?.flatten() => {
-            text
+            text.into()
         }
         (Some(b'"' | b'-' | b'0'..=b'9'), Kind::Money(money)) if money.digits != Money::CENTS.digits => {
-            amount(*money, json)?
+            amount(*money, json)?.into()
         }
         (Some(b'"'), Kind::Bytes) => {
-            let bytes = STANDARD.decode(string(json)?).map_err(|_| "bytes have to be in base64")?;
-            format!("\\x{}", hex::encode(bytes))
+            let bytes = STANDARD.decode(&*string(json)?).map_err(|_| "bytes have to be in base64")?;
+            format!("\\x{}", hex::encode(bytes)).into()
         }
         (Some(b'"'), _) if kind.is_time() => time(kind, string(json)?)?,
         (Some(b'"'), _) => string(json)?,
         (Some(b'['), Kind::Array { element, delimiter }) => {
-            array((element, declared), *delimiter, json, DIMENSIONS_MAX)?
+            array((element, declared), *delimiter, json, DIMENSIONS_MAX)?.into()
         }
         (_, Kind::Bytes) => return Err("bytes have to be a string in base64".to_owned()),
         (_, Kind::Array { .. }) => return Err("an array has to be a list".to_owned()),
@@ -46,8 +61,8 @@ pub fn to_text(kind: &Kind, declared: Option<&typed::Kind>, value: &RawValue) ->
             return Err("a date, time or interval has to be a string in ISO 8601".to_owned());
         }
         // Some languages write every number with a fraction.
-        (_, Kind::Integer) => json.strip_suffix(".0").unwrap_or(json).to_owned(),
-        _ => json.to_owned(),
+        (_, Kind::Integer) => json.strip_suffix(".0").unwrap_or(json).into(),
+        _ => json.into(),
     };
     Ok(Some(text))
 }
@@ -63,7 +78,7 @@ fn of_declared(kind: &Kind, declared: &typed::Kind, json: &str) -> Result<Option
             Some(format!("\\x{}", hex::encode(text)))
         }
         (Kind::Text, typed::Kind::Bytes) => {
-            let bytes = STANDARD.decode(string(json)?).map_err(|_| "bytes have to be in base64")?;
+            let bytes = STANDARD.decode(&*string(json)?).map_err(|_| "bytes have to be in base64")?;
             Some(String::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or("its bytes are not text")?)
         }
         (_, typed::Kind::Bytes) => return Err("the column takes no bytes".to_owned()),
@@ -88,13 +103,16 @@ fn amount(money: Money, json: &str) -> Result<String, String> {
     Ok(String::from_utf8_lossy(&text).replace('.', &money.point.to_string()))
 }
 
-fn string(json: &str) -> Result<String, String> {
+fn string(json: &str) -> Result<Cow<'_, str>, String> {
+    if !json.contains('\\') {
+        return Ok(json[1..json.len() - 1].into());
+    }
     let text: String = serde_json::from_str(json).map_err(|error| error.to_string())?;
-    if text.contains('\0') { Err("PostgreSQL cannot store the character \\u0000".to_owned()) } else { Ok(text) }
+    if text.contains('\0') { Err("PostgreSQL cannot store the character \\u0000".to_owned()) } else { Ok(text.into()) }
 }
 
 /// Refuses what the server would read as another time than was meant.
-fn time(kind: &Kind, text: String) -> Result<String, String> {
+fn time<'a>(kind: &Kind, text: Cow<'a, str>) -> Result<Cow<'a, str>, String> {
     if *kind == Kind::OtherTime || text.ends_with("infinity") {
         return Ok(text);
     }
@@ -103,13 +121,13 @@ fn time(kind: &Kind, text: String) -> Result<String, String> {
     let text =
         match year.filter(|(year, _)| year.len() >= 4).and_then(|(year, rest)| Some((year.parse::<i32>().ok()?, rest)))
         {
-            Some((year @ ..=0, rest)) => format!("{:04}{rest} BC", 1 - i64::from(year)),
-            Some((year, rest)) => format!("{year:04}{rest}"),
-            None => text,
+            Some((year @ ..=0, rest)) => format!("{:04}{rest} BC", 1 - i64::from(year)).into(),
+            Some((year, rest)) if text.starts_with(['+', '0']) => format!("{year:04}{rest}").into(),
+            _ => text,
         };
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let time = match kind {
-        Kind::TimeOfDay => Some(text.as_str()).filter(|_| digits > 0),
+        Kind::TimeOfDay => Some(&*text).filter(|_| digits > 0),
         _ => text[digits..]
             .strip_prefix('-')
             .filter(|_| digits >= 4)

@@ -16,6 +16,7 @@ mod records;
 mod staging;
 mod statement;
 mod target;
+mod validity;
 mod writer;
 
 use async_trait::async_trait;

@@ -2,6 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use millrace_connector_api::change_events::tell_from_unavailable;
 use millrace_formats::numbers::write_plain;
 use millrace_formats::text::{label, quoted, write_string};
 use millrace_formats::typed::{self, Cell, Digits, RowType, convert_scalar, parse_text};
@@ -44,7 +45,9 @@ impl Member {
         match value.map(std::str::from_utf8) {
             Some(text) => {
                 let text = text.map_err(|_| Error::Protocol("a value is not UTF-8"))?;
+                let start = out.len();
                 write_value(&self.kind, self.declared.as_ref(), text, out)?;
+                tell_from_unavailable(out, start);
             }
             None => out.extend_from_slice(b"null"),
         }

@@ -9,6 +9,9 @@ use millrace_formats::typed::{self, check_pair};
 /// Maximum number of domains and arrays around a type. Anything deeper counts as text.
 pub const NESTING_MAX: usize = 16;
 
+/// Types with lower ids come with the server.
+pub const FIRST_OWN_OID: u32 = 16_384;
+
 /// Maximum number of types that are remembered.
 const KNOWN_MAX: usize = 10_000;
 

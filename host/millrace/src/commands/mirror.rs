@@ -59,7 +59,7 @@ pub(crate) async fn run(options: Mirror) -> Result<()> {
         followed = follow(&client, &job, &progress, options.detached) => followed?,
         _ = tokio::signal::ctrl_c() => if is_own {
             progress.set_step("stopping");
-            client.cancel_keeping_checkpoints(&job).await?;
+            client.cancel(&job).await?;
             await_end(&client, &job).await?;
             progress.done();
             let stopped = "Stopped. The same command goes on from here; until then the database keeps its log. --remove ends that.";
@@ -103,9 +103,9 @@ async fn start(client: &Client, options: &Mirror, plan: &Plan, progress: &Progre
         progress.warn(&format!("Going on from {}.", earlier.location));
         configuration.entry("execution.state-recovery.path".to_owned()).or_insert(earlier.location);
     }
-    // A job that fails for good must not take its position with it.
+    // A job that is cancelled, or fails for good, must not take its position with it.
     let retention = "execution.checkpointing.externalized-checkpoint-retention";
-    configuration.entry(retention.to_owned()).or_insert_with(|| "RETAIN_ON_CANCELLATION".to_owned());
+    configuration.insert(retention.to_owned(), "RETAIN_ON_CANCELLATION".to_owned());
     progress.set_step("checking both sides");
     let started =
         client.run(&bundle, &RunRequest { flink_configuration: Some(configuration), ..RunRequest::default() }).await?;
@@ -115,16 +115,21 @@ async fn start(client: &Client, options: &Mirror, plan: &Plan, progress: &Progre
 
 /// Shows the copy's progress and then the lag. With `until_running`, returns when both sides have accepted the tables.
 async fn follow(client: &Client, job: &str, progress: &Progress, until_running: bool) -> Result<()> {
-    let (mut failures, mut was_copying, mut left_out) = (Failures::default(), true, 0);
+    let mut failures = Failures::default();
+    let mut was_copying = true;
+    let mut left_out = 0;
+    // The number of checkpoints when the source was first seen to have described its tables.
+    let mut described_at = None;
     loop {
         let history = failures.ask(client, job).await?;
         let details = client.job(job).await?;
         if details.state.is_terminal() {
             return running::report(client, &details, false).await;
         }
-        let has_checkpoint = client.checkpoints(job).await?.latest.completed.is_some();
+        let checkpoints = client.checkpoints(job).await?.counts.completed;
+        let is_accepted = described_at.is_some_and(|earlier| checkpoints > earlier);
         for failure in history.map(|history| failures.new_failures(history, details.state)).unwrap_or_default() {
-            if !has_checkpoint {
+            if checkpoints == 0 {
                 client.cancel(job).await?;
                 await_end(client, job).await?;
                 bail!(
@@ -139,10 +144,14 @@ async fn follow(client: &Client, job: &str, progress: &Progress, until_running: 
         let gauges = client.accumulators(job).await?.user_task_accumulators;
         let gauge = |name: &str| gauges.iter().find(|it| it.name == name).and_then(|it| it.value.parse::<u64>().ok());
         let count = |name| gauge(name).unwrap_or(0);
-        let (copied, estimate) = (count("snapshotRows"), count("snapshotRowsEstimate"));
+        let copied = count("snapshotRows");
+        let estimate = count("snapshotRowsEstimate");
+        if copied > 0 || gauge("tablesToCopy") == Some(0) {
+            described_at.get_or_insert(checkpoints);
+        }
         match gauge("tablesToCopy") {
             None => progress.set_step(job_line(&details)),
-            Some(_) if until_running && has_checkpoint => return Ok(()),
+            Some(_) if until_running && is_accepted => return Ok(()),
             Some(0) => {
                 if std::mem::take(&mut was_copying) && !until_running {
                     progress.warn("All tables are copied. Following their changes.");
@@ -152,7 +161,8 @@ async fn follow(client: &Client, job: &str, progress: &Progress, until_running: 
             }
             Some(tables) => {
                 was_copying = true;
-                let (rows, tables) = (grouped(estimate.max(copied)), plural(tables, "table", "tables"));
+                let rows = grouped(estimate.max(copied));
+                let tables = plural(tables, "table", "tables");
                 progress.set_step(format!("copying: {} of about {rows} rows, {tables} to go", grouped(copied)));
             }
         }

@@ -26,6 +26,8 @@ impl Chunk {
     }
 }
 
+const MISFIT: &[u8] = b"{\"@error\":";
+
 struct Values {
     count: usize,
     /// For a value that is not its own text.
@@ -114,6 +116,11 @@ impl Values {
             (Some(b'['), Kind::Array(item)) => self.array(reader, item, column),
             (Some(b'{'), Kind::Map(key, value)) => self.map(reader, key, value, column),
             (Some(b'{'), Kind::Row(schema)) => self.fields(reader, schema, column),
+            // So a source marks a value that does not fit its declared type.
+            (Some(b'{'), _) if reader.rest().starts_with(MISFIT) => {
+                reader.position += MISFIT.len();
+                Err(reader.string()?.into_owned())
+            }
             (_, kind) => Err(reader.expected(&format!("a value of the type {kind}"))),
         }
     }

@@ -21,7 +21,8 @@ pub(crate) fn sharing(slot: String, (schema, table): (&str, &str), decoder: Deco
 
 /// Returns a source for the tables of several, unless a table is there twice or their other options differ.
 pub fn shared_source<'a>(sources: impl Iterator<Item = &'a NativeConnector>) -> Option<NativeConnector> {
-    let (mut row_types, mut common) = (Map::new(), None);
+    let mut row_types = Map::new();
+    let mut common = None;
     for source in sources {
         let mut options: Map<String, Json> = serde_json::from_str(&source.options).ok()?;
         let table = options.remove("tables")?[0].as_str()?.to_owned();

@@ -4,6 +4,7 @@ import contextlib
 import functools
 import json
 import re
+import signal
 import subprocess
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -67,6 +68,10 @@ def test_the_first_mirror_of_the_manual(sql: Sql, postgres: Postgres) -> None:
     both = "SELECT to_jsonb(o) -> 'f' FROM orders o; TABLE stock"
     until(lambda: psql(copy, both), psql(shop, both))
     run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "--remove")
+    onto_itself = ["mirror", "-m", sql.address, "--from", shop, "--to", shop.replace("127.0.0.1", "localhost")]
+    with pytest.raises(RuntimeError, match="to that very table"):
+        run(BINARY, *onto_itself, "-d", "--overwrite")
+    run(BINARY, *onto_itself, "--remove")
 
 
 def test_pgbench_reaches_iceberg_through_a_kill_and_new_columns(
@@ -113,12 +118,20 @@ def test_pgbench_reaches_iceberg_through_a_kill_and_new_columns(
         run(*mirror, "-m", address, "--remove")
 
 
-def test_topics_get_keys_and_tombstones(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
+def test_topics_get_keys_and_tombstones_through_ctrl_c(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
     shop = database(postgres, "topics")
     psql(shop, "CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'a')")
     mirror = [str(BINARY), "mirror", "-m", sql.address, "--from", shop, "--to", f"kafka://{kafka.address}"]
-    run(*mirror, "-d")
+    with subprocess.Popen(mirror, stdout=subprocess.DEVNULL) as attached:
+        try:
+            until(lambda: len(kafka.read("topics.public.t")), 1)
+        finally:
+            attached.send_signal(signal.SIGINT)
+    assert attached.returncode == 0
+    assert [job["state"] for job in json.loads(sql.rest("jobs/overview"))["jobs"] if "topics" in job["name"]] == ["CANCELED"]
+    # The same command goes on with the changes, and does not copy the row again.
     psql(shop, "UPDATE t SET v = 'b'; DELETE FROM t")
+    run(*mirror, "-d")
     until(
         lambda: [(it.key(), it.value() and json.loads(it.value())["op"]) for it in kafka.read("topics.public.t")],
         [(b'{"id":1}', op) for op in ["r", "u", "d", None]],

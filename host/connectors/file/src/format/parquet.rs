@@ -5,6 +5,7 @@ mod assemble;
 mod bounds;
 mod column;
 mod dictionary;
+mod field_ids;
 mod footer;
 mod group;
 mod input;
@@ -18,5 +19,6 @@ mod schema;
 mod shred;
 mod statistics;
 
+pub use field_ids::MappedField;
 pub use input::ParquetRows;
 pub use output::ParquetOutput;

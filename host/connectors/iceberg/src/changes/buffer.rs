@@ -141,7 +141,8 @@ impl Buffer {
     /// Returns the rows that are still there, in their order.
     pub fn chunks(&self) -> impl Iterator<Item = Chunk> {
         self.is_live.chunks(CHUNK_ROWS).enumerate().map(|(number, flags)| {
-            let (mut chunk, mut row) = (Chunk::new(Arc::clone(&self.rows.schema)), number * CHUNK_ROWS);
+            let mut chunk = Chunk::new(Arc::clone(&self.rows.schema));
+            let mut row = number * CHUNK_ROWS;
             for run in flags.chunk_by(PartialEq::eq) {
                 if run[0] {
                     chunk.rows.extend(&self.rows.rows, row..row + run.len());

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_connector_api::change_events::{Change, Description, Event, KIND, Source, UNAVAILABLE};
+use millrace_connector_api::change_events::{COPY_AGAIN, Change, Description, Event, KIND, Source, has_unavailable};
 use millrace_connector_api::{BadRecords, ConnectorError, Pending, SinkContext, now_ms};
 use millrace_connector_file::file_system::{FileSystems, in_parallel};
 use millrace_connector_file::sink::{Committable, Segments, roll_back, unwritable};
@@ -117,10 +117,17 @@ impl Writer {
 
     /// Looks at a table, and writes its next rows as it is now.
     fn load(&mut self, name: &str, description: Option<&Description>, creates: bool) -> Result<(), ConnectorError> {
-        let (options, wrong) = (Arc::clone(&self.options), |reason| unusable(name, reason));
+        let options = Arc::clone(&self.options);
+        let wrong = |reason| unusable(name, reason);
         let described = description.map(Description::row_type).transpose().map_err(wrong)?;
         let key = description.filter(|_| options.key.is_empty()).map_or(&options.key, |description| &description.key);
         let schema = options.schema.as_ref().or(described.as_ref());
+        if description.is_some_and(|description| description.continues)
+            && self.catalog.persist(name, |catalog| catalog.load(name))?.is_none()
+        {
+            let message = format!("the Iceberg table \"{name}\" is missing, and its source has sent rows before");
+            return Err(ConnectorError::Service { message, remedy: COPY_AGAIN });
+        }
         let wanted = Wanted { schema, key, creates, is_exact: options.schema.is_none() };
         let table = find_table(&mut self.catalog, &options, name, wanted)?;
         if description.is_some_and(|description| description.first)
@@ -261,29 +268,21 @@ fn apply(table: &mut TableWriter, change: Option<&Change<'_>>, record: &[u8]) ->
             (row, true) => table.change(Some(&row), None),
             (row, false) => table.change(None, Some(&row)),
         },
+        Some(Change::Insert(row) | Change::Update { after: row, .. }) if has_unavailable(row) => {
+            Err("a change lacks a large value: give the source's table REPLICA IDENTITY FULL".to_owned())
+        }
         Some(Change::Insert(row)) => table.change(None, Some(row.as_bytes())),
         Some(Change::Delete(row)) => table.change(Some(row.as_bytes()), None),
         Some(Change::Update { before: None, .. }) if !table.form.is_unique => {
             Err("the table has no key, and an update has no old row".to_owned())
         }
-        Some(Change::Update { before, after }) => {
-            if after.contains(UNAVAILABLE) && before.is_none_or(|before| !is_whole(before, table)) {
-                return Err("an update lacks a large value: give the source's table REPLICA IDENTITY FULL".to_owned());
-            }
-            table.change(before.map(str::as_bytes), Some(after.as_bytes()))
-        }
+        Some(Change::Update { before, after }) => table.change(before.map(str::as_bytes), Some(after.as_bytes())),
         Some(Change::Truncate) => {
             table.truncate();
             Ok(())
         }
         Some(Change::Describe(_)) => Ok(()),
     }
-}
-
-/// Returns whether an old row has more than its key. The source then has filled in the new one, whatever its texts are.
-fn is_whole(row: &str, table: &TableWriter) -> bool {
-    let members: BTreeMap<String, &RawValue> = serde_json::from_str(row).unwrap_or_default();
-    !table.form.is_unique || members.iter().any(|(name, value)| !table.form.key.contains(name) && value.get() != "null")
 }
 
 /// Returns a row without its kind of change, and whether that deletes it.

@@ -67,9 +67,43 @@ impl Pipeline {
         frontend::execute("", 0, &mut self.0)
     }
 
+    /// Runs a `COPY … FROM STDIN` in the text format.
+    pub fn copy<'a>(&mut self, sql: &str, rows: impl Iterator<Item = &'a [Option<&'a str>]>) -> io::Result<()> {
+        self.prepare("", sql)?;
+        self.bind::<&str>("", &[], Encoding::Text)?;
+        self.execute()?;
+        let mut lines = Vec::new();
+        for row in rows {
+            for value in row {
+                match value {
+                    Some(text) => escape(text, &mut lines),
+                    None => lines.extend_from_slice(b"\\N"),
+                }
+                lines.push(b'\t');
+            }
+            lines.pop();
+            lines.push(b'\n');
+        }
+        frontend::CopyData::new(&lines[..])?.write(&mut self.0);
+        frontend::copy_done(&mut self.0);
+        Ok(())
+    }
+
     /// Has the server send its answers so far.
     pub fn flush(&mut self) {
         frontend::flush(&mut self.0);
+    }
+}
+
+fn escape(text: &str, out: &mut Vec<u8>) {
+    for byte in text.bytes() {
+        match byte {
+            b'\\' => out.extend_from_slice(b"\\\\"),
+            b'\t' => out.extend_from_slice(b"\\t"),
+            b'\n' => out.extend_from_slice(b"\\n"),
+            b'\r' => out.extend_from_slice(b"\\r"),
+            _ => out.push(byte),
+        }
     }
 }
 
@@ -104,12 +138,14 @@ pub struct Connection {
     /// The server's major version.
     pub version: u32,
     pub money: Money,
+    /// Whether the database can store every character.
+    pub is_utf8: bool,
 }
 
 impl Connection {
     /// Takes over a connection on which the login has succeeded.
     pub(super) fn new(input: Input, output: Output) -> Self {
-        Self { input, output, is_busy: true, version: 0, money: Money::CENTS }
+        Self { input, output, is_busy: true, version: 0, money: Money::CENTS, is_utf8: false }
     }
 
     /// Runs statements without parameters. This is all that a replication connection can do.

@@ -41,7 +41,8 @@ const SETTINGS: &str = "\
     SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'; \
     SELECT set_config(name, 'on', false) FROM pg_settings WHERE name = 'synchronous_commit' AND setting = 'off'; \
     SELECT set_config('lc_monetary', 'C', false) WHERE scale(0::money::numeric) = 2; \
-    SELECT current_setting('server_version_num')::int / 10000, scale(0::money::numeric), (1.1::money)::text";
+    SELECT current_setting('server_version_num')::int / 10000, scale(0::money::numeric), (1.1::money)::text, \
+        current_setting('server_encoding') = 'UTF8'";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
@@ -122,6 +123,7 @@ impl Database {
         connection.version = version.get(0)?;
         let point = version.get::<String>(2)?.chars().skip_while(|sign| *sign != '1').nth(1).unwrap_or('.');
         connection.money = Money { digits: version.get(1)?, point };
+        connection.is_utf8 = version.is(3);
         Ok(connection)
     }
 }

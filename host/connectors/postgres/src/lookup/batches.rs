@@ -179,7 +179,8 @@ fn of_key(error: Error) -> Error {
 fn key_text(kind: &Kind, declared: Option<&typed::Kind>, json: &str) -> Result<Option<String>> {
     let text = serde_json::from_str::<&RawValue>(json)
         .map_err(|error| error.to_string())
-        .and_then(|value| to_text(kind, declared, value));
+        .and_then(|value| to_text(kind, declared, value))
+        .map(|text| text.map(String::from));
     text.map_err(|reason| Error::unusable(format!("{} cannot be a key: {reason}", shortened(json)), INVALID_KEY))
 }
 

@@ -9,7 +9,7 @@ use millrace_connector_api::TaskLog;
 use super::options::Rejected;
 use super::part::{Change, Part};
 use super::target::MISFIT;
-use crate::catalog::Table;
+use crate::catalog::{Table, TableName};
 use crate::client::{Connection, Encoding, Outcome, Pipeline};
 use crate::error::{Error, Result, ServerError, shortened};
 use crate::types::Kinds;
@@ -23,6 +23,9 @@ const CHANGES_PER_ANSWER: usize = 32;
 /// Rows that follow each other share a statement with about this many values.
 const VALUES_PER_STATEMENT: usize = 256;
 
+/// This many rows that follow each other are worth a `COPY`.
+const COPIED_ROWS_MIN: usize = 100;
+
 /// What to do about a row that a checkpoint has, so that no new code can change it.
 const STUCK: &str = "correct the table, and the job goes on; or run it from its checkpoint with rejected = \"skip\"";
 
@@ -34,27 +37,36 @@ pub struct Rules<'a> {
     pub may_repeat: bool,
     /// Whether a checkpoint has the changes.
     pub is_staged: bool,
-    /// Whether rows may share a statement. If that fails, the transaction is repeated without.
-    pub combines: bool,
+    pub combining: Combining,
     pub log: &'a dyn TaskLog,
+}
+
+/// Which rows may share a statement. If such a statement fails, the transaction is repeated with the next way.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Combining {
+    /// Also upserts are copied, in the hope that their rows are new. That is three times as fast.
+    NewRows,
+    AnyRows,
+    Never,
 }
 
 /// A part whose statements the server has prepared.
 pub struct Prepared<'a> {
     connection: &'a mut Connection,
-    part: &'a Part,
+    part: &'a Part<'a>,
     /// The SQL of each statement.
     texts: Vec<String>,
     /// For each statement, the number of rows that its second form takes; 1 if it has none.
     combined: Vec<usize>,
-    /// The part's tables as they are now.
-    pub tables: Vec<Table>,
+    /// The part's tables as they are now, by the names in its statements.
+    pub tables: HashMap<&'a TableName, Table>,
 }
 
 impl<'a> Prepared<'a> {
-    pub async fn new(connection: &'a mut Connection, kinds: &mut Kinds, part: &'a Part) -> Result<Self> {
+    pub async fn new(connection: &'a mut Connection, kinds: &mut Kinds, part: &'a Part<'a>) -> Result<Self> {
         let (mut tables, mut texts, mut pipeline) = (HashMap::new(), Vec::new(), Pipeline::default());
-        let (mut combined, mut longest_runs) = (Vec::new(), vec![0; part.statements.len()]);
+        let mut combined = Vec::new();
+        let mut longest_runs = vec![0; part.statements.len()];
         for run in runs(&part.changes) {
             longest_runs[run[0].statement] = run.len().max(longest_runs[run[0].statement]);
         }
@@ -73,14 +85,14 @@ impl<'a> Prepared<'a> {
         }
         match connection.run(pipeline).await?.error {
             Some(error) => Err(Error::Server(error)),
-            None => Ok(Self { connection, part, texts, combined, tables: tables.into_values().collect() }),
+            None => Ok(Self { connection, part, texts, combined, tables }),
         }
     }
 
     /// Has the server parse the values, without changing a row.
     pub async fn check(mut self) -> Result<()> {
         let changes = &self.part.changes;
-        if self.run_combined(false).await?.0.error.is_none() {
+        if self.run_combined(None).await?.0.error.is_none() {
             return Ok(());
         }
         let Outcome { bound, error, .. } = self.run(changes, false).await?;
@@ -93,10 +105,10 @@ impl<'a> Prepared<'a> {
             return self.apply_or_skip(rules).await;
         }
         let changes = &self.part.changes;
-        if !rules.combines {
+        if rules.combining == Combining::Never {
             self.combined.fill(1);
         }
-        let (Outcome { changed, error, .. }, sizes) = self.run_combined(true).await?;
+        let (Outcome { changed, error, .. }, sizes) = self.run_combined(Some(rules.combining)).await?;
         let is_combined = sizes.get(changed.len()) > Some(&1);
         let changed: Vec<u64> = changed.into_iter().zip(sizes).flat_map(|(rows, size)| repeat_n(rows, size)).collect();
         match error {
@@ -145,16 +157,22 @@ impl<'a> Prepared<'a> {
         Ok(())
     }
 
-    /// Runs all changes. Also returns the number of rows in each statement.
-    async fn run_combined(&mut self, executes: bool) -> Result<(Outcome, Vec<usize>)> {
-        let (mut pipeline, mut sizes) = (Pipeline::default(), Vec::new());
+    /// Runs all changes, or without `combining` only binds them. Also returns the number of rows in each statement.
+    async fn run_combined(&mut self, combining: Option<Combining>) -> Result<(Outcome, Vec<usize>)> {
+        let mut pipeline = Pipeline::default();
+        let mut sizes = Vec::new();
         for run in runs(&self.part.changes) {
             let at = run[0].statement;
+            if let Some(sql) = combining.and_then(|combining| self.copy_sql(run, combining)) {
+                pipeline.copy(&sql, run.iter().map(|change| &change.values[..]))?;
+                sizes.push(run.len());
+                continue;
+            }
             let whole = run.chunks_exact(self.combined[at]);
             for rows in whole.clone().chain(whole.remainder().chunks(1)) {
-                let values: Vec<_> = rows.iter().flat_map(|row| row.values.iter().map(Option::as_deref)).collect();
+                let values: Vec<_> = rows.iter().flat_map(|row| row.values.iter().copied()).collect();
                 pipeline.bind(&format!("{at}{}", if rows.len() > 1 { "+" } else { "" }), &values, Encoding::Text)?;
-                if executes {
+                if combining.is_some() {
                     pipeline.execute()?;
                 }
                 sizes.push(rows.len());
@@ -166,7 +184,15 @@ impl<'a> Prepared<'a> {
         Ok((self.connection.run(pipeline).await?, sizes))
     }
 
-    async fn run(&mut self, changes: &[Change], executes: bool) -> Result<Outcome> {
+    fn copy_sql(&self, run: &[Change<'_>], combining: Combining) -> Option<String> {
+        if run.len() < COPIED_ROWS_MIN || combining == Combining::Never {
+            return None;
+        }
+        let statement = &self.part.statements[run[0].statement];
+        statement.copy_sql(self.tables.get(&statement.table)?, combining == Combining::NewRows)
+    }
+
+    async fn run(&mut self, changes: &[Change<'_>], executes: bool) -> Result<Outcome> {
         let mut pipeline = Pipeline::default();
         for (number, change) in (1..).zip(changes) {
             pipeline.bind(&change.statement.to_string(), &change.values, Encoding::Text)?;
@@ -181,20 +207,21 @@ impl<'a> Prepared<'a> {
     }
 
     /// Describes the changes that had to find a row, and have not.
-    fn without_row(&self, changes: &[Change], changed: &[u64]) -> impl Iterator<Item = String> {
-        let fault =
-            |change: &Change| Some(self.describe(change, self.part.statements[change.statement].fault_without_row()?));
+    fn without_row(&self, changes: &[Change<'_>], changed: &[u64]) -> impl Iterator<Item = String> {
+        let fault = |change: &Change<'_>| {
+            Some(self.describe(change, self.part.statements[change.statement].fault_without_row()?))
+        };
         changes.iter().zip(changed).filter(|(_, rows)| **rows == 0).filter_map(move |(change, _)| fault(change))
     }
 
-    fn refused(&self, change: Option<&Change>, error: ServerError, remedy: &'static str) -> Error {
+    fn refused(&self, change: Option<&Change<'_>>, error: ServerError, remedy: &'static str) -> Error {
         match change.filter(|_| error.is_about_row()) {
             Some(change) => Error::unusable(self.describe(change, &error.to_string()), remedy),
             None => Error::Server(error),
         }
     }
 
-    fn describe(&self, change: &Change, reason: &str) -> String {
+    fn describe(&self, change: &Change<'_>, reason: &str) -> String {
         let (table, sql) = (&self.part.statements[change.statement].table, shortened(&self.texts[change.statement]));
         let values = shortened(&serde_json::json!(change.values).to_string());
         format!("a change of {table} failed: {reason}. It was {sql} with {values}")
@@ -202,6 +229,6 @@ impl<'a> Prepared<'a> {
 }
 
 /// Returns the changes that follow each other and have one statement.
-fn runs(changes: &[Change]) -> impl Iterator<Item = &[Change]> {
+fn runs<'a>(changes: &'a [Change<'a>]) -> impl Iterator<Item = &'a [Change<'a>]> {
     changes.chunk_by(|one, next| one.statement == next.statement)
 }

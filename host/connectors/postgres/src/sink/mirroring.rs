@@ -3,14 +3,14 @@
 //! Invariant: a table only grows. No column is dropped or narrowed, so changes that wait for their checkpoint still fit.
 
 use millrace_connector_api::EachRow;
-use millrace_connector_api::change_events::{DescribedColumn, Description};
+use millrace_connector_api::change_events::{COPY_AGAIN, DescribedColumn, Description};
 
 use super::options::Options;
 use crate::catalog::{Column, Table, TableName};
 use crate::client::{Connection, Encoding, fields, identifier};
 use crate::error::{Error, Result, shortened};
 use crate::to_json::{Member, write_row};
-use crate::types::{Kind, Kinds};
+use crate::types::{FIRST_OWN_OID, Kind, Kinds};
 
 /// Each type holds the values of those before it.
 const WIDENINGS: [&[&str]; 3] =
@@ -65,14 +65,24 @@ pub async fn follow(
     options: &Options,
 ) -> Result<()> {
     let Some(table) = find(connection, name, options).await? else {
+        if description.continues {
+            return Err(Error::unusable(format!("{name} is missing, and its source has sent rows before"), COPY_AGAIN));
+        }
         return if options.evolve { create(connection, name, description).await } else { Ok(()) };
     };
+    if table.origin(connection).await? == description.origin {
+        let message = format!("the sink would write the changes of {} to that very table", table.name);
+        return Err(Error::unusable(message, "give it another database or table"));
+    }
     let key = table.primary_key().unwrap_or_default();
     let has_key = key.len() == description.key.len() && key.iter().all(|name| description.key.contains(name));
     if !has_key && options.key.0.is_empty() {
         let message =
             format!("{} has the key ({}), and its source ({})", table.name, key.join(", "), description.key.join(", "));
-        return Err(Error::unusable(message, "give it the same primary key, or drop it before its snapshot"));
+        return Err(Error::unusable(
+            message,
+            "give it the same primary key; or drop it, and the sink creates it again",
+        ));
     }
     let mut actions = Vec::new();
     for column in description.columns.iter().filter(|_| options.evolve) {
@@ -134,7 +144,6 @@ async fn create(connection: &mut Connection, name: &TableName, description: &Des
 
 /// Returns whether a column has a type of the user's own that may be the one behind a described text.
 fn takes_text(Column { kind, type_oid, .. }: &Column, described: &str) -> bool {
-    const FIRST_OWN_OID: u32 = 16_384;
     let is_array = matches!(kind, Kind::Array { .. });
     *type_oid >= FIRST_OWN_OID && described == if is_array { "text[]" } else { "text" }
 }

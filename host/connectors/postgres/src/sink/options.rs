@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+pub use millrace_connector_api::change_events::RecordFormat;
 use millrace_connector_api::options::{Span, parse_options};
 use millrace_connector_api::{ConnectorError, SecretName};
 use millrace_connector_net::tls_options::TlsOptions;
@@ -59,16 +60,6 @@ pub struct Options {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum RecordFormat {
-    /// objects whose fields are columns
-    #[default]
-    Json,
-    /// change events, such as those of the source `postgres`
-    DebeziumJson,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
 pub enum Rejected {
     /// the job fails
     #[default]
@@ -96,6 +87,11 @@ impl Options {
         let options: Self = parse_options("sink", "postgres", text)?;
         if options.table.is_none() && options.format == RecordFormat::Json {
             let reason = "set \"table\", or format = \"debezium-json\" for events that name their tables".to_owned();
+            return Err(ConnectorError::Options { kind: "sink", connector: "postgres", reason });
+        }
+        if options.evolve && options.guarantee == Guarantee::AtLeastOnce {
+            // After a restart it would take rows that were there before for its own, and replace them.
+            let reason = "\"evolve\" needs guarantee = \"exactly-once\"".to_owned();
             return Err(ConnectorError::Options { kind: "sink", connector: "postgres", reason });
         }
         Ok(options)

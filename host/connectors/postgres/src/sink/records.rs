@@ -8,7 +8,7 @@ use super::statement::{Action, Match};
 use super::target::{MISFIT, Target, Values};
 use crate::catalog::{Column, TableName};
 use crate::error::{Error, Result, shortened};
-use crate::from_json::Object;
+use crate::from_json::{Object, Text};
 
 pub enum Operation<'a> {
     Insert(Object<'a>),
@@ -22,6 +22,8 @@ pub struct Record<'a> {
     /// The table that an event names. Its schema may be empty.
     pub table: Option<TableName>,
     pub operation: Operation<'a>,
+    /// Whether the record says that it changes a row that exists.
+    pub is_update: bool,
 }
 
 impl<'a> Record<'a> {
@@ -32,12 +34,13 @@ impl<'a> Record<'a> {
         };
         if format == RecordFormat::Json {
             let mut row: Object<'a> = serde_json::from_slice(payload).map_err(|_| bad("is not a JSON object"))?;
-            let operation = match row.remove(KIND).map(|kind| kind.get()) {
+            let kind = row.remove(KIND).map(|kind| kind.get());
+            let operation = match kind {
                 None | Some(r#""+I""# | r#""+U""#) => Operation::Insert(row),
                 Some(r#""-U""# | r#""-D""#) => Operation::Delete(row),
                 Some(_) => return Err(bad("has a \"@kind\" other than +I, -U, +U and -D")),
             };
-            return Ok(Some(Self { table: None, operation }));
+            return Ok(Some(Self { table: None, operation, is_update: kind == Some(r#""+U""#) }));
         }
         let event = Event::parse(payload).map_err(|reason| bad(&format!("is refused: {reason}")))?;
         let Some(Event { source, change }) = event else { return Ok(None) };
@@ -53,11 +56,11 @@ impl<'a> Record<'a> {
         };
         let table = TableName { schema: source.schema.into_owned(), table: source.table.into_owned() };
         let table = Some(table).filter(|name| !name.table.is_empty());
-        Ok(Some(Self { table, operation }))
+        Ok(Some(Self { table, is_update: matches!(operation, Operation::Update { .. }), operation }))
     }
 
     /// Returns the changes that this record makes to a table.
-    pub fn changes(&self, target: &Target, format: RecordFormat) -> Result<Vec<NewChange>> {
+    pub fn changes(&self, target: &Target, format: RecordFormat) -> Result<Vec<NewChange<'a>>> {
         let (is_plain, has_key) = (format == RecordFormat::Json, !target.key.is_empty());
         Ok(match &self.operation {
             Operation::Insert(row) => {
@@ -84,7 +87,7 @@ impl<'a> Record<'a> {
     }
 }
 
-fn insert(target: &Target, values: Values) -> Result<NewChange> {
+fn insert<'a>(target: &Target, values: Values<'a>) -> Result<NewChange<'a>> {
     target.check_complete(&values, target.key.is_empty())?;
     if target.key.is_empty() {
         return Ok(NewChange { action: Action::Insert { columns: values.columns }, values: values.texts, key: None });
@@ -99,7 +102,7 @@ fn insert(target: &Target, values: Values) -> Result<NewChange> {
 }
 
 /// Returns how to find a row, and the values for that.
-fn find(target: &Target, row: &Values) -> Result<(Match<usize>, Vec<Option<String>>)> {
+fn find<'a>(target: &Target, row: &Values<'a>) -> Result<(Match<usize>, Vec<Text<'a>>)> {
     match (target.key.is_empty(), row.columns.is_empty()) {
         (false, _) => Ok((Match::Key(target.key.clone()), target.key_of(row)?)),
         (true, false) => Ok((Match::Equal(row.columns.clone()), row.texts.clone())),
@@ -113,12 +116,12 @@ fn find(target: &Target, row: &Values) -> Result<(Match<usize>, Vec<Option<Strin
     }
 }
 
-fn delete(target: &Target, row: &Values) -> Result<NewChange> {
+fn delete<'a>(target: &Target, row: &Values<'a>) -> Result<NewChange<'a>> {
     let (row, values) = find(target, row)?;
     Ok(NewChange { action: Action::Delete { row }, values, key: None })
 }
 
-fn update(target: &Target, before: Option<&Values>, after: Values) -> Result<Vec<NewChange>> {
+fn update<'a>(target: &Target, before: Option<&Values<'a>>, after: Values<'a>) -> Result<Vec<NewChange<'a>>> {
     let unknown = Values::default();
     let old = before.unwrap_or(if target.key.is_empty() { &unknown } else { &after });
     if after.is_partial || target.key.is_empty() {

@@ -65,10 +65,11 @@ impl Staging {
         Ok(connection.query_one("SELECT to_regclass($1) IS NOT NULL", &[&self.tables().1]).await?.is(0))
     }
 
-    pub async fn store(&self, connection: &mut Connection, number: u64, part: &Part) -> Result<()> {
+    pub async fn store(&self, connection: &mut Connection, number: u64, part: &[u8]) -> Result<()> {
         let insert = format!("INSERT INTO {} VALUES ($1::text::uuid, $2, $3)", self.tables().1);
-        let values = [self.writer.as_bytes(), &number.to_be_bytes(), &part.encode()?].map(<[u8]>::to_vec).map(Some);
-        connection.start(&insert, &values, Encoding::Binary).await?;
+        connection
+            .start(&insert, &[self.writer.as_bytes(), &number.to_be_bytes(), part].map(Some), Encoding::Binary)
+            .await?;
         connection.next_row().await.map(drop)
     }
 

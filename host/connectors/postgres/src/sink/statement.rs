@@ -4,9 +4,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::catalog::{Table, TableName};
+use crate::catalog::{Column, Table, TableName};
 use crate::client::identifier;
 use crate::error::Result;
+use crate::types::{FIRST_OWN_OID, Kind};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Statement {
@@ -49,6 +50,17 @@ pub enum Match<C> {
 }
 
 impl Action<usize> {
+    /// Returns the column of each parameter.
+    pub fn parameters(&self) -> impl Iterator<Item = usize> {
+        let (columns, row) = match self {
+            Self::Insert { columns } | Self::Upsert { columns, .. } => (&columns[..], None),
+            Self::Update { columns, row } => (&columns[..], Some(row)),
+            Self::Delete { row } => (&[][..], Some(row)),
+            Self::DeleteAll => (&[][..], None),
+        };
+        columns.iter().chain(row.into_iter().flat_map(|(Match::Key(columns) | Match::Equal(columns))| columns)).copied()
+    }
+
     /// Replaces the positions of columns by their names.
     pub fn named(&self, names: impl Fn(&[usize]) -> Vec<String>) -> Action<String> {
         let of_match = |row: &Match<usize>| match row {
@@ -97,6 +109,28 @@ impl Statement {
         }
         .map(Vec::len)
         .filter(|width| *width > 0)
+    }
+
+    /// Returns the `COPY` that does the same as this statement for several rows, unless it fails. For upserts it fails at a row
+    /// that exists.
+    pub fn copy_sql(&self, table: &Table, has_new_keys: bool) -> Option<String> {
+        // COPY would read an interval by the fields that its column declares.
+        let is_limited_interval = |column: &Column| {
+            let kind = if let Kind::Array { element, .. } = &column.kind { element } else { &column.kind };
+            *kind == Kind::OtherTime && column.base_modifier >= 0
+        };
+        let columns = match &self.action {
+            _ if table.needs_insert || table.columns.iter().any(is_limited_interval) => return None,
+            Action::Insert { columns } => columns,
+            Action::Upsert { columns, .. } if has_new_keys => columns,
+            _ => return None,
+        };
+        // COPY would not check the null of a column that is left out against its domain.
+        if table.columns.iter().any(|column| column.type_oid >= FIRST_OWN_OID && !columns.contains(&column.name)) {
+            return None;
+        }
+        self.combined_width(table)?;
+        Some(format!("COPY {} ({}) FROM STDIN", table.name.quoted(), list(columns, ", ", |name, _| name)))
     }
 
     /// Returns the SQL for the table as it is now, and for so many rows.

@@ -2,22 +2,21 @@
 
 use std::sync::Arc;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use millrace_connector_api::change_events::UNAVAILABLE;
+use millrace_connector_api::change_events::is_unavailable;
 use millrace_formats::numbers::parse_scaled;
 use millrace_formats::typed::RowType;
 use tokio::time::Instant;
 
 use super::options::{Options, RecordFormat, Rejected};
+use super::validity::{CHARACTER, VARCHAR, is_certainly_valid};
 use crate::catalog::{Column, Table, TableName};
 use crate::client::Connection;
 use crate::error::{Error, Result, shortened};
-use crate::from_json::{Object, to_text};
-use crate::types::{Kind, Kinds};
+use crate::from_json::{Name, Object, Text, to_text};
+use crate::types::{FIRST_OWN_OID, Kind, Kinds};
 
-/// `character` and `character varying`, whose modifier is their length and a header.
-const LIMITED_TEXTS: [u32; 2] = [1042, 1043];
+/// The modifier of these types is their length and a header.
+const LIMITED_TEXTS: [u32; 2] = [CHARACTER, VARCHAR];
 const HEADER_BYTES: i32 = 4;
 
 pub struct Target {
@@ -28,20 +27,21 @@ pub struct Target {
     pub merges: bool,
     pub described: Instant,
     ignores_unknown_fields: bool,
+    is_utf8: bool,
     row_type: Option<Arc<RowType>>,
 }
 
 /// The columns that a record has, by their positions, with their values as text.
 #[derive(Debug, Clone, Default)]
-pub struct Values {
+pub struct Values<'a> {
     pub columns: Vec<usize>,
-    pub texts: Vec<Option<String>>,
+    pub texts: Vec<Text<'a>>,
     /// Whether a value was left out since the record only says that it has not changed.
     pub is_partial: bool,
 }
 
-impl Values {
-    fn get(&self, column: usize) -> Option<&Option<String>> {
+impl<'a> Values<'a> {
+    fn get(&self, column: usize) -> Option<&Text<'a>> {
         self.texts.get(self.columns.iter().position(|other| *other == column)?)
     }
 }
@@ -82,6 +82,7 @@ impl Target {
             described: Instant::now(),
             row_type: options.row_type.clone(),
             ignores_unknown_fields: options.ignore_unknown_fields,
+            is_utf8: connection.is_utf8,
         })
     }
 
@@ -102,15 +103,17 @@ impl Target {
     }
 
     /// Converts the fields of an object. The server computes generated columns itself.
-    pub fn values(&self, object: &Object<'_>, may_be_partial: bool) -> Result<Values> {
-        let mut values = Values::default();
-        for (name, value) in object {
+    pub fn values<'a>(&self, object: &Object<'a>, may_be_partial: bool) -> Result<Values<'a>> {
+        let columns = Vec::with_capacity(object.len());
+        let texts = Vec::with_capacity(object.len());
+        let mut values = Values { columns, texts, is_partial: false };
+        for (Name(name), value) in object {
             if self.ignores_unknown_fields && !self.table.columns.iter().any(|column| column.name == *name) {
                 continue;
             }
             let at = self.table.position(name)?;
             let column = &self.table.columns[at];
-            if may_be_partial && is_unavailable(value.get()) {
+            if may_be_partial && is_unavailable(value.get().as_bytes()) {
                 values.is_partial = true;
             } else if !column.is_generated {
                 let declared = self.row_type.as_ref().and_then(|row| row.kind_of(name));
@@ -125,8 +128,16 @@ impl Target {
         Ok(values)
     }
 
+    /// Returns whether the server is certain to parse the values of these columns.
+    pub fn are_certainly_valid(&self, columns: impl Iterator<Item = usize>, texts: &[Text<'_>]) -> bool {
+        let is_valid = |at: usize, text| is_certainly_valid(self.table.columns[at].type_oid, text, self.is_utf8);
+        // A domain may refuse a null.
+        let takes_null = |at: usize| self.table.columns[at].type_oid < FIRST_OWN_OID;
+        columns.zip(texts).all(|(at, text)| text.as_deref().map_or(takes_null(at), |text| is_valid(at, text)))
+    }
+
     /// Returns the values of the key.
-    pub fn key_of(&self, values: &Values) -> Result<Vec<Option<String>>> {
+    pub fn key_of<'a>(&self, values: &Values<'a>) -> Result<Vec<Text<'a>>> {
         let value =
             |at: &usize| match values.get(*at) {
                 Some(text @ Some(_)) => Ok(text.clone()),
@@ -137,7 +148,7 @@ impl Target {
     }
 
     /// Checks a new row or an update against `NOT NULL`. The server would say so only at the commit, when a checkpoint has the row.
-    pub fn check_complete(&self, values: &Values, is_new: bool) -> Result<()> {
+    pub fn check_complete(&self, values: &Values<'_>, is_new: bool) -> Result<()> {
         let required =
             self.table.columns.iter().enumerate().filter(|(_, column)| column.is_not_null && !column.is_generated);
         // A trigger may fill them in.
@@ -157,13 +168,7 @@ impl Target {
 /// What to do about a record that does not fit.
 pub const MISFIT: &str = "correct the record or the table, or set rejected = \"skip\"";
 
-/// Debezium writes its placeholder in the column's type: as text, as bytes, or as a list of one text.
-fn is_unavailable(json: &str) -> bool {
-    let text = json.trim_matches(['[', ']']).trim().trim_matches('"');
-    text == UNAVAILABLE || (text.starts_with("X19k") && text == STANDARD.encode(UNAVAILABLE))
-}
-
-fn check_key(column: &Column, text: Option<String>) -> Result<Option<String>, String> {
+fn check_key<'a>(column: &Column, text: Text<'a>) -> Result<Text<'a>, String> {
     if text.as_ref().is_some_and(|text| is_rounded(column, text)) {
         return Err("the server would round it, and so take different keys for one".to_owned());
     }
@@ -193,11 +198,11 @@ fn is_rounded(Column { kind, base_modifier, .. }: &Column, text: &str) -> bool {
     }
 }
 
-fn check_length(column: &Column, text: Option<String>) -> Result<Option<String>, String> {
+fn check_length<'a>(column: &Column, text: Text<'a>) -> Result<Text<'a>, String> {
     let limit =
         usize::try_from(column.type_modifier - HEADER_BYTES).ok().filter(|_| LIMITED_TEXTS.contains(&column.type_oid));
     match limit.zip(text.as_deref()) {
-        Some((limit, text)) if text.trim_end_matches(' ').chars().count() > limit => {
+        Some((limit, text)) if text.len() > limit && text.trim_end_matches(' ').chars().count() > limit => {
             Err(format!("it takes at most {limit} characters"))
         }
         _ => Ok(text),

@@ -13,7 +13,7 @@ use millrace_wire::BatchView;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::applying::{Prepared, Rules};
+use super::applying::{Combining, Prepared, Rules};
 use super::mirroring;
 use super::options::{Guarantee, Options, RecordFormat, Rejected};
 use super::part::{Part, PartBuilder};
@@ -53,7 +53,7 @@ enum Committable {
 }
 
 enum Transaction<'a> {
-    Part(&'a Part),
+    Part(&'a Part<'a>),
     Staged(&'a Staging, u64),
 }
 
@@ -72,6 +72,8 @@ pub struct Writer {
     stored: u64,
     prepared: u64,
     committed: u64,
+    /// The parts before this number are not expected to have only new rows.
+    updates_end: u64,
 }
 
 impl Writer {
@@ -90,6 +92,7 @@ impl Writer {
             stored: 0,
             prepared: 0,
             committed: 0,
+            updates_end: 0,
         };
         for committable in restored {
             let Committable::V1(staging, end) = postcard::from_bytes(&committable).map_err(|_| UNREADABLE)?;
@@ -106,8 +109,9 @@ impl Writer {
         let is_replayed = self.context.attempt > 0 || self.context.restored.is_some();
         let is_staged = matches!(transaction, Transaction::Staged(..));
         let may_repeat = is_replayed && !is_staged && self.options.format == RecordFormat::DebeziumJson;
+        let combining = if self.updates_end <= self.committed { Combining::NewRows } else { Combining::AnyRows };
         let mut rules =
-            Rules { rejected: self.options.rejected, may_repeat, is_staged, combines: true, log: &*self.context.log };
+            Rules { rejected: self.options.rejected, may_repeat, is_staged, combining, log: &*self.context.log };
         let mut tries = 1;
         loop {
             let connection = self.session.connection().await?;
@@ -128,7 +132,10 @@ impl Writer {
             let Err(error) = ran.await else { return Ok(()) };
             self.session.close();
             if matches!(error, Error::InCombinedRows(_)) {
-                rules.combines = false;
+                // Each wrong guess costs a transaction, and puts an error in the server's log.
+                self.updates_end = u64::MAX;
+                rules.combining =
+                    if rules.combining == Combining::NewRows { Combining::AnyRows } else { Combining::Never };
                 continue;
             }
             if tries == TRIES_MAX || !matches!(&error, Error::Server(error) if error.is_conflict()) {
@@ -139,16 +146,26 @@ impl Writer {
     }
 
     async fn flush(&mut self) -> Result<()> {
-        let Some(part) = self.builder.take() else { return Ok(()) };
-        let Some(staging) = &self.staging else { return self.run(&Transaction::Part(&part)).await };
+        if self.builder.is_empty() {
+            return Ok(());
+        }
+        let needs_check = self.builder.needs_check;
+        let encoded = std::mem::take(&mut self.builder).finish()?;
+        let part = Part::decode(&encoded)?;
+        let Some(staging) = &self.staging else {
+            self.run(&Transaction::Part(&part)).await?;
+            self.stored += 1;
+            self.committed += 1;
+            return Ok(());
+        };
         let connection = self.session.connection().await?;
         let prepared = Prepared::new(connection, &mut self.kinds, &part).await?;
         check_types(&self.targets, &prepared.tables)?;
         // Once a checkpoint has a bad value, no corrected application can take it back.
-        if self.options.rejected == Rejected::Fail {
+        if needs_check && self.options.rejected == Rejected::Fail {
             prepared.check().await?;
         }
-        staging.store(connection, self.stored, &part).await?;
+        staging.store(connection, self.stored, &encoded).await?;
         self.stored += 1;
         Ok(())
     }
@@ -172,14 +189,16 @@ impl Writer {
             description.first &= self.staging.is_some() || self.context.attempt == 0;
             return mirroring::follow(self.session.connection().await?, &name, &description, &self.options).await;
         }
+        if record.is_update {
+            self.updates_end = self.updates_end.max(self.stored + 1);
+        }
         let is_used = self.targets.get(&name).is_some_and(|target| self.builder.has_table(target.table.oid));
         if let Some(target) = self.targets.get(&name)
             && (is_used || target.described.elapsed() < TARGET_AGE_MAX)
         {
             match record.changes(target, self.options.format) {
                 Ok(changes) => {
-                    changes.into_iter().for_each(|change| self.builder.push(target, change));
-                    return Ok(());
+                    return Ok(changes.into_iter().try_for_each(|change| self.builder.push(target, change))?);
                 }
                 // The description is newer than the record, so another look at the catalog would not help.
                 Err(error) if target.described > arrived => return self.reject(error, payload),
@@ -192,7 +211,7 @@ impl Writer {
         }
         let target = Target::find(self.session.connection().await?, &mut self.kinds, &name, &self.options).await?;
         match record.changes(&target, self.options.format) {
-            Ok(changes) => changes.into_iter().for_each(|change| self.builder.push(&target, change)),
+            Ok(changes) => changes.into_iter().try_for_each(|change| self.builder.push(&target, change))?,
             Err(error) => self.reject(error, payload)?,
         }
         if self.targets.len() >= TARGETS_MAX {
@@ -281,9 +300,8 @@ async fn watched<T>(log: Arc<dyn TaskLog>, call: impl Future<Output = T>) -> T {
     call.await
 }
 
-fn check_types(targets: &HashMap<TableName, Target>, tables: &[Table]) -> Result<()> {
-    let now = |target: &Target| tables.iter().find(|table| table.name == target.table.name);
-    targets.values().try_for_each(|target| now(target).map_or(Ok(()), |now| target.check_types(now)))
+fn check_types(targets: &HashMap<TableName, Target>, tables: &HashMap<&TableName, Table>) -> Result<()> {
+    targets.values().try_for_each(|target| tables.get(&target.table.name).map_or(Ok(()), |now| target.check_types(now)))
 }
 
 #[async_trait]
@@ -311,10 +329,10 @@ impl Sink for Writer {
     }
 
     async fn finish(&mut self) -> Result<(), ConnectorError> {
-        match self.builder.take() {
-            None if self.stored == self.committed => Ok(()),
-            _ => Err(ConnectorError::Uncommitted { path: self.session.url().to_string() }),
+        if self.builder.is_empty() && self.stored == self.committed {
+            return Ok(());
         }
+        Err(ConnectorError::Uncommitted { path: self.session.url().to_string() })
     }
 
     async fn abort(&mut self) {

@@ -22,6 +22,9 @@ use crate::to_json::Member;
 
 const WAIT_PAUSE: Duration = Duration::from_millis(50);
 
+const LOCK_TRIES_MAX: u32 = 1_000;
+pub const LOCK_NOT_AVAILABLE: &str = "55P03";
+
 const SNAPSHOT: &str = "\
     SELECT pg_current_snapshot(), CASE WHEN pg_is_in_recovery() THEN '0/0' ELSE pg_current_wal_insert_lsn() END";
 
@@ -64,12 +67,36 @@ pub async fn estimate(connection: &mut Connection, tables: &[&Table]) -> Result<
 /// Begins the transaction that copies these tables. Locks them first: to an older snapshot, a table that was rewritten
 /// looks empty. Returns the snapshot.
 pub async fn begin(connection: &mut Connection, tables: &[&Table]) -> Result<Snapshot> {
-    connection.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await?;
-    for table in tables.iter().filter(|table| matches!(table.kind, 'r' | 'p')) {
-        connection.execute(&format!("LOCK TABLE {} IN ACCESS SHARE MODE", table.alone())).await?;
+    let mut names: Vec<_> =
+        tables.iter().filter(|table| matches!(table.kind, 'r' | 'p')).map(|it| it.alone()).collect();
+    let mut tries = 1;
+    while let Some(at) = try_to_lock(connection, &names).await? {
+        if tries == LOCK_TRIES_MAX {
+            let message =
+                format!("the snapshot has tried {tries} times to lock its tables, and {} is locked again", names[at]);
+            return Err(Error::unusable(message, "run the job when its tables are not being altered"));
+        }
+        names.swap(0, at);
+        tries += 1;
     }
     let row = connection.query_one(SNAPSHOT, &[]).await?;
     Snapshot::parse(&row.get::<String>(0)?, row.get(1)?).ok_or(Error::Protocol("the snapshot has another form"))
+}
+
+/// Begins a transaction with locks on all tables, or returns the position of a table that is locked. It waits only for the first:
+/// to wait while it holds a lock could deadlock a migration, and the server might abort that one.
+async fn try_to_lock(connection: &mut Connection, names: &[String]) -> Result<Option<usize>> {
+    connection.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await?;
+    for (at, name) in names.iter().enumerate() {
+        let waiting = if at == 0 { "" } else { " NOWAIT" };
+        match connection.execute(&format!("LOCK TABLE {name} IN ACCESS SHARE MODE{waiting}")).await {
+            Err(error) if error.has_code(LOCK_NOT_AVAILABLE) => {
+                return connection.execute("ROLLBACK").await.map(|_| Some(at));
+            }
+            locked => drop(locked?),
+        }
+    }
+    Ok(None)
 }
 
 /// Copies what is left of the tables, from the newest snapshot of the offset. The offset has their progress in the same

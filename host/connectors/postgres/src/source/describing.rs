@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use millrace_connector_api::change_events::{DescribedColumn, Description};
 use millrace_formats::typed::{PRECISION_MAX, RowType};
 
-use super::options::Options;
+use super::options::{Options, SnapshotMode};
 use super::source_table::{Declared, SourceTable};
 use crate::client::Connection;
 use crate::error::{Error, Result};
@@ -44,7 +44,9 @@ impl Describer {
             return Ok((None, options.row_type_of(&table.table.name).cloned()));
         }
         let key = table.key.iter().map(|column| column.name.clone()).collect();
-        let mut description = Description { columns: Vec::new(), key, first: false };
+        let origin = table.table.origin(connection).await?;
+        let continues = options.snapshot == SnapshotMode::Initial;
+        let mut description = Description { columns: Vec::new(), key, first: false, continues, origin };
         for (name, oid, modifier) in columns {
             let (mut stored, mut typed, is_array) = self.types(connection, *oid, *modifier).await?;
             if is_array {
@@ -64,7 +66,10 @@ impl Describer {
         if let Some(known) = self.known.get(&(oid, modifier)) {
             return Ok(known.clone());
         }
-        let (mut base, mut base_modifier, mut arrays, mut stored) = (oid, modifier, 0, None);
+        let mut base = oid;
+        let mut base_modifier = modifier;
+        let mut arrays = 0;
+        let mut stored = None;
         for _ in 0..NESTING_MAX {
             let Some(row) = connection.query(TYPE, &[&base.to_string(), &base_modifier.to_string()]).await?.pop()
             else {
@@ -91,7 +96,8 @@ impl Describer {
 
 /// Returns a type that holds the values exactly.
 fn typed(kind: &Kind, oid: u32, modifier: i32) -> String {
-    let (precision, scale) = ((modifier - HEADER_BYTES) >> 16, (modifier - HEADER_BYTES) << 21 >> 21);
+    let precision = (modifier - HEADER_BYTES) >> 16;
+    let scale = (modifier - HEADER_BYTES) << 21 >> 21;
     match kind {
         Kind::Integer if INTEGERS.contains(&oid) => "INT".to_owned(),
         Kind::Numeric if modifier >= 0 && precision <= PRECISION_MAX.into() && (0..=precision).contains(&scale) => {

@@ -82,7 +82,8 @@ fn like(patterns: &[String]) -> String {
 pub async fn matching(connection: &mut Connection, options: &Options, publication: &str) -> Result<Vec<Match>> {
     let follows = options.snapshot != SnapshotMode::InitialOnly;
     let flags = [options.publication.is_some(), follows, options.typed, options.full_rows].map(|flag| flag.to_string());
-    let (include, exclude) = (like(&options.include), like(&options.exclude));
+    let include = like(&options.include);
+    let exclude = like(&options.exclude);
     let parameters: Vec<&str> =
         [&*include, &exclude, publication].into_iter().chain(flags.iter().map(String::as_str)).collect();
     let rows = connection.query(MATCHING, &parameters).await?;

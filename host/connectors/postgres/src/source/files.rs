@@ -35,7 +35,7 @@ const HISTORY: &str = "\
         coalesce(pg_get_partition_constraintdef(c.oid), 'true'), c.xmin, \
         NOT EXISTS (SELECT FROM pg_partition_ancestors(c.oid) level WHERE level.relid <> $2::oid \
             AND NOT EXISTS (SELECT FROM pg_attribute a JOIN pg_attribute first USING (attrelid) WHERE attrelid = level.relid \
-                AND a.attnum > 0 AND first.attname = 'ctid' AND a.xmin = first.xmin AND a.cmin = first.cmin)) \
+                AND a.attnum > 0 AND first.attname = 'ctid' AND a.xmin = first.xmin AND a.cmin = first.cmin)), c.cmin \
     FROM pg_class c WHERE c.oid = $1";
 
 /// The condition that a row's transaction had ended at a look, whose `next` and `running` are the first parameters.
@@ -86,6 +86,8 @@ pub struct Evidence {
     pub is_empty: bool,
     /// Whether it has a row from before the last look.
     pub has_old_row: bool,
+    /// Whether it has a row that was written no later than the file became the table's. Rows come after a truncate's file.
+    pub has_rewritten_row: bool,
     /// Whether it was a partition from its creation on.
     pub is_born_partition: bool,
     /// Whether a column that the job reads was altered since the last look.
@@ -128,6 +130,7 @@ pub async fn examine(
         name: history.get(0)?,
         is_empty: history.is(2),
         has_old_row: false,
+        has_rewritten_row: false,
         is_born_partition: history.is(5),
         has_altered_column: altered.iter().any(|row| row.get(0).is_ok_and(|name| is_read(&name))),
     };
@@ -140,6 +143,11 @@ pub async fn examine(
         let found = connection.query_one(&query, &[&next, &running, &history.get::<String>(4)?]).await?;
         evidence.is_empty = found.is(0);
         evidence.has_old_row = found.is(1);
+        if before.is_truncated {
+            let query = format!("SELECT EXISTS ({rows} AND xmin = $1::xid AND cmin::text::int8 <= $2)");
+            let parameters = [history.get::<String>(4)?, history.get(6)?];
+            evidence.has_rewritten_row = connection.query_one(&query, &[&parameters[0], &parameters[1]]).await?.is(0);
+        }
     }
     Ok(evidence)
 }

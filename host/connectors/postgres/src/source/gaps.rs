@@ -29,7 +29,6 @@ const FIRST_COUNT_MAX: i64 = 1_000_000;
 
 /// The stream waits for a look, so that gives up on a locked table.
 const SETTINGS: &str = "SET LOCAL lock_timeout = 100; SET LOCAL row_security = off";
-const LOCK_NOT_AVAILABLE: &str = "55P03";
 
 /// A table whose storage has changed.
 struct Changed {
@@ -133,7 +132,8 @@ impl<'a> Gaps<'a> {
     async fn look(&mut self, connection: &mut Connection, offset: &mut Offset) -> Result<Option<Look>> {
         let snapshot = copying::begin(connection, &[]).await?;
         connection.execute(SETTINGS).await?;
-        let (mut changed, mut locked) = (BTreeMap::new(), None);
+        let mut changed = BTreeMap::new();
+        let mut locked = None;
         for (at, now) in files::find(connection, self.tables).await?.into_iter().enumerate() {
             // The monitor reports a table that was dropped.
             if now.placed_by == 0 && now.files.is_empty() {
@@ -153,7 +153,7 @@ impl<'a> Gaps<'a> {
             connection.execute("SAVEPOINT look").await?;
             match self.examine(connection, &self.tables[at], offset.tables[at].storage.as_ref(), now).await {
                 Ok(examined) => drop(changed.insert(at, examined)),
-                Err(error) if error.has_code(LOCK_NOT_AVAILABLE) => locked = Some(&self.tables[at].table.name),
+                Err(error) if error.has_code(copying::LOCK_NOT_AVAILABLE) => locked = Some(&self.tables[at].table.name),
                 Err(error) => return Err(error),
             }
             connection.execute("ROLLBACK TO look; RELEASE look").await?;
@@ -252,7 +252,8 @@ fn finding(table: &SourceTable, before: &Storage, file: &File, evidence: &Eviden
             Finding::Gap("was rewritten by ALTER TABLE")
         }
         _ if !can_change_unseen(table) || keeps_toast && table.table.kind == 'r' => return None,
-        _ if before.is_truncated && (keeps_toast || old.toast == 0 || evidence.is_empty) => return None,
+        _ if before.is_truncated && (keeps_toast || evidence.is_empty) => return None,
+        _ if before.is_truncated && old.toast == 0 && !evidence.has_rewritten_row => return None,
         _ if evidence.is_empty => Finding::MayRemove("was emptied"),
         _ if table.table.kind == 'p' => Finding::Gap("was truncated, rewritten or UNLOGGED"),
         _ => Finding::Gap("was rewritten, or UNLOGGED for a while"),

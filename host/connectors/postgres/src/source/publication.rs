@@ -102,8 +102,8 @@ pub fn membership(row: &Row) -> Result<Membership> {
     Ok(Membership { hash: row.get(1)?, owner: row.get(6)?, altered_by: row.get(7)? })
 }
 
-/// Checks that the tables have no rows that were written after the position of another reader's slot, but before they were
-/// published. The server leaves such changes out without a word.
+/// Checks that the tables have not changed after the position of another reader's slot, but before they were published. The
+/// server leaves such changes out without a word. Deleted rows leave no date, so any delete counts.
 pub async fn check_older_than_slot(
     connection: &mut Connection,
     name: &str,
@@ -111,7 +111,10 @@ pub async fn check_older_than_slot(
     tables: &[Table],
 ) -> Result<()> {
     const ADDED_LATER: &str = "\
-        SELECT s.catalog_xmin, r.xmin FROM pg_replication_slots s, pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid \
+        SELECT s.catalog_xmin, r.xmin, EXISTS (SELECT FROM pg_class c WHERE coalesce(pg_partition_root(c.oid), c.oid) = prrelid \
+            AND (pg_stat_get_tuples_deleted(c.oid) > 0 \
+                OR relfilenode NOT IN (0, c.oid) AND age(c.xmin) BETWEEN age(r.xmin) + 1 AND age(s.catalog_xmin))) \
+        FROM pg_replication_slots s, pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid \
         WHERE slot_name = $1 AND pubname = $2 AND prrelid = $3 AND age(r.xmin) BETWEEN 0 AND age(s.catalog_xmin) \
         AND has_table_privilege(prrelid, 'SELECT')";
     for table in tables {
@@ -120,7 +123,8 @@ pub async fn check_older_than_slot(
         };
         let missed =
             format!("SELECT FROM {} WHERE age(xmin) BETWEEN age($2::xid) + 1 AND age($1::xid) LIMIT 1", table.alone());
-        if !connection.query(&missed, &[&row.get::<String>(0)?, &row.get::<String>(1)?]).await?.is_empty() {
+        if row.is(2) || !connection.query(&missed, &[&row.get::<String>(0)?, &row.get::<String>(1)?]).await?.is_empty()
+        {
             let message = format!(
                 "the slot \"{slot}\" may have changes of {} from before it was published in \"{name}\"",
                 table.name

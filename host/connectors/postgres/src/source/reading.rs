@@ -16,6 +16,7 @@ use super::monitor::{Gauges, no_longer_published};
 use super::offset::{Log, Lsn, Offset, Progress, START_ANEW, Storage};
 use super::options::{OnGap, Options, SnapshotMode};
 use super::retracting::Retracting;
+use super::shapes::Reshaped;
 use super::source_table::{self, Selection, SourceTable};
 use super::status::Status;
 use super::{copying, files, publication, shapes, slot};
@@ -86,6 +87,8 @@ impl Reading {
         offset.log = Some(log.clone());
         let retracts = is_interrupted && self.context.has_at_least_once_sink && self.context.checkpointed;
         self.status.is_streaming.store(false, Ordering::Relaxed);
+        // Until the tables are looked up, the gauge must not say that all are copied.
+        self.gauges.tables_to_copy.store(names.len() as i64, Ordering::Relaxed);
         // The snapshot may take hours, in which the slot keeps all of the log.
         let tables = tokio::select! {
             tables = self.copy(&mut connection, &names, &mut offset, retracts, chunks) => tables?,
@@ -214,7 +217,7 @@ impl Reading {
         let uncopied = || tables.iter().zip(&offset.tables).filter(|(_, progress)| !progress.is_copied);
         self.gauges.tables_to_copy.store(uncopied().count() as i64, Ordering::Relaxed);
         if uncopied().next().is_none() {
-            self.emit_descriptions(&tables, offset, chunks).await?;
+            self.emit_descriptions(connection, &tables, offset, chunks).await?;
             chunks.send(offset, false).await?;
             return Ok(tables);
         }
@@ -235,10 +238,16 @@ impl Reading {
         if offset.log.is_some() {
             self.note_storage(connection, &tables, offset).await?;
         }
-        self.emit_descriptions(&tables, offset, chunks).await?;
+        self.emit_descriptions(connection, &tables, offset, chunks).await?;
         if let Some(log) = offset.log.as_ref().filter(|_| retracts) {
-            let retracting =
-                Retracting { options: &self.options, session: self.session(), tables: &tables, offset, chunks };
+            let retracting = Retracting {
+                options: &self.options,
+                log: &*self.context.log,
+                session: self.session(),
+                tables: &tables,
+                offset,
+                chunks,
+            };
             self.retract(retracting, log, end).await?;
         }
         copying::copy(connection, &self.options, &tables, offset, chunks, (&*self.context.log, &self.gauges)).await?;
@@ -246,15 +255,32 @@ impl Reading {
     }
 
     /// Describes all tables to the sink, and empties the copies that their snapshots replace.
-    async fn emit_descriptions(&self, tables: &[SourceTable], offset: &mut Offset, chunks: &mut Chunks) -> Result<()> {
+    async fn emit_descriptions(
+        &self,
+        connection: &mut Connection,
+        tables: &[SourceTable],
+        offset: &mut Offset,
+        chunks: &mut Chunks,
+    ) -> Result<()> {
         let Offset { tables: progress, stale, .. } = &mut *offset;
         stale.retain(|name| !progress.iter().any(|table| table.name == *name && table.is_copied));
-        for (table, progress) in tables.iter().zip(&offset.tables) {
+        let mut shapes = Vec::new();
+        if self.options.describe && self.options.gaps == OnGap::Copy {
+            shapes = shapes::find(connection, tables, offset, &self.options).await?;
+        }
+        for (at, (table, progress)) in tables.iter().zip(&offset.tables).enumerate() {
+            // The stream will have such a table copied again. Its user may have dropped a copy that did not fit any more.
+            let is_altered =
+                matches!(shapes.get(at), Some(Some((_, Some(Reshaped::Altered(_) | Reshaped::Revalued(_))))));
             let begins = !progress.is_copied && progress.ranges.is_empty();
             let truncates = begins && (self.options.truncate_first || offset.stale.contains(&progress.name));
             let events = Events::new(&self.options.url.database, &progress.name, Vec::new(), Vec::new());
             if let Some(description) = table.description.clone() {
-                chunks.push_description(&events, &Description { first: begins && !truncates, ..description })?;
+                let continues = description.continues && !begins && !is_altered;
+                chunks.push_description(
+                    &events,
+                    &Description { first: begins && !truncates, continues, ..description },
+                )?;
             }
             if truncates {
                 let lsn = offset.log.as_ref().map(|log| log.lsn).unwrap_or_default();
@@ -335,7 +361,26 @@ impl Reading {
                 describer.describe(connection, table, &table.declared(), &self.options).await?;
         }
         offset.tables = tables.iter().map(|table| self.progress(table, offset)).collect::<Result<_>>()?;
+        if offset.log.is_some() && self.options.gaps == OnGap::Copy {
+            self.forget_reordered(&tables, offset);
+        }
         Ok(tables)
+    }
+
+    /// Has the tables copied from their start whose interrupted snapshot had another order.
+    fn forget_reordered(&self, tables: &[SourceTable], offset: &mut Offset) {
+        for (at, table) in tables.iter().enumerate() {
+            let progress = &mut offset.tables[at];
+            if progress.order != table.order_hash() && progress.ranges.iter().any(|range| range.last.is_some()) {
+                let name = &table.table.name;
+                self.context
+                    .log
+                    .warn(&format!("{name} was altered while its snapshot was interrupted. It is copied again"));
+                progress.is_copied = false;
+                progress.ranges.clear();
+                offset.note_stale(name);
+            }
+        }
     }
 
     fn progress(&self, read: &SourceTable, offset: &Offset) -> Result<Progress> {

@@ -4,6 +4,8 @@
 //! This runs before the rest of a table is copied, and changes nothing for an operator that has never seen such a row: a whole
 //! old row is created and then deleted, and a key alone serves only operators that go by keys.
 
+use millrace_connector_api::TaskLog;
+
 use super::chunks::Chunks;
 use super::events::{Events, Operation, Origin};
 use super::offset::{Lsn, Offset};
@@ -18,6 +20,7 @@ use crate::error::{Error, Result};
 
 pub struct Retracting<'a> {
     pub options: &'a Options,
+    pub log: &'a dyn TaskLog,
     pub session: Session,
     pub tables: &'a [SourceTable],
     /// It does not move, so another attempt does all of this again.
@@ -28,11 +31,19 @@ pub struct Retracting<'a> {
 impl Retracting<'_> {
     /// Reads the changes before a place.
     pub async fn run(mut self, mut input: Input, status: &Status, end: Lsn) -> Result<()> {
-        if self.options.gaps == OnGap::Copy {
-            // No checkpoint may know how these were stored, so a gap would go unnoticed.
-            for table in self.offset.tables.iter().filter(|table| !table.is_copied && table.ranges.is_empty()) {
+        // No checkpoint may know how these were stored, so a gap would go unnoticed.
+        let unknown =
+            self.tables.iter().zip(&self.offset.tables).filter(|(_, it)| !it.is_copied && it.ranges.is_empty());
+        for (SourceTable { table, .. }, _) in unknown {
+            if self.options.gaps == OnGap::Copy {
                 let events = Events::new(&self.options.url.database, &table.name, Vec::new(), Vec::new());
                 self.chunks.push(&events, Operation::Truncate, (None, None), Origin::of_snapshot(end))?;
+            } else if self.options.gaps == OnGap::Fail && table.kind == 'p' {
+                self.log.warn(&format!(
+                    "the snapshot of {} begins again. If a partition was dropped or emptied since the job's start, a sink may \
+                     still have its rows: gaps = \"copy\" rules that out",
+                    table.name
+                ));
             }
         }
         let mut relations = Relations::new(self.options, self.tables);

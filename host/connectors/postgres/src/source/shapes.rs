@@ -10,18 +10,20 @@ use crate::error::Result;
 /// its new columns. A longer text or more digits change no value. It takes no locks.
 const SHAPES: &str = "\
     WITH RECURSIVE known AS (SELECT * FROM unnest($1::oid[], $2::int2[], $3::oid[]) WITH ORDINALITY AS k(root, last, label, position)), \
-    columns AS (SELECT root, attnum, attname, atttypid, attnum > last AS is_new, atthasmissing OR atthasdef OR attnotnull AS is_filled, \
-        concat_ws(' ', attnum, attname, CASE WHEN typcategory <> 'S' THEN atttypid || ' ' || (atttypmod < 0) END, \
+    parts(root, attnum, oid) AS (SELECT root, attnum, atttypid FROM known JOIN pg_attribute ON attrelid = root AND atttypid >= 16384 \
+        UNION SELECT root, p.attnum, within FROM parts p JOIN pg_type USING (oid), LATERAL (SELECT greatest(typbasetype, typelem) \
+            UNION SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid) w(within) WHERE within >= 16384), \
+    composites AS (SELECT root, p.attnum, string_agg(a.attnum || ' ' || atttypid, ' ' ORDER BY attrelid, a.attnum) AS attributes \
+        FROM parts p JOIN pg_type USING (oid) JOIN pg_attribute a ON attrelid = typrelid AND a.attnum > 0 GROUP BY 1, 2), \
+    columns AS (SELECT root, attnum, attname, attnum > last AS is_new, atthasmissing OR atthasdef OR attnotnull AS is_filled, \
+        concat_ws(' ', attnum, attname, CASE WHEN typcategory <> 'S' THEN atttypid || ' ' || (atttypmod < 0) END, attributes, \
             EXISTS (SELECT FROM pg_index WHERE indrelid = root AND indisprimary AND attnum = ANY (indkey))) AS text \
-        FROM known JOIN pg_attribute ON attrelid = root AND attnum > 0 AND NOT attisdropped JOIN pg_type t ON t.oid = atttypid), \
-    types(root, oid) AS (SELECT root, atttypid FROM columns UNION \
-        SELECT root, greatest(typbasetype, typelem) FROM types JOIN pg_type USING (oid) WHERE oid >= 16384), \
+        FROM known JOIN pg_attribute ON attrelid = root AND attnum > 0 AND NOT attisdropped JOIN pg_type t ON t.oid = atttypid \
+        LEFT JOIN composites USING (root, attnum)), \
+    types AS (SELECT root, oid, bool_or(attnum <= last) AS is_old FROM parts JOIN known USING (root) GROUP BY 1, 2), \
     labels AS (SELECT root, max(e.oid) AS last, hashtext(string_agg(e.oid || enumlabel, ' ' ORDER BY e.oid)) AS whole, \
-        hashtext(string_agg(e.oid || enumlabel, ' ' ORDER BY e.oid) FILTER (WHERE e.oid <= label AND EXISTS ( \
-            SELECT FROM old_types o WHERE (o.root, o.oid) = (types.root, types.oid)))) AS old \
+        hashtext(string_agg(e.oid || enumlabel, ' ' ORDER BY e.oid) FILTER (WHERE e.oid <= label AND is_old)) AS old \
         FROM types JOIN known USING (root) JOIN pg_enum e ON enumtypid = types.oid GROUP BY root), \
-    old_types(root, oid) AS (SELECT root, atttypid FROM columns WHERE NOT is_new UNION \
-        SELECT root, greatest(typbasetype, typelem) FROM old_types JOIN pg_type USING (oid) WHERE oid >= 16384), \
     shapes AS (SELECT root, hashtext(string_agg(text, ',' ORDER BY attnum)) AS whole, \
         hashtext(string_agg(text, ',' ORDER BY attnum) FILTER (WHERE NOT is_new)) AS old, \
         hashtext(string_agg(attname, ',' ORDER BY attname)) AS names, json_agg(attname) FILTER (WHERE is_new) AS added, \
@@ -54,7 +56,8 @@ pub async fn find(
     };
     let known = |at: usize| offset.tables[at].shape.unwrap_or_default();
     let oids = array(&|at| tables[at].table.oid.into());
-    let (columns, labels) = (array(&|at| known(at).last_column.into()), array(&|at| known(at).last_label.into()));
+    let columns = array(&|at| known(at).last_column.into());
+    let labels = array(&|at| known(at).last_label.into());
     let rows = connection.query(SHAPES, &[&oids, &columns, &labels]).await?;
     let found = rows.iter().zip(tables).zip(&offset.tables).map(|((row, table), progress)| {
         let Some(last_column) = row.optional(0)? else { return Ok(None) };
@@ -78,9 +81,9 @@ pub async fn find(
         };
         let change = match added.iter().find(is_replaced) {
             Some(name) => Some(Reshaped::Revalued(format!("its column {name:?} was dropped and added again"))),
-            None if is_altered => {
-                Some(Reshaped::Altered("a column was dropped, renamed or converted, or its key was changed"))
-            }
+            None if is_altered => Some(Reshaped::Altered(
+                "a column was dropped, renamed or converted, or its key or a composite type was changed",
+            )),
             None if before.labels != row.get::<i32>(6)? => {
                 Some(Reshaped::Revalued("a value of an enum was renamed".to_owned()))
             }

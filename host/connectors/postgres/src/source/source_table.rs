@@ -19,7 +19,9 @@ pub type Declared<'a> = (&'a str, u32, i32);
 
 /// Finds tables, and checks that their rows can be read.
 pub async fn find(connection: &mut Connection, names: &[String], options: &Options) -> Result<Vec<Table>> {
-    let (mut tables, mut found, kinds) = (Vec::new(), BTreeSet::new(), &mut Kinds::default());
+    let mut tables = Vec::new();
+    let mut found = BTreeSet::new();
+    let kinds = &mut Kinds::default();
     for name in names {
         let table = Table::find(connection, kinds, name).await?;
         if options.snapshot != SnapshotMode::Never {

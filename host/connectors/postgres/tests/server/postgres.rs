@@ -1,6 +1,7 @@
 //! The tests, in a module whose name selects them all.
 
 mod access;
+mod bulk;
 mod changes;
 mod drivers;
 mod gaps;

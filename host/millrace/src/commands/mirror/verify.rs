@@ -59,8 +59,8 @@ impl Reader {
         let names = columns.iter().map(|column| &column.name);
         let of_key: Vec<&String> = if key.is_empty() { names.clone().collect() } else { key.iter().collect() };
         let key = of_key.iter().map(|name| format!("{name} = {}", value(name))).collect::<Vec<_>>().join(", ");
-        let (range, hash) =
-            (self.hasher.hash_one(&key) % RANGES, self.hasher.hash_one(names.map(value).collect::<Vec<_>>()));
+        let range = self.hasher.hash_one(&key) % RANGES;
+        let hash = self.hasher.hash_one(names.map(value).collect::<Vec<_>>());
         let of_key = self.chosen.contains(&range).then(|| self.rows.keys.entry(key).or_default());
         for (count, sum) in [self.rows.ranges.entry(range).or_default()].into_iter().chain(of_key) {
             *count += 1;
@@ -81,7 +81,8 @@ async fn read_source(options: &Value, mut each: impl FnMut(Event<'_>) -> bool) -
         millrace_catalog::source(&NativeConnector { connector: "postgres".to_owned(), options: options.to_string() })?;
     source.probe(&Reach::unrestricted()).await?;
     let mut reader = source.reader(SourceContext::alone(Reach::unrestricted(), Arc::new(Silent)))?;
-    let (arrived, mut offset) = (reader.arrived().context("the source cannot wake its reader")?, Vec::new());
+    let arrived = reader.arrived().context("the source cannot wake its reader")?;
+    let mut offset = Vec::new();
     loop {
         let mut out = BatchBuilder::new(BatchFlags::default());
         let polled = reader.poll(&[], &offset, &mut out, POLL_BYTES).await?;
@@ -126,7 +127,9 @@ impl Sides {
             chosen: chosen.clone(),
             rows: Rows::default(),
         };
-        let (mut original, copy, mut options) = (reader(), Arc::new(Mutex::new(reader())), self.source.clone());
+        let mut original = reader();
+        let copy = Arc::new(Mutex::new(reader()));
+        let mut options = self.source.clone();
         let quoted = [&source.schema, &source.table].map(|name| format!("\"{}\"", name.replace('"', "\"\"")));
         (options["tables"], options["include"], options["exclude"]) = (json!([quoted.join(".")]), json!([]), json!([]));
         read_source(&options, |event| {
@@ -203,7 +206,8 @@ pub(super) async fn run(options: &Mirror, plan: &Plan) -> Result<()> {
     let mut source = plan.source.clone();
     (source["snapshot"], source["truncate-first"]) = (json!("initial-only"), json!(false));
     let sides = Sides { source, sink: millrace_catalog::sink(&plan.sink())?, hasher: RandomState::new() };
-    let (progress, tables) = (Progress::new(options.cluster.json), sides.tables().await?);
+    let progress = Progress::new(options.cluster.json);
+    let tables = sides.tables().await?;
     let name = |table: &Table| format!("{}.{}", table.source.schema, table.source.table);
     let mut findings = Vec::new();
     for table in &tables {

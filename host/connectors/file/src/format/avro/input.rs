@@ -23,7 +23,8 @@ const CHUNK_BYTES: usize = 256 * 1024;
 
 /// Returns all values of a file that is in memory.
 pub fn read_all(path: &str, content: Bytes) -> Result<Vec<Value>, ConnectorError> {
-    let (path, bytes) = (path.to_owned(), content.len() as u64);
+    let path = path.to_owned();
+    let bytes = content.len() as u64;
     let piece = Piece { input: Arc::new(content), path, bytes, range: 0..bytes };
     let mut rows = AvroRows::open(&piece, Wanted::default(), None)?;
     let (mut values, mut json_bytes) = (Vec::new(), 0);

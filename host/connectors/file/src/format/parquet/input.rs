@@ -14,6 +14,7 @@ use millrace_wire::BatchBuilder;
 use parquet::file::metadata::{ParquetMetaData, RowGroupMetaData};
 
 use super::bounds::bounds;
+use super::field_ids::{MappedField, StoredNames};
 use super::footer::{self, Fault};
 use super::group::Group;
 use super::pages::place_of;
@@ -45,22 +46,18 @@ impl ParquetRows {
         Self::with_metadata(piece, metadata, wanted, resumed)
     }
 
-    /// Opens a file of a table, to read the columns that have the ids of these fields. A file without ids goes by names.
-    /// Also returns the fields that the file lacks, which are null.
-    pub fn by_ids(piece: Piece, fields: &[Field]) -> Result<(Self, Vec<String>), ConnectorError> {
+    /// Opens a file of a table, to read the columns that have the ids of these fields. Also returns the fields that the file
+    /// lacks, which are null.
+    pub fn by_ids(
+        piece: Piece,
+        fields: &[Field],
+        mapping: &[MappedField],
+    ) -> Result<(Self, Vec<String>), ConnectorError> {
         let metadata = guarded(|| footer::read(&piece)).map_err(|fault| piece.unreadable("Parquet", fault))?;
-        let stored = metadata.file_metadata().schema().get_fields();
-        let has_ids = stored.iter().any(|column| column.get_basic_info().has_id());
-        let mut lacking = Vec::new();
-        let renamed = fields.iter().map(|Field { name, of, .. }| {
-            let found = stored.iter().map(|column| column.get_basic_info()).find(|column| match has_ids {
-                true => column.has_id() && Some(column.id()) == of.id,
-                false => column.name() == name,
-            });
-            lacking.extend(found.is_none().then(|| name.clone()));
-            (found.map_or_else(|| format!("\0{name}"), |column| column.name().to_owned()), of.kind.clone().nullable())
-        });
-        let schema = RowType::new(renamed).map_err(|reason| piece.misfit(reason))?;
+        let names =
+            StoredNames::new(metadata.file_metadata().schema(), mapping).map_err(|reason| piece.misfit(reason))?;
+        let lacking = fields.iter().filter(|field| names.of(field).is_none()).map(|field| field.name.clone()).collect();
+        let schema = names.rename(fields).map_err(|reason| piece.misfit(reason))?;
         let wanted = Wanted { schema: Some(Arc::new(schema)), ..Wanted::default() };
         Ok((Self::with_metadata(piece, metadata, wanted, None)?, lacking))
     }

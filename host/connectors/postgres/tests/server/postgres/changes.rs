@@ -183,6 +183,23 @@ async fn what_the_server_sends_of_generated_columns_new_partitions_and_row_filte
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn real_values_that_equal_a_placeholder_are_copied() -> Result<()> {
+    let create = "CREATE TABLE t (k int PRIMARY KEY, v text, b bytea, a text[], n int[]); CREATE TABLE copy (LIKE t INCLUDING ALL);
+        CREATE VIEW odd (v, b, a, n) AS SELECT v, v::bytea, ARRAY[v], ARRAY(SELECT ascii(string_to_table(v, NULL)))
+            FROM (VALUES ('__debezium_unavailable_value')) it (v)";
+    let (server, mut psql) =
+        server(&[], &format!("{create}; INSERT INTO t SELECT 1, * FROM odd; INSERT INTO t VALUES (2)"))?;
+    let mut reading = Reading::start(on(&server, json!({ "tables": ["t"] })))?;
+    let mut events = reading.texts(2).await?;
+    psql.run("UPDATE t SET (v, b, a, n) = (TABLE odd) WHERE k = 2")?;
+    events.extend(reading.texts(1).await?);
+    let options = on(&server, json!({ "table": "copy", "format": "debezium-json" }));
+    Writing::open(&options, &[]).await?.commit(events).await?;
+    assert_eq!(psql.run("TABLE copy ORDER BY k")?, psql.run("TABLE t ORDER BY k")?);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_swapped_table_and_a_narrowed_publication_stop_the_job_for_good() -> Result<()> {
     let (server, mut psql) = server(
         &[],

@@ -1,5 +1,6 @@
 //! Calls the connectors as a task does.
 
+use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -19,6 +20,14 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout_at};
 
 pub const PATIENCE: Duration = Duration::from_secs(90);
+
+/// Returns `MILLRACE_SEED` or a random number, and prints it.
+pub fn first_seed() -> u64 {
+    let given = std::env::var("MILLRACE_SEED").ok().map(|seed| seed.parse().unwrap());
+    let seed = given.unwrap_or_else(|| RandomState::new().hash_one(0) % 1_000_000_000);
+    eprintln!("MILLRACE_SEED={seed}");
+    seed
+}
 
 /// Starts a server, and runs statements on it.
 pub fn server(settings: &[&str], sql: &str) -> Result<(PostgresServer, Psql)> {

@@ -1,8 +1,6 @@
 //! A database's owner changes tables in ways that send no rows, while a mirror fails at random places. `MILLRACE_SEED=N` repeats
 //! the plan.
 
-use std::hash::{BuildHasher, RandomState};
-
 use anyhow::{Result, ensure};
 use bytes::Bytes;
 use millrace_test_servers::{PostgresServer, Psql};
@@ -12,7 +10,7 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::drivers::{PATIENCE, Reading, Writing, error, on, server, until};
+use super::drivers::{PATIENCE, Reading, Writing, error, first_seed, on, server, until};
 
 /// `@` is the name of a case's table. Only a wide one has a table for large values.
 const PLAIN: &str =
@@ -21,6 +19,8 @@ const WIDE: &str =
     "CREATE TABLE @ (k int PRIMARY KEY, v int, t text); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
 const LABELLED: &str = "CREATE TYPE @_label AS ENUM ('a'); CREATE TABLE @ (k int PRIMARY KEY, v int, t @_label);
     INSERT INTO @ SELECT k, k, 'a' FROM generate_series(1, 30) k";
+const COMPOSED: &str = "CREATE TYPE @_label AS ENUM ('a'); CREATE TYPE @_pair AS (n int, label @_label);
+    CREATE TABLE @ (k int PRIMARY KEY, v int, t @_pair); INSERT INTO @ SELECT k, k, '(1,a)' FROM generate_series(1, 30) k";
 const PARTED: &str = "CREATE TABLE @ (k int PRIMARY KEY, v int) PARTITION BY RANGE (k);
     CREATE TABLE @_a PARTITION OF @ FOR VALUES FROM (0) TO (20); CREATE TABLE @_b PARTITION OF @ FOR VALUES FROM (20) TO (100);
     CREATE TABLE @_empty PARTITION OF @ FOR VALUES FROM (100) TO (200); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
@@ -37,6 +37,14 @@ const CASES: &[(&str, &[&str], bool)] = &[
     (WIDE, &["BEGIN", BULK_LOAD, "COMMIT", "VACUUM FULL @"], true),
     (PLAIN, &["BEGIN; TRUNCATE @", BULK_LOAD, "INSERT INTO @ VALUES (51, 1); COMMIT"], true),
     (PLAIN, &["BEGIN; ALTER TABLE @ SET UNLOGGED; DELETE FROM @; ALTER TABLE @ SET LOGGED; COMMIT"], true),
+    (
+        PLAIN,
+        &[
+            "TRUNCATE @; INSERT INTO @ VALUES (1, 1); BEGIN; ALTER TABLE @ SET UNLOGGED; UPDATE @ SET v = 2; ALTER TABLE @ SET LOGGED; COMMIT",
+        ],
+        true,
+    ),
+    (PLAIN, &["BEGIN; TRUNCATE @; INSERT INTO @ VALUES (1, 7); COMMIT"], false),
     (WIDE, &["ALTER TABLE @ ALTER v TYPE int USING v * 2"], true),
     (PARTED, &["ALTER TABLE @ ALTER v TYPE int USING v * 2"], true),
     (PARTED, &["TRUNCATE @_a"], true),
@@ -85,6 +93,9 @@ const CASES: &[(&str, &[&str], bool)] = &[
     (PARTED, &["ALTER TABLE @ DROP v, ADD v int DEFAULT 3"], true),
     (PLAIN, &["ALTER TABLE @ ADD t text DEFAULT 'a'; ALTER TABLE @ ALTER t DROP DEFAULT"], true),
     (LABELLED, &["ALTER TYPE @_label RENAME VALUE 'a' TO 'b'"], true),
+    (COMPOSED, &["ALTER TYPE @_label RENAME VALUE 'a' TO 'b'"], true),
+    (COMPOSED, &["ALTER TYPE @_pair DROP ATTRIBUTE n"], true),
+    (COMPOSED, &["ALTER TYPE @_pair RENAME ATTRIBUTE n TO m"], false),
     (LABELLED, &["ALTER TYPE @_label ADD VALUE 'b' BEFORE 'a'"], false),
     (PLAIN, &["ALTER TABLE @ ADD t varchar(3)", "ALTER TABLE @ ALTER t TYPE text"], false),
     (PARTED, &["DELETE FROM @ WHERE k < 20", "DROP TABLE @_a"], false),
@@ -154,9 +165,9 @@ async fn start(
 ) -> Result<([Psql; 2], Mirror, Vec<String>)> {
     let from = format!("from_{seed}");
     let to = format!("to_{seed}");
-    server
-        .psql("postgres")?
-        .run(&format!("CREATE DATABASE {from}; CREATE DATABASE {to}; CREATE USER {from} REPLICATION"))?;
+    server.psql("postgres")?.run(&format!(
+        "CREATE DATABASE {from}; CREATE DATABASE {to}; CREATE USER {from} REPLICATION; CREATE USER {to}"
+    ))?;
     let [mut source, mut copy] = [server.psql(&from)?, server.psql(&to)?];
     let mut names: Vec<_> = (0..tables.len()).map(|number| format!("t{number}")).collect();
     for (name, table) in names.iter().zip(tables) {
@@ -166,14 +177,17 @@ async fn start(
     names.push("last".to_owned());
     source.run(&format!("{SETUP}; GRANT SELECT ON {} TO {from}", names.join(", ")))?;
     copy.run("CREATE TABLE last (k int PRIMARY KEY, v int)")?;
-    // This user has only the rights that the manual lists.
-    let url = server.url(&from).replace("://test@", &format!("://{from}@"));
+    copy.run(&format!("GRANT SELECT, INSERT, UPDATE, DELETE ON {} TO {to}", names.join(", ")))?;
+    copy.run(&format!("GRANT CREATE ON SCHEMA public TO {to}"))?;
+    // These users have only the rights that the manual lists.
+    let login = |name: &str| server.url(name).replace("://test@", &format!("://{name}@"));
+    let url = login(&from);
     ensure!(url != server.url(&from));
     let mut reading =
         Reading::start(json!({ "url": url, "tables": names, "publication": "everything", "gaps": "copy" }))?;
     reading.context.has_at_least_once_sink = guarantee == "at-least-once";
     reading.restore(&[])?;
-    let sink = json!({ "url": server.url(&to), "format": "debezium-json", "guarantee": guarantee });
+    let sink = json!({ "url": login(&to), "format": "debezium-json", "guarantee": guarantee });
     let mirror = Mirror { reading, writing: Writing::open(&sink, &[]).await?, sink, checkpoint: Default::default() };
     Ok(([source, copy], mirror, names))
 }
@@ -263,9 +277,7 @@ async fn round(server: &PostgresServer, seed: u64) -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_mirror_ends_equal_with_both_guarantees_whatever_the_owner_does_between_failures() -> Result<()> {
     let server = PostgresServer::start(&[])?;
-    let first = std::env::var("MILLRACE_SEED")
-        .map_or(Ok(RandomState::new().hash_one(0) % 1_000_000_000), |seed| seed.parse())?;
-    for seed in (first..).take(if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 40 } else { 2 }) {
+    for seed in (first_seed()..).take(if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 40 } else { 2 }) {
         round(&server, seed).await.map_err(|error| error.context(format!("MILLRACE_SEED={seed}")))?;
     }
     Ok(())
@@ -290,14 +302,78 @@ async fn a_gap_stops_each_attempt_and_so_does_a_publication_that_is_younger_than
     }
     drop(reading);
 
-    psql.run("CREATE TABLE u (k int PRIMARY KEY); CREATE PUBLICATION p; SELECT FROM pg_create_logical_replication_slot('old', 'pgoutput')")?;
-    psql.run("INSERT INTO u VALUES (1); ALTER PUBLICATION p ADD TABLE u")?;
-    for (publication, expected) in
-        [(json!("p"), "from before it was published"), (Value::Null, "publication \"millrace_")]
-    {
-        let options = json!({ "tables": ["u"], "slot": "old", "snapshot": "never", "publication": publication });
+    for table in ["filled", "thinned", "emptied"] {
+        psql.run(&PLAIN.replace('@', table))?;
+    }
+    psql.run("CREATE PUBLICATION p; SELECT FROM pg_create_logical_replication_slot('old', 'pgoutput')")?;
+    psql.run("INSERT INTO filled VALUES (0); DELETE FROM thinned WHERE k = 1; TRUNCATE emptied")?;
+    psql.run("SELECT pg_stat_force_next_flush(); ALTER PUBLICATION p ADD TABLE filled, thinned, emptied")?;
+    let published_late = "from before it was published";
+    for (table, publication, expected) in [
+        ("filled", json!("p"), published_late),
+        ("thinned", json!("p"), published_late),
+        ("emptied", json!("p"), published_late),
+        ("filled", Value::Null, "publication \"millrace_"),
+    ] {
+        let options = json!({ "tables": [table], "slot": "old", "snapshot": "never", "publication": publication });
         let failure = error(Reading::start(on(&server, options))?.events(1).await);
         assert!(failure.contains(expected), "{failure}");
     }
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_snapshot_gives_way_to_a_migration_and_begins_again_after_one() -> Result<()> {
+    let create =
+        "CREATE TABLE heap (v int); CREATE TABLE other (k int PRIMARY KEY); ALTER TABLE heap REPLICA IDENTITY FULL;
+        INSERT INTO heap SELECT generate_series(1, 3000); CREATE TABLE copy (v int, w int)";
+    let (server, mut psql) = server(&[], create)?;
+    // The migration takes its locks in the other order.
+    let mut owner = server.psql("postgres")?;
+    owner.run("BEGIN; LOCK other")?;
+    let mut reading = Reading::start(on(&server, json!({ "tables": ["heap", "other"], "snapshot": "initial-only" })))?;
+    let migration = async {
+        let waits = "SELECT count(*) > 0 FROM pg_locks WHERE relation = 'other'::regclass AND NOT granted";
+        until(&mut psql, waits, async || Ok(())).await?;
+        owner.run("LOCK heap NOWAIT; COMMIT")
+    };
+    assert_eq!(tokio::try_join!(reading.texts(3000), migration)?.0.len(), 3000);
+
+    let mut reading = Reading::start(on(&server, json!({ "tables": ["heap"], "gaps": "copy" })))?;
+    let mut events = reading.texts(1).await?;
+    assert!(events.len() < 3000);
+    let offset = reading.checkpoint();
+    reading.restore(&offset)?;
+    psql.run("ALTER TABLE heap ADD w int")?;
+    events.extend(reading.texts(3001).await?);
+    let options = on(&server, json!({ "table": "copy", "format": "debezium-json" }));
+    Writing::open(&options, &[]).await?.commit(events).await?;
+    assert_eq!(psql.run("SELECT count(*), count(DISTINCT v) FROM copy")?, "3000|3000");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_copy_that_was_dropped_is_created_again_only_for_a_new_snapshot() -> Result<()> {
+    let (server, mut psql) = server(&[], &PLAIN.replace('@', "t"))?;
+    psql.run("CREATE DATABASE other")?;
+    let mut copy = server.psql("other")?;
+    let sink = json!({ "url": server.url("other"), "format": "debezium-json", "evolve": true });
+    let mut reading = Reading::start(on(&server, json!({ "tables": ["t"], "describe": true, "gaps": "copy" })))?;
+    Writing::open(&sink, &[]).await?.commit(reading.texts(31).await?).await?;
+    let offset = reading.checkpoint();
+    copy.run("DROP TABLE t")?;
+    reading.restore(&offset)?;
+    assert!(
+        error(Writing::open(&sink, &[]).await?.write(reading.texts(1).await?).await).contains("has sent rows before")
+    );
+
+    reading.restore(&offset)?;
+    psql.run("ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (v)")?;
+    let mut writing = Writing::open(&sink, &[]).await?;
+    writing.commit(reading.texts(1).await?).await?;
+    let meanwhile = async || {
+        psql.run("SELECT pg_logical_emit_message(true, '', '')")?;
+        writing.commit(reading.next_texts().await?).await.map(drop)
+    };
+    until(&mut copy, "SELECT count(*) = 30 FROM t", meanwhile).await
 }

@@ -1,7 +1,6 @@
 //! Random transactions while the source and the sink fail at random places. `MILLRACE_SEED=N` repeats the plan.
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, RandomState};
 
 use anyhow::{Result, ensure};
 use bytes::Bytes;
@@ -10,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use super::drivers::{Reading, Writing, until};
+use super::drivers::{Reading, Writing, first_seed, until};
 
 const ROWS: u32 = 60;
 
@@ -191,8 +190,7 @@ async fn round(server: &PostgresServer, admin: &mut Psql, seed: u64) -> Result<u
 async fn each_change_arrives_once_however_the_snapshot_and_the_stream_are_interrupted() -> Result<()> {
     let server = PostgresServer::start(&[])?;
     let mut admin = server.psql("postgres")?;
-    let random = RandomState::new().hash_one(0) % 1_000_000_000;
-    let first = std::env::var("MILLRACE_SEED").map_or(Ok(random), |seed| seed.parse())?;
+    let first = first_seed();
     let rounds = if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 100 } else { 3 };
     let mut resumed = 0;
     for seed in first.. {

@@ -45,6 +45,8 @@ async fn rows_appear_once_when_their_checkpoint_is_committed_by_whichever_attemp
     let idle = second.prepare().await?;
     psql.run("UPDATE millrace_sink_writers SET committed = 0")?;
     assert!(error(Writing::open(&options, &idle).await).contains("a failover has undone it"));
+    let forgetful = on(&server, json!({ "format": "debezium-json", "evolve": true, "guarantee": "at-least-once" }));
+    assert!(error(Writing::open(&forgetful, &[]).await).contains("\"evolve\" needs guarantee"));
 
     // A connection that was closed while it rested is replaced.
     let mut third = Writing::open(&options, &[]).await?;
