@@ -221,8 +221,11 @@ def test_the_sink_upserts_into_a_table_of_spark(
     spark.sql("CREATE NAMESPACE IF NOT EXISTS lake.made")
     spark.sql(f"""
         CREATE TABLE lake.{name} (id BIGINT NOT NULL, region STRING, amount INT, note STRING) USING iceberg
-        PARTITIONED BY (region, bucket(2, id)) TBLPROPERTIES ({", ".join(f"'{key}' = '{it}'" for key, it in properties.items())})
+        TBLPROPERTIES ({", ".join(f"'{key}' = '{it}'" for key, it in properties.items())})
     """)
+    # The catalog of SeaweedFS refuses Spark's request for a table with these partitions.
+    for field in ["region", "bucket(2, id)"]:
+        spark.sql(f"ALTER TABLE lake.{name} ADD PARTITION FIELD {field}")
     # A table of PostgreSQL gets the changes of both writers. The sink's go there from `feed`, and through the job to Iceberg.
     shape = "(id bigint PRIMARY KEY, region text, amount int, note text)"
     postgres.run(

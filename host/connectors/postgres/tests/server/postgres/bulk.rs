@@ -25,7 +25,8 @@ const SAMPLES: [(&str, &[&str]); 11] = [
 
 fn damaged(random: &mut StdRng, text: &str) -> String {
     let mut bytes = text.as_bytes().to_vec();
-    let (at, other) = (random.random_range(0..bytes.len()), *b"0123456789999-+.:eTZ ".choose(random).unwrap());
+    let at = random.random_range(0..bytes.len());
+    let other = *b"0123456789999-+.:eTZ ".choose(random).unwrap();
     match random.random_range(0..5) {
         0 => bytes.insert(at, other),
         1 => drop(bytes.remove(at)),
@@ -75,7 +76,8 @@ async fn no_checkpoint_has_a_value_that_the_server_cannot_parse() -> Result<()> 
 fn random_row(random: &mut StdRng, key: u32) -> Value {
     let pieces = ["\\", "\t", "\n", "\r", "\\N", "\\.", "é", "\"", " ", "\u{8}", "a"];
     let mut text = || (0..random.random_range(0..4)).map(|_| *pieces.choose(random).unwrap()).collect::<String>();
-    let (first, item) = (text(), text());
+    let first = text();
+    let item = text();
     json!({ "k": key, "s": random.random_bool(0.9).then_some(first), "a": [item, null], "b": "AFz/", "i": "1:30" })
 }
 
