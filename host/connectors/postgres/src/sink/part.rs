@@ -64,7 +64,7 @@ pub struct NewChange<'a> {
 /// Encodes each change at once, while its values still lie in the record.
 #[derive(Default)]
 pub struct PartBuilder {
-    statements: Vec<Statement>,
+    pub statements: Vec<Statement>,
     encoded: Vec<u8>,
     /// The statement and the bytes of each change; `None` where an upsert was replaced.
     changes: Vec<Option<(usize, Range<usize>)>>,

@@ -150,8 +150,11 @@ impl Writer {
             return Ok(());
         }
         let needs_check = self.builder.needs_check;
+        let statements = self.builder.statements.clone();
         let encoded = std::mem::take(&mut self.builder).finish()?;
-        let part = Part::decode(&encoded)?;
+        // Changes that are only stored need not be decoded.
+        let is_read = needs_check || self.staging.is_none();
+        let part = if is_read { Part::decode(&encoded)? } else { Part { statements, changes: Vec::new() } };
         let Some(staging) = &self.staging else {
             self.run(&Transaction::Part(&part)).await?;
             self.stored += 1;

@@ -116,6 +116,9 @@ impl SourceReader for Reader {
         let status = match running.chunks.try_recv() {
             Ok(chunk) => {
                 let Chunk { rows, offset, is_last, is_within_transaction } = chunk?;
+                // The room in the channel has woken the reading task, which Tokio would run only on this thread, after the
+                // operators. A newer task takes that place, so another thread can read ahead meanwhile.
+                tokio::spawn(async {});
                 out.append(&rows);
                 running.offset = offset;
                 running.is_within_transaction = is_within_transaction;
