@@ -96,6 +96,10 @@ impl Pipeline {
 }
 
 fn escape(text: &str, out: &mut Vec<u8>) {
+    // Without an early exit, the compiler vectorizes this.
+    if !text.bytes().fold(false, |found, byte| found | (byte < b' ') | (byte == b'\\')) {
+        return out.extend_from_slice(text.as_bytes());
+    }
     for byte in text.bytes() {
         match byte {
             b'\\' => out.extend_from_slice(b"\\\\"),

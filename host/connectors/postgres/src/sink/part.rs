@@ -1,8 +1,9 @@
 //! A part: changes that are stored and applied together.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
+use hashbrown::HashMap;
 use millrace_connector_api::ConnectorError;
 use serde::{Deserialize, Serialize};
 

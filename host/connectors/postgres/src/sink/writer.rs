@@ -195,8 +195,9 @@ impl Writer {
         if record.is_update {
             self.updates_end = self.updates_end.max(self.stored + 1);
         }
-        let is_used = self.targets.get(&name).is_some_and(|target| self.builder.has_table(target.table.oid));
-        if let Some(target) = self.targets.get(&name)
+        let known = self.targets.get(&name);
+        let is_used = known.is_some_and(|target| self.builder.has_table(target.table.oid));
+        if let Some(target) = known
             && (is_used || target.described.elapsed() < TARGET_AGE_MAX)
         {
             match record.changes(target, self.options.format) {
