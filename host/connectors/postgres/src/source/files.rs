@@ -144,7 +144,8 @@ pub async fn examine(
         evidence.is_empty = found.is(0);
         evidence.has_old_row = found.is(1);
         if before.is_truncated {
-            let query = format!("SELECT EXISTS ({rows} AND xmin = $1::xid AND cmin::text::int8 <= $2)");
+            // A delete that this snapshot does not see, or that was rolled back, has overwritten `cmin`.
+            let query = format!("SELECT EXISTS ({rows} AND xmin = $1::xid AND xmax = 0 AND cmin::text::int8 <= $2)");
             let parameters = [history.get::<String>(4)?, history.get(6)?];
             evidence.has_rewritten_row = connection.query_one(&query, &[&parameters[0], &parameters[1]]).await?.is(0);
         }

@@ -45,6 +45,7 @@ const CASES: &[(&str, &[&str], bool)] = &[
         true,
     ),
     (PLAIN, &["BEGIN; TRUNCATE @; INSERT INTO @ VALUES (1, 7); COMMIT"], false),
+    (PLAIN, &["BEGIN; TRUNCATE @; INSERT INTO @ VALUES (1, 7); COMMIT; BEGIN; DELETE FROM @; ROLLBACK"], false),
     (WIDE, &["ALTER TABLE @ ALTER v TYPE int USING v * 2"], true),
     (PARTED, &["ALTER TABLE @ ALTER v TYPE int USING v * 2"], true),
     (PARTED, &["TRUNCATE @_a"], true),
