@@ -156,6 +156,9 @@ async fn a_description_extends_its_table(lake: &mut Lake) -> Result<()> {
     let late =
         describe(&["INT"], false).replace("grown", "dropped").replace(r#""first""#, r#""continues":true,"first""#);
     refused(job.write(0, &[late]).await, "its source has sent rows before")?;
+    let columns = json!([{ "name": "gone", "type": "", "typed": "INT", "continues": true }]);
+    let late = json!({ "op": "s", "source": source, "key": [], "continues": true, "columns": columns });
+    refused(job.write(0, &[late.to_string()]).await, "lacks the column \"gone\"")?;
 
     // A key that is a float is required, but no identifier. Its source drops it.
     let describe = |types: &[&str]| describe(types, false).replace("grown", "floats");

@@ -86,9 +86,12 @@ pub struct DescribedColumn {
     pub stored: String,
     /// Its type in typed rows.
     pub typed: String,
+    /// Whether the source has sent values that it will not send again, so that a column that is added now would lack them.
+    #[serde(default)]
+    pub continues: bool,
 }
 
-/// What to do if the copy of a table that [continues](Description::continues) is missing.
+/// What to do if the copy of a table or a column that [continues](Description::continues) is missing.
 pub const COPY_AGAIN: &str =
     "run `millrace mirror` with --overwrite, or once with --exclude for this table. Another job needs a new snapshot";
 
@@ -100,6 +103,16 @@ impl DescribedColumn {
 }
 
 impl Description {
+    /// Fails if the copy of the table has lost a column with values that the source will not send again.
+    pub fn check_kept(&self, copy: &str, has_column: impl Fn(&str) -> bool) -> Result<(), String> {
+        match self.columns.iter().find(|column| column.continues && !has_column(&column.name)) {
+            Some(DescribedColumn { name, .. }) => {
+                Err(format!("{copy} lacks the column {name:?}, and its source has sent values for it before"))
+            }
+            None => Ok(()),
+        }
+    }
+
     /// Returns the columns as typed rows. Only those of the key are never null.
     pub fn row_type(&self) -> Result<RowType, String> {
         let field = |column: &DescribedColumn| {

@@ -23,13 +23,19 @@ pub struct Member {
     label: Vec<u8>,
     kind: Kind,
     declared: Option<typed::Kind>,
+    keeps_bounds: bool,
 }
 
 impl Member {
     /// With a `row_type` that has the column, its values are converted to that type.
     pub fn new(name: &str, kind: Kind, row_type: Option<&RowType>) -> Self {
         let declared = row_type.and_then(|row| row.kind_of(name)).cloned();
-        Self { label: label(name), kind, declared }
+        Self { label: label(name), kind, declared, keeps_bounds: false }
+    }
+
+    /// A list cannot say where its indexes begin. If that is not at 1, this writes the server's text of an untyped array.
+    pub fn keeping_bounds(self, keeps: bool) -> Self {
+        Self { keeps_bounds: keeps && self.declared.is_none() && matches!(self.kind, Kind::Array { .. }), ..self }
     }
 
     /// Begins the next member of the object that `out` ends in.
@@ -46,7 +52,11 @@ impl Member {
             Some(text) => {
                 let text = text.map_err(|_| Error::Protocol("a value is not UTF-8"))?;
                 let start = out.len();
-                write_value(&self.kind, self.declared.as_ref(), text, out)?;
+                if self.keeps_bounds && text.starts_with('[') {
+                    write_string(text, out);
+                } else {
+                    write_value(&self.kind, self.declared.as_ref(), text, out)?;
+                }
                 tell_from_unavailable(out, start);
             }
             None => out.extend_from_slice(b"null"),

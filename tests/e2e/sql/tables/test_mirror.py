@@ -67,6 +67,13 @@ def test_the_first_mirror_of_the_manual(sql: Sql, postgres: Postgres) -> None:
     psql(shop, "INSERT INTO stock VALUES ('ale', 1, 2)")
     both = "SELECT to_jsonb(o) -> 'f' FROM orders o; TABLE stock"
     until(lambda: psql(copy, both), psql(shop, both))
+    psql(shop, "CREATE TABLE lists (a int[] PRIMARY KEY); INSERT INTO lists VALUES ('{7}'), ('[0:0]={7}')")
+    until(lambda: psql(copy, "SELECT to_regclass('lists')"), ["lists"])
+    psql(shop, "INSERT INTO lists VALUES ('[5:5]={7}')")
+    until(lambda: psql(copy, "TABLE lists"), ["[0:0]={7}", "[5:5]={7}", "{7}"])
+    psql(copy, "UPDATE lists SET a = '[6:6]={7}' WHERE a[5] = 7")
+    with pytest.raises(RuntimeError, match=re.escape('"[5:5]={7}" is missing in the copy')):
+        run(BINARY, "mirror", "--from", shop, "--to", copy, "--table=lists", "--verify", "--wait=0s")
     run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "--remove")
     onto_itself = ["mirror", "-m", sql.address, "--from", shop, "--to", shop.replace("127.0.0.1", "localhost")]
     with pytest.raises(RuntimeError, match="to that very table"):

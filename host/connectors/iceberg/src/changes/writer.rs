@@ -115,6 +115,20 @@ impl Writer {
         Ok(table)
     }
 
+    /// Fails if the table or one of its columns has gone with values that the source will not send again.
+    fn check_kept(&mut self, name: &str, description: &Description) -> Result<(), ConnectorError> {
+        let copy = format!("the Iceberg table \"{name}\"");
+        let lost = |message| ConnectorError::Service { message, remedy: COPY_AGAIN };
+        let table = self.catalog.persist(name, |catalog| catalog.load(name))?;
+        let table = table.ok_or_else(|| lost(format!("{copy} is missing, and its source has sent rows before")))?;
+        if !self.options.evolve || self.options.schema.is_some() {
+            return Ok(());
+        }
+        let schema = table.schema(table.current_schema_id).map_err(|reason| unusable(name, reason))?;
+        let fields = || schema["fields"].as_array().into_iter().flatten();
+        description.check_kept(&copy, |column| fields().any(|field| field["name"] == column)).map_err(lost)
+    }
+
     /// Looks at a table, and writes its next rows as it is now.
     fn load(&mut self, name: &str, description: Option<&Description>, creates: bool) -> Result<(), ConnectorError> {
         let options = Arc::clone(&self.options);
@@ -122,11 +136,8 @@ impl Writer {
         let described = description.map(Description::row_type).transpose().map_err(wrong)?;
         let key = description.filter(|_| options.key.is_empty()).map_or(&options.key, |description| &description.key);
         let schema = options.schema.as_ref().or(described.as_ref());
-        if description.is_some_and(|description| description.continues)
-            && self.catalog.persist(name, |catalog| catalog.load(name))?.is_none()
-        {
-            let message = format!("the Iceberg table \"{name}\" is missing, and its source has sent rows before");
-            return Err(ConnectorError::Service { message, remedy: COPY_AGAIN });
+        if let Some(description) = description.filter(|description| description.continues) {
+            self.check_kept(name, description)?;
         }
         let wanted = Wanted { schema, key, creates, is_exact: options.schema.is_none() };
         let table = find_table(&mut self.catalog, &options, name, wanted)?;

@@ -84,6 +84,11 @@ pub async fn follow(
             "give it the same primary key; or drop it, and the sink creates it again",
         ));
     }
+    if options.evolve {
+        let has_column = |name: &str| table.columns.iter().any(|known| known.name == name);
+        let kept = description.check_kept(&table.name.to_string(), has_column);
+        kept.map_err(|message| Error::unusable(message, COPY_AGAIN))?;
+    }
     let mut actions = Vec::new();
     for column in description.columns.iter().filter(|_| options.evolve) {
         let quoted = identifier(&column.name);
@@ -187,7 +192,8 @@ pub async fn read(
 ) -> Result<()> {
     let Some(table) = find(connection, name, options).await? else { return Ok(()) };
     let columns = || table.columns.iter().filter(|column| description.columns.iter().any(|it| it.name == column.name));
-    let members: Vec<Member> = columns().map(|column| Member::new(&column.name, column.kind.clone(), None)).collect();
+    let members: Vec<Member> =
+        columns().map(|column| Member::new(&column.name, column.kind.clone(), None).keeping_bounds(true)).collect();
     let names: Vec<String> = columns().map(|column| identifier(&column.name)).collect();
     connection
         .start::<&str>(&format!("SELECT {} FROM {}", names.join(", "), table.alone()), &[], Encoding::Text)

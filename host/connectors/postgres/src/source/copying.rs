@@ -113,10 +113,9 @@ pub async fn copy(
         if !offset.tables[at].is_copied {
             let names = table.columns.iter().map(|column| column.name.as_str());
             offset.tables[at].follow(table.columns_hash(), names, options, log)?;
-            let members = table
-                .columns
-                .iter()
-                .map(|column| Member::new(&column.name, column.kind.clone(), table.row_type.as_ref()));
+            let members = table.columns.iter().map(|column| {
+                Member::new(&column.name, column.kind.clone(), table.row_type.as_ref()).keeping_bounds(options.describe)
+            });
             let events = Events::new(&options.url.database, &table.table.name, members.collect(), Vec::new());
             let verb = if offset.tables[at].ranges.is_empty() { "begins" } else { "goes on" };
             log.line(&format!("the snapshot of {} {verb}", events.name));

@@ -54,7 +54,7 @@ impl Describer {
                 stored += "[]";
                 typed = (0..dimensions.max(1)).fold(typed, |item, _| format!("ARRAY<{item}>"));
             }
-            description.columns.push(DescribedColumn { name: (*name).to_owned(), stored, typed });
+            description.columns.push(DescribedColumn { name: (*name).to_owned(), stored, typed, continues: false });
         }
         let untyped =
             |reason| Error::unusable(format!("{} has no typed rows: {reason}", table.table.name), "leave it out");

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use millrace_connector_api::SourceContext;
-use millrace_connector_api::change_events::Description;
 
 use super::changes::Changes;
 use super::chunks::Chunks;
@@ -275,12 +274,13 @@ impl Reading {
             let begins = !progress.is_copied && progress.ranges.is_empty();
             let truncates = begins && (self.options.truncate_first || offset.stale.contains(&progress.name));
             let events = Events::new(&self.options.url.database, &progress.name, Vec::new(), Vec::new());
-            if let Some(description) = table.description.clone() {
-                let continues = description.continues && !begins && !is_altered;
-                chunks.push_description(
-                    &events,
-                    &Description { first: begins && !truncates, continues, ..description },
-                )?;
+            if let Some(mut description) = table.description.clone() {
+                description.first = begins && !truncates;
+                description.continues &= !begins && !is_altered;
+                for column in description.columns.iter_mut().take(table.leading_columns(progress.columns)) {
+                    column.continues = description.continues;
+                }
+                chunks.push_description(&events, &description)?;
             }
             if truncates {
                 let lsn = offset.log.as_ref().map(|log| log.lsn).unwrap_or_default();

@@ -181,6 +181,12 @@ impl SourceTable {
         columns_hash(self.declared().into_iter())
     }
 
+    /// Returns how many of the first columns have this hash together, or 0. Later ones were added since it was taken.
+    pub fn leading_columns(&self, hash: u64) -> usize {
+        let declared = self.declared();
+        (1..=declared.len()).rfind(|count| columns_hash(declared[..*count].iter().copied()) == hash).unwrap_or(0)
+    }
+
     pub fn order_hash(&self) -> u64 {
         let describe =
             |column: &Column| format!("{:?}", (&column.name, &column.type_name, &column.collation, &column.labels));

@@ -354,7 +354,7 @@ async fn a_snapshot_gives_way_to_a_migration_and_begins_again_after_one() -> Res
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_copy_that_was_dropped_is_created_again_only_for_a_new_snapshot() -> Result<()> {
+async fn a_copy_or_its_column_that_was_dropped_is_created_again_only_for_a_new_snapshot() -> Result<()> {
     let (server, mut psql) = server(&[], &PLAIN.replace('@', "t"))?;
     psql.run("CREATE DATABASE other")?;
     let mut copy = server.psql("other")?;
@@ -362,11 +362,13 @@ async fn a_copy_that_was_dropped_is_created_again_only_for_a_new_snapshot() -> R
     let mut reading = Reading::start(on(&server, json!({ "tables": ["t"], "describe": true, "gaps": "copy" })))?;
     Writing::open(&sink, &[]).await?.commit(reading.texts(31).await?).await?;
     let offset = reading.checkpoint();
-    copy.run("DROP TABLE t")?;
-    reading.restore(&offset)?;
-    assert!(
-        error(Writing::open(&sink, &[]).await?.write(reading.texts(1).await?).await).contains("has sent rows before")
-    );
+    psql.run("ALTER TABLE t ADD later int")?;
+    for (statement, refusal) in [("ALTER TABLE t DROP v", "lacks the column \"v\""), ("DROP TABLE t", "is missing")] {
+        copy.run(statement)?;
+        reading.restore(&offset)?;
+        let found = error(Writing::open(&sink, &[]).await?.write(reading.texts(1).await?).await);
+        assert!(found.contains(refusal), "{found}");
+    }
 
     reading.restore(&offset)?;
     psql.run("ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (v)")?;
