@@ -13,23 +13,18 @@ pub(super) fn bundle(path: &Path) -> Result<Bundle> {
     Ok(read_bundle(bytes.into(), &file_name, &BundleLimits::default())?)
 }
 
-/// Returns a sandbox, after the folder of its compiled code.
+/// Returns a sandbox, after its temporary folder. The user's cache keeps compiled code for later commands.
 pub(super) fn sandbox() -> Result<(TempDir, Sandbox)> {
-    sandbox_with(None)
-}
-
-/// As [`sandbox`]. `kept` is a folder that keeps compiled code for later commands.
-pub(super) fn sandbox_with(kept: Option<&Path>) -> Result<(TempDir, Sandbox)> {
-    let (cache, options) = options(kept)?;
+    let (cache, options) = options()?;
     Ok((cache, Sandbox::new(options)?))
 }
 
 /// Returns the options of such a sandbox.
-pub(super) fn options(kept: Option<&Path>) -> Result<(TempDir, SandboxOptions)> {
+pub(super) fn options() -> Result<(TempDir, SandboxOptions)> {
     let cache = tempfile::tempdir().context("cannot create a temporary folder")?;
     let program = std::env::current_exe().context("cannot determine the path of this program")?;
     let mut compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
-    compiler.args.extend(kept.map(|folder| format!("--cache={}", folder.display())));
+    compiler.args.extend(crate::paths::cache("compiled").map(|folder| format!("--cache={}", folder.display())));
     let options = SandboxOptions::new(cache.path(), compiler);
     Ok((cache, options))
 }

@@ -11,7 +11,6 @@ use millrace_storage::{Runtime, digest_of};
 use millrace_types::TenantId;
 
 use crate::commands::{block_on, offline};
-use crate::paths;
 
 /// An application that imports each package. `install.py` leaves it whenever it has installed them anew.
 const PYTHON_CHECK: &str = "target/packages.check.py";
@@ -46,7 +45,7 @@ pub(super) fn check(
 }
 
 async fn load(component: Vec<u8>) -> Result<()> {
-    let (_folder, mut options) = offline::options(paths::cache("compiled").as_deref())?;
+    let (_folder, mut options) = offline::options()?;
     options.builder.sandbox.call_deadline_ms = DEADLINE_MS;
     let sandbox = millrace_sandbox::Sandbox::new(options)?;
     let compiled = sandbox.compile(&TenantId::default_tenant(), &digest_of(&component), component.into()).await?;

@@ -10,7 +10,7 @@ use millrace_storage::digest_of;
 use millrace_types::TenantId;
 
 use crate::commands::{block_on, offline};
-use crate::{included, paths, text};
+use crate::{included, text};
 
 /// Returns the SQL runtime, if it accepts these files.
 pub(super) fn runtime(files: &BTreeMap<String, Vec<u8>>) -> Result<Vec<u8>> {
@@ -24,7 +24,7 @@ pub(super) fn runtime(files: &BTreeMap<String, Vec<u8>>) -> Result<Vec<u8>> {
 }
 
 async fn check(component: Vec<u8>) -> Result<()> {
-    let (_folder, sandbox) = offline::sandbox_with(paths::cache("compiled").as_deref())?;
+    let (_folder, sandbox) = offline::sandbox()?;
     let compiled = sandbox.compile(&TenantId::default_tenant(), &digest_of(&component), component.into()).await?;
     let description = describe_sql(&sandbox, &compiled, &["--sql.guess-variables".to_owned()]).await?;
     match (description.error, description.outcome) {
