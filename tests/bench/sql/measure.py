@@ -8,6 +8,7 @@ The parts:
   state     GROUP BY and a join over up to a million scattered keys
   shapes    queries whose cost per row must not depend on the size of a group, at one size and at ten times that size
   subtasks  the jobs on files with one subtask and with two, by the clock
+  delay     the time to a query's first row, and from a single row to its result
   nexmark   the suite's q0 to q22
   large     its queries with state, with ten times the events; only if it is named
 
@@ -27,6 +28,7 @@ from statistics import geometric_mean, median
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "oracles/sql"))
 
+import delay
 from check import check
 from engines import Flink, Millrace, call
 from jobs import Jobs
@@ -41,7 +43,7 @@ RATE = 10_000
 DIFFERENCE_S_MIN = 0.1
 # On a shared machine, one round can be off by half.
 ROUNDS = 3
-PARTS = ["files", "topics", "state", "shapes", "subtasks", "nexmark"]
+PARTS = ["files", "topics", "state", "shapes", "subtasks", "delay", "nexmark"]
 STATELESS = {"q0", "q1", "q2", "q10", "q13", "q14", "q21", "q22"}
 
 
@@ -143,7 +145,9 @@ def main() -> None:
             flink = stack.enter_context(closing(Flink(folder / "flink", options.port + 1, settings, not options.check)))
         if options.check and flink and millrace:
             sys.exit(not check(flink, millrace, queries, folder, options.events))
-        if millrace and set(options.part) - {"nexmark", "large"}:
+        if millrace and "delay" in options.part:
+            delay.measure(millrace.cluster)
+        if millrace and set(options.part) - {"delay", "nexmark", "large"}:
             measure_jobs(Jobs(millrace, flink, folder, options.rounds), options.part)
         queries = [replace(query, events=options.events or query.events) for query in queries]
         if "nexmark" in options.part:
