@@ -143,7 +143,8 @@ pub async fn examine(
         let found = connection.query_one(&query, &[&next, &running, &history.get::<String>(4)?]).await?;
         evidence.is_empty = found.is(0);
         evidence.has_old_row = found.is(1);
-        if before.is_truncated {
+        // The stream may not have brought a truncate yet, so this cannot wait for one.
+        if !evidence.has_old_row && !evidence.is_empty {
             // A delete that this snapshot does not see, or that was rolled back, has overwritten `cmin`.
             let query = format!("SELECT EXISTS ({rows} AND xmin = $1::xid AND xmax = 0 AND cmin::text::int8 <= $2)");
             let parameters = [history.get::<String>(4)?, history.get(6)?];

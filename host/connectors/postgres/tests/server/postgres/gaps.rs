@@ -193,13 +193,22 @@ async fn start(
     Ok(([source, copy], mirror, names))
 }
 
-fn are_equal(from: &mut Psql, to: &mut Psql, tables: &[String]) -> Result<bool> {
+/// Returns the rows that only the source has, and those that only the copy has.
+fn differences(from: &mut Psql, to: &mut Psql, tables: &[String]) -> Result<[Vec<String>; 2]> {
     let rows = tables
         .iter()
         .map(|table| format!("SELECT '{table}', k, v FROM {table}"))
         .collect::<Vec<_>>()
         .join(" UNION ALL ");
-    Ok(from.run(&format!("{rows} ORDER BY 1, 2"))? == to.run(&format!("{rows} ORDER BY 1, 2"))?)
+    let [source, copy] = [from.run(&rows)?, to.run(&rows)?];
+    let only = |one: &str, other: &str| {
+        one.lines().filter(|row| !other.lines().any(|it| it == *row)).map(Into::into).collect()
+    };
+    Ok([only(&source, &copy), only(&copy, &source)])
+}
+
+fn are_equal(from: &mut Psql, to: &mut Psql, tables: &[String]) -> Result<bool> {
+    Ok(differences(from, to, tables)?.iter().all(Vec::is_empty))
 }
 
 fn act(from: &mut Psql, table: &str, statements: &[&str]) -> Result<()> {
@@ -208,10 +217,23 @@ fn act(from: &mut Psql, table: &str, statements: &[&str]) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn each_gap_is_copied_again_and_maintenance_is_none() -> Result<()> {
+    try_all_cases(false).await
+}
+
+/// The source then looks at the tables before its stream has brought what happened to them.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn so_it_is_if_the_job_was_away() -> Result<()> {
+    try_all_cases(true).await
+}
+
+async fn try_all_cases(is_away: bool) -> Result<()> {
     let server = PostgresServer::start(&["autovacuum=off"])?;
     let tables: Vec<_> = CASES.iter().map(|(table, ..)| *table).collect();
     let ([mut from, mut to], mut mirror, names) = start(&server, 0, &tables, "exactly-once").await?;
     mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await?;
+    if is_away {
+        mirror.fail().await?;
+    }
     CASES.iter().zip(&names).try_for_each(|((_, statements, _), name)| act(&mut from, name, statements))?;
     // The look that finds this gap has seen all the others.
     from.run("ALTER TABLE last ALTER v TYPE int USING 2")?;
@@ -269,7 +291,11 @@ async fn round(server: &PostgresServer, seed: u64) -> Result<()> {
             mirror.fail().await?;
         }
     }
-    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await?;
+    if let Err(error) = mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await {
+        let [missing, extra] = differences(&mut from, &mut to, &names)?;
+        let statements: Vec<_> = cases.iter().map(|(_, statements, _)| statements).zip(&steps).collect();
+        return Err(error.context(format!("after {statements:?}, the copy lacks {missing:?} and has {extra:?}")));
+    }
     drop(mirror);
     until(&mut from, "SELECT bool_and(NOT active) FROM pg_replication_slots", async || Ok(())).await?;
     from.run("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots").map(drop)
