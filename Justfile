@@ -11,6 +11,10 @@ examples := "flights-java polyglot flights-py flights-go flights-ts flights-c re
 # Clippy lints our crates while it compiles them, so that the demo, the lints and the tests share one build.
 linted := "RUSTC_WORKSPACE_WRAPPER=clippy-driver"
 
+# The examples, SQL, the peers and the tests' new projects compile as the host does. Cargo's defaults take a third longer.
+export CARGO_PROFILE_DEV_DEBUG := env("CARGO_PROFILE_DEV_DEBUG", "false")
+export CARGO_PROFILE_DEV_INCREMENTAL := env("CARGO_PROFILE_DEV_INCREMENTAL", "false")
+
 # Most tests wait for processes much of the time.
 export NEXTEST_TEST_THREADS := env("NEXTEST_TEST_THREADS", shell("echo $(($1 * 2))", num_cpus()))
 
@@ -127,10 +131,11 @@ test-c:
     {{packages}} {{harness}} make --silent --directory sdk/c/test
     {{harness}} make --silent --directory guest-examples/flights-c test
 
-# Run the tests of the Go SDK and its example.
+# Inlining would double the time that Go takes for the tests' generic code. `just verify` runs `go vet`.
+[doc("Run the tests of the Go SDK and its example.")]
 [group("suites")]
 test-go:
-    cd sdk/go && {{harness}} go test -count=1 -timeout=20m ./...
+    cd sdk/go && {{harness}} go test -count=1 -timeout=20m -vet=off -gcflags=-l ./...
     cd guest-examples/flights-go && {{harness}} go test
 
 # Run the tests of the Java SDK and its example.
@@ -181,7 +186,8 @@ _lint-wasm:
         exit
     fi
     lint() { cargo clippy --quiet --locked --target wasm32-unknown-unknown "$@" -- --deny warnings; }
-    lint --target-dir target/core --package millrace-modules --examples --features wasm
+    # Only a macro uses wasmparser here.
+    lint --config profile.dev.package.wasmparser.opt-level=0 --target-dir target/core --package millrace-modules --examples --features wasm
     lint --manifest-path sdk/sql/Cargo.toml --package millrace-sql
     cd guest-examples && lint --workspace
 

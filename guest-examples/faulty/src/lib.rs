@@ -71,11 +71,15 @@ fn graph(fault: &str) -> StreamGraph {
     let component = (fault == "unknown-component").then(|| "nowhere".to_owned());
     let code = GuestCode { component, function: String::new(), config: String::new() };
     let floods = ["floods-the-output", "floods-the-timers", "floods-the-state"];
-    let unbounded =
-        matches!(fault, "unbounded" | "passes" | "slow" | "never-returns" | "waits") || floods.contains(&fault);
+    let unbounded = matches!(fault, "unbounded" | "full-speed" | "passes" | "slow" | "never-returns" | "waits")
+        || floods.contains(&fault);
     let rows = if unbounded { "null".to_owned() } else { ROWS.to_string() };
-    // Not a fault: one row per second.
-    let rate = if fault == "waits" { "1" } else { "null" };
+    // These two are no faults. Many tests run them only to have a job, which should leave the processors to others.
+    let rate = match fault {
+        "waits" => "1",
+        "unbounded" => "1000",
+        _ => "null",
+    };
     let options = format!(r#"{{"kind": "sequence", "rows": {rows}, "rows-per-second": {rate}}}"#);
     let source = native("datagen", options);
     let mut graph = StreamGraph {

@@ -16,4 +16,16 @@
     <millrace.sdk>${project.basedir}/..</millrace.sdk>
     <maven.compiler.failOnWarning>true</maven.compiler.failOnWarning>
   </properties>
+
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <configuration>
+          <!-- The JVM's optimising compiler would cost these short tests more than it saves. -->
+          <argLine>${argLine} -XX:+UseSerialGC -XX:TieredStopAtLevel=1</argLine>
+        </configuration>
+      </plugin>
+    </plugins>
+  </build>
 </project>

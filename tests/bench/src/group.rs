@@ -118,7 +118,7 @@ async fn takeover(folder: &Path) -> Result<((u64, u64), (u64, u64))> {
     std::fs::create_dir_all(folder)?;
     let mut cluster = Processes::start_group(folder, 3, 2, 2, &["--file-root", "/"]).await?;
     let options = vec![("execution.checkpointing.interval", "1 s")];
-    let run = Run { args: vec!["unbounded"], parallelism: 4, options, ..Run::default() };
+    let run = Run { args: vec!["full-speed"], parallelism: 4, options, ..Run::default() };
     let job = cluster.run(&repository::bundle("faulty")?, run).await?;
     cluster.wait_running(&job).await?;
     let mut leaders = Vec::new();

@@ -99,6 +99,22 @@ fn no_part_of_a_cluster_links_the_guest_sdk() -> Result<()> {
     Ok(())
 }
 
+/// `test = false` spares cargo a second compilation of a crate.
+#[test]
+fn a_target_whose_unit_tests_are_off_has_none() -> Result<()> {
+    let workspace: Value = serde_json::from_str(&cargo(&["metadata", "--no-deps", "--format-version", "1"])?)?;
+    for package in workspace["packages"].as_array().unwrap() {
+        let targets = package["targets"].as_array().unwrap().iter();
+        let mut own = targets.filter(|target| target["kind"][0] == "lib" || target["kind"][0] == "bin");
+        if own.all(|target| target["test"] == false) {
+            let folder = Path::new(package["manifest_path"].as_str().unwrap()).with_file_name("src");
+            let found = Command::new("grep").args(["-rlE", r"#\[(tokio::)?test"]).arg(folder).output()?.stdout;
+            ensure!(found.is_empty(), "remove `test = false`, or these never run: {}", String::from_utf8(found)?);
+        }
+    }
+    Ok(())
+}
+
 #[test]
 fn the_host_links_no_query_engine() -> Result<()> {
     let found = dependencies("millrace-cli")?.into_iter().find(|name| name.starts_with("sql-"));

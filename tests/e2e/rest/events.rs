@@ -73,7 +73,7 @@ async fn events_follow_what_a_job_does_through_every_member_and_end_with_the_lea
     assert_eq!(events.wait_for("jobs", |_| true).await?["jobs"].as_array().map(Vec::len), Some(0));
 
     let options = vec![("execution.checkpointing.interval", "200 ms")];
-    let run = Run { args: vec!["unbounded"], parallelism: 2, options, ..Run::default() };
+    let run = Run { args: vec!["full-speed"], parallelism: 2, options, ..Run::default() };
     let job = cluster.run(&repository::bundle("faulty")?, run).await?;
     events.wait_for("jobs", |event| job_is(event, &job, "RUNNING")).await?;
     // The job is one chain, so no other task reports its records.

@@ -72,7 +72,7 @@ async fn answers_have_the_recorded_fields_and_types() -> Result<()> {
     let bundle = repository::bundle("faulty")?;
     let failed = cluster.run(&bundle, Run { args: vec!["panic-at-1000"], ..Run::default() }).await?;
     cluster.wait_failed(&failed).await?;
-    let job = cluster.run(&bundle, Run { args: vec!["unbounded"], parallelism: 2, ..Run::default() }).await?;
+    let job = cluster.run(&bundle, Run { args: vec!["full-speed"], parallelism: 2, ..Run::default() }).await?;
     cluster.wait_for(&job, |details| details.state == JobStatus::Running).await?;
     let details = cluster.client.job(&finished).await?;
     let source = &details.vertices[0].id;
