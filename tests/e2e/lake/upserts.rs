@@ -67,8 +67,10 @@ async fn story(lake: &mut Lake, seed: u64) -> Result<()> {
     let rng = &mut StdRng::seed_from_u64(seed);
     let name = format!("changes.t{seed}");
     let has_key = seed.is_multiple_of(2);
+    // PyIceberg needs a further package to write partitions with a transform.
+    let is_identity = seed % 4 < 2;
     let options = json!({
-        "schema": "id INT NOT NULL, at TIMESTAMP_LTZ, text STRING", "partition-by": [if seed % 4 < 2 { "at" } else { "day(at)" }],
+        "schema": "id INT NOT NULL, at TIMESTAMP_LTZ, text STRING", "partition-by": [if is_identity { "at" } else { "day(at)" }],
         "format": "debezium-json", "key": if has_key { vec!["id"] } else { vec![] }, "commit-interval": "100000 h",
     });
     let mut job = Job::new(&lake.table(&name, &options), &lake.reach);
@@ -96,7 +98,7 @@ async fn story(lake: &mut Lake, seed: u64) -> Result<()> {
         }
         let prepared = job.prepare(if rng.random_bool(0.5) { ROLLING } else { SnapshotKind::Checkpoint }).await?;
         // This moves the rows between their change set and its commit.
-        if step % 6 == 5 {
+        if is_identity && step % 6 == 5 {
             lake.oracle.call("iceberg.maintain", json!([name]))?;
         }
         if rng.random_bool(0.8) {

@@ -126,15 +126,17 @@ pub async fn drain_at_last(jobs: &Jobs, job: &str, folder: &Path) -> Result<Stri
 }
 
 async fn stop_until_finished(jobs: &Jobs, job: &str, folder: &Path, drain: bool) -> Result<String> {
+    // The savepoint is found by its folder, so no other job or attempt may share that.
+    let folder_of = |number| folder.join(format!("{job}-{number}"));
     let mut outcome = None;
     for number in 0..STOPS_MAX {
         let state = jobs.wait_running(job).await?.state;
         if state == JobStatus::Finished && number > 0 {
             // The last request has succeeded after its answer was lost.
-            return savepoint_in(&folder.join((number - 1).to_string()));
+            return savepoint_in(&folder_of(number - 1));
         }
         ensure!(!state.is_terminal(), "job {job} is {state} already: it was to last until it is stopped");
-        let folder = folder.join(number.to_string());
+        let folder = folder_of(number);
         outcome = Some(match stop_with(&jobs.client, job, &folder.to_string_lossy(), drain).await {
             Ok(request) => ended(&jobs.client, job, &request).await,
             Err(error) => Err(error),

@@ -166,10 +166,10 @@ async fn the_source_takes_over_a_session_and_reads_only_its_own_topics() -> Resu
 
         // The session no longer has the other subscriptions. The broker may repeat the five earlier messages, if the stop has
         // cut their acknowledgements off.
-        let messages = [&[("test/c", "z"), ("other", "z")][..], &[("prod", "4"); 6]].concat();
+        let messages = [&[("test/c", "z of test"), ("other", "z of other")][..], &[("prod", "4"); 6]].concat();
         messages.iter().try_for_each(|(topic, text)| publish(topic, text).map(drop))?;
         let read = Broker::client("mosquitto_sub", &[&session[..], &["-t", "prod", "-C", "6", "-W", "60"]].concat())?;
-        assert!(read.ends_with("4\n") && !read.contains('z'), "{read}");
+        assert!(read.ends_with("4\n") && !read.contains('z'), "{version}: {read}");
     }
     Ok(())
 }
