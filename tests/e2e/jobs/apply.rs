@@ -191,9 +191,10 @@ async fn code_that_hangs_after_a_barrier_is_taken_back() -> Result<()> {
     let faulty = |fault: &str, timeout: &str| {
         format!("[jobs.f]\nbundle = {bundle:?}\nargs = [{fault:?}]\ntimeout = {timeout:?}")
     };
-    let first = site.apply(&faulty("unbounded", "1 min"))?.did("start")?;
+    // The two versions have the same source, or the new one would need a job of its own.
+    let first = site.apply(&faulty("full-speed", "1 min"))?.did("start")?;
     site.apply(&faulty("never-returns", "3 s"))?.failed("goes back to the version before")?;
-    let second = site.apply(&faulty("unbounded", "1 min"))?.did("keep")?;
+    let second = site.apply(&faulty("full-speed", "1 min"))?.did("keep")?;
     site.cluster.wait_running(&second).await?;
     let restored = site.cluster.client.checkpoints(&second).await?.latest.restored.context("it has no state")?;
     ensure!(restored.external_path.is_some_and(|path| path.contains(&first)));
