@@ -84,6 +84,8 @@ fn array<'a>(ids: impl IntoIterator<Item = &'a u32>) -> String {
 pub struct Evidence {
     pub name: String,
     pub is_empty: bool,
+    /// Whether the user may read its rows. If not, nothing is known about them.
+    pub is_readable: bool,
     /// Whether it has a row from before the last look.
     pub has_old_row: bool,
     /// Whether it has a row that was written no later than the file became the table's. Rows come after a truncate's file.
@@ -129,6 +131,7 @@ pub async fn examine(
     let mut evidence = Evidence {
         name: history.get(0)?,
         is_empty: history.is(2),
+        is_readable: may_read,
         has_old_row: false,
         has_rewritten_row: false,
         is_born_partition: history.is(5),

@@ -252,6 +252,9 @@ fn finding(table: &SourceTable, before: &Storage, file: &File, evidence: &Eviden
             Finding::Gap("was rewritten by ALTER TABLE")
         }
         _ if !can_change_unseen(table) || keeps_toast && table.table.kind == 'r' => return None,
+        _ if before.is_truncated && evidence.is_empty && before.rows == Some(0) => return None,
+        // Only the rows tell a truncate's file from a later one.
+        _ if !evidence.is_readable => Finding::Gap("has a new file, which the source cannot check without SELECT"),
         _ if before.is_truncated && (keeps_toast || evidence.is_empty) => return None,
         _ if before.is_truncated && old.toast == 0 && !evidence.has_rewritten_row => return None,
         _ if evidence.is_empty => Finding::MayRemove("was emptied"),

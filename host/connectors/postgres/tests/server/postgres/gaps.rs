@@ -44,6 +44,13 @@ const CASES: &[(&str, &[&str], bool)] = &[
         ],
         true,
     ),
+    (
+        PLAIN,
+        &[
+            "TRUNCATE @; INSERT INTO @ VALUES (1, 1); BEGIN; ALTER TABLE @ SET UNLOGGED; DELETE FROM @; ALTER TABLE @ SET LOGGED; COMMIT",
+        ],
+        true,
+    ),
     (PLAIN, &["BEGIN; TRUNCATE @; INSERT INTO @ VALUES (1, 7); COMMIT"], false),
     (PLAIN, &["BEGIN; TRUNCATE @; INSERT INTO @ VALUES (1, 7); COMMIT; BEGIN; DELETE FROM @; ROLLBACK"], false),
     (WIDE, &["ALTER TABLE @ ALTER v TYPE int USING v * 2"], true),
@@ -224,6 +231,38 @@ async fn each_gap_is_copied_again_and_maintenance_is_none() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn so_it_is_if_the_job_was_away() -> Result<()> {
     try_all_cases(true).await
+}
+
+/// Without a snapshot the source runs without that right. It may then see more gaps, but no fewer.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_user_without_select_misses_no_gap() -> Result<()> {
+    let server = PostgresServer::start(&["autovacuum=off"])?;
+    let harmless: [(&str, &[&str], bool); 2] =
+        [(PLAIN, &["TRUNCATE @"], false), (WIDE, &["TRUNCATE @; INSERT INTO @ VALUES (1, 7)"], false)];
+    let cases: Vec<_> = CASES.iter().filter(|(.., is_gap)| *is_gap).chain(&harmless).collect();
+    let tables: Vec<_> = cases.iter().map(|(table, ..)| *table).chain([PLAIN]).collect();
+    let ([mut from, _], mut mirror, names) = start(&server, 0, &tables, "exactly-once").await?;
+    from.run(&format!("REVOKE SELECT ON {} FROM from_0", names.join(", ")))?;
+    mirror.reading.options["gaps"] = json!("ignore");
+    mirror.reading.options["snapshot"] = json!("never");
+    mirror.reading.restore(&[])?;
+    let is_reported = |mirror: &Mirror, name: &str| {
+        [" ", ","].iter().any(|end| mirror.reading.log.text().contains(&format!("the table public.{name}{end}")))
+    };
+    // A gap in a spare table shows that the source has looked at all of them.
+    let spare = &names[cases.len()];
+    let has_looked = |mirror: &Mirror, from: &mut Psql| {
+        act(from, spare, &["ALTER TABLE @ ALTER v TYPE int USING 2; SELECT pg_sleep(0.1)"])?;
+        Ok(is_reported(mirror, spare))
+    };
+    mirror.until(&mut from, has_looked).await?;
+    mirror.fail().await?;
+    cases.iter().zip(&names).try_for_each(|((_, statements, _), name)| act(&mut from, name, statements))?;
+    let wrong = |mirror: &Mirror| -> Vec<_> {
+        cases.iter().zip(&names).filter(|((.., is_gap), name)| is_reported(mirror, name) != *is_gap).collect()
+    };
+    let waited = mirror.until(&mut from, |mirror, _| Ok(wrong(mirror).is_empty())).await;
+    waited.map_err(|error| error.context(format!("{:#?}", wrong(&mirror))))
 }
 
 async fn try_all_cases(is_away: bool) -> Result<()> {
