@@ -78,7 +78,7 @@ async function post(page, lines) {
 
 test("a customer runs the example, posts to it, and goes on from a savepoint that was away", async () => {
   await signedIn(await customer("acme"), async (page) => {
-    assert.deepEqual(await entries(page), ["Overview", "SQL", "Submit", "Streams", "Files", "Savepoints", "Account"]);
+    assert.deepEqual(await entries(page), ["Overview", "SQL", "Submit", "Tables", "Streams", "Files", "Savepoints", "Account"]);
     await press(page, "Run the example");
     await page.locator('[data-testid="example-state"][data-state="RUNNING"]').waitFor();
     await press(page, "Post");
@@ -144,7 +144,7 @@ test("a customer runs the example, posts to it, and goes on from a savepoint tha
   });
 });
 
-test("a customer queries a stream, mends a mistake, sees rows change, and leaves no query running", async () => {
+test("a customer queries a stream, mends a mistake, sees rows change, leaves no query running, and keeps a result as a table", async () => {
   await signedIn(await customer("hooli"), async (page) => {
     const hooli = cluster.as("hooli");
     const append = (body) => hooli.answer("/streams/orders", { method: "POST", body });
@@ -178,6 +178,27 @@ test("a customer queries a stream, mends a mistake, sees rows change, and leaves
 
     // The cluster cancels a forgotten query too, but only after a minute.
     await Promise.all([page.waitForRequest((request) => request.method() === "PATCH"), go(page, "Overview")]);
+    await allEnd();
+
+    await go(page, "Tables");
+    await press(page, "New table");
+    await press(page, "Run");
+    await follow(page, "All tables");
+    await row(page, "Catalog", "Materialized table").getByRole("link", { name: "orders" }).waitFor();
+    await follow(page, "sales");
+    await row(page, "Rows", "9007199254740993").waitFor();
+    await inspect(page, "table");
+    await press(page, "Query");
+    await editor.fill("SELECT item, total FROM ");
+    await editor.pressSequentially("sa");
+    await editor.press("Tab");
+    await press(page, "Run");
+    await page.getByLabel("Show a chart").check();
+    assert.deepEqual(await page.getByRole("list", { name: "Chart" }).getByRole("listitem").allTextContents(), [`${MARKUP}NULL`, "tea9007199254740993"]);
+    await screenshot(page, "sql-chart");
+    await page.goBack();
+    await press(page, "Drop");
+    await confirm(page, "Drop it");
     await allEnd();
   });
 });
@@ -324,7 +345,7 @@ test("markup, dots and a leading = stay text, and results are taken only on requ
 test("a viewer is offered nothing that the cluster refuses", async () => {
   await signedIn(await customer("umbrella", "viewer"), async (page) => {
     page.on("response", (response) => response.status() === 403 && page.faults.push(`refused: ${response.url()}`));
-    assert.deepEqual(await entries(page), ["Overview", "Streams", "Files", "Savepoints", "Account"]);
+    assert.deepEqual(await entries(page), ["Overview", "Tables", "Streams", "Files", "Savepoints", "Account"]);
     assert.equal(await page.getByTestId("first-steps").count(), 0);
     const places = [["Streams", "No stream yet"], ["Files", "No files here"], ["Savepoints", "No savepoint yet"], ["Account", "Ask the operator", "Quotas"],
       ["Account", "No secret yet", "Secrets"], ["Account", "No alerts", "Alerts"]];

@@ -13,6 +13,8 @@ import { Loading, Notice } from "./ui/states";
 const JobPage = lazy(() => import("./pages/job/JobPage"));
 const SubmitPage = lazy(() => import("./pages/submit/SubmitPage"));
 const SqlPage = lazy(() => import("./pages/sql/SqlPage"));
+const TablesPage = lazy(() => import("./pages/tables/TablesPage"));
+const TablePage = lazy(() => import("./pages/tables/TablePage"));
 const StreamsPage = lazy(() => import("./pages/streams/StreamsPage"));
 const StreamPage = lazy(() => import("./pages/streams/StreamPage"));
 const FilesPage = lazy(() => import("./pages/files/FilesPage"));
@@ -82,6 +84,10 @@ function pageOf(route: Route) {
       return <SubmitPage route={route} />;
     case "sql":
       return <SqlPage key={route.path.join("/")} route={route} />;
+    case "tables":
+      return <TablesPage />;
+    case "table":
+      return id === undefined ? <TablesPage /> : <TablePage key={id} name={id} />;
     case "streams":
       return <StreamsPage />;
     case "stream":

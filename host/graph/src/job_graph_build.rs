@@ -10,6 +10,7 @@ use crate::error::{GraphError, NodeRef};
 use crate::job_graph::{JobEdge, JobGraph, JobVertex};
 use crate::resolve::{Resolved, resolve};
 use crate::segment::segments;
+use crate::sink_stages::SinkStage;
 use crate::stream_graph::{NativeConnector, StreamEdge, StreamGraph, StreamNode};
 use crate::validate::{check_uids, ordered};
 
@@ -19,20 +20,20 @@ impl JobGraph {
     /// # Errors
     /// The errors of [`StreamGraph::validate`], or more subtasks or channels than the limits allow.
     pub fn build(graph: &StreamGraph, context: &GraphContext<'_>) -> Result<Self, GraphError> {
-        Self::build_with_committers(graph, context, |_| false)
+        Self::build_with_sink_stages(graph, context, |_| None)
     }
 
-    /// As [`JobGraph::build`], and adds a committer after each sink that has one.
+    /// As [`JobGraph::build`], and adds the second stage of each sink that has one.
     ///
     /// # Errors
     /// As [`JobGraph::build`].
-    pub fn build_with_committers(
+    pub fn build_with_sink_stages(
         graph: &StreamGraph,
         context: &GraphContext<'_>,
-        has_committer: impl Fn(&NativeConnector) -> bool,
+        stage_of: impl Fn(&NativeConnector) -> Option<SinkStage>,
     ) -> Result<Self, GraphError> {
         let mut order = ordered(graph, context)?;
-        let graph = &graph.with_committers(has_committer);
+        let graph = &graph.with_sink_stages(stage_of);
         check_uids(graph)?;
         order.extend(order.len()..graph.nodes.len());
         let resolved = resolve(graph, context, &order);

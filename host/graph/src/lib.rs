@@ -8,7 +8,6 @@
 mod bundled;
 mod chaining;
 mod code;
-mod committers;
 mod context;
 mod dead_letters;
 mod describe;
@@ -23,6 +22,7 @@ mod plan;
 mod resolve;
 mod scaling;
 mod segment;
+mod sink_stages;
 mod slot_sharing;
 mod stream_graph;
 mod validate;
@@ -33,6 +33,7 @@ pub use context::{GraphContext, GraphLimits};
 pub use dead_letters::DEAD_LETTER_PORT;
 pub use error::{GraphError, NodeRef, Side};
 pub use job_graph::{JobEdge, JobGraph, JobVertex, Segment};
+pub use sink_stages::SinkStage;
 pub use slot_sharing::{SlotSharing, required_slots, slot_sharing_group_id};
 pub use stream_graph::{
     Chaining, Format, GuestCode, NativeConnector, NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode,

@@ -60,6 +60,7 @@ mod orphans;
 mod requests;
 mod restoring;
 mod summary;
+mod tables;
 mod triggering;
 mod upgrade;
 mod upgrading;

@@ -6,4 +6,5 @@ pub(crate) mod description;
 pub(crate) mod shared_folder;
 pub(crate) mod source_starts;
 pub(crate) mod start;
+pub(crate) mod stored_file;
 pub(crate) mod users;

@@ -42,6 +42,11 @@ pub enum DispatcherError {
 }
 
 impl DispatcherError {
+    /// Returns whether a step may succeed if it is repeated.
+    pub(crate) fn is_passing(&self) -> bool {
+        matches!(self, Self::Unavailable(_) | Self::NotLeading(_))
+    }
+
     /// Returns the error for a quota that is in the way. `remedy` says how the tenant can make room.
     pub(crate) fn over_quota(quota: Quota, limit: u64, remedy: &str) -> Self {
         Self::OverQuota(format!("{}: {remedy}, or ask an admin of the cluster for more", quota.reached(limit)))

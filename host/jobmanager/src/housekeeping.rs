@@ -32,6 +32,7 @@ pub(crate) fn start(dispatcher: &Dispatcher) {
     tokio::spawn(dispatcher.clone().resume_changes());
     tokio::spawn(dispatcher.clone().stop_suspended_jobs());
     tokio::spawn(dispatcher.clone().cancel_unread_queries());
+    tokio::spawn(dispatcher.clone().maintain_tables());
     tokio::spawn(expire_records(dispatcher.clone()));
     tokio::spawn(measure_storage(dispatcher.clone()));
     tokio::spawn(collect_leftovers(dispatcher.clone()));

@@ -2,7 +2,6 @@
 //! its memory does not grow with the state.
 
 mod export;
-mod files;
 mod operator;
 mod report;
 

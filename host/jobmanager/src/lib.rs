@@ -33,6 +33,7 @@ mod secret_keys;
 mod services;
 mod shell;
 mod streams;
+mod tables;
 mod tenancy;
 
 pub use admin_token::AdminToken;
@@ -77,4 +78,6 @@ pub use resources::driver::{DriverError, ResourceDriver, Supervisor};
 pub use resources::gateway::{GatewayError, TaskManagerGateway};
 pub use resources::notes::WorkerStatus;
 pub use secret_keys::SecretKeys;
+pub use tables::changes::{RowChange, TableChanges};
+pub use tables::snapshot::TableSnapshot;
 pub use tenancy::savepoint_list::StoredSavepoint;

@@ -73,7 +73,10 @@ impl Records {
         let moves_on = match &command {
             Command::SetCheckpoints { .. } | Command::CompleteUpgrade { .. } => true,
             Command::ChangeTenant { change, .. } => {
-                matches!(**change, TenantChange::TrimStream { .. } | TenantChange::RemoveStream { .. })
+                matches!(
+                    **change,
+                    TenantChange::TrimStream { .. } | TenantChange::RemoveStream { .. } | TenantChange::SetCatalog(_)
+                )
             }
             _ => false,
         };

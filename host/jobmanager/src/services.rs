@@ -22,6 +22,7 @@ use crate::planning::planner::Planner;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
+use crate::tables::service::Tables;
 use crate::tenancy::calls::Calls;
 
 /// The parts of a leading JobManager. All of them run on the runtime of its tenure.
@@ -42,6 +43,7 @@ pub(crate) struct Services {
     /// The tenants' streams, files and secrets.
     pub(crate) calls: Calls,
     pub(crate) alerts: Alerts,
+    pub(crate) tables: Tables,
     /// Held while a removed tenant's data is deleted.
     pub(crate) purging: tokio::sync::Mutex<()>,
     /// When this tenure began.

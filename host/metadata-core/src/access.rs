@@ -32,6 +32,16 @@ pub struct TenantRecord {
     pub failures_reported_until: Timestamp,
     #[serde(default, with = "millrace_types::named::only")]
     pub suspensions: Suspensions,
+    #[serde(default, with = "millrace_types::named::only")]
+    pub catalog: CatalogRecord,
+}
+
+/// A tenant's catalog of SQL. This crate does not read it.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct CatalogRecord {
+    /// The number of its changes.
+    pub revision: u64,
+    pub json: Bytes,
 }
 
 /// An encrypted secret. This crate cannot read it.

@@ -12,7 +12,7 @@ use millrace_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::access::{SealedSecret, TokenRecord};
+use crate::access::{CatalogRecord, SealedSecret, TokenRecord};
 use crate::alert::{Alert, Delivery, Webhook};
 use crate::legacy::{GrantsV8, TokenV7, UsageV8};
 use crate::record::{BundleRecord, CheckpointPointer, JobCode, JobRecord, JobRetention, JobSubmission};
@@ -229,13 +229,18 @@ pub enum Command {
 impl Command {
     /// Returns whether the command raises [`crate::MetadataState::revision`].
     pub(crate) fn is_revision(&self) -> bool {
-        use TenantChange::{AddStream, RemoveStream, SetRetention, SetSuspended, TrimStream};
+        use TenantChange::{AddStream, RemoveStream, SetCatalog, SetRetention, SetSuspended, TrimStream};
         match self {
             Self::AddTenant { .. } | Self::AddBundle { .. } | Self::RemoveBundle { .. } | Self::AddJob { .. } => true,
             Self::SetJobStatus { status, .. } => status.is_terminal(),
             Self::ChangeTenant { change, .. } => matches!(
                 **change,
-                SetSuspended(_) | AddStream { .. } | SetRetention { .. } | TrimStream { .. } | RemoveStream { .. }
+                SetSuspended(_)
+                    | SetCatalog(_)
+                    | AddStream { .. }
+                    | SetRetention { .. }
+                    | TrimStream { .. }
+                    | RemoveStream { .. }
             ),
             _ => false,
         }
@@ -261,6 +266,8 @@ pub enum CatchUp {
     Epoch(LeaderEpoch),
     /// Notes that the state has all changes up to this revision.
     Revision(u64),
+    /// Replaces a tenant's catalog, if it is older.
+    Catalog { tenant: TenantId, catalog: CatalogRecord },
 }
 
 /// A change of a tenant's record. As with [`Command`], add new variants only at the end.
@@ -308,6 +315,8 @@ pub enum TenantChange {
         delivery: Delivery,
         error: Option<String>,
     },
+    /// Is refused unless its revision is the next one. Only from [`ProtocolVersion::TABLES`] on.
+    SetCatalog(CatalogRecord),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

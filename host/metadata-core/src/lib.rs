@@ -31,7 +31,9 @@ mod stream;
 mod suspensions;
 mod usage;
 
-pub use access::{Creator, RemovedTenant, SealedSecret, TenantRecord, TokenRecord, TokenRule, TokenScope};
+pub use access::{
+    CatalogRecord, Creator, RemovedTenant, SealedSecret, TenantRecord, TokenRecord, TokenRule, TokenScope,
+};
 pub use alert::{Alert, AlertKind, Delivery, Webhook};
 pub use command::{Applied, CatchUp, Command, Response, TenantChange, UploadId};
 pub use record::{BundleRecord, CheckpointPointer, JobCode, JobRecord, JobRetention, JobSubmission};

@@ -22,6 +22,9 @@ pub const SECRET_BYTES_MAX: usize = 64 * 1024;
 /// Maximum length of an encrypted secret, with its nonce and tag.
 pub const SEALED_SECRET_BYTES_MAX: u64 = SECRET_BYTES_MAX as u64 + 256;
 
+/// Maximum size of a tenant's catalog.
+pub const CATALOG_BYTES_MAX: u64 = 1024 * 1024;
+
 /// Maximum number of a tenant's streams.
 pub const STREAMS_MAX: usize = 256;
 

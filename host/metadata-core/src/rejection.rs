@@ -24,6 +24,8 @@ pub enum Rejection {
     /// The blob is about to be deleted.
     #[error("the blob {0} is being deleted: try again in a moment")]
     BlobBeingDeleted(BlobKey),
+    #[error("the catalog has changed meanwhile: try again")]
+    CatalogChanged,
     #[error("there is already a job {0}")]
     JobExists(JobId),
     #[error("the job {job} has ended as {status}, which is final")]

@@ -8,6 +8,7 @@ mod access;
 mod alerts;
 mod applications;
 mod bundles;
+pub mod cells;
 mod checkpoints;
 mod cluster;
 mod declarations;
@@ -25,6 +26,7 @@ mod savepoints;
 mod sql;
 mod state;
 mod streams;
+mod tables;
 mod upgrades;
 mod usage;
 mod vertices;
@@ -79,9 +81,12 @@ pub use savepoints::{
     CheckpointOutcome, CheckpointTriggerRequest, DisposalOutcome, DisposalRequest, FailureCause, OperationState,
     OperationStatus, SavepointOutcome, SavepointTriggerRequest, StopRequest, TriggerResponse,
 };
-pub use sql::{SqlChanges, SqlColumn, SqlDescription, SqlError, SqlOrder, SqlOutcome, SqlRequest, SqlStarted};
+pub use sql::{
+    SqlChanges, SqlColumn, SqlDescription, SqlError, SqlOrder, SqlOutcome, SqlRequest, SqlResult, SqlStarted,
+};
 pub use state::{JsonText, KeySize, StateReport, StatefulOperator};
 pub use streams::{Appended, StreamInfo, StreamList, StreamSettings};
+pub use tables::{CatalogList, CatalogObject, ObjectKind, TableChange, TableInfo, TableJob, TableList};
 pub use upgrades::{UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest};
 pub use usage::{ClusterUsage, JobUsage, MonthUsage, QuotaList, QuotaUse, TenantUsage, UsedAmounts};
 pub use vertices::{

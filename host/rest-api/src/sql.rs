@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The body of `POST /sql/check` and `POST /sql/run`.
+use crate::state::JsonText;
+
+/// The body of `POST /sql/check`, `/sql/run` and `/sql/query`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct SqlRequest {
@@ -13,7 +15,7 @@ pub struct SqlRequest {
     pub statement: String,
     /// What errors call the script, such as the name of its file.
     pub name: Option<String>,
-    /// Statements that come before the script. The cluster has no catalog.
+    /// Statements that come before the script, such as `USE CATALOG millrace`.
     pub declarations: Option<String>,
     /// The values of `${name}` in string literals.
     pub variables: Option<BTreeMap<String, String>>,
@@ -37,11 +39,13 @@ pub struct SqlRequest {
 pub enum SqlOutcome {
     /// The script has a mistake.
     Error,
-    /// It only creates, drops or sets something.
+    /// It only creates, drops or sets something, until the end of the session.
     Declared,
+    /// It changes the tenant's catalog, and does nothing else.
+    Catalog,
     /// It ends with `EXPLAIN`, `SHOW` or `DESCRIBE`, and the description has the rows.
     Answer,
-    /// It starts a job whose rows go to the client.
+    /// Its rows go to the client. They come from a job, unless it reads stored tables.
     Query,
     /// It starts a job that writes to tables.
     Insert,
@@ -81,6 +85,9 @@ pub struct SqlDescription {
     /// The `declarations` for a later script that continues this one.
     #[serde(default)]
     pub declarations: Option<String>,
+    /// Whether running the script changes the tenant's catalog, whatever its outcome is.
+    #[serde(default)]
+    pub changes_catalog: bool,
     /// What may go wrong when the script runs.
     #[serde(default)]
     pub warnings: Vec<String>,
@@ -132,6 +139,17 @@ pub struct SqlStarted {
     /// The job of a query or of inserts.
     pub jobid: Option<String>,
     pub warnings: Vec<String>,
+    /// The result of a query on stored tables, in its order. Each row is the text of a JSON array.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rows: Option<Vec<String>>,
+}
+
+/// The response to `POST /sql/query`.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct SqlResult {
+    pub columns: Vec<SqlColumn>,
+    /// Each is an array with a value for each column.
+    pub rows: Vec<JsonText>,
 }
 
 /// Changes of a query's table, as `GET /jobs/:jobid/changes` returns them.

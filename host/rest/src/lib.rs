@@ -61,6 +61,7 @@ mod sql;
 mod state;
 mod stored_savepoints;
 mod streams;
+mod tables;
 mod tenant;
 mod upgrades;
 mod uploads;

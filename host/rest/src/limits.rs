@@ -28,6 +28,8 @@ pub(crate) struct Limits {
     /// limit for all tenants together would let a few of them stop the others.
     pub(crate) read_bytes: Limit,
     pub(crate) readers: Limit,
+    /// Each holds a page of rows, and keeps the files of a checkpoint.
+    pub(crate) table_readers: Limit,
     pub(crate) listeners: Limit,
     pub(crate) file_transfers: Limit,
     /// Each takes room in the scratch folder.
@@ -48,6 +50,7 @@ impl Default for Limits {
             body_bytes: Limit::new("bytes of requests are in memory", 32 * MIB, 256 * MIB),
             read_bytes: Limit::new("bytes of records wait for slow readers", 64 * MIB, Semaphore::MAX_PERMITS),
             readers: Limit::new("readers of streams are connected", 256, 4_096),
+            table_readers: Limit::new("readers of tables are connected", 64, 512),
             listeners: Limit::new("event streams are open", 256, 2_048),
             file_transfers: Limit::new("files are being transferred", 32, 512),
             archives: Limit::new("savepoints are being transferred", 2, 16),

@@ -151,6 +151,7 @@ fn schema_of(name: &str) -> (Schema, &'static str) {
         "tokenid" => of::<TokenId>("A token, by its `id` in the list."),
         "tenant" => of::<String>("A tenant, by its name."),
         "stream" => of::<String>("A stream, by its name."),
+        "table" => of::<String>("A table, by its name."),
         "owner" => of::<String>("The owner of declared jobs, as their file names it."),
         "declared" => of::<String>("A declared job, by its name."),
         "secret" => of::<String>("A secret, by its name."),

@@ -19,7 +19,7 @@ use crate::tenant::authenticate;
 use crate::{
     access, accumulators, alerts, applications, backpressure, bundles, checkpoints, cluster, events, failed_records,
     files, flame_graphs, formalities, group, jobs, metrics, operator_state, peek, processes, prometheus, rescaling,
-    results, savepoints, secrets, sql, stored_savepoints, streams, upgrades, usage, vertices,
+    results, savepoints, secrets, sql, stored_savepoints, streams, tables, upgrades, usage, vertices,
 };
 
 pub(crate) fn router(state: RestState) -> Router {
@@ -46,6 +46,7 @@ pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
         .merge(access::routes())
         .merge(usage::routes())
         .merge(streams::routes())
+        .merge(tables::routes())
         .merge(files::routes())
         .merge(secrets::routes())
         .merge(stored_savepoints::routes())

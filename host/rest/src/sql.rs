@@ -3,30 +3,33 @@
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
-use millrace_rest_api::{SqlDescription, SqlRequest, SqlStarted};
+use millrace_rest_api::{JsonText, SqlDescription, SqlRequest, SqlResult, SqlStarted};
 use millrace_types::JobId;
+use serde_json::value::{RawValue, to_raw_value};
 
 use crate::audit::Audit;
 use crate::body::Body;
 use crate::error::RestError;
 use crate::openapi::post;
 use crate::state::RestState;
-use crate::tenant::{DEVELOPER, Tenant, VIEWER};
+use crate::tenant::{Caller, DEVELOPER, Tenant, VIEWER};
 
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/sql/check", post(VIEWER, check, "Get the columns and the plan of a SQL script, or its mistake"))
         .api_route("/sql/run", post(DEVELOPER, run, "Run a SQL script"))
+        .api_route("/sql/query", post(VIEWER, query, "Get the result of a SELECT on stored tables"))
 }
 
 /// `POST /sql/check`.
 async fn check(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
+    Caller(caller): Caller,
     Body(request): Body<SqlRequest>,
 ) -> Result<Json<SqlDescription>, RestError> {
     let _share = state.limits.statements.take(tenant.tenant(), 1).await?;
-    Ok(Json(Box::pin(tenant.check_sql(&request)).await?))
+    Ok(Json(Box::pin(tenant.check_sql(&request, caller.role)).await?))
 }
 
 /// `POST /sql/run`.
@@ -44,4 +47,18 @@ async fn run(
         audit.name("job", [job]);
     }
     Ok(Json(started))
+}
+
+/// `POST /sql/query`.
+async fn query(
+    State(state): State<RestState>,
+    Tenant(tenant): Tenant,
+    Body(request): Body<SqlRequest>,
+) -> Result<Json<SqlResult>, RestError> {
+    let _share = state.limits.statements.take(tenant.tenant(), 1).await?;
+    let SqlStarted { description, rows, .. } = Box::pin(tenant.query_sql(&request)).await?;
+    let answer = description.rows.iter().map(to_raw_value);
+    let rows = rows.into_iter().flatten().map(RawValue::from_string).chain(answer).map(|row| row.map(JsonText));
+    let rows = rows.collect::<Result<_, _>>().map_err(|error| RestError::try_again(error.to_string()))?;
+    Ok(Json(SqlResult { columns: description.columns, rows }))
 }

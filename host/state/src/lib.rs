@@ -44,6 +44,7 @@ mod sealed;
 mod search;
 mod segment;
 mod snapshot_reader;
+mod state_files;
 mod store;
 mod timer;
 
@@ -63,4 +64,5 @@ pub use segment::{
     SegmentSource, SegmentSummary,
 };
 pub use snapshot_reader::{SnapshotReader, StoredEntry};
+pub use state_files::StateFiles;
 pub use timer::TimerKey;

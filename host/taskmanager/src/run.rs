@@ -27,6 +27,7 @@ mod source;
 mod state;
 mod state_check;
 mod stop;
+mod table;
 mod task;
 mod upgrade;
 mod uploads;

@@ -20,6 +20,8 @@ impl ProtocolVersion {
     /// From this version on, the metadata spares admitted jobs a lowered quota, stops the clocks of suspended tenants,
     /// and knows whether a job has run since its last stop. Members of earlier releases would come to another state.
     pub const SPARES_JOBS: Self = Self(15);
+    /// From this version on, tenants have catalogs, and tasks can store tables.
+    pub const TABLES: Self = Self(15);
 }
 
 impl fmt::Display for ProtocolVersion {

@@ -9,6 +9,7 @@ mod evolve;
 mod parse;
 mod read;
 mod retype;
+mod row_type;
 mod types;
 mod write;
 
@@ -36,6 +37,11 @@ impl Schema {
     pub fn parse<'a>(schemas: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
         let (types, root) = parse::parse(schemas)?;
         Ok(Self { types, root })
+    }
+
+    /// Returns the typed rows that hold its values.
+    pub fn row_type(&self) -> Result<RowType, String> {
+        row_type::of(&self.types, self.root)
     }
 
     pub fn has_records(&self) -> bool {

@@ -96,6 +96,14 @@ impl Schema {
         Self { rows, ..self }
     }
 
+    /// Returns the typed rows that hold its values.
+    pub fn row_type(&self) -> Result<RowType, String> {
+        match &self.codec {
+            Codec::Avro(schema) => schema.row_type(),
+            Codec::Protobuf(_) | Codec::Json(_) => Err("it is not a schema of Avro".to_owned()),
+        }
+    }
+
     /// Returns whether a newer schema could add fields to the values.
     pub fn can_gain_fields(&self) -> bool {
         match &self.codec {

@@ -22,7 +22,7 @@ from pathlib import Path
 from answers import Answer, difference
 from case import Case, generate
 from references import CachedFlink, DuckDB
-from subjects import Cluster, Native, standalone
+from subjects import Cluster, Native, Stored, standalone
 
 ROOT = Path(__file__).resolve().parents[3]
 WORK = ROOT / "target/sql-random"
@@ -112,6 +112,7 @@ def main() -> None:
     parser.add_argument("--flink", action="store_true", help="compare with Flink, whose answers are cached")
     parser.add_argument("--run", type=Path, default=ROOT / "sdk/sql/target/debug/examples/run", help="the native runner")
     parser.add_argument("--millrace", type=Path, help="use a cluster and `millrace sql` of this binary instead")
+    parser.add_argument("--stored", action="store_true", help="with --millrace: query materialized copies of the tables")
     parser.add_argument("--failures", type=Path, default=WORK / "failures", help="the folder for failures")
     options = parser.parse_args()
     WORK.mkdir(parents=True, exist_ok=True)
@@ -121,6 +122,8 @@ def main() -> None:
         subject: Native | Cluster = Native(options.run)
         if options.millrace:
             subject = stack.enter_context(standalone(options.millrace, scratch / "cluster", f"--slots={PARALLELISM_MAX}"))
+            if options.stored:
+                subject = Stored(subject.binary, subject.address, subject.pid)
         tally = compare(subject, cases(options.seed, options.count, DuckDB(scratch), flink), scratch, options.failures)
     print(f"random queries from seed {options.seed}:", "; ".join(f"{count} {what}" for what, count in tally.most_common()))
     if options.count >= 200 and tally["rightly empty"] * 5 > tally.total():

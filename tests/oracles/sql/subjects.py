@@ -70,6 +70,26 @@ class Cluster:
         return Answer(error=done.stderr or f"exit code {done.returncode}") if done.returncode else Answer.from_client(done.stdout)
 
 
+@dataclass(frozen=True)
+class Stored(Cluster):
+    """Materializes the tables of a script, so that the leader answers its query."""
+
+    def answer(self, file: Path, parallelism: int, *options: str) -> Answer:
+        declared, query = file.read_text().split(";\n\n", 1)
+        names = re.findall(r"CREATE TABLE (\w+)", declared)
+        copies = "".join(f"; CREATE MATERIALIZED TABLE {name} FRESHNESS = INTERVAL '1' HOUR AS TABLE in_{name}" for name in names)
+        drops = "".join(f"DROP MATERIALIZED TABLE {name}; DROP TABLE in_{name};" for name in names)
+
+        def script(text: str) -> Path:
+            file.write_text(f"USE CATALOG millrace; {text}")
+            return file
+
+        self.call("sql", "-p", str(parallelism), "-f", script(declared.replace("CREATE TABLE ", "CREATE TABLE in_") + copies))
+        answer = super().answer(script(query), parallelism, *options)
+        self.call("sql", "-f", script(drops))
+        return answer
+
+
 @contextmanager
 def standalone(binary: Path, folder: Path, *options: str, port: int = 0) -> Iterator[Cluster]:
     command = [str(binary), "standalone", "--listen", f"127.0.0.1:{port}", "--data-dir", str(folder), *options]

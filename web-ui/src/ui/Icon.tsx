@@ -2,6 +2,7 @@
 const PATHS = {
   overview: "M3 3h8v10H3zM13 3h8v6h-8zM13 11h8v10h-8zM3 15h8v6H3z",
   submit: "M12 16V4M7 9l5-5 5 5M4 15v5h16v-5",
+  prompt: "M4 6l6 6-6 6M13 18h7",
   table: "M3 4h18v16H3zM3 10h18M3 15h18M10 4v16",
   workers: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01",
   leader: "M12 3l2.6 5.6 6 .7-4.5 4.1 1.3 6L12 16.3 6.6 19.4l1.3-6L3.400 9.300l6-.7z",

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use millrace_formats::typed::RowType;
+use millrace_formats::typed::{Chunk, RowType};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -152,6 +152,20 @@ impl<'a> Event<'a> {
         };
         Ok(Some(Self { source: source.unwrap_or_default(), change }))
     }
+}
+
+/// Returns a row without its kind of change, and whether that deletes it.
+pub fn without_kind(record: &[u8]) -> Result<(Cow<'_, [u8]>, bool), String> {
+    if Chunk::rows_of(record).is_some() || memchr::memmem::find(record, KIND.as_bytes()).is_none() {
+        return Ok((record.into(), false));
+    }
+    let mut members: BTreeMap<String, &RawValue> = serde_json::from_slice(record).map_err(|error| error.to_string())?;
+    let is_delete = match members.remove(KIND).map(RawValue::get) {
+        None | Some(r#""+I""# | r#""+U""#) => false,
+        Some(r#""-U""# | r#""-D""#) => true,
+        Some(_) => return Err("its \"@kind\" is not +I, -U, +U or -D".to_owned()),
+    };
+    Ok((serde_json::to_vec(&members).map_err(|error| error.to_string())?.into(), is_delete))
 }
 
 /// Returns whether the JSON of a value is a placeholder.

@@ -8,9 +8,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use millrace_formats::typed::RowType;
 use millrace_graph::Format;
 
 use crate::change_events::{Description, Source};
+use crate::table::Table;
 use crate::{AsyncFunction, AsyncSettings, ConnectorError, Reach, Sink, SinkContext, SourceContext, SourceReader};
 
 /// The order in which the splits of a source are read.
@@ -58,6 +60,14 @@ pub struct Revision {
     pub notes: Vec<String>,
 }
 
+/// The columns that a source's input has.
+#[derive(Debug, Clone, PartialEq)]
+pub struct InputSchema {
+    pub row_type: RowType,
+    /// Empty if it has no primary key.
+    pub key: Vec<String>,
+}
+
 /// A source with parsed options.
 #[async_trait]
 pub trait SourceConnector: Send + Sync {
@@ -91,6 +101,14 @@ pub trait SourceConnector: Send + Sync {
     /// If the source cannot be read. The probe must return within seconds.
     async fn probe(&self, _reach: &Reach) -> Result<(), ConnectorError> {
         Ok(())
+    }
+
+    /// Asks the input for its columns, whatever types the options declare.
+    ///
+    /// # Errors
+    /// If it has no schema, or cannot be read.
+    async fn schema(&self, _reach: &Reach) -> Result<InputSchema, ConnectorError> {
+        Err(ConnectorError::no_schema("this connector's input has no schema"))
     }
 
     /// Returns how often to look for new splits while the job runs, or `None` if splits are listed only once.
@@ -133,6 +151,31 @@ pub trait SourceConnector: Send + Sync {
         reach: &Reach,
     ) -> Result<Listing, ConnectorError> {
         self.splits(seen, readers, reach).await
+    }
+
+    /// Checks that a new job with this endless source would get all records that an earlier one has read, and would take
+    /// none from it.
+    ///
+    /// # Errors
+    /// Why it would not.
+    async fn check_replay(&self, _reach: &Reach) -> Result<(), ConnectorError> {
+        Err(ConnectorError::no_replay("only streams and Kafka topics can be read from their beginning by two jobs"))
+    }
+
+    /// Returns where the input ends now. Only for sources that pass [`check_replay`](Self::check_replay).
+    ///
+    /// # Errors
+    /// If the service cannot be asked.
+    async fn current_end(&self, reach: &Reach) -> Result<Vec<u8>, ConnectorError> {
+        self.check_replay(reach).await.map(|()| Vec::new())
+    }
+
+    /// Returns whether a checkpoint covers all records before a [`current_end`](Self::current_end).
+    ///
+    /// # Errors
+    /// If the state is not this source's.
+    fn has_reached(&self, _saved: &Saved, _end: &[u8]) -> Result<bool, ConnectorError> {
+        Ok(false)
     }
 
     /// Removes what the options name on the server, and what only this source's checkpoints need. Returns a line for each thing.
@@ -197,6 +240,12 @@ pub trait SinkConnector: Send + Sync {
     /// Returns the sink's one committer, if it has one: another sink, which runs with a single subtask and gets what all
     /// subtasks of this one [hand over](Sink::hand_over) as raw records.
     fn committer(&self) -> Option<Box<dyn SinkConnector>> {
+        None
+    }
+
+    /// Returns the table that the sink fills, if the cluster stores it. A second vertex then keeps the
+    /// [rows that the sink passes on](Sink::take_rows) as keyed state.
+    fn table(&self) -> Option<Table> {
         None
     }
 

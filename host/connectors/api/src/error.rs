@@ -177,6 +177,22 @@ impl ConnectorError {
         move |source| Self::Io { action, path, source }
     }
 
+    /// Returns the error of a source that cannot tell the columns of its input.
+    pub fn no_schema(reason: impl std::fmt::Display) -> Self {
+        Self::Service {
+            message: format!("the table has no columns, and {reason}"),
+            remedy: "list them in parentheses, as in (id BIGINT, name STRING)",
+        }
+    }
+
+    /// Returns the error of a source whose input cannot be read a second time.
+    pub fn no_replay(reason: impl std::fmt::Display) -> Self {
+        Self::Service {
+            message: format!("the input cannot be read again: {reason}"),
+            remedy: "create a table of another name, or DROP this one to begin anew with what the input still has",
+        }
+    }
+
     /// Returns the error for a record of a file.
     pub fn bad_record(path: &str, offset: u64, reason: impl Into<String>, remedy: &'static str) -> Self {
         Self::BadRecord { path: path.to_owned(), line: None, offset, reason: reason.into(), remedy }

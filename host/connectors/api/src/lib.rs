@@ -32,6 +32,7 @@ pub mod secret_text;
 mod secrets;
 mod sink;
 mod source;
+pub mod table;
 mod used_secrets;
 
 pub use async_io::{AsyncEvent, AsyncFunction, AsyncRequests, AsyncRow, AsyncSettings, ResultOrder};
@@ -40,8 +41,8 @@ pub use bad_records::{BadRecord, BadRecords};
 pub use blocking::{BLOCKING_NS, blocking, thread_processor_ns};
 pub use clock::now_ms;
 pub use connector::{
-    Arrived, AsyncOperator, EachRow, Listing, OperatorConnector, Revision, Saved, SinkConnector, SourceConnector,
-    SplitOrder,
+    Arrived, AsyncOperator, EachRow, InputSchema, Listing, OperatorConnector, Revision, Saved, SinkConnector,
+    SourceConnector, SplitOrder,
 };
 pub use endpoints::{Endpoints, Permit};
 pub use entry::{Connectors, Entry};

@@ -138,6 +138,12 @@ pub trait Sink: Send {
         Vec::new()
     }
 
+    /// Takes the changes for the store of the sink's [table](crate::SinkConnector::table). Called after each
+    /// [`Sink::write`].
+    fn take_rows(&mut self) -> Option<BatchView> {
+        None
+    }
+
     /// Makes prepared rows visible, once their checkpoint is complete. Committing them again does nothing.
     ///
     /// # Errors

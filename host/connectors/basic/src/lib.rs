@@ -1,10 +1,11 @@
-//! The small connectors: generated rows, HTTP, the cluster's own streams, and sinks for the client.
+//! The small connectors: generated rows, HTTP, the cluster's own streams and tables, and sinks for the client.
 
 mod datagen;
 mod http;
 mod http_poll;
 mod rows;
 mod stream;
+mod table;
 
 use millrace_connector_api::{Connectors, Entry};
 
@@ -23,5 +24,6 @@ pub const CONNECTORS: Connectors = Connectors {
         Entry::new::<rows::DiscardOptions>("discard", |text| rows::parse::<rows::DiscardOptions>("discard", text)),
         Entry::new::<rows::PrintOptions>("print", |text| rows::parse::<rows::PrintOptions>("print", text)),
         Entry::new::<stream::SinkOptions>("stream", |options| Ok(Box::new(stream::StreamSink::parse(options)?))),
+        Entry::new::<table::Options>("table", |options| Ok(Box::new(table::TableSink::parse(options)?))),
     ],
 };

@@ -16,8 +16,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{
-    ConnectorError, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader, SplitOrder,
-    blocking, now_ms,
+    ConnectorError, InputSchema, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader,
+    SplitOrder, blocking, now_ms,
 };
 use millrace_graph::Format;
 
@@ -25,6 +25,7 @@ use crate::file_system::FileSystems;
 use crate::file_system::listing::Need;
 use crate::follow::revision::revise;
 use crate::follow::scan::enumerate;
+use crate::format::Wanted;
 use crate::text::content::CHUNK_BYTES;
 use once::Lister;
 use options::FileSourceOptions;
@@ -96,6 +97,24 @@ impl SourceConnector for FileSource {
             Ok(())
         });
         tokio::time::timeout(PROBE_TIMEOUT, probed).await.unwrap_or(Ok(()))
+    }
+
+    /// Asks the last file. Names often sort by time, and later files have more columns.
+    async fn schema(&self, reach: &Reach) -> Result<InputSchema, ConnectorError> {
+        if self.options.format.is_text() {
+            return Err(ConnectorError::no_schema("only files of Parquet and Avro have a schema"));
+        }
+        let lister = self.lister(reach);
+        let reading = self.reading(reach);
+        blocking(move || {
+            let files = lister.find(Need::Paths)?;
+            let last = files.last().ok_or_else(|| ConnectorError::no_schema("its path has no file"))?;
+            let row_type = TypedReader::open(&reading, (last, 0..0), Wanted::default(), None)?.rows.stored_type();
+            let unusable =
+                |why| ConnectorError::no_schema(format!("the schema of \"{}\" gives none: {why}", last.path));
+            Ok(InputSchema { row_type: row_type.map_err(unusable)?, key: Vec::new() })
+        })
+        .await
     }
 
     fn discovery_interval(&self) -> Option<Duration> {

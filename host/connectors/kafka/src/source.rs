@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use millrace_connector_api::{
-    ConnectorError, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader, SplitOrder,
+    ConnectorError, InputSchema, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader,
+    SplitOrder,
 };
 use millrace_connector_net::ValueFormat;
 use millrace_graph::Format;
@@ -16,7 +17,7 @@ use crate::plan::{Begin, Existing, Plan};
 use crate::reader::KafkaReader;
 use crate::remedies::explain;
 use crate::source_options::{Offsets, SourceOptions, Start, Stop, partition_of};
-use crate::split::{Seen, Split, encode_position};
+use crate::split::{Seen, Split, decode_ends, decode_position, encode_ends, encode_position};
 
 /// A `kafka` source with parsed options.
 pub struct KafkaSource {
@@ -41,6 +42,13 @@ impl KafkaSource {
         };
         let topics = self.topics(client).await?;
         if topics.is_empty() { Err(explain(KafkaError::NoTopic { topic: pattern.clone() })) } else { Ok(topics) }
+    }
+
+    /// Returns the offset of each partition at a place.
+    async fn offsets_at(&self, place: Place, reach: &Reach) -> Result<BTreeMap<TopicPartition, i64>, ConnectorError> {
+        let client = self.options.properties.connect(reach).await?;
+        let partitions: Vec<_> = partitions_of(self.required_topics(&client).await?).into_keys().collect();
+        client.offsets(&partitions, place, self.options.isolation.into()).await.map_err(explain)
     }
 
     /// Refuses stated offsets that would have no effect. Several sources may share a table, each with its own topics.
@@ -239,6 +247,44 @@ impl SourceConnector for KafkaSource {
         let existing = partitions_of(self.topics(&client).await?);
         let plan = Plan::revision(&existing, saved, &self.options)?;
         self.carry_out(&client, &existing, plan).await.map(Some)
+    }
+
+    async fn schema(&self, reach: &Reach) -> Result<InputSchema, ConnectorError> {
+        let SourceOptions { subject, topics, format, schema_registry, .. } = &self.options;
+        let subject = match (subject, topics.as_slice()) {
+            (Some(subject), _) => subject.clone(),
+            (None, [topic]) => format!("{topic}-value"),
+            (None, _) => return Err(ConnectorError::no_schema("it names no single topic")),
+        };
+        Ok(InputSchema { row_type: format.row_type(schema_registry.as_ref(), &subject, reach).await?, key: Vec::new() })
+    }
+
+    async fn check_replay(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        if self.options.start != Start::Earliest {
+            return Err(ConnectorError::no_replay("the source does not begin with the earliest offset"));
+        }
+        match self.offsets_at(Place::Earliest, reach).await?.into_iter().find(|(_, first)| *first > 0) {
+            Some((TopicPartition { topic, partition }, first)) => Err(ConnectorError::no_replay(format!(
+                "the records before offset {first} of partition {partition} of \"{topic}\" are deleted"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    async fn current_end(&self, reach: &Reach) -> Result<Vec<u8>, ConnectorError> {
+        encode_ends(&self.offsets_at(Place::Latest, reach).await?)
+    }
+
+    fn has_reached(&self, saved: &Saved, end: &[u8]) -> Result<bool, ConnectorError> {
+        let mut ends = decode_ends(end)?;
+        for (split, offset) in &saved.splits {
+            let Split { of, start, .. } = Split::decode(split)?;
+            let next = decode_position(offset)?.unwrap_or(start).offset;
+            if ends.get(&of).is_some_and(|end| *end <= next) {
+                ends.remove(&of);
+            }
+        }
+        Ok(ends.values().all(|end| *end == 0))
     }
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {

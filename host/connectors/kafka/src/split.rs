@@ -47,6 +47,20 @@ pub fn decode_position(bytes: &[u8]) -> Result<Option<Position>, ConnectorError>
     }
 }
 
+/// Encodes the ends of partitions. Nothing stores them.
+pub fn encode_ends(ends: &BTreeMap<TopicPartition, i64>) -> Result<Vec<u8>, ConnectorError> {
+    let ends: Vec<_> = ends.iter().map(|(of, end)| (&*of.topic, of.partition, end)).collect();
+    postcard::to_stdvec(&ends).map_err(|_| bad_split())
+}
+
+pub fn decode_ends(bytes: &[u8]) -> Result<BTreeMap<TopicPartition, i64>, ConnectorError> {
+    let ends: Vec<(&str, i32, i64)> = postcard::from_bytes(bytes).map_err(|_| bad_split())?;
+    Ok(ends
+        .into_iter()
+        .map(|(topic, partition, end)| (TopicPartition { topic: topic.into(), partition }, end))
+        .collect())
+}
+
 /// The stored form of a split.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 enum Stored {

@@ -67,6 +67,27 @@ impl ValueFormat {
         self.language().is_some()
     }
 
+    /// Returns the columns that the newest schema of a subject gives the rows.
+    pub async fn row_type(
+        self,
+        registry: Option<&RegistryOptions>,
+        subject: &str,
+        reach: &Reach,
+    ) -> Result<RowType, ConnectorError> {
+        let Some((options, language)) = registry.zip(self.language()) else {
+            return Err(ConnectorError::no_schema("its format has no schema in a registry"));
+        };
+        let (_, schema) = Registry::open(options, language, reach).await?.newest(subject).await?;
+        let row_type = schema.and_then(|schema| schema.row_type()).and_then(|row| {
+            match (self, row.position("after").map(|at| &row.fields()[at].of.kind)) {
+                (Self::DebeziumAvroConfluent, Some(Kind::Row(after))) => Ok(after.clone()),
+                (Self::DebeziumAvroConfluent, _) => Err("it has no record \"after\"".to_owned()),
+                _ => Ok(row),
+            }
+        });
+        row_type.map_err(|why| ConnectorError::no_schema(format!("the schema of \"{subject}\" gives none: {why}")))
+    }
+
     /// Returns whether values are Avro or Protobuf, which need their schemas to become JSON.
     fn is_binary(self) -> bool {
         matches!(self.language(), Some(Language::Avro | Language::Protobuf))

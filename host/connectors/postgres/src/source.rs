@@ -34,7 +34,7 @@ mod status;
 
 use async_trait::async_trait;
 use millrace_connector_api::{
-    ConnectorError, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader,
+    ConnectorError, InputSchema, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader,
 };
 use millrace_graph::Format;
 
@@ -88,6 +88,14 @@ impl SourceConnector for PostgresSource {
             Ok(())
         };
         database.probe(checks).await
+    }
+
+    async fn schema(&self, reach: &Reach) -> Result<InputSchema, ConnectorError> {
+        let [name] = self.0.tables.as_slice() else {
+            return Err(ConnectorError::no_schema("it names no single table"));
+        };
+        let database = self.0.database();
+        database.probe(async { describing::schema(&mut database.connect(reach, Mode::Sql).await?, name).await }).await
     }
 
     async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {

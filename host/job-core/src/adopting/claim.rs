@@ -97,7 +97,11 @@ impl JobCore {
         self.note_takeover(true, "all its tasks were alive and continued from its newest checkpoint", out);
         let completed = self.coordinator.ladder().next_back().map(|kept| kept.id());
         let over = self.coordinator.ids.last_before();
+        let has_stopped =
+            self.coordinator.retained.last().is_some_and(|kept| kept.stored.checkpoint.kind.is_savepoint());
         for task in self.job.unfinished_tasks() {
+            // The store of a table would end too early (`checkpoints/tables.rs`).
+            let completed = completed.filter(|_| has_stopped || !self.job.keeps_table(task));
             self.job.order(task, TaskOrder::Adopt { completed, over }, out);
         }
         for Found { presence, .. } in adoption.tasks.into_values().filter(|found| !found.presence.state.is_terminal()) {

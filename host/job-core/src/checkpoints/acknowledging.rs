@@ -84,10 +84,20 @@ impl Coordinator {
     }
 
     /// Stores the checkpoint's metadata, since all tasks have acknowledged it.
-    pub(crate) fn all_acknowledged(&mut self, job: &Job, sources: &Sources, id: CheckpointId, out: &mut Vec<Command>) {
+    pub(crate) fn all_acknowledged(
+        &mut self,
+        job: &mut Job,
+        sources: &Sources,
+        id: CheckpointId,
+        out: &mut Vec<Command>,
+    ) {
         let Some(pending) = self.pending.get(&id) else { return };
         debug_assert!(pending.awaited.is_empty(), "checkpoint {id} lacks acknowledgements");
-        let checkpoint = Arc::new(assembled(job, sources, pending));
+        let mut checkpoint = assembled(job, sources, pending);
+        if let Err(why) = self.keep_tables(job, pending, &mut checkpoint.operators) {
+            return self.checkpoint_failed(job, id, why, out);
+        }
+        let checkpoint = Arc::new(checkpoint);
         let Some(pending) = self.pending.get_mut(&id) else { return };
         if job.spec.options.journals_rows && checkpoint.kind == (SnapshotKind::Savepoint { stop: false }) {
             (pending.stage, self.at_once) = (Stage::Held(checkpoint), true);

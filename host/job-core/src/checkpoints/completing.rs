@@ -186,7 +186,10 @@ impl Coordinator {
             }
             let is_move = pending.barrier.kind == SnapshotKind::Move;
             self.moving.is_complete |= is_move;
-            notify(job, &if is_move { TaskOrder::MoveCompleted(id) } else { TaskOrder::CheckpointCompleted(id) }, out);
+            let order = if is_move { TaskOrder::MoveCompleted(id) } else { TaskOrder::CheckpointCompleted(id) };
+            let holds_tables = pending.needs_tables_later();
+            let has_ended = |task| pending.acknowledged.get(&task).is_some_and(|taken| taken.snapshot.finished);
+            notify(job, &order, |task| !(holds_tables && job.keeps_table(task) && has_ended(task)), out);
             self.retain(job, stored, out);
         }
         if pending.is_upgrade() {
@@ -243,7 +246,7 @@ impl Coordinator {
                 _ => {}
             }
         }
-        notify(job, &TaskOrder::CheckpointAborted(id), out);
+        notify(job, &TaskOrder::CheckpointAborted(id), |_| true, out);
         if pending.barrier.kind == SnapshotKind::Upgrade {
             self.upgrade_lost(why, out);
         }
@@ -293,9 +296,9 @@ impl Coordinator {
     }
 }
 
-/// Notifies all running tasks of how a checkpoint ended.
-fn notify(job: &Job, order: &TaskOrder, out: &mut Vec<Command>) {
-    let is_notified = |task: &Task| job.subtask(*task).state != ExecutionState::Canceling;
+/// Notifies running tasks of how a checkpoint ended.
+fn notify(job: &Job, order: &TaskOrder, is_meant: impl Fn(Task) -> bool, out: &mut Vec<Command>) {
+    let is_notified = |task: &Task| job.subtask(*task).state != ExecutionState::Canceling && is_meant(*task);
     for task in job.unfinished_tasks().into_iter().filter(is_notified) {
         job.order(task, order.clone(), out);
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use millrace_graph::JobVertex;
 use millrace_protocol::{CheckpointAck, SHARED_FOLDER, file_prefix};
 use millrace_types::{CheckpointId, JobStatus};
 
@@ -75,7 +76,9 @@ impl Coordinator {
         };
         let mut snapshots = newest.stored.checkpoint.operators.values().flat_map(|operator| operator.subtasks.values());
         let has_rows = job.spec.options.journals_rows && snapshots.any(|snapshot| !snapshot.committables.is_empty());
+        let has_tables = job.spec.graph.vertices.iter().any(JobVertex::keeps_table);
         match status {
+            _ if has_tables && !newest.stored.checkpoint.kind.is_savepoint() => true,
             JobStatus::Finished => false,
             JobStatus::Canceled => job.spec.checkpoints.retention.keeps(status) || job.keeps_checkpoints || has_rows,
             _ => true,

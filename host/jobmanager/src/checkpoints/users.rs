@@ -1,7 +1,8 @@
 //! Checks that no job needs a savepoint or checkpoint before it is deleted. A client may request the deletion, and so
 //! may the job that claimed the savepoint.
 //!
-//! Invariant: a folder is not deleted while an unfinished job may restore from it, or while a submission uses it.
+//! Invariant: a folder is not deleted while an unfinished job may restore from it, while a submission uses it, or
+//! while it has the rows of a table.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -18,6 +19,7 @@ use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
+use crate::tables::directory::Directory;
 
 /// The folders that submissions or deletions in progress use. The metadata log records neither use. Clones share their
 /// content.
@@ -87,12 +89,13 @@ impl Drop for InUse {
 pub(crate) struct FolderUsers {
     options: Arc<JobManagerOptions>,
     records: Records,
+    tables: Directory,
     in_use: FoldersInUse,
 }
 
 impl FolderUsers {
-    pub(crate) fn new(options: Arc<JobManagerOptions>, records: Records) -> Self {
-        Self { options, records, in_use: FoldersInUse::default() }
+    pub(crate) fn new(options: Arc<JobManagerOptions>, records: Records, tables: Directory) -> Self {
+        Self { options, records, tables, in_use: FoldersInUse::default() }
     }
 
     /// Holds the savepoint or checkpoint that a run starts from, until the run is in the metadata log.
@@ -122,7 +125,26 @@ impl FolderUsers {
         // The order matters: a job that is being submitted is either still held, or already in the log.
         let held = self.in_use.delete(folder).await?;
         self.check_unused(tenant, folder, owner).await?;
+        self.check_no_table(tenant, folder).await?;
         Ok(held)
+    }
+
+    async fn check_no_table(&self, tenant: &TenantId, folder: &StorageLocation) -> Result<(), DispatcherError> {
+        let listing = self.tables.list(&self.records.state(), tenant)?;
+        let folder = canonical(folder).await;
+        let read = listing.readable().filter_map(|(name, table)| Some((name, table.checkpoint.as_ref()?)));
+        for (name, checkpoint) in read.collect::<Vec<_>>() {
+            let own = StorageLocation::parse(&checkpoint.pointer.folder).ok().filter(|own| own.name() == folder.name());
+            if let Some(own) = own
+                && canonical(&own).await == folder
+            {
+                let name = name.split('.').next().unwrap_or_default();
+                return Err(DispatcherError::Conflict(format!(
+                    "{folder} has the rows of the table \"{name}\": drop that table first"
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// Refuses a run that claims a savepoint or checkpoint that another job needs. `job` is the id that the run chose,

@@ -85,7 +85,14 @@ impl TenantDispatcher {
         name: &str,
         to: Option<Version>,
     ) -> Result<Option<JobId>, DispatcherError> {
-        let name = DeclaredName::new(owner, name)?;
+        self.declare_as(DeclaredName::new(owner, name)?, to).await
+    }
+
+    pub(super) async fn declare_as(
+        &self,
+        name: DeclaredName,
+        to: Option<Version>,
+    ) -> Result<Option<JobId>, DispatcherError> {
         let to = to.map(portable);
         let mut tries = 1;
         loop {

@@ -116,6 +116,7 @@ impl TenantDispatcher {
         services.records.wait_until_current().await?;
         let job = request.job.unwrap_or_else(|| JobId::from_bytes(rand::random()));
         self.check_claims(job, &plan.stream_graph).await?;
+        self.check_tables(&plan.stream_graph, &request.options, checkpoints.interval_ms.is_some())?;
         claims::check_alignment(&plan.stream_graph, checkpoints.unaligned)?;
         let folder = start::checkpoint_folder(&services.options, &settings, (&self.tenant, job)).await?;
         if checkpoints.interval_ms.is_some() {
@@ -123,6 +124,9 @@ impl TenantDispatcher {
         }
         let from = start_from.as_ref().map(|start| &*start.from.checkpoint);
         let is_new = services.records.state().job(&self.tenant, job).is_none();
+        if is_new {
+            self.check_keeps_rows(&plan.stream_graph, from)?;
+        }
         let goes_on = start_from.as_ref().is_some_and(|start| start.from.location.starts_with(&format!("{folder}/")));
         if is_new && request.job.is_some() && !goes_on {
             kept::check_unused(&services.options.storage, &folder).await?;

@@ -30,11 +30,6 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How often the leader looks for changes that nothing carries out.
 const RESUME_INTERVAL: Duration = Duration::from_secs(600);
 
-/// Returns whether a step may succeed if it is repeated.
-fn is_passing(error: &DispatcherError) -> bool {
-    matches!(error, DispatcherError::Unavailable(_) | DispatcherError::NotLeading(_))
-}
-
 impl Dispatcher {
     /// Goes on with the changes that earlier leaders have left, or that a long outage has interrupted.
     pub(crate) async fn resume_changes(self) {
@@ -67,7 +62,7 @@ impl TenantDispatcher {
             let (mut tries, mut claim) = (1, None);
             while let Err(error) = Box::pin(tenant.try_to_settle(&name, &mut claim)).await {
                 tracing::warn!(tenant = %tenant.tenant, %name, %error, "the change of a job could not go on");
-                if tries == TRIES_MAX || !is_passing(&error) {
+                if tries == TRIES_MAX || !error.is_passing() {
                     return;
                 }
                 tries += 1;
@@ -121,7 +116,7 @@ impl TenantDispatcher {
             };
             refusal = match outcome {
                 Ok(()) => None,
-                Err(error) if is_passing(&error) => return Err(error),
+                Err(error) if error.is_passing() => return Err(error),
                 Err(DispatcherError::Application(failure)) => {
                     Some(Refusal { why: failure.to_string(), failure: Some(*failure) })
                 }

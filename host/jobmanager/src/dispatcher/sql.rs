@@ -1,78 +1,98 @@
-//! Checks and runs SQL statements. They become ordinary jobs of an ordinary bundle, so all of a tenant's quotas apply.
+//! Runs SQL statements. They become ordinary jobs of an ordinary bundle, so all of a tenant's quotas apply.
+//! Only changes of the catalog and queries on stored tables need no job.
 
-use std::collections::BTreeMap;
-
-use bytes::Bytes;
-use millrace_rest_api::{SqlDescription, SqlOutcome, SqlRequest, SqlStarted};
-use millrace_storage::{Application, Capabilities, ComponentSpec, Manifest, digest_of, write_bundle};
-use millrace_types::{BundleId, Digest, Failure, JobId};
+use millrace_rest_api::{SqlOutcome, SqlRequest, SqlStarted};
+use millrace_types::{JobId, Role};
 
 use crate::dispatcher::TenantDispatcher;
-use crate::dispatcher::bundles::no_such_bundle;
+use crate::dispatcher::catalog::{UsedEntries, entries_of, used_entries};
 use crate::dispatcher::jobs::{RunRequest, Submitted};
-use crate::error::{DispatcherError, blocking};
+use crate::dispatcher::sql_planning::Script;
+use crate::error::DispatcherError;
 use crate::job::run_settings::{RECOVERY_PATH, RECOVERY_SKIP};
-use crate::planning::sql::{arguments, describe_sql, query_mark};
-
-/// The name of the application and of its entry component, in the bundles that the cluster makes.
-const NAME: &str = "millrace-sql";
-
-/// Number of such bundles that a tenant keeps. There is one for each release and each bundle of functions.
-const BUNDLES_MAX: usize = 3;
+use crate::planning::sql::{arguments, catalog_argument, query_mark, schemas_argument};
 
 /// How often a statement makes its bundle, if others delete it before the job starts.
 const ATTEMPTS_MAX: usize = 4;
-
 const RESTART_STRATEGY: &str = "restart-strategy.type";
 
 impl TenantDispatcher {
-    /// Describes a script. Stores nothing, and starts nothing.
-    pub async fn check_sql(&self, request: &SqlRequest) -> Result<SqlDescription, DispatcherError> {
-        let run = RunRequest { args: arguments(request)?, ..RunRequest::default() };
-        run.check_size()?;
-        let (digest, bytes) = self.sql_runtime().await?;
-        let sandbox = self.services.bundles.sandbox();
-        let runtime = match sandbox.compiled(&self.tenant, &digest) {
-            Some(runtime) => runtime,
-            None => sandbox.compile(&self.tenant, &digest, bytes).await.map_err(Failure::from)?,
-        };
-        describe_sql(sandbox, &runtime, &run.args).await
+    /// Answers a script that only reads the catalog or stored tables. It begins in the tenant's catalog.
+    pub async fn query_sql(&self, request: &SqlRequest) -> Result<SqlStarted, DispatcherError> {
+        let declarations = format!("USE CATALOG millrace; {}", request.declarations.as_deref().unwrap_or_default());
+        let request = &SqlRequest { declarations: Some(declarations), ..request.clone() };
+        let script = self.plan_correct_sql(request, Role::Viewer).await?;
+        let needs_no_job = script.work.reads_stored || script.description.outcome == SqlOutcome::Answer;
+        if script.description.changes_catalog || !needs_no_job {
+            return Err(DispatcherError::Invalid(
+                "this takes only SELECT on stored tables, SHOW, DESCRIBE and EXPLAIN: post the script to /sql/run"
+                    .to_owned(),
+            ));
+        }
+        Box::pin(self.start_sql(request, None, script)).await
     }
 
-    /// Starts the job of a script, if it needs one.
+    /// Makes a script's changes of the catalog, all or none, and then starts its job if it needs one.
     pub async fn run_sql(&self, request: &SqlRequest, job: Option<JobId>) -> Result<SqlStarted, DispatcherError> {
-        let description = self.check_sql(request).await?;
-        if let Some(error) = &description.error {
-            return Err(DispatcherError::Invalid(error.to_string()));
+        let mut script = self.plan_correct_sql(request, Role::Developer).await?;
+        let mut warnings = Vec::new();
+        if script.description.changes_catalog {
+            let turn = self.services.tables.turn(&self.tenant);
+            let _turn = turn.lock().await;
+            if entries_of(&self.table_listing()?) != entries_of(&script.listing) {
+                script = self.plan_correct_sql(request, Role::Developer).await?;
+            }
+            let changes = script.work.catalog.as_mut().map(|catalog| std::mem::take(&mut catalog.changes));
+            warnings = Box::pin(self.change_catalog(changes.unwrap_or_default(), request)).await?;
+        }
+        let mut started = Box::pin(self.start_sql(request, job, script)).await?;
+        started.warnings.splice(..0, warnings);
+        Ok(started)
+    }
+
+    async fn start_sql(
+        &self,
+        request: &SqlRequest,
+        job: Option<JobId>,
+        script: Script,
+    ) -> Result<SqlStarted, DispatcherError> {
+        let Script { description, work, listing, schemas } = script;
+        if !matches!(description.outcome, SqlOutcome::Query | SqlOutcome::Insert) {
+            return Ok(SqlStarted { description, jobid: None, warnings: Vec::new(), rows: None });
         }
         let mut args = arguments(request)?;
+        let used = work.catalog.as_ref().map_or(&[][..], |catalog| &catalog.used);
+        let UsedEntries { entries, functions } = used_entries(&listing, &listing.catalog, used, request)?;
+        let catalog = work.catalog.map(|_| catalog_argument(&entries)).transpose()?;
+        let context: Vec<_> = catalog.into_iter().chain(schemas_argument(&schemas)).collect();
+        args.extend(context.clone());
+        if work.reads_stored {
+            let rows = Some(self.query_tables(args, description.clone()).await?);
+            return Ok(SqlStarted { description, jobid: None, warnings: Vec::new(), rows });
+        }
+        let request = &SqlRequest { functions, ..request.clone() };
         let mut options = description.options.clone();
         options.extend(request.options.clone().unwrap_or_default());
-        match description.outcome {
-            SqlOutcome::Query if options.contains_key(RECOVERY_PATH) => {
+        let is_insert = description.outcome == SqlOutcome::Insert;
+        if !is_insert {
+            if options.contains_key(RECOVERY_PATH) {
                 return Err(DispatcherError::Invalid(format!(
                     "a SELECT cannot resume, since its table would lack the earlier rows: leave out {RECOVERY_PATH}"
                 )));
             }
-            SqlOutcome::Query => {
-                args.push(query_mark(request)?);
-                // A restart would be of no use to the reader (`queries.rs`), and would hide the failure.
-                options.entry(RESTART_STRATEGY.to_owned()).or_insert_with(|| "none".to_owned());
-            }
-            SqlOutcome::Insert => {}
-            _ => return Ok(SqlStarted { description, jobid: None, warnings: Vec::new() }),
+            args.push(query_mark(request)?);
+            // A restart would be of no use to the reader (`queries.rs`), and would hide the failure.
+            options.entry(RESTART_STRATEGY.to_owned()).or_insert_with(|| "none".to_owned());
         }
-
         let run = RunRequest { job, entry: None, args, parallelism: request.parallelism, options, replaces: None };
-        let Submitted { job, notes } = match self.resume_with_all_state(request, &run).await? {
+        let Submitted { job, notes } = match self.resume_with_all_state(request, context, &run).await? {
             Some(submitted) => submitted,
             None => self.run_in_sql_bundle(request.functions.as_deref(), &run).await?,
         };
         // The warnings are about output that a failure loses or repeats, which a query reports by itself.
-        let is_insert = description.outcome == SqlOutcome::Insert;
         let warnings = if is_insert { self.warnings_about(job, !description.bounded).await? } else { Vec::new() };
         let warnings = [warnings, description.warnings.clone(), notes].concat();
-        Ok(SqlStarted { description, jobid: Some(job.to_string()), warnings })
+        Ok(SqlStarted { description, jobid: Some(job.to_string()), warnings, rows: None })
     }
 
     /// Starts the plan that all of a savepoint fits, if there is one. Release 0.3 joined only by the keys that a condition
@@ -80,6 +100,7 @@ impl TenantDispatcher {
     async fn resume_with_all_state(
         &self,
         request: &SqlRequest,
+        context: Vec<String>,
         run: &RunRequest,
     ) -> Result<Option<Submitted>, DispatcherError> {
         if !run.options.contains_key(RECOVERY_PATH) {
@@ -87,7 +108,9 @@ impl TenantDispatcher {
         }
         let declared = request.declarations.as_deref().unwrap_or_default();
         let declarations = Some(format!("SET 'table.optimizer.implied-join-keys' = 'false'; {declared}"));
-        for args in [run.args.clone(), arguments(&SqlRequest { declarations, ..request.clone() })?] {
+        let mut earlier = arguments(&SqlRequest { declarations, ..request.clone() })?;
+        earlier.extend(context);
+        for args in [run.args.clone(), earlier] {
             let mut strict = RunRequest { args, ..run.clone() };
             strict.options.remove(RECOVERY_SKIP);
             match self.run_in_sql_bundle(request.functions.as_deref(), &strict).await {
@@ -110,50 +133,5 @@ impl TenantDispatcher {
         Err(DispatcherError::Conflict(
             "too many statements with different functions start at once: try again".to_owned(),
         ))
-    }
-
-    async fn sql_runtime(&self) -> Result<(Digest, Bytes), DispatcherError> {
-        let sandbox = self.services.bundles.sandbox().clone();
-        blocking(move || sandbox.included_sql().map_err(DispatcherError::Invalid)).await
-    }
-
-    /// Returns the bundle with the runtime and the components of another bundle. Makes it if the tenant lacks it.
-    async fn sql_bundle(&self, functions: Option<&str>) -> Result<BundleId, DispatcherError> {
-        let (digest, runtime) = self.sql_runtime().await?;
-        let contents = digest_of(format!("{digest} {}", functions.unwrap_or_default()).as_bytes()).to_string();
-        let file_name = format!("{NAME}-{contents:.16}.mrb");
-        let mut made = self.bundles();
-        made.retain(|bundle| bundle.name == NAME && bundle.id.file_name().starts_with(&format!("{NAME}-")));
-        if let Some(bundle) = made.iter().find(|bundle| bundle.id.file_name() == file_name) {
-            return Ok(bundle.id.clone());
-        }
-        let application = Application {
-            name: NAME.to_owned(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            entry: Some(NAME.to_owned()),
-            parallelism: None,
-        };
-        let mut manifest =
-            Manifest { application, components: BTreeMap::new(), capabilities: Capabilities::default(), graph: None };
-        let mut components = BTreeMap::new();
-        if let Some(id) = functions {
-            let id: BundleId = id.parse().map_err(|_| no_such_bundle(id))?;
-            manifest = Manifest { application: manifest.application, graph: None, ..self.manifest(&id).await? };
-            for (name, digest) in &self.bundle(&id)?.components {
-                components.insert(name.clone(), self.services.bundles.component(&self.tenant, *digest).await?);
-            }
-        }
-        let spec = ComponentSpec { path: format!("{NAME}.wasm"), ..ComponentSpec::default() };
-        manifest.components.insert(NAME.to_owned(), spec);
-        components.insert(NAME.to_owned(), runtime);
-        let write = move || write_bundle(&manifest, &components).map_err(|error| error.to_string());
-        let bytes = blocking(move || write().map_err(DispatcherError::Invalid)).await?;
-        for old in made.iter().skip(BUNDLES_MAX - 1) {
-            match self.delete_bundle(&old.id).await {
-                Ok(()) | Err(DispatcherError::NotFound(_)) => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(self.upload_bundle(&file_name, bytes.into()).await?.id.clone())
     }
 }

@@ -6,17 +6,12 @@ use std::sync::Arc;
 use millrace_inspect::tags::plain;
 use millrace_inspect::{KeyType, ShownEntry, StateType, show_timer};
 use millrace_job_core::OperatorState;
-use millrace_protocol::StateBlob;
 use millrace_state::{SegmentError, SegmentInput, SegmentSource, SnapshotReader, StoredEntry, TimerKey};
 use millrace_storage::CheckpointStore;
 use millrace_types::{TimerClock, Timestamp};
-use tokio::runtime::Handle;
 
-use super::files::StoredFile;
+use crate::checkpoints::stored_file::StoredFiles;
 use crate::error::DispatcherError;
-
-/// Maximum number of files that are kept open. Further ones are opened for each read.
-const OPEN_FILES_MAX: usize = 256;
 
 /// Maximum number of a subtask's segments. Each may take some megabytes while it is read.
 const SEGMENTS_MAX: usize = 256;
@@ -63,17 +58,8 @@ impl StoredOperator {
             bytes <= FINGERPRINTS_BYTES_MAX
         });
         let types: BTreeMap<_, _> = parsed.map(|(name, of)| (name.clone(), StateType::new(name, of))).collect();
-        let mut opened = 0;
-        let mut source = |blob: StateBlob| -> Result<Arc<dyn SegmentSource>, DispatcherError> {
-            match blob {
-                StateBlob::Inline(bytes) => Ok(Arc::new(bytes)),
-                StateBlob::File { path, bytes, .. } => {
-                    opened += 1;
-                    let open = if opened <= OPEN_FILES_MAX { store.open_in_place(&path, bytes)? } else { None };
-                    Ok(Arc::new(StoredFile { store: store.clone(), path, bytes, open, runtime: Handle::current() }))
-                }
-            }
-        };
+        let mut files = StoredFiles::new(store);
+        let mut source = |blob| files.open(blob);
         let mut keyed = Vec::new();
         let mut unkeyed = BTreeMap::new();
         for (subtask, snapshot) in state.subtasks {

@@ -24,6 +24,8 @@ const REVISIONS_KEPT: u64 = 16;
 
 /// The owner of the declarations that stand for upgrades. No user can have this name, and release 0.3 skips it.
 pub(crate) const UPGRADES: &str = "upgrades.internal";
+/// The owner of the versions of materialized tables.
+const TABLES: &str = "tables.internal";
 
 /// Identifies a declared job within its tenant.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,6 +56,11 @@ impl DeclaredName {
         Self { owner: UPGRADES.to_owned(), name: job.to_string() }
     }
 
+    /// Names the job of a version of a materialized table.
+    pub(crate) fn of_table(table: &str) -> Self {
+        Self { owner: TABLES.to_owned(), name: table.to_owned() }
+    }
+
     pub(crate) fn is_upgrade(&self) -> bool {
         self.owner == UPGRADES
     }
@@ -62,6 +69,7 @@ impl DeclaredName {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         match text.split_once('/')? {
             (UPGRADES, job) => job.parse().ok().map(Self::of_upgrade),
+            (TABLES, table) => millrace_connector_api::table::check_name(table).ok().map(|()| Self::of_table(table)),
             (owner, name) => Self::new(owner, name).ok(),
         }
     }

@@ -33,7 +33,10 @@ fn nodes(graph: &JobGraph) -> impl Iterator<Item = &NodeKind> {
 /// Returns whether a restart neither repeats rows in a sink nor loses input.
 fn restarts_unseen(graph: &JobGraph, is_checkpointed: bool) -> bool {
     nodes(graph).all(|kind| match kind {
-        NodeKind::NativeSink(connector) if connector.connector == "discard" || connector.committed_sink().is_some() => {
+        NodeKind::NativeSink(connector)
+            if connector.connector == "discard"
+                || connector.committed_sink().or_else(|| connector.stored_sink()).is_some() =>
+        {
             true
         }
         NodeKind::NativeSink(connector) if is_checkpointed => {

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use futures::FutureExt;
 use millrace_job_core::{Command, CompletedCheckpoint, Input, JobSpec, RequestId, SnapshotLocation, WriteId};
 use millrace_metadata_core::{CheckpointPointer, Command as MetadataCommand, JobCode as RecordedCode};
 use millrace_storage::{StorageAccess, StorageLocation};
@@ -22,6 +23,7 @@ use crate::checkpoints::users::FolderUsers;
 use crate::job::operations::{Kind, OperationKey, Outcome};
 use crate::options::JobManagerOptions;
 use crate::records::Records;
+use crate::tables::readers::Readers;
 
 /// Maximum number of descriptions that wait for their pointer. This covers all checkpoints and savepoints that can be
 /// in progress at once.
@@ -32,6 +34,7 @@ const DESCRIBED_MAX: usize = 64;
 pub(crate) struct CheckpointStore {
     pub(crate) options: Arc<JobManagerOptions>,
     pub(crate) folders: FolderUsers,
+    pub(crate) readers: Readers,
 }
 
 impl JobMaster {
@@ -73,17 +76,24 @@ impl JobMaster {
                 });
             }
             Command::DeleteFiles { paths } => {
-                tokio::spawn(keep_trying(spec.job, self.inbox.clone(), move || {
+                let readers_gone = store.readers.departure(spec.job);
+                let deletion = keep_trying(spec.job, self.inbox.clone(), move || {
                     delete_files(store.clone(), spec.clone(), paths.clone())
-                }));
+                });
+                tokio::spawn(readers_gone.then(|()| deletion));
             }
             Command::DeleteCheckpoint { checkpoint, location } => {
-                self.deletions.spawn(keep_trying(spec.job, self.inbox.clone(), move || {
+                let readers_gone = store.readers.departure(spec.job);
+                let deletion = keep_trying(spec.job, self.inbox.clone(), move || {
                     delete(store.clone(), spec.clone(), checkpoint, location.clone())
-                }));
+                });
+                self.deletions.spawn(readers_gone.then(|()| deletion));
             }
             Command::DeleteAllCheckpoints => {
-                tokio::spawn(async move { delete_own(&store.options.storage, &records, &spec).await });
+                let readers_gone = store.readers.departure(spec.job);
+                tokio::spawn(
+                    readers_gone.then(async move |()| delete_own(&store.options.storage, &records, &spec).await),
+                );
             }
             Command::SavepointEnded { request, result } => {
                 self.answer(request, result);

@@ -47,6 +47,7 @@ use crate::resources::resource_manager::ResourceManager;
 use crate::resources::warming::Warming;
 use crate::services::{Monitoring, Services};
 use crate::streams::Streams;
+use crate::tables::service::Tables;
 use crate::tenancy::calls::Calls;
 use crate::tenancy::file_meter::FileMeter;
 
@@ -208,13 +209,18 @@ async fn services(
         failed_records: FailedRecordStore::new(options.clone(), records.clone(), registry.clone(), files),
         runtime: runtime.clone(),
     };
-    let folders = FolderUsers::new(options.clone(), records.clone());
+    let tables = Tables::new(options.storage.clone(), runtime.clone());
+    let folders = FolderUsers::new(options.clone(), records.clone(), tables.directory.clone());
     let operations = Operations::default();
     let unready = UnreadyJobs::default();
     let crash_points = options.crash_points.clone();
     let launcher = Arc::new(Launcher {
         deployer: Deployer { epoch, gateways: gateways.clone(), resources: resources.clone(), crash_points },
-        checkpoints: CheckpointStore { options: options.clone(), folders: folders.clone() },
+        checkpoints: CheckpointStore {
+            options: options.clone(),
+            folders: folders.clone(),
+            readers: tables.readers.clone(),
+        },
         splits: Arc::new(SplitLister { bundles: bundles.clone(), reach: calls.reach() }),
         records: records.clone(),
         operations: operations.clone(),
@@ -237,6 +243,7 @@ async fn services(
     let services = Arc::new(Services {
         alerts: Alerts::new(records.clone()),
         calls,
+        tables,
         began_at: crate::clock::now(),
         purging: tokio::sync::Mutex::default(),
         options: options.clone(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use millrace_catalog::{operator, sink, source};
 use millrace_connector_api::{ConnectorError, Reach};
 use millrace_graph::{
-    GraphContext, GraphLimits, JobGraph, NativeConnector, NodeKind, StreamEdge, StreamGraph, StreamNode,
+    GraphContext, GraphLimits, JobGraph, NativeConnector, NodeKind, SinkStage, StreamEdge, StreamGraph, StreamNode,
 };
 use millrace_protocol::ComponentRef;
 use millrace_sandbox::{CompiledComponent, Sandbox};
@@ -98,8 +98,7 @@ impl Planner {
             entry_component: of.manifest.application.entry.as_deref(),
             default_parallelism: parallelism,
         };
-        let has_committer = |connector: &_| sink(connector).is_ok_and(|sink| sink.committer().is_some());
-        let job_graph = JobGraph::build_with_committers(&stream_graph, &context, has_committer);
+        let job_graph = JobGraph::build_with_sink_stages(&stream_graph, &context, stage_of);
         let job_graph = job_graph.map_err(|error| invalid(error.to_string()))?;
         self.check_connectors(of.reach, &stream_graph)
             .await
@@ -179,6 +178,11 @@ impl Planner {
         }
         Ok(())
     }
+}
+
+fn stage_of(connector: &NativeConnector) -> Option<SinkStage> {
+    let sink = sink(connector).ok()?;
+    sink.committer().map(|_| SinkStage::Committer).or_else(|| sink.table().map(|_| SinkStage::Store))
 }
 
 async fn check_connector(kind: &NodeKind, reach: &Reach) -> Result<(), ConnectorError> {

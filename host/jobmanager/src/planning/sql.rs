@@ -5,19 +5,21 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use millrace_rest_api::{SqlDescription, SqlError, SqlOutcome, SqlRequest};
+use millrace_rest_api::{ObjectKind, SqlDescription, SqlError, SqlOutcome, SqlRequest};
 use millrace_sandbox::{CompiledComponent, Sandbox};
 use millrace_types::Failure;
 use serde::Deserialize;
 
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
+use crate::tables::catalog::{Columns, Entry};
 
 /// Maximum size of a script with its declarations. It leaves room for the other arguments of a run.
 pub const SCRIPT_BYTES_MAX: usize = 200 * 1024;
 
 /// Marks the job of a query. Being an argument, it is recorded, and so a new leader knows it too.
 const IDLE_TIMEOUT: &str = "--sql.idle-timeout-ms=";
+pub(crate) const TABLE_VARIABLE: &str = "millrace-table";
 const IDLE_TIMEOUT_MS_DEFAULT: u64 = 60_000;
 const IDLE_TIMEOUT_MS_MIN: u64 = 1_000;
 const IDLE_TIMEOUT_MS_MAX: u64 = 3_600_000;
@@ -27,6 +29,60 @@ struct Described {
     description: SqlDescription,
     /// Where each option is set, as an error without a message.
     places: BTreeMap<String, SqlError>,
+    #[serde(default)]
+    work: HostWork,
+}
+
+/// What the planner makes of a script.
+pub(crate) struct PlannedScript {
+    pub description: SqlDescription,
+    pub work: HostWork,
+}
+
+/// What a script needs from the host, besides a job.
+#[derive(Default, Deserialize)]
+pub(crate) struct HostWork {
+    /// The connector and the options of an input whose schema the planner lacks.
+    pub unknown_schema: Option<(String, String)>,
+    /// Set if the script says `USE CATALOG millrace`.
+    pub catalog: Option<CatalogUse>,
+    /// Whether it is a query on stored tables.
+    pub reads_stored: bool,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct CatalogUse {
+    /// The entries without which the script would be planned differently.
+    pub used: Vec<String>,
+    pub changes: Vec<CatalogChange>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum CatalogChange {
+    Put(ObjectKind, Entry),
+    /// Defines a materialized table. Its script fills the table that [`TABLE_VARIABLE`] names.
+    Materialize {
+        entry: Entry,
+        script: String,
+        options: BTreeMap<String, String>,
+        held: bool,
+    },
+    Drop(String),
+    Suspend(String),
+    Resume(String),
+    Swap(String),
+}
+
+/// Returns the argument that gives the runtime these entries of the catalog.
+pub(crate) fn catalog_argument(entries: &[Entry]) -> Result<String, DispatcherError> {
+    let json = serde_json::to_string(entries).map_err(|error| DispatcherError::Internal(error.to_string()))?;
+    Ok(format!("--sql.catalog={json}"))
+}
+
+/// Returns the argument that gives the runtime the schemas of inputs, by the options of their connectors.
+pub(crate) fn schemas_argument(schemas: &BTreeMap<String, Columns>) -> Option<String> {
+    (!schemas.is_empty()).then(|| format!("--sql.schemas={}", serde_json::json!(schemas)))
 }
 
 /// Returns the arguments that make the runtime run a request's script.
@@ -73,8 +129,16 @@ pub async fn describe_sql(
     runtime: &CompiledComponent,
     args: &[String],
 ) -> Result<SqlDescription, DispatcherError> {
+    plan_script(sandbox, runtime, args).await.map(|planned| planned.description)
+}
+
+pub(crate) async fn plan_script(
+    sandbox: &Sandbox,
+    runtime: &CompiledComponent,
+    args: &[String],
+) -> Result<PlannedScript, DispatcherError> {
     let json = sandbox.describe(runtime, args).await.map_err(Failure::from)?;
-    let Described { mut description, places } = serde_json::from_str(&json)
+    let Described { mut description, places, work } = serde_json::from_str(&json)
         .map_err(|error| DispatcherError::Internal(format!("the SQL runtime's answer cannot be read: {error}")))?;
     for (key, place) in places {
         let value = description.options.get(&key).cloned().unwrap_or_default();
@@ -84,5 +148,5 @@ pub async fn describe_sql(
             break;
         }
     }
-    Ok(description)
+    Ok(PlannedScript { description, work })
 }

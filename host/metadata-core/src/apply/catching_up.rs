@@ -7,8 +7,8 @@ use millrace_types::{TenantId, Timestamp};
 use super::bundles::check_bundle;
 use crate::command::{Applied, CatchUp};
 use crate::limits::{
-    BUNDLES_PER_TENANT_MAX, JOB_BYTES_MAX, STREAMS_MAX, TENANTS_MAX, UNFINISHED_BYTES_PER_TENANT_MAX,
-    UNFINISHED_JOBS_PER_TENANT_MAX,
+    BUNDLES_PER_TENANT_MAX, CATALOG_BYTES_MAX, JOB_BYTES_MAX, STREAMS_MAX, TENANTS_MAX,
+    UNFINISHED_BYTES_PER_TENANT_MAX, UNFINISHED_JOBS_PER_TENANT_MAX,
 };
 use crate::record::{BundleRecord, JobRecord, blobs_of};
 use crate::rejection::{Rejection, check_at_most, check_size};
@@ -31,6 +31,13 @@ impl MetadataState {
                 *self = state;
                 Ok(Applied::done())
             }
+            CatchUp::Catalog { tenant, catalog } => self.change_record(tenant, |record| {
+                check_size("the catalog", catalog.json.len() as u64, CATALOG_BYTES_MAX)?;
+                if catalog.revision > record.catalog.revision {
+                    record.catalog = catalog;
+                }
+                Ok(())
+            }),
             CatchUp::Epoch(epoch) if epoch <= self.epoch => Ok(Applied::nothing()),
             CatchUp::Epoch(epoch) => {
                 self.epoch = epoch;

@@ -1,4 +1,4 @@
-//! Changes a tenant's record: its grants, secrets, streams and alerts.
+//! Changes a tenant's record: its grants, secrets, streams, alerts and catalog.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use crate::access::TenantRecord;
 use crate::alert::{Alert, AlertKind, Delivery};
 use crate::command::{Applied, TenantChange};
 use crate::limits::{
-    ALERT_TEXT_BYTES_MAX, ALERTS_KEPT, ALERTS_MAX, GRANTS_MAX, NAME_BYTES_MAX, SEALED_SECRET_BYTES_MAX, SECRETS_MAX,
-    STREAMS_MAX, URL_BYTES_MAX,
+    ALERT_TEXT_BYTES_MAX, ALERTS_KEPT, ALERTS_MAX, CATALOG_BYTES_MAX, GRANTS_MAX, NAME_BYTES_MAX,
+    SEALED_SECRET_BYTES_MAX, SECRETS_MAX, STREAMS_MAX, URL_BYTES_MAX,
 };
 use crate::rejection::{Rejection, check_at_most, check_count, check_size};
 use crate::state::MetadataState;
@@ -121,6 +121,13 @@ impl TenantRecord {
                 let bytes = webhook.as_ref().map_or(0, |webhook| webhook.url.len() + webhook.secret.len());
                 check_size("the webhook's URL", bytes as u64, URL_BYTES_MAX)?;
                 self.webhook = webhook;
+            }
+            TenantChange::SetCatalog(catalog) => {
+                check_size("the catalog", catalog.json.len() as u64, CATALOG_BYTES_MAX)?;
+                if Some(catalog.revision) != self.catalog.revision.checked_add(1) {
+                    return Err(Rejection::CatalogChanged);
+                }
+                self.catalog = catalog;
             }
             TenantChange::RaiseAlert(alert) => self.raise(alert),
             TenantChange::SetDelivery { alert, delivery, error } => {

@@ -1,6 +1,5 @@
 //! `millrace sql`: runs a file, or the statements of standard input. The cluster plans them; this is only a client.
 
-mod cells;
 mod connection;
 mod grid;
 mod query;

@@ -276,9 +276,10 @@ impl Chain {
                     operator.outlet.push_barrier(barrier)?;
                     parts.insert(operator.uid.clone(), operator.snapshot()?);
                 }
+                Segment::Table(store) => parts.append(&mut store.host.seal().await?),
                 Segment::Sink(sink) => {
                     let committables = sink.prepare(barrier).await?;
-                    if let Some((_, outlet)) = sink.to_committer.as_deref_mut() {
+                    if let Some((_, outlet)) = sink.to_stage.as_deref_mut() {
                         outlet.push_barrier(barrier)?;
                     }
                     parts.insert(sink.uid.clone(), OperatorParts::of_sink(committables, sink.sink.lineage()));
@@ -335,7 +336,7 @@ impl Chain {
                 Segment::Sink(sink) => sink.commit(completed, crash_points).await?,
                 Segment::Source(source) => source.checkpointed(completed),
                 Segment::Guest(guest) => guest.relax(),
-                Segment::Async(_) => {}
+                Segment::Async(_) | Segment::Table(_) => {}
             }
         }
         Ok(())
@@ -345,7 +346,7 @@ impl Chain {
     pub(crate) fn uncommitted(&self) -> Option<CheckpointId> {
         let oldest = |segment: &Segment| match segment {
             Segment::Sink(sink) => sink.prepared.keys().next().copied(),
-            Segment::Source(_) | Segment::Guest(_) | Segment::Async(_) => None,
+            Segment::Source(_) | Segment::Guest(_) | Segment::Async(_) | Segment::Table(_) => None,
         };
         self.segments.iter().filter_map(oldest).min()
     }
@@ -355,6 +356,7 @@ impl Chain {
         self.segments.iter().any(|segment| match segment {
             Segment::Sink(sink) => sink.sink.transactional(),
             Segment::Source(source) => source.ends_by_checkpoint,
+            Segment::Table(_) => true,
             Segment::Guest(_) | Segment::Async(_) => false,
         })
     }

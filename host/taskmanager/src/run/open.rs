@@ -312,9 +312,12 @@ impl Opener<'_> {
                 })
             }
             NodeKind::NativeOperator(connector) => return self.open_operator(id, node, connector, outlet).await,
+            NodeKind::NativeSink(connector) if let Some(sink) = connector.stored_sink() => {
+                return Box::pin(self.open_table(id, node, &sink, outlet)).await;
+            }
             NodeKind::NativeSink(connector) => {
-                let has_committer = self.task.outputs.iter().any(|output| output.source == id);
-                self.open_sink(id, node, connector, has_committer.then_some(outlet)).await
+                let has_stage = self.task.outputs.iter().any(|output| output.source == id);
+                self.open_sink(id, node, connector, has_stage.then_some(outlet)).await
             }
             NodeKind::Source(_) | NodeKind::Operator(_) => {
                 return Err(broken(format!("node {id} is a guest operator, but its segment names no component")).into());
@@ -363,7 +366,7 @@ impl Opener<'_> {
         id: NodeId,
         node: &StreamNode,
         connector: &NativeConnector,
-        to_committer: Option<Outlet>,
+        to_stage: Option<Outlet>,
     ) -> Result<Segment, millrace_connector_api::ConnectorError> {
         let shared = Arc::clone(self.shared);
         // Without acknowledgements the link stops when its window is full.
@@ -395,8 +398,8 @@ impl Opener<'_> {
         let sink = sink_with_code(connector, &self.code()).await?.open(context).await?;
         let uid = node.uid.clone();
         let name = node.name.clone();
-        let to_committer = to_committer.map(|outlet| Box::new((id, outlet)));
-        Ok(Segment::Sink(NativeSink { uid, name, sink, closed: false, prepared: BTreeMap::new(), to_committer }))
+        let to_stage = to_stage.map(|outlet| Box::new((id, outlet)));
+        Ok(Segment::Sink(NativeSink { uid, name, sink, closed: false, prepared: BTreeMap::new(), to_stage }))
     }
 }
 

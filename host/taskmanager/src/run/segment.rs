@@ -1,4 +1,4 @@
-//! One segment of a chain: a guest's operators, a native source, operator or sink.
+//! One segment of a chain: a guest's operators, a native source, operator or sink, or the store of a table.
 
 use std::collections::BTreeMap;
 
@@ -13,6 +13,7 @@ use crate::run::asynchronous::AsyncSegment;
 use crate::run::guest::GuestSegment;
 use crate::run::outlet::{NATIVE_PORT, Outlet};
 use crate::run::shared::{TaskError, connector_failed};
+use crate::run::table::TableStore;
 
 /// Maximum number of incomplete checkpoints whose offsets are kept. Older ones were aborted.
 const BARRIERS_MAX: usize = 100;
@@ -47,8 +48,8 @@ pub(crate) struct NativeSink {
     pub closed: bool,
     /// Uncommitted transactions at the barriers of incomplete checkpoints.
     pub prepared: BTreeMap<CheckpointId, Vec<Bytes>>,
-    /// The sink's node and the way to its committer, if it has one.
-    pub to_committer: Option<Box<(NodeId, Outlet)>>,
+    /// The sink's node and the way to its committer or store, if it has one.
+    pub to_stage: Option<Box<(NodeId, Outlet)>>,
 }
 
 pub(crate) enum Segment {
@@ -56,6 +57,7 @@ pub(crate) enum Segment {
     Guest(Box<GuestSegment>),
     Source(Box<NativeSource>),
     Async(Box<AsyncSegment>),
+    Table(Box<TableStore>),
     Sink(NativeSink),
 }
 
@@ -64,20 +66,21 @@ fn not_meant(what: &str) -> TaskError {
 }
 
 impl Segment {
-    /// Returns the segment's outlet; `None` for a sink without a committer.
+    /// Returns the segment's outlet; `None` for the last stage of a sink.
     pub(crate) fn outlet(&mut self) -> Option<&mut Outlet> {
         match self {
             Self::Guest(guest) => Some(&mut guest.host().outlet),
             Self::Source(source) => Some(&mut source.outlet),
             Self::Async(operator) => Some(&mut operator.outlet),
-            Self::Sink(sink) => sink.to_committer.as_deref_mut().map(|(_, outlet)| outlet),
+            Self::Sink(sink) => sink.to_stage.as_deref_mut().map(|(_, outlet)| outlet),
+            Self::Table(_) => None,
         }
     }
 
     pub(crate) fn guest(&mut self) -> Result<&mut GuestSegment, TaskError> {
         match self {
             Self::Guest(guest) => Ok(guest),
-            Self::Source(_) | Self::Async(_) | Self::Sink(_) => {
+            Self::Source(_) | Self::Async(_) | Self::Table(_) | Self::Sink(_) => {
                 Err(not_meant("a native operator was called as a guest"))
             }
         }
@@ -97,7 +100,8 @@ impl Segment {
     pub(crate) async fn process(&mut self, node: NodeId, port: u32, batch: &BatchView) -> Result<(), TaskError> {
         match self {
             Self::Guest(guest) => guest.process(node, port, batch, None).await,
-            Self::Sink(sink) => sink.sink.write(batch).await.map_err(|error| connector_failed(&sink.name, error)),
+            Self::Sink(sink) => sink.write(batch).await,
+            Self::Table(store) => Box::pin(store.process(batch)).await,
             Self::Async(operator) => {
                 operator.process(batch);
                 Ok(())
@@ -124,7 +128,9 @@ impl Segment {
                 Ok((polled.offset, status))
             }
             Self::Source(source) => source.read(split, bytes).await,
-            Self::Async(_) | Self::Sink(_) => Err(not_meant("an operator that is not a source was read")),
+            Self::Async(_) | Self::Table(_) | Self::Sink(_) => {
+                Err(not_meant("an operator that is not a source was read"))
+            }
         }
     }
 
@@ -133,7 +139,7 @@ impl Segment {
         match self {
             Self::Guest(guest) => guest.finish(node).await,
             Self::Sink(sink) => sink.end_input().await,
-            Self::Source(_) | Self::Async(_) => Ok(()),
+            Self::Source(_) | Self::Async(_) | Self::Table(_) => Ok(()),
         }
     }
 
@@ -148,6 +154,14 @@ impl Segment {
 }
 
 impl NativeSink {
+    async fn write(&mut self, batch: &BatchView) -> Result<(), TaskError> {
+        self.sink.write(batch).await.map_err(|error| connector_failed(&self.name, error))?;
+        match self.to_stage.as_deref_mut().zip(self.sink.take_rows()) {
+            Some(((node, outlet), rows)) => outlet.emit(*node, NATIVE_PORT, rows).await,
+            None => Ok(()),
+        }
+    }
+
     async fn end_input(&mut self) -> Result<(), TaskError> {
         if !self.closed {
             self.sink.end_input().await.map_err(|error| connector_failed(&self.name, error))?;
@@ -158,7 +172,7 @@ impl NativeSink {
 
     /// Sends what the sink has for its committer.
     async fn hand_over(&mut self) -> Result<(), TaskError> {
-        let Some((node, outlet)) = self.to_committer.as_deref_mut() else { return Ok(()) };
+        let Some((node, outlet)) = self.to_stage.as_deref_mut() else { return Ok(()) };
         let mut batch = BatchBuilder::new(BatchFlags::default());
         for record in self.sink.hand_over() {
             batch.push(None, None, &record);

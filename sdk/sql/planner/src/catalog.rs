@@ -1,10 +1,12 @@
 //! The tables, views and functions that a script has declared so far.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use sql_operators::SortKey;
 use sql_scalar::Type;
-use sql_syntax::ast::{ColumnKind, Name, TableDefinition, View};
+use sql_syntax::ast::{ColumnKind, Name, ObjectKind, TableDefinition, View};
 use sql_syntax::{Position, Result};
 use sql_tables::Remote;
 
@@ -43,8 +45,7 @@ pub(crate) struct WrittenView {
 }
 
 pub(crate) struct Function {
-    /// `None` once it is dropped. It keeps its place, by which views refer to it.
-    pub name: Option<String>,
+    pub name: String,
     pub target: String,
     pub arguments: Vec<Type>,
     pub result: Type,
@@ -55,19 +56,56 @@ pub(crate) struct Function {
 #[derive(Default)]
 pub(crate) struct Catalog {
     pub objects: BTreeMap<String, Object>,
-    pub functions: Vec<Function>,
+    /// The number of each function, in the order of their creation.
+    pub functions: Vec<usize>,
+    /// All functions of all catalogs. One that is dropped keeps its number, by which views refer to it.
+    pub numbered: Rc<RefCell<Vec<Rc<Function>>>>,
     /// The folder of relative paths.
     pub folder: Option<String>,
     /// In the order of their creation.
     pub views: Vec<WrittenView>,
     /// Whether a join's keys are only those that its condition states, as in release 0.3.
     pub keeps_conditions: bool,
+    /// The statements of views, functions and materialized tables, by the names of their entries.
+    pub statements: BTreeMap<String, String>,
+    /// Why objects that were declared earlier do not work any more. They can still be dropped.
+    pub broken: BTreeMap<String, String>,
+    /// The tenant's catalog, while the script uses it. The script's own objects hide those of the same name.
+    pub lasting: Option<Box<Self>>,
+    /// The entries that were looked up.
+    pub named: RefCell<BTreeSet<String>>,
+}
+
+/// Returns the name of an object's entry. Functions have names of their own, in any letter case.
+pub(crate) fn entry_name(kind: ObjectKind, name: &str) -> String {
+    if kind == ObjectKind::Function { format!("{}()", name.to_uppercase()) } else { name.to_owned() }
 }
 
 impl Catalog {
+    /// Returns this catalog, and then the lasting one if it is in use.
+    pub fn layers(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(self.lasting.as_deref())
+    }
+
+    /// Returns whether this catalog itself has an object.
+    pub fn has(&self, kind: ObjectKind, name: &str) -> bool {
+        let is_function = kind == ObjectKind::Function;
+        self.broken.contains_key(&entry_name(kind, name))
+            || if is_function { self.own_function(name).is_some() } else { self.objects.contains_key(name) }
+    }
+
     pub fn object(&self, name: &Name) -> Result<&Object> {
-        let missing = || name.at.error(unknown("table", &name.text, self.objects.keys().map(String::as_str)));
-        self.objects.get(&name.text).ok_or_else(missing)
+        for layer in self.layers().filter(|layer| layer.has(ObjectKind::Table, &name.text)) {
+            layer.named.borrow_mut().insert(name.text.clone());
+            if let Some(why) = layer.broken.get(&name.text) {
+                return name.at.fail(format!("'{}' does not work any more, so replace or DROP it: {why}", name.text));
+            }
+            if let Some(object) = layer.objects.get(&name.text) {
+                return Ok(object);
+            }
+        }
+        let known = self.layers().flat_map(|layer| layer.objects.keys());
+        name.at.fail(unknown("table", &name.text, known.map(String::as_str)))
     }
 
     pub fn table(&self, name: &Name) -> Result<&TableDefinition> {
@@ -77,9 +115,24 @@ impl Catalog {
         }
     }
 
+    pub fn own_function(&self, name: &str) -> Option<usize> {
+        let name = name.to_uppercase();
+        self.functions.iter().copied().find(|number| self.function_at(*number).name.to_uppercase() == name)
+    }
+
+    /// Returns the number of a function.
     pub fn function(&self, name: &str) -> Option<usize> {
-        let name = Some(name.to_uppercase());
-        self.functions.iter().position(|function| function.name.as_deref().map(str::to_uppercase) == name)
+        let (layer, number) = self.layers().find_map(|layer| Some((layer, layer.own_function(name)?)))?;
+        layer.named.borrow_mut().insert(entry_name(ObjectKind::Function, name));
+        Some(number)
+    }
+
+    pub fn function_at(&self, number: usize) -> Rc<Function> {
+        Rc::clone(&self.numbered.borrow()[number])
+    }
+
+    pub fn function_names(&self) -> Vec<String> {
+        self.layers().flat_map(|layer| &layer.functions).map(|number| self.function_at(*number).name.clone()).collect()
     }
 
     /// Adds what a table inherits by `LIKE`. Its own parts take precedence.
@@ -95,11 +148,14 @@ impl Catalog {
             }
         });
         table.columns.splice(..0, base.columns);
+        base.column_texts.append(&mut table.column_texts);
+        table.column_texts = base.column_texts;
         base.options
             .retain(|(key, _)| includes("OPTIONS") && table.options.iter().all(|(own, _)| own.text != key.text));
         table.options.append(&mut base.options);
         if table.watermark.is_none() && includes("WATERMARKS") {
             table.watermark = base.watermark;
+            table.watermark_text = base.watermark_text;
         }
         if table.primary_key.is_empty() && includes("CONSTRAINTS") {
             table.primary_key = base.primary_key;

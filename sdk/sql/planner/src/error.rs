@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use millrace::graph::NativeConnector;
 use sql_scalar::suggestion;
 use sql_syntax::{Error, Position};
 
@@ -24,6 +25,8 @@ pub struct SqlError {
     pub message: String,
     /// The line, and under it a caret.
     pub excerpt: String,
+    /// The input whose schema the script needs.
+    pub unknown_schema: Option<Box<NativeConnector>>,
 }
 
 impl SqlError {
@@ -47,6 +50,7 @@ impl SqlError {
             column: column as u32 + 1,
             message: error.message,
             excerpt: format!("{line}\n{}^", " ".repeat(shown)),
+            unknown_schema: None,
         }
     }
 }

@@ -15,5 +15,6 @@ mod script;
 mod session;
 
 pub use error::{File, SqlError};
-pub use script::{Options, Outcome, Script, plan};
+pub use script::{CatalogChange, CatalogUse, Entry, Options, Outcome, Script, StoredColumns, plan};
+pub use sql_syntax::ast::ObjectKind;
 pub use sql_syntax::{Statements, statements, string_literals};

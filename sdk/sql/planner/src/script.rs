@@ -3,18 +3,31 @@
 mod alter;
 mod answers;
 mod declarations;
+mod entries;
+mod inference;
 mod job;
+mod lasting;
+mod lasting_statements;
+mod materialized;
 mod outcome;
+mod passwords;
+mod printing;
+
+use std::collections::BTreeMap;
 
 use millrace::Environment;
-use sql_syntax::ast::{Located, Statement};
+use sql_syntax::ast::{Insert, Located, ObjectKind, Statement};
 use sql_syntax::{Position, Result, parse};
 
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, entry_name};
 use crate::error::{File, SqlError};
 use crate::lower::Graph;
 use crate::session::Session;
+pub use entries::{CatalogChange, CatalogUse, Entry, StoredColumns};
+use inference::Inference;
 use job::Job;
+use lasting::Lasting;
+use lasting_statements::{LastingStatement, subject};
 pub use outcome::Outcome;
 
 /// Maximum size of all files together.
@@ -26,6 +39,12 @@ pub struct Options {
     pub folder: Option<String>,
     /// The values of `${name}` in string literals.
     pub variables: Vec<(String, String)>,
+    /// The tenant's catalog, if the script may use it.
+    pub catalog: Option<Vec<Entry>>,
+    /// Whether the first file repeats what earlier scripts of a session have declared.
+    pub continues: bool,
+    /// The schemas that [errors](SqlError::unknown_schema) have asked for, by the options of their connectors.
+    pub schemas: BTreeMap<String, StoredColumns>,
 }
 
 pub struct Script {
@@ -40,6 +59,10 @@ pub struct Script {
     /// The statements that leave a later script with the tables, views, functions and options that this one has at its end.
     pub declarations: String,
     pub warnings: Vec<String>,
+    /// Set if the script says `USE CATALOG millrace`.
+    pub catalog: Option<CatalogUse>,
+    /// Whether it is a query on stored tables.
+    pub reads_stored: bool,
     graph: Graph,
 }
 
@@ -54,10 +77,20 @@ impl Script {
 }
 
 pub fn plan(files: &[File], options: &Options) -> std::result::Result<Script, SqlError> {
-    plan_statements(files, options).map_err(|error| SqlError::new(files, error))
+    let mut lasting = Lasting::new(files, options.catalog.as_deref());
+    let mut inference = Inference { schemas: &options.schemas, unknown: None };
+    plan_statements(files, options, &mut lasting, &mut inference).map_err(|error| SqlError {
+        unknown_schema: inference.unknown.map(Box::new),
+        ..SqlError::new(&lasting.files, error)
+    })
 }
 
-fn plan_statements(files: &[File], options: &Options) -> Result<Script> {
+fn plan_statements(
+    files: &[File],
+    options: &Options,
+    lasting: &mut Lasting,
+    inference: &mut Inference<'_>,
+) -> Result<Script> {
     if files.iter().map(|file| file.text.len()).sum::<usize>() > TEXT_BYTES_MAX {
         return Position::default().fail("the script is larger than 1 MiB; read its data from a table");
     }
@@ -67,33 +100,53 @@ fn plan_statements(files: &[File], options: &Options) -> Result<Script> {
     let mut answer = None;
     let mut declarations = String::new();
     for (number, file) in files.iter().enumerate() {
-        for Located { at, end, statement } in parse(number, &file.text, &options.variables)? {
+        for Located { at, end, mut statement, is_temporary } in parse(number, &file.text, &options.variables)? {
             catalog.keeps_conditions = session.keeps_conditions;
             answer = answers::answer(at, &statement, &catalog, &session)?;
+            let is_lasting = is_lasting(at, &statement, is_temporary, &catalog)?;
+            // A session keeps the columns that it has got, and does not ask again.
+            let completed = inference.complete(&mut statement, &catalog, is_lasting)?;
+            let completed = completed.map(|table| format!("CREATE OR REPLACE TEMPORARY {}", printing::table(table)));
+            let text = completed.as_deref().unwrap_or(file.text[at.offset..end].trim_end());
             // The text may end in a comment.
             let ending = match statement {
+                _ if is_lasting => None,
                 Statement::CreateTable { has_data: true, .. } => Some("\nWITH NO DATA;\n"),
                 Statement::Inserts(_) | Statement::Query(_) | Statement::NoEffect => None,
                 _ => answer.is_none().then_some("\n;\n"),
             };
-            declarations.extend(ending.iter().flat_map(|ending| [file.text[at.offset..end].trim_end(), ending]));
-            match statement {
-                Statement::Set(key, value) => session.set(&key, Some(&value))?,
-                Statement::Reset(Some(key)) => session.set(&key, None)?,
-                Statement::Reset(None) => session = Session::default(),
-                Statement::CreateTable { table, on_conflict, query, has_data } => {
-                    if let Some(insert) = catalog.create_table(*table, on_conflict, query)?.filter(|_| has_data) {
-                        job.add(at, &Statement::Inserts(vec![insert]), &catalog, &session)?;
+            declarations.extend(ending.iter().flat_map(|ending| [text, ending]));
+            let subject = subject(&statement).map(|(kind, name)| (kind, name.clone()));
+            let insert = match (statement, subject) {
+                (statement, Some((kind, name))) if is_lasting => {
+                    LastingStatement { lasting, catalog: &mut catalog, session: &session, kind, name }
+                        .execute(statement)?
+                }
+                (statement, Some((kind, name))) => match declare(statement, &mut catalog) {
+                    // Others may have dropped what it uses. That must not end the session.
+                    Err(error) if options.continues && number == 0 && lasting.usage.is_some() => {
+                        catalog.forget(kind, &name.text);
+                        catalog.broken.insert(entry_name(kind, &name.text), error.message);
+                        None
                     }
+                    declared => declared?,
+                },
+                (statement, None) => {
+                    match statement {
+                        Statement::Set(key, value) => session.set(&key, Some(&value))?,
+                        Statement::Reset(Some(key)) => session.set(&key, None)?,
+                        Statement::Reset(None) => session = Session::default(),
+                        Statement::UseCatalog { is_lasting: true } => lasting.open(at, &mut catalog)?,
+                        Statement::UseCatalog { is_lasting: false } => catalog.lasting = None,
+                        other => job.add(at, &other, &catalog, &session)?,
+                    }
+                    None
                 }
-                Statement::AlterTable { name, if_exists, change } => catalog.alter_table(&name, if_exists, change)?,
-                Statement::CreateView { view, on_conflict } => catalog.create_view(&view, on_conflict)?,
-                Statement::CreateFunction { function, on_conflict } => {
-                    catalog.create_function(function, on_conflict)?
-                }
-                Statement::Drop { kind, name, if_exists } => catalog.remove(kind, &name, if_exists)?,
-                other => job.add(at, &other, &catalog, &session)?,
+            };
+            if let Some(insert) = insert {
+                job.add(at, &Statement::Inserts(vec![insert]), &catalog, &session)?;
             }
+            lasting.note_lookups(&catalog);
         }
     }
     let (graph, outcome) = job.finish(&catalog);
@@ -105,6 +158,37 @@ fn plan_statements(files: &[File], options: &Options) -> Result<Script> {
         paths: graph.paths.clone(),
         declarations,
         warnings: graph.warnings.clone(),
+        catalog: lasting.usage.take(),
+        reads_stored: graph.stored_input.is_some(),
         graph,
     })
+}
+
+/// Returns whether a statement changes the tenant's catalog. `ALTER` and `DROP` are about what their name means now.
+fn is_lasting(at: Position, statement: &Statement, is_temporary: bool, catalog: &Catalog) -> Result<bool> {
+    let Some((kind, name)) = subject(statement) else { return Ok(false) };
+    let is_change = matches!(statement, Statement::AlterTable { .. } | Statement::Drop { .. });
+    match (&catalog.lasting, kind) {
+        (None, ObjectKind::MaterializedTable) => {
+            at.fail("a materialized table outlasts the script, so begin with USE CATALOG millrace")
+        }
+        (lasting, _) => Ok(lasting.is_some() && !is_temporary && !(is_change && catalog.has(kind, &name.text))),
+    }
+}
+
+/// Executes a statement about one of the script's own objects. Returns the `INSERT` that fills a table with `AS`.
+fn declare(statement: Statement, catalog: &mut Catalog) -> Result<Option<Insert>> {
+    match statement {
+        Statement::CreateTable { table, on_conflict, query, has_data } => {
+            return Ok(catalog.create_table(*table, on_conflict, query)?.filter(|_| has_data));
+        }
+        Statement::AlterTable { name, if_exists, change } => catalog.alter_table(&name, if_exists, change)?,
+        Statement::CreateView { view, on_conflict, written } => catalog.create_view(&view, &written, on_conflict)?,
+        Statement::CreateFunction { function, on_conflict, written } => {
+            catalog.create_function(function, &written, on_conflict)?;
+        }
+        Statement::Drop { kind, name, if_exists } => catalog.remove(kind, &name, if_exists)?,
+        _ => {}
+    }
+    Ok(None)
 }

@@ -112,6 +112,12 @@ impl Session {
         Ok(())
     }
 
+    /// Returns the options that the rows of a job may depend on.
+    pub fn result_options(&self) -> impl Iterator<Item = (&String, &String)> {
+        let has_effect = |key: &str| key == JOIN_KEYS || !IGNORED.iter().any(|start| key.starts_with(start));
+        self.given.iter().filter(move |(key, _)| is_own(key) && has_effect(key))
+    }
+
     /// Returns the options that are the cluster's business.
     pub fn job_options(&self) -> Vec<(String, String)> {
         self.given.clone().into_iter().filter(|(key, _)| !is_own(key)).collect()

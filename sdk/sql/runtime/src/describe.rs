@@ -3,10 +3,12 @@
 use serde_json::{Value, json};
 use sql_planner::{Outcome, Script, SqlError};
 
+use crate::catalog;
 use crate::input::Input;
 use crate::literals::error_at;
 
-/// Returns the description, and the place of each option of the run. Only the host can check those.
+/// Returns the description, what the host has to do for the catalog, and the place of each option of the run. Only the
+/// host can check those.
 pub(crate) fn json(input: &Input, planned: Result<Script, SqlError>) -> String {
     let mut description = json!({
         "outcome": "error", "columns": [], "rows": [], "plan": "", "bounded": true, "updating": false, "order": [],
@@ -16,10 +18,24 @@ pub(crate) fn json(input: &Input, planned: Result<Script, SqlError>) -> String {
     description["statements"] = json!(statements.texts);
     description["unfinished"] = json!(!statements.is_complete);
     let mut places = json!({});
+    let mut usage = Value::Null;
+    let mut reads_stored = false;
+    let mut unknown_schema = Value::Null;
     match planned {
-        Err(error) => description["error"] = of_error(&error),
+        Err(error) => {
+            description["error"] = of_error(&error);
+            unknown_schema = json!(error.unknown_schema.map(|source| [source.connector, source.options]));
+        }
         Ok(script) => {
             description["outcome"] = add_outcome(&script.outcome, &mut description).into();
+            if script.catalog.as_ref().is_some_and(|catalog| !catalog.changes.is_empty()) {
+                description["changes-catalog"] = json!(true);
+                if script.outcome == Outcome::Declared {
+                    description["outcome"] = json!("catalog");
+                }
+            }
+            usage = script.catalog.as_ref().map_or(usage, catalog::json);
+            reads_stored = script.reads_stored;
             description["plan"] = json!(script.plan);
             description["bounded"] = json!(script.is_bounded);
             description["declarations"] = json!(script.declarations);
@@ -30,7 +46,8 @@ pub(crate) fn json(input: &Input, planned: Result<Script, SqlError>) -> String {
             }
         }
     }
-    format!(r#"{{"description":{description},"places":{places}}}"#)
+    let work = json!({ "catalog": usage, "reads_stored": reads_stored, "unknown_schema": unknown_schema });
+    format!(r#"{{"description":{description},"places":{places},"work":{work}}}"#)
 }
 
 /// Adds the fields of an outcome, and returns its name.
@@ -59,6 +76,6 @@ fn add_outcome(outcome: &Outcome, description: &mut Value) -> &'static str {
 }
 
 fn of_error(error: &SqlError) -> Value {
-    let SqlError { file, line, column, message, excerpt } = error;
+    let SqlError { file, line, column, message, excerpt, .. } = error;
     json!({ "file": file, "line": line, "column": column, "message": message, "excerpt": excerpt })
 }

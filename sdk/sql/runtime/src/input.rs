@@ -3,6 +3,7 @@
 use millrace::{Args, Error, Result};
 use sql_planner::{File, Options, Script, SqlError};
 
+use crate::catalog;
 use crate::literals::{self, error_at, variables};
 
 /// The only option of a run that a builder can set.
@@ -37,6 +38,13 @@ impl Input {
             files.extend(text.filter(|_| !is_project).map(|text| File { name, text }));
         }
         let mut options = Options { folder: own("sql.folder")?, ..Options::default() };
+        options.continues = is_given("sql.declarations") && !is_project;
+        if let Some(json) = own("sql.catalog")?.filter(|_| !is_project) {
+            options.catalog = Some(catalog::entries(&json).ok_or_else(|| Error::msg("--sql.catalog cannot be read"))?);
+        }
+        if let Some(json) = own("sql.schemas")? {
+            options.schemas = catalog::schemas(&json).ok_or_else(|| Error::msg("--sql.schemas cannot be read"))?;
+        }
         own("sql.idle-timeout-ms")?;
         if is_given("sql.statement") {
             // A shell passes all its variables with each statement.

@@ -1,5 +1,7 @@
 //! The syntax tree.
 
+use std::collections::BTreeMap;
+
 use sql_scalar::{Field, Type};
 
 use crate::error::Position;
@@ -27,10 +29,25 @@ pub enum Statement {
     CreateView {
         view: Box<View>,
         on_conflict: OnConflict,
+        /// The text after its name.
+        written: String,
     },
     CreateFunction {
         function: Function,
         on_conflict: OnConflict,
+        /// The text after its name.
+        written: String,
+    },
+    CreateMaterialized {
+        table: Box<MaterializedTable>,
+        on_conflict: OnConflict,
+    },
+    AlterMaterialized {
+        name: Name,
+        change: MaterializedChange,
+    },
+    UseCatalog {
+        is_lasting: bool,
     },
     Drop {
         kind: ObjectKind,
@@ -43,6 +60,10 @@ pub enum Statement {
     Query(Box<Query>),
     Explain(Box<Statement>),
     Show(ObjectKind),
+    ShowCreate(ObjectKind, Name),
+    ShowCatalogs {
+        only_current: bool,
+    },
     ShowSettings,
     Describe(Name),
 }
@@ -52,6 +73,30 @@ pub struct Located {
     pub at: Position,
     pub end: usize,
     pub statement: Statement,
+    pub is_temporary: bool,
+}
+
+pub struct MaterializedTable {
+    pub name: Name,
+    pub primary_key: Vec<Name>,
+    /// Whether a changed query waits for `SWAP`.
+    pub is_held: bool,
+    pub freshness_ms: Option<u64>,
+    /// The text between its name and `AS`.
+    pub head: String,
+    pub query: WrittenQuery,
+}
+
+pub struct WrittenQuery {
+    pub query: Query,
+    pub text: String,
+}
+
+pub enum MaterializedChange {
+    Suspend,
+    Resume,
+    Swap,
+    Query(Box<WrittenQuery>),
 }
 
 pub enum Alteration {
@@ -83,9 +128,10 @@ pub enum OnConflict {
     Replace,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ObjectKind {
     Table,
+    MaterializedTable,
     View,
     Function,
 }
@@ -102,6 +148,10 @@ pub struct TableDefinition {
     pub options: Options,
     /// The table after `LIKE`, and the parts of it that are excluded.
     pub like: Option<(Name, Vec<&'static str>)>,
+    pub comment: Option<String>,
+    /// The text after the name of each column, without `PRIMARY KEY`, and the text of the watermark's expression.
+    pub column_texts: BTreeMap<String, String>,
+    pub watermark_text: String,
 }
 
 #[derive(Clone)]
@@ -317,7 +367,7 @@ pub struct Frame {
 }
 
 impl TableDefinition {
-    pub(crate) fn empty(name: Name) -> Self {
+    pub fn empty(name: Name) -> Self {
         Self {
             name,
             columns: Vec::new(),
@@ -326,6 +376,9 @@ impl TableDefinition {
             partition_keys: Vec::new(),
             options: Vec::new(),
             like: None,
+            comment: None,
+            column_texts: BTreeMap::new(),
+            watermark_text: String::new(),
         }
     }
 }

@@ -23,6 +23,8 @@ pub(crate) struct Token {
     pub kind: Kind,
     pub text: String,
     pub at: Position,
+    /// The offset of the byte after it.
+    pub end: usize,
 }
 
 /// Returns the tokens, the last of which is the end. The symbols `/*+` and `*/` enclose those of a hint.
@@ -44,6 +46,7 @@ pub(crate) fn scan(from: Position, text: &str, tokens: &mut Vec<Token>) -> Resul
                 kind: Kind::End,
                 text: String::new(),
                 at: Position { file, offset: text.trim_end().len() },
+                end: text.len(),
             });
             return Ok(());
         };
@@ -59,14 +62,16 @@ pub(crate) fn scan(from: Position, text: &str, tokens: &mut Vec<Token>) -> Resul
             continue;
         } else if first == '\'' || first == '`' {
             let content = unquote(&mut rest, first);
+            let end = text.len() - rest.len();
             let text = content.ok_or_else(|| at.error(format!("this quote does not end; close it with {first}")))?;
-            tokens.push(Token { kind: if first == '`' { Kind::QuotedName } else { Kind::String }, text, at });
+            tokens.push(Token { kind: if first == '`' { Kind::QuotedName } else { Kind::String }, text, at, end });
             continue;
         } else if ["U&'", "u&'"].iter().any(|start| rest.starts_with(start)) {
             rest = &rest[2..];
-            let text = unquote(&mut rest, '\'').and_then(|text| unescape(&text));
-            let text = text.ok_or_else(|| at.error("write a Unicode string as U&'\\00e9', with four digits"))?;
-            tokens.push(Token { kind: Kind::String, text, at });
+            let content = unquote(&mut rest, '\'').and_then(|text| unescape(&text));
+            let end = text.len() - rest.len();
+            let text = content.ok_or_else(|| at.error("write a Unicode string as U&'\\00e9', with four digits"))?;
+            tokens.push(Token { kind: Kind::String, text, at, end });
             continue;
         } else if rest.strip_prefix('.').unwrap_or(rest).starts_with(|letter: char| letter.is_ascii_digit()) {
             let length = number_length(rest);
@@ -81,7 +86,7 @@ pub(crate) fn scan(from: Position, text: &str, tokens: &mut Vec<Token>) -> Resul
         } else {
             return at.fail(format!("unexpected {first:?}; write text in 'single quotes', and a name in `backticks`"));
         };
-        tokens.push(Token { kind, text: rest[..length].to_owned(), at });
+        tokens.push(Token { kind, text: rest[..length].to_owned(), at, end: at.offset + length });
         rest = &rest[length..];
     }
 }

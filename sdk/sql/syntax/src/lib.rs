@@ -7,10 +7,12 @@ mod from;
 mod hints;
 mod json_forms;
 mod lexer;
+mod materialized;
 mod outline;
 mod parser;
 mod patterns;
 mod queries;
+mod quoting;
 mod special_forms;
 mod statements;
 mod tables;
@@ -18,4 +20,5 @@ mod types;
 
 pub use error::{Error, Position, Result};
 pub use outline::{Statements, statements, string_literals};
+pub use quoting::{quoted_name, quoted_text};
 pub use statements::parse;

@@ -15,7 +15,7 @@ fn lenient_tokens(text: &str) -> Vec<Token> {
     let mut tokens = Vec::new();
     let mut from = Position::default();
     while let Err(error) = scan(from, text, &mut tokens) {
-        tokens.push(Token { kind: Kind::Symbol, text: String::new(), at: error.at });
+        tokens.push(Token { kind: Kind::Symbol, text: String::new(), at: error.at, end: error.at.offset });
         let rest = &text[error.at.offset..];
         let skipped = match rest.strip_prefix('"').and_then(|name| name.find('"')) {
             Some(length) => length + 2,

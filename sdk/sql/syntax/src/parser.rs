@@ -5,6 +5,7 @@ use sql_scalar::suggestion;
 use crate::ast::Name;
 use crate::error::{Position, Result};
 use crate::lexer::{Kind, Token};
+use crate::quoting::quoted_text;
 
 /// Maximum depth of parentheses, calls, subqueries and types within each other.
 pub(crate) const NESTING_MAX: usize = 64;
@@ -16,10 +17,11 @@ const RESERVED: &str = "ALL AND AS BETWEEN BY CASE CREATE CROSS DISTINCT ELSE EN
     HAVING IN INNER INSERT INTERSECT INTERVAL INTO IS JOIN LATERAL LEFT LIKE LIMIT MATCH_RECOGNIZE MINUS NATURAL NOT NULL OFFSET ON OR \
     ORDER OUTER OVER QUALIFY RIGHT SELECT TABLE TABLESAMPLE THEN TRUE UNION USING VALUES WHEN WHERE WINDOW WITH";
 
-/// The only catalog, and its only database.
+/// The catalog that lasts for a script, and the only database.
 pub(crate) const DEFAULT_PATH: [&str; 2] = ["default_catalog", "default_database"];
 
 pub(crate) struct Parser {
+    source: String,
     tokens: Vec<Token>,
     next: usize,
     nesting: usize,
@@ -27,6 +29,8 @@ pub(crate) struct Parser {
     pub required_parts: usize,
     /// The digits that each `TIME` so far has asked for, which may be more than its type has.
     pub time_digits: Vec<u8>,
+    /// Whether the statement says `TEMPORARY`.
+    pub is_temporary: bool,
 }
 
 pub(crate) fn is_reserved(word: &str) -> bool {
@@ -34,8 +38,31 @@ pub(crate) fn is_reserved(word: &str) -> bool {
 }
 
 impl Parser {
-    pub fn new(tokens: Vec<Token>) -> Self {
-        Self { tokens, next: 0, nesting: 0, required_parts: 0, time_digits: Vec::new() }
+    pub fn new(source: &str, tokens: Vec<Token>) -> Self {
+        let source = source.to_owned();
+        Self { source, tokens, next: 0, nesting: 0, required_parts: 0, time_digits: Vec::new(), is_temporary: false }
+    }
+
+    /// Also returns the text that a rule has read, with the values of its variables. It has no comments, which may hold
+    /// a password.
+    pub fn written<T>(&mut self, rule: impl FnOnce(&mut Self) -> Result<T>) -> Result<(T, String)> {
+        let first = self.next;
+        let parsed = rule(self)?;
+        let mut text = String::new();
+        let mut end = self.tokens[first].at.offset;
+        for token in &self.tokens[first..self.next] {
+            let gap = &self.source[std::mem::replace(&mut end, token.end)..token.at.offset];
+            match gap.rsplit_once('\n') {
+                _ if gap.trim().is_empty() => text += gap,
+                Some((_, indent)) if indent.trim().is_empty() => text.extend(["\n", indent]),
+                _ => text.push(' '),
+            }
+            match token.kind {
+                Kind::String => text += &quoted_text(&token.text),
+                _ => text += &self.source[token.at.offset..token.end],
+            }
+        }
+        Ok((parsed, text))
     }
 
     pub fn peek(&self, ahead: usize) -> &Token {
@@ -125,7 +152,7 @@ impl Parser {
         let mut name = self.name()?;
         while self.eat(".") {
             if !DEFAULT_PATH.contains(&name.text.as_str()) {
-                return name.at.fail(format!("there are no catalogs or databases; leave out '{}.'", name.text));
+                return name.at.fail(format!("a name has no catalog or database; leave out '{}.'", name.text));
             }
             name = self.name()?;
         }

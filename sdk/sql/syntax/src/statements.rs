@@ -9,14 +9,17 @@ use crate::parser::{DEFAULT_PATH, Parser};
 pub fn parse(file: usize, text: &str, variables: &[(String, String)]) -> Result<Vec<Located>> {
     let mut tokens = tokens(file, text)?;
     tokens.iter_mut().filter(|token| token.kind == Kind::String).for_each(|token| substitute(token, variables));
-    let mut parser = Parser::new(tokens);
+    let mut parser = Parser::new(text, tokens);
     let mut statements = Vec::new();
     loop {
         while parser.eat(";") {}
         if parser.peek(0).kind == Kind::End {
             return Ok(statements);
         }
-        statements.push(Located { at: parser.at(), statement: parser.statement()?, end: parser.at().offset });
+        let at = parser.at();
+        let statement = parser.statement()?;
+        let is_temporary = std::mem::take(&mut parser.is_temporary);
+        statements.push(Located { at, statement, end: parser.at().offset, is_temporary });
         if !parser.sees(";") && parser.peek(0).kind != Kind::End {
             return parser.expected("';' at the end of the statement");
         }
@@ -42,18 +45,23 @@ impl Parser {
         if self.eat("ALTER TABLE") {
             return self.alter_table();
         }
-        if self.eat_any(&["USE CATALOG", "USE"]).is_some() {
+        if self.eat("ALTER MATERIALIZED TABLE") {
+            return self.alter_materialized();
+        }
+        if let Some(verb) = self.eat_any(&["USE CATALOG", "USE"]) {
             let name = self.object_name()?;
-            if !DEFAULT_PATH.contains(&name.text.as_str()) {
-                return name.at.fail("there are no other catalogs or databases; declare each table with CREATE TABLE");
-            }
-            return Ok(Statement::NoEffect);
+            return match (verb, DEFAULT_PATH.contains(&name.text.as_str())) {
+                ("USE", true) => Ok(Statement::NoEffect),
+                ("USE", false) => name.at.fail("there are no other databases; USE CATALOG millrace keeps declarations"),
+                (_, true) => Ok(Statement::UseCatalog { is_lasting: false }),
+                _ if name.text == "millrace" => Ok(Statement::UseCatalog { is_lasting: true }),
+                _ => name.at.fail("there are no other catalogs than default_catalog and millrace, which lasts"),
+            };
         }
         for words in ["CREATE CATALOG", "CREATE DATABASE"] {
-            self.refuse(words, "there are no catalogs; declare each table with CREATE TABLE")?;
+            self.refuse(words, "USE CATALOG millrace keeps what you declare with CREATE TABLE")?;
         }
         self.refuse("ALTER", "only a table can be altered; write CREATE OR REPLACE")?;
-        self.refuse("CREATE MATERIALIZED", "INSERT INTO a table with a primary key")?;
         Ok(match self.eat_any(&["CREATE", "DROP", "SET", "RESET", "EXPLAIN", "SHOW", "DESCRIBE", "DESC"]) {
             None => self.job()?,
             Some("CREATE") => self.create()?,
@@ -69,12 +77,21 @@ impl Parser {
                 self.eat_any(&["PLAN FOR", "CHANGELOG_MODE"]);
                 Statement::Explain(self.job()?.into())
             }
-            Some("SHOW") => Statement::Show(match self.expect_any(&["TABLES", "VIEWS", "USER FUNCTIONS"])? {
-                "TABLES" => ObjectKind::Table,
-                "VIEWS" => ObjectKind::View,
-                _ => ObjectKind::Function,
-            }),
+            Some("SHOW") => self.show()?,
             Some(_) => Statement::Describe(self.object_name()?),
+        })
+    }
+
+    fn show(&mut self) -> Result<Statement> {
+        let choices =
+            ["TABLES", "VIEWS", "USER FUNCTIONS", "MATERIALIZED TABLES", "CREATE", "CATALOGS", "CURRENT CATALOG"];
+        Ok(match self.expect_any(&choices)? {
+            "TABLES" => Statement::Show(ObjectKind::Table),
+            "VIEWS" => Statement::Show(ObjectKind::View),
+            "USER FUNCTIONS" => Statement::Show(ObjectKind::Function),
+            "MATERIALIZED TABLES" => Statement::Show(ObjectKind::MaterializedTable),
+            "CREATE" => Statement::ShowCreate(self.object_kind()?, self.object_name()?),
+            other => Statement::ShowCatalogs { only_current: other != "CATALOGS" },
         })
     }
 
@@ -109,7 +126,10 @@ impl Parser {
     }
 
     fn object_kind(&mut self) -> Result<ObjectKind> {
-        self.eat_any(&["TEMPORARY SYSTEM", "TEMPORARY"]);
+        if self.eat("MATERIALIZED TABLE") {
+            return Ok(ObjectKind::MaterializedTable);
+        }
+        self.is_temporary = self.eat_any(&["TEMPORARY SYSTEM", "TEMPORARY"]).is_some();
         Ok(match self.expect_any(&["TABLE", "VIEW", "FUNCTION"])? {
             "TABLE" => ObjectKind::Table,
             "VIEW" => ObjectKind::View,
@@ -118,7 +138,8 @@ impl Parser {
     }
 
     fn create(&mut self) -> Result<Statement> {
-        let on_conflict = if self.eat("OR REPLACE") { OnConflict::Replace } else { OnConflict::Fail };
+        let replaces = self.eat("OR REPLACE") || (self.sees("OR ALTER MATERIALIZED") && self.eat("OR ALTER"));
+        let on_conflict = if replaces { OnConflict::Replace } else { OnConflict::Fail };
         let kind = self.object_kind()?;
         let on_conflict = if self.eat("IF NOT EXISTS") { OnConflict::Keep } else { on_conflict };
         let name = self.object_name()?;
@@ -129,16 +150,25 @@ impl Parser {
                 let has_data = query.is_some() && !self.eat("WITH NO DATA");
                 Statement::CreateTable { table, on_conflict, query, has_data }
             }
+            ObjectKind::MaterializedTable => {
+                Statement::CreateMaterialized { table: self.materialized_table(name)?.into(), on_conflict }
+            }
             ObjectKind::View => {
-                let columns = self.column_names()?;
-                self.clause("COMMENT", Self::string)?;
-                self.expect("AS")?;
-                Statement::CreateView { view: Box::new(View { name, columns, query: self.query()? }), on_conflict }
+                let (view, written) = self.written(|parser| parser.view_definition(name))?;
+                Statement::CreateView { view: view.into(), on_conflict, written }
             }
             ObjectKind::Function => {
-                Statement::CreateFunction { function: self.function_definition(name)?, on_conflict }
+                let (function, written) = self.written(|parser| parser.function_definition(name))?;
+                Statement::CreateFunction { function, on_conflict, written }
             }
         })
+    }
+
+    fn view_definition(&mut self, name: Name) -> Result<View> {
+        let columns = self.column_names()?;
+        self.clause("COMMENT", Self::string)?;
+        self.expect("AS")?;
+        Ok(View { name, columns, query: self.query()? })
     }
 
     fn function_definition(&mut self, name: Name) -> Result<Function> {

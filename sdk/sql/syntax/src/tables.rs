@@ -3,6 +3,7 @@
 use crate::ast::{Alteration, ColumnKind, ColumnPlace, Name, Statement, TableDefinition};
 use crate::error::Result;
 use crate::parser::Parser;
+use crate::quoting::quoted_text;
 
 /// The parts of a table that `LIKE` can leave out.
 const PARTS: [&str; 8] =
@@ -78,7 +79,7 @@ impl Parser {
                 return self.expected("',' or ')'");
             }
         }
-        self.clause("COMMENT", Self::string)?;
+        table.comment = self.clause("COMMENT", Self::string)?.map(|comment| comment.text);
         self.clause("DISTRIBUTED", Self::distribution)?;
         table.partition_keys = self.clause("PARTITIONED BY", |parser| parser.enclosed(Self::name))?.unwrap_or_default();
         table.options = self.clause("WITH", Self::options)?.unwrap_or_default();
@@ -107,34 +108,44 @@ impl Parser {
                 return column.at.fail("a table has one watermark; remove the other");
             }
             self.expect("AS")?;
-            table.watermark = Some((column, self.expr()?));
+            let (value, text) = self.written(Self::expr)?;
+            table.watermark = Some((column, value));
+            table.watermark_text = text;
             return Ok(());
         }
         if self.primary_key(table, None)? {
             return Ok(());
         }
         let name = self.name()?;
-        let kind = if self.eat("AS") {
-            ColumnKind::Computed(self.expr()?)
-        } else {
-            let required_parts = self.required_parts;
-            self.time_digits.clear();
-            let ty = self.data_type()?;
-            let time_digits = std::mem::take(&mut self.time_digits);
-            let has_required_parts = self.required_parts > required_parts;
-            let is_required = self.eat_any(&["NOT NULL", "NULL"]) == Some("NOT NULL");
-            let key = self.clause("METADATA", |parser| parser.clause("FROM", Self::string))?;
-            let metadata = key.map(|key| key.unwrap_or_else(|| name.clone()).text);
-            let is_virtual = metadata.is_some() && self.eat("VIRTUAL");
+        let (kind, mut text) = self.written(|parser| parser.column_kind(&name))?;
+        if matches!(kind, ColumnKind::Stored { .. }) {
             self.primary_key(table, Some(&name))?;
-            ColumnKind::Stored { ty, is_required, has_required_parts, time_digits, metadata, is_virtual }
-        };
-        self.clause("COMMENT", Self::string)?;
+        }
+        if let Some(comment) = self.clause("COMMENT", Self::string)? {
+            text.extend([" COMMENT ", &quoted_text(&comment.text)]);
+        }
+        table.column_texts.insert(name.text.clone(), text);
         table.columns.push((name, kind));
         Ok(())
     }
 
-    fn primary_key(&mut self, table: &mut TableDefinition, column: Option<&Name>) -> Result<bool> {
+    fn column_kind(&mut self, name: &Name) -> Result<ColumnKind> {
+        if self.eat("AS") {
+            return self.expr().map(ColumnKind::Computed);
+        }
+        let required_parts = self.required_parts;
+        self.time_digits.clear();
+        let ty = self.data_type()?;
+        let time_digits = std::mem::take(&mut self.time_digits);
+        let has_required_parts = self.required_parts > required_parts;
+        let is_required = self.eat_any(&["NOT NULL", "NULL"]) == Some("NOT NULL");
+        let key = self.clause("METADATA", |parser| parser.clause("FROM", Self::string))?;
+        let metadata = key.map(|key| key.unwrap_or_else(|| name.clone()).text);
+        let is_virtual = metadata.is_some() && self.eat("VIRTUAL");
+        Ok(ColumnKind::Stored { ty, is_required, has_required_parts, time_digits, metadata, is_virtual })
+    }
+
+    pub fn primary_key(&mut self, table: &mut TableDefinition, column: Option<&Name>) -> Result<bool> {
         let at = self.at();
         if self.clause("CONSTRAINT", Self::name)?.is_none() && !self.sees("PRIMARY KEY") {
             return Ok(false);

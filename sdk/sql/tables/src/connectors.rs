@@ -14,11 +14,13 @@ mod lookup;
 mod messaging;
 mod postgres;
 mod random;
+mod stored;
 mod upserts;
 
 use sql_scalar::Settings;
 
 use self::access::Access;
+pub use self::stored::STORED;
 use crate::options::Options;
 use crate::table::{Remote, Sink, Source, Table, TableError};
 
@@ -40,6 +42,7 @@ const CONNECTORS: &[(&str, Open)] = &[
     ("postgres-cdc", postgres::cdc),
     ("print", console::print),
     ("stream", messaging::stream),
+    (STORED, stored::open),
     ("upsert-kafka", kafka::upsert),
     ("webhook", http::webhook),
 ];

@@ -34,9 +34,10 @@ mod text;
 mod times;
 mod units;
 
-pub use connectors::{check, lookup, sink, source};
+pub use connectors::{STORED, check, lookup, sink, source};
 pub use functions::{check_function_type, function};
 pub use results::results;
+pub use schema::{columns_of, schema};
 pub use shared_slot::shared_source;
 pub use table::{
     ChangelogMode, Column, Decoder, DecoderFactory, Encoder, Endpoint, Projection, Remote, RemoteCodec, Sharing, Sink,

@@ -1,16 +1,13 @@
 /** What a run has given: the table of a query, an answer, a job that inserts, or a failure. */
 import { useJob } from "../../api/queries";
-import type { SqlColumn } from "../../api/types";
 import { formatCount } from "../../format/numbers";
 import { POLL_MS } from "../../live/useStreams";
 import { Link } from "../../router";
-import { usePaged } from "../../ui/paged";
 import { Panel, StateBadge } from "../../ui/parts";
 import { Notice } from "../../ui/states";
+import { ResultChart } from "./ResultChart";
+import { Rows } from "./Rows";
 import type { Run } from "./run";
-import { isNumeric, type Row } from "./table";
-
-const CELL_CHARS_MAX = 10_000;
 
 const STATES: Partial<Record<Run["state"], [tone: string, label: string]>> = {
   planning: ["warn", "Starting"],
@@ -49,18 +46,20 @@ function Outcome({ run }: { run: Run }) {
   if (state === "failed") return <p className="partline refusal sqlmessage" role="alert">{run.failure}</p>;
   if (state === "planning") return <Notice title="Planning" busy>The first statement takes longer, since the cluster compiles the SQL runtime.</Notice>;
   if (description?.outcome === "declared") return <Notice title="The declarations are valid">They are not stored. Add a SELECT or an INSERT after them.</Notice>;
+  if (description?.outcome === "catalog" && state === "finished") return <Notice title="The catalog has changed"><Link to={["tables"]}>All tables</Link></Notice>;
   if (description?.outcome === "answer") return <Rows columns={description.columns} rows={description.rows.map((cells, id) => ({ id, cells }))} />;
-  if (description === undefined || job === undefined || rows === undefined) return <Notice title="Nothing has run" />;
+  if (description === undefined || rows === undefined) return <Notice title="Nothing has run" />;
   const isTail = !description.bounded && !description.updating && description.order.length === 0;
   return (
     <>
       <Rows columns={description.columns} rows={isTail ? [...rows].reverse() : rows} />
-      {state === "running" && rows.length === 0 ? <JobState job={job}>No rows yet.</JobState> : (
+      {state === "running" && job !== undefined && rows.length === 0 ? <JobState job={job}>No rows yet.</JobState> : (
         <p className="partline dim small" data-testid="sql-count">
           {formatCount(rows.length + dropped)} {rows.length + dropped === 1 ? "row" : "rows"}{state !== "finished" && " so far"}{isTail && ", newest first"}.
           {dropped > 0 && ` The page keeps the last ${formatCount(rows.length)}.`}
         </p>
       )}
+      <ResultChart columns={description.columns} rows={rows} />
     </>
   );
 }
@@ -69,30 +68,4 @@ function JobState({ job, children }: { job: string; children: string }) {
   const details = useJob(job, POLL_MS).data;
   const waitingFor = details?.["waiting-for"];
   return <p className="partline row dim">{details && <StateBadge state={details.state} />} {waitingFor ? `Waiting: ${waitingFor}` : children}</p>;
-}
-
-function Rows({ columns, rows }: { columns: readonly SqlColumn[]; rows: readonly Row[] }) {
-  const [shown, more] = usePaged(rows, "rows");
-  const looks = columns.map(({ type }) => (isNumeric(type) ? "num" : undefined));
-  return (
-    <>
-      <div className="tall" tabIndex={0} role="group" aria-label="Rows: scrolls">
-        <table className="table sqlrows" aria-label="Rows">
-          <thead>
-            <tr>{columns.map(({ name, type }, at) => <th key={at} scope="col" className={looks[at]}><strong>{name}</strong> {type}</th>)}</tr>
-          </thead>
-          <tbody>
-            {shown.map(({ id, cells }) => <tr key={id}>{cells.map((cell, at) => <td key={at} className={looks[at]}><Cell text={cell} /></td>)}</tr>)}
-          </tbody>
-        </table>
-      </div>
-      {more}
-    </>
-  );
-}
-
-function Cell({ text }: { text: string | null }) {
-  if (text === null) return <i className="dim">NULL</i>;
-  if (text.length <= CELL_CHARS_MAX) return text;
-  return <>{text.slice(0, CELL_CHARS_MAX)}<i className="dim"> … {formatCount(text.length - CELL_CHARS_MAX)} more characters</i></>;
 }

@@ -9,19 +9,20 @@ import { ActionButton } from "../../ui/ActionButton";
 import { Panel } from "../../ui/parts";
 import { usePageTitle } from "../../ui/usePageTitle";
 import { EXAMPLE_SCRIPT } from "../start/example";
+import { useCatalog } from "../tables/catalog";
+import { namesOf } from "./completion";
 import { Editor } from "./Editor";
 import { Results } from "./Results";
 import type { Run } from "./run";
-import { SAMPLE, streamQuery } from "./scripts";
+import { IN_CATALOG, NEW_TABLE, SAMPLE, streamQuery, tableQuery } from "./scripts";
 import { isCancellable, useRun } from "./useRun";
 import "./sql.css";
 
 export default function SqlPage({ route }: { route: Route }) {
   usePageTitle("SQL");
-  const [, kind, stream] = route.path;
-  const first = kind === "example" ? EXAMPLE_SCRIPT : stream === undefined ? SAMPLE : streamQuery(stream);
+  const names = namesOf(useCatalog().data ?? []);
   const key = `millrace-draft-${useSession().data?.tenant}/${route.path.join("/")}`;
-  const [text, setText] = useSessionStorage({ key, defaultValue: first, getInitialValueInEffect: false });
+  const [text, setText] = useSessionStorage({ key, defaultValue: firstScript(route), getInitialValueInEffect: false });
   const [functions, setFunctions] = useState("");
   const mayRun = useMay("developer");
   const { run, start, cancel } = useRun();
@@ -36,7 +37,7 @@ export default function SqlPage({ route }: { route: Route }) {
     if (run?.state === "planning") return;
     setEdited(false);
     const options = savepoint ? { "execution.state-recovery.path": savepoint } : null;
-    start({ statement: text, functions: (hasFunctions && functions) || null, options }, plansOnly);
+    start({ declarations: IN_CATALOG, statement: text, functions: (hasFunctions && functions) || null, options }, plansOnly);
   };
   const edit = (changed: string) => {
     setEdited(true);
@@ -47,9 +48,9 @@ export default function SqlPage({ route }: { route: Route }) {
     <>
       <div className="pagehead"><h1>SQL</h1></div>
       <div className="stack">
-        <Panel title="Script" aside={<span className="dim small">Declarations, then one SELECT or any INSERTs</span>} flush>
+        <Panel title="Script" aside={<span className="dim small">The catalog keeps declarations that are not TEMPORARY</span>} flush>
           {savepoint && <p className="partline wrap-anywhere">The job starts from <code>{savepoint}</code>. <Link to={route.path}>Start without state</Link></p>}
-          <Editor text={text} mistake={isEdited ? null : mistake} onChange={edit} onRun={() => send(!mayRun)} />
+          <Editor text={text} mistake={isEdited ? null : mistake} names={names} onChange={edit} onRun={() => send(!mayRun)} />
           {mistake !== null && (
             <p id="sql-mistake" className="partline refusal sqlmessage" role="alert"><strong>Line {mistake.line}, column {mistake.column}:</strong> {mistake.message}</p>
           )}
@@ -66,6 +67,12 @@ export default function SqlPage({ route }: { route: Route }) {
       </div>
     </>
   );
+}
+
+function firstScript({ path: [, kind, name] }: Route): string {
+  if (kind === "example") return EXAMPLE_SCRIPT;
+  if (kind === "table") return name === undefined ? NEW_TABLE : tableQuery(name);
+  return name === undefined ? SAMPLE : streamQuery(name);
 }
 
 function isOnlyExplained({ state, description }: Run): boolean {

@@ -3,8 +3,9 @@ import { getJson, sendJson } from "../../api/client";
 import { hasStatus } from "../../api/errors";
 import type { SqlChanges, SqlDescription, SqlRequest, SqlStarted } from "../../api/types";
 import { requestUrl, tenantHeaders } from "../../api/urls";
+import { parseExactly } from "../../format/exactJson";
 import { formatCount } from "../../format/numbers";
-import { CHARS_MAX, ResultTable, type Row, ROWS_MAX } from "./table";
+import { cellOf, CHARS_MAX, ResultTable, type Row, ROWS_MAX } from "./table";
 
 /** How long the cluster waits for changes before it answers without any. */
 const WAIT_MS = 5000;
@@ -34,11 +35,12 @@ const sleep = (ms: number) => new Promise((done) => setTimeout(done, ms));
 export async function runScript(request: SqlRequest, plansOnly: boolean, signal: AbortSignal, report: Report): Promise<void> {
   // Only a check tells the place of a mistake.
   const description = await sendJson<SqlDescription>("POST", "/sql/check", request);
-  const isJob = description.outcome === "query" || description.outcome === "insert";
-  if (plansOnly || !isJob || signal.aborted) return report({ state: "planned", description });
+  const runs = description.outcome === "query" || description.outcome === "insert" || description["changes-catalog"];
+  if (plansOnly || !runs || signal.aborted) return report({ state: "planned", description });
   report({ description });
-  const { jobid: job, warnings } = await sendJson<SqlStarted>("POST", "/sql/run", request);
-  if (!job) throw new Error("The cluster has started no job.");
+  const { jobid: job, warnings, rows } = await sendJson<SqlStarted>("POST", "/sql/run", request);
+  const rowOf = (json: string, id: number): Row => ({ id, cells: (parseExactly(json) as unknown[]).map(cellOf) });
+  if (!job) return report({ state: "finished", warnings, rows: rows?.map(rowOf) ?? [] });
   if (description.outcome === "insert") return report({ state: "finished", job, warnings });
   report({ state: "running", job, warnings, rows: [] });
   await follow(job, new ResultTable(description), signal, report);

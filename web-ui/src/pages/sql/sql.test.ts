@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { barsOf } from "./bars";
+import { completions } from "./completion";
 import { offsetOf, splitAt, streamTable } from "./scripts";
 import { CHARS_MAX, ResultTable, ROWS_MAX } from "./table";
 
@@ -53,4 +55,16 @@ test("columns count characters", () => {
 
 test("the name of a stream stays text", () => {
   expect(streamTable("t", "a'); --")).toContain("'a''); --'");
+});
+
+test("a name is completed in any letter case, with backticks where it needs them", () => {
+  const texts = (text: string, caret = text.length) => completions(text, caret, ["sales", "Sale `x`", "item"]).map((one) => text.slice(0, one.start) + one.text);
+  expect(texts("SELECT\nt.SA")).toEqual(["SELECT\nt.sales", "SELECT\nt.`Sale ``x```"]);
+  expect(texts("(`it")).toEqual(["(`item`"]);
+  expect([texts("item"), texts("sa "), texts("salt", 2)]).toEqual([[], [], []]);
+});
+
+test("bars reach from zero to their values, and other values have none", () => {
+  const bars = barsOf(["-1", "3", null, "NaN", "Infinity"].map((value, id) => ({ id, cells: [value] })), 0, 0);
+  expect(bars.map(({ start, width }) => [start, width])).toEqual([[0, 0.25], [0.25, 0.75], [0.25, 0], [0.25, 0], [0.25, 0]]);
 });

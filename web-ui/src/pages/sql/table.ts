@@ -17,7 +17,7 @@ type Shape = Pick<SqlDescription, "columns" | "updating" | "order" | "limit"> & 
 
 export const isNumeric = (type: string) => /^(TINYINT|SMALLINT|INT|BIGINT|FLOAT|DOUBLE|DECIMAL)\b/.test(type);
 
-function cellOf(value: unknown): string | null {
+export function cellOf(value: unknown): string | null {
   if (value === null) return null;
   const json = writeExactly(value);
   return json.startsWith('"') ? (value as string) : json;

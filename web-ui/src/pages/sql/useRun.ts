@@ -3,9 +3,9 @@ import { useCallback, useEffect, useRef, useState } from "react";
 import type { SqlRequest } from "../../api/types";
 import { type Run, runScript } from "./run";
 
-/** Inserts that were sent cannot be called back; their job's page cancels them. */
+/** Inserts and changes of the catalog that were sent cannot be called back. A job's page cancels it. */
 export function isCancellable({ state, description }: Run): boolean {
-  return state === "running" || (state === "planning" && description?.outcome !== "insert");
+  return state === "running" || (state === "planning" && description?.outcome !== "insert" && !description?.["changes-catalog"]);
 }
 
 export function useRun() {

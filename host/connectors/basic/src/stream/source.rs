@@ -157,6 +157,33 @@ impl SourceConnector for StreamSource {
         Ok(vec![Split { stream: opened.stream, start, end: self.bounded.then_some(opened.next) }.encode()?].into())
     }
 
+    async fn check_replay(&self, reach: &Reach) -> Result<(), ConnectorError> {
+        let name = &self.name;
+        let needed = match self.start {
+            Start::Earliest => 0,
+            Start::At(start) => start,
+            Start::Latest => {
+                return Err(ConnectorError::no_replay(format!("it begins at the end of the stream \"{name}\"")));
+            }
+        };
+        match open(&reach.leader, name).await?.first {
+            first if first <= needed => Ok(()),
+            first => Err(ConnectorError::no_replay(format!(
+                "the records before {first} of the stream \"{name}\" have expired"
+            ))),
+        }
+    }
+
+    async fn current_end(&self, reach: &Reach) -> Result<Vec<u8>, ConnectorError> {
+        Ok(open(&reach.leader, &self.name).await?.next.to_le_bytes().into())
+    }
+
+    fn has_reached(&self, saved: &Saved, end: &[u8]) -> Result<bool, ConnectorError> {
+        let Some((split, offset)) = saved.splits.first() else { return Ok(false) };
+        let split = Split::decode(split)?;
+        Ok(Some(split.position(offset)?.unwrap_or(0)) >= split.position(end)?)
+    }
+
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
         Ok(Box::new(StreamReader::new(self.name, self.undecodable == Undecodable::Skip, context)))
     }

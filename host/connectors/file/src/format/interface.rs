@@ -58,6 +58,9 @@ pub trait Rows: Send {
     /// Returns the declared fields that the file lacks.
     fn lacking(&self) -> Vec<String>;
 
+    /// Returns the types that the wanted fields have in the file.
+    fn stored_type(&self) -> Result<RowType, String>;
+
     fn position(&self) -> Position;
 }
 

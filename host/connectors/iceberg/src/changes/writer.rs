@@ -1,18 +1,17 @@
 //! One attempt of a subtask: sends each record to its table, and decides when the tables roll.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_connector_api::change_events::{COPY_AGAIN, Change, Description, Event, KIND, Source, has_unavailable};
+use millrace_connector_api::change_events::{
+    COPY_AGAIN, Change, Description, Event, Source, has_unavailable, without_kind,
+};
 use millrace_connector_api::{BadRecords, ConnectorError, Pending, SinkContext, now_ms};
 use millrace_connector_file::file_system::{FileSystems, in_parallel};
 use millrace_connector_file::sink::{Committable, Segments, roll_back, unwritable};
-use millrace_formats::typed::Chunk;
 use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::BatchView;
-use serde_json::value::RawValue;
 
 use super::table_writer::{Form, TableWriter};
 use crate::catalog::{Catalog, unusable};
@@ -294,18 +293,4 @@ fn apply(table: &mut TableWriter, change: Option<&Change<'_>>, record: &[u8]) ->
         }
         Some(Change::Describe(_)) => Ok(()),
     }
-}
-
-/// Returns a row without its kind of change, and whether that deletes it.
-fn without_kind(record: &[u8]) -> Result<(Cow<'_, [u8]>, bool), String> {
-    if Chunk::rows_of(record).is_some() || memchr::memmem::find(record, KIND.as_bytes()).is_none() {
-        return Ok((record.into(), false));
-    }
-    let mut members: BTreeMap<String, &RawValue> = serde_json::from_slice(record).map_err(|error| error.to_string())?;
-    let is_delete = match members.remove(KIND).map(RawValue::get) {
-        None | Some(r#""+I""# | r#""+U""#) => false,
-        Some(r#""-U""# | r#""-D""#) => true,
-        Some(_) => return Err("its \"@kind\" is not +I, -U, +U or -D".to_owned()),
-    };
-    Ok((serde_json::to_vec(&members).map_err(|error| error.to_string())?.into(), is_delete))
 }

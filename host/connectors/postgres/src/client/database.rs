@@ -80,7 +80,7 @@ impl Database {
     }
 
     /// Runs checks for which a user waits.
-    pub async fn probe(&self, checks: impl Future<Output = Result<()>>) -> Result<(), ConnectorError> {
+    pub async fn probe<T>(&self, checks: impl Future<Output = Result<T>>) -> Result<T, ConnectorError> {
         within(CONNECT_TIMEOUT, checks).await.map_err(|error| error.at(&self.url))
     }
 

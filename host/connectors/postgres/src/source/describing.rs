@@ -2,11 +2,13 @@
 
 use std::collections::HashMap;
 
+use millrace_connector_api::InputSchema;
 use millrace_connector_api::change_events::{DescribedColumn, Description};
 use millrace_formats::typed::{PRECISION_MAX, RowType};
 
 use super::options::{Options, SnapshotMode};
 use super::source_table::{Declared, SourceTable};
+use crate::catalog::Table;
 use crate::client::Connection;
 use crate::error::{Error, Result};
 use crate::types::{Kind, Kinds, NESTING_MAX};
@@ -31,6 +33,22 @@ pub struct Describer {
     known: HashMap<(u32, i32), (String, String, bool)>,
 }
 
+/// Returns the columns and the primary key of a table.
+pub async fn schema(connection: &mut Connection, name: &str) -> Result<InputSchema> {
+    let mut describer = Describer::default();
+    let table = Table::find(connection, &mut describer.kinds, name).await?;
+    let declared: Vec<_> = table.columns.iter().map(|it| (it.name.as_str(), it.type_oid, it.type_modifier)).collect();
+    let columns = describer.columns(connection, &table, &declared).await?;
+    let key = table.primary_key().unwrap_or_default().to_vec();
+    let description = Description { columns, key, first: false, continues: false, origin: String::new() };
+    Ok(InputSchema { row_type: row_type_of(&table, &description)?, key: description.key })
+}
+
+fn row_type_of(table: &Table, description: &Description) -> Result<RowType> {
+    let untyped = |reason| Error::unusable(format!("{} has no typed rows: {reason}", table.name), "leave it out");
+    description.row_type().map_err(untyped)
+}
+
 impl Describer {
     /// Returns the description of some columns, if the options ask for one, and the types to which their values are converted.
     pub async fn describe(
@@ -46,7 +64,19 @@ impl Describer {
         let key = table.key.iter().map(|column| column.name.clone()).collect();
         let origin = table.table.origin(connection).await?;
         let continues = options.snapshot == SnapshotMode::Initial;
-        let mut description = Description { columns: Vec::new(), key, first: false, continues, origin };
+        let columns = self.columns(connection, &table.table, columns).await?;
+        let description = Description { columns, key, first: false, continues, origin };
+        let row_type = options.typed.then(|| row_type_of(&table.table, &description)).transpose()?;
+        Ok((Some(description), row_type))
+    }
+
+    async fn columns(
+        &mut self,
+        connection: &mut Connection,
+        table: &Table,
+        columns: &[Declared<'_>],
+    ) -> Result<Vec<DescribedColumn>> {
+        let mut described = Vec::new();
         for (name, oid, modifier) in columns {
             let (mut stored, mut typed, is_array) = self.types(connection, *oid, *modifier).await?;
             if is_array {
@@ -54,12 +84,9 @@ impl Describer {
                 stored += "[]";
                 typed = (0..dimensions.max(1)).fold(typed, |item, _| format!("ARRAY<{item}>"));
             }
-            description.columns.push(DescribedColumn { name: (*name).to_owned(), stored, typed, continues: false });
+            described.push(DescribedColumn { name: (*name).to_owned(), stored, typed, continues: false });
         }
-        let untyped =
-            |reason| Error::unusable(format!("{} has no typed rows: {reason}", table.table.name), "leave it out");
-        let row_type = options.typed.then(|| description.row_type()).transpose().map_err(untyped)?;
-        Ok((Some(description), row_type))
+        Ok(described)
     }
 
     async fn types(&mut self, connection: &mut Connection, oid: u32, modifier: i32) -> Result<(String, String, bool)> {

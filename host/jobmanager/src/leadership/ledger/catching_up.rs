@@ -47,7 +47,7 @@ fn is_ahead(stored: &JobRecord, own: &JobRecord) -> bool {
     has_moved_on && !own.status.is_terminal()
 }
 
-/// Brings the tenants, streams, bundles and jobs of the state up to date.
+/// Brings the tenants, streams, catalogs, bundles and jobs of the state up to date.
 pub(super) async fn run(
     metadata: &MetadataHandle,
     blobs: &BlobStore,
@@ -57,10 +57,15 @@ pub(super) async fn run(
     remove_deleted_bundles(metadata, blobs).await?;
     let before = metadata.state();
     for (tenant, (_, entry)) in &ledger.tenants {
-        let Some(TenantEntry { added_at, is_suspended, streams, bundles, .. }) = entry.clone() else { continue };
+        let Some(TenantEntry { added_at, is_suspended, streams, bundles, catalog, .. }) = entry.clone() else {
+            continue;
+        };
         let step = CatchUp::Tenant { tenant: tenant.clone(), added_at, is_suspended, streams, bundles };
         propose(metadata, Command::CatchUp(step)).await?;
         let has_it = |state: &MetadataState| state.knows_tenant(tenant) && !ledger.has_namesake(state, tenant);
+        if catalog.revision > 0 && has_it(&metadata.state()) {
+            propose(metadata, Command::CatchUp(CatchUp::Catalog { tenant: tenant.clone(), catalog })).await?;
+        }
         if !has_it(&before) && has_it(&metadata.state()) {
             tracing::error!(%tenant, "this tenant is newer than the backup: it is suspended, without tokens, secrets, grants or quotas");
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use millrace_metadata_core::{BundleRecord, JobRecord, MetadataState, StreamRecord};
+use millrace_metadata_core::{BundleRecord, CatalogRecord, JobRecord, MetadataState, StreamRecord};
 use millrace_storage::{BlobStore, StorageError};
 use millrace_types::{JobId, LeaderEpoch, StreamName, TenantId, Timestamp};
 use serde::de::DeserializeOwned;
@@ -51,6 +51,9 @@ pub(super) struct TenantEntry {
     /// The state's revision when this was written. The default tenant's entry, which always stays, follows each one.
     #[serde(default)]
     pub(super) revision: u64,
+    /// It has to fit the jobs, which fill its tables.
+    #[serde(default)]
+    pub(super) catalog: CatalogRecord,
 }
 
 /// The newest file of each subject. Its contents are `None` if they are unreadable or were not needed.
@@ -86,10 +89,11 @@ impl Contents {
         Ok(Self { listing, jobs, tenants })
     }
 
-    /// Returns whether the cluster had tenants, streams or unfinished jobs, which its owner may want back.
+    /// Returns whether the cluster had tenants, streams, a catalog or unfinished jobs, which its owner may want back.
     pub(super) fn is_in_use(&self) -> bool {
         let has_data = |(tenant, (_, entry)): (&TenantId, &(Name, Option<TenantEntry>))| {
-            *tenant != TenantId::default_tenant() || entry.as_ref().is_none_or(|entry| !entry.streams.is_empty())
+            *tenant != TenantId::default_tenant()
+                || entry.as_ref().is_none_or(|entry| !entry.streams.is_empty() || entry.catalog.revision > 0)
         };
         self.tenants.iter().any(has_data) || self.jobs.values().any(|(name, _)| matches!(name.kind, Kind::Job(_)))
     }

@@ -132,6 +132,7 @@ impl Writer {
                     && known.is_suspended == record.is_suspended
                     && (*tenant != default || known.revision == state.revision())
                     && known.streams == record.streams
+                    && known.catalog.revision == record.catalog.revision
                     && known.bundles.iter().eq(state.bundles(tenant))
             };
             if !self.tenants.get(tenant).and_then(|(_, known)| known.as_ref()).is_some_and(is_current) {
@@ -141,6 +142,7 @@ impl Writer {
                     streams: record.streams.clone(),
                     bundles: state.bundles(tenant).cloned().collect(),
                     revision: state.revision(),
+                    catalog: record.catalog.clone(),
                 };
                 let name = self.put(Kind::Streams(tenant.clone()), &entry).await?;
                 self.names.insert(name.clone());

@@ -1,9 +1,9 @@
 //! Lays out rows as lines of aligned columns, with control characters escaped.
 
 use millrace_client::api::SqlColumn;
+use millrace_client::api::cells::is_numeric;
 use ratatui::text::Span;
 
-use super::cells::is_numeric;
 use crate::text;
 
 /// A longer value is shown in full, but does not widen the other rows.

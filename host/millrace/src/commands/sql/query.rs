@@ -4,9 +4,8 @@ use std::io::{IsTerminal, Write};
 
 use anyhow::{Result, bail};
 use millrace_client::Client;
-use millrace_client::api::SqlDescription;
+use millrace_client::api::{SqlDescription, cells};
 
-use super::cells;
 use super::table::{Change, Table};
 use super::view::{self, Live};
 use crate::text;

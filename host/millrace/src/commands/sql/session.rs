@@ -55,9 +55,12 @@ impl Session {
         let request = SqlRequest { name: Some(name.clone()), statement, ..self.request.clone() };
         let description = self.check(&request).await?;
         ensure!(
-            description.outcome == SqlOutcome::Declared,
-            "{name} may only have CREATE, ALTER, DROP and SET: run it with -f"
+            matches!(description.outcome, SqlOutcome::Declared | SqlOutcome::Catalog),
+            "{name} may only have CREATE, ALTER, DROP, USE and SET: run it with -f"
         );
+        if description.outcome == SqlOutcome::Catalog {
+            self.attempt(&request).await?;
+        }
         // Release 0.3 does not return them. The file may end in a comment, and may lack its semicolon.
         self.request.declarations = description.declarations.or(Some(request.statement + "\n;\n"));
         Ok(())
@@ -124,10 +127,15 @@ impl Session {
         let mut interrupt = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::interrupt())?;
         let started = self.client.run_sql(request).await?;
         let description = &started.description;
-        let Some(job) = &started.jobid else {
-            return view::print_answer(description, self.json).map(|()| description.outcome);
-        };
         started.warnings.iter().for_each(|warning| eprintln!("Warning: {}.", text::one_line(warning)));
+        let Some(job) = &started.jobid else {
+            match &started.rows {
+                Some(rows) => view::print_rows(description, rows, self.json)?,
+                None if description.outcome == SqlOutcome::Answer => view::print_answer(description, self.json)?,
+                None => {}
+            }
+            return Ok(description.outcome);
+        };
         let is_query = description.outcome == SqlOutcome::Query;
         let outcome = tokio::select! {
             biased;

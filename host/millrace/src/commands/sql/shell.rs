@@ -136,7 +136,9 @@ async fn execute_all(session: &mut Session, input: &str, confirms: bool) -> Resu
             return Ok(Next::Quit);
         } else if is_word(statement, "help") {
             print_lines(HELP);
-        } else if session.execute(None, statement.to_owned()).await? == SqlOutcome::Declared && confirms {
+        } else if let SqlOutcome::Declared | SqlOutcome::Catalog = session.execute(None, statement.to_owned()).await?
+            && confirms
+        {
             println_stdout("Done.");
         }
     }

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use crossterm::cursor::MoveToPreviousLine;
 use crossterm::terminal::{Clear, ClearType};
-use millrace_client::api::{SqlDescription, SqlOrder};
+use millrace_client::api::{SqlDescription, SqlOrder, cells};
 
+use super::grid;
 use super::table::Table;
-use super::{cells, grid};
 use crate::progress::{plural, print_lines};
 use crate::text;
 
@@ -27,7 +27,7 @@ pub(super) fn print_table(query: &SqlDescription, table: &Table, json: bool) -> 
     }
     let rows = cells::sorted(table.rows(), &query.columns, &query.sort_types, &order(query, table))?;
     if json {
-        let rows = rows.iter().map(|row| cells::selected(row.json, query)).collect::<Result<Vec<_>>>()?;
+        let rows = rows.iter().map(|row| cells::selected(row.json, query)).collect::<Result<Vec<_>, _>>()?;
         return print_json(query, rows.iter().map(AsRef::as_ref));
     }
     let mut count = plural(table.count(), "row", "rows");
@@ -35,6 +35,16 @@ pub(super) fn print_table(query: &SqlDescription, table: &Table, json: bool) -> 
         count = format!("the last {} of {count}", rows.len());
     }
     print(grid::lines(&query.columns, rows.into_iter().map(|row| row.cells)).into_iter().chain([format!("({count})")]))
+}
+
+/// Prints the result of a query on stored tables, which the cluster has sorted.
+pub(super) fn print_rows(query: &SqlDescription, rows: &[String], json: bool) -> Result<()> {
+    if json {
+        return print_json(query, rows.iter().map(String::as_str));
+    }
+    let count = format!("({})", plural(rows.len() as u64, "row", "rows"));
+    let rows = cells::sorted(rows.iter().map(String::as_str), &query.columns, &[], &[])?;
+    print(grid::lines(&query.columns, rows.into_iter().map(|row| row.cells)).into_iter().chain([count]))
 }
 
 /// Prints the result of `EXPLAIN`, `SHOW` or `DESCRIBE`.
@@ -126,5 +136,30 @@ impl Drop for Live {
             // The terminal may be gone.
             let _ = self.replace([table, &["(incomplete)".to_owned()]].concat());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use millrace_client::api::SqlColumn;
+
+    use super::*;
+
+    #[test]
+    fn numbers_are_sorted_by_their_exact_values() -> Result<()> {
+        let expected = [
+            "[9007199254740993]",
+            "[9007199254740992]",
+            "[10]",
+            "[9]",
+            "[-9007199254740992]",
+            "[-9007199254740993]",
+            "[null]",
+        ];
+        let columns = [SqlColumn { name: "n".to_owned(), type_name: "BIGINT".to_owned() }];
+        let order = [SqlOrder { column: 0, descending: true, nulls_first: false }];
+        let rows = cells::sorted(expected.into_iter().rev(), &columns, &[], &order)?;
+        assert_eq!(rows.iter().map(|row| row.json).collect::<Vec<_>>(), expected);
+        Ok(())
     }
 }

@@ -1,14 +1,14 @@
-//! Opens the guest segments of a task, with their state.
+//! Opens the segments of a task that have keyed state: guests, and the stores of tables.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use millrace_graph::Segment as SegmentPlan;
+use millrace_graph::{NativeConnector, Segment as SegmentPlan, StreamNode};
 use millrace_protocol::StateReaderCode;
 use millrace_sandbox::{OpenSpec, OperatorSpec};
 use millrace_state::BackendOptions;
 use millrace_types::{
-    BATCH_BYTES, KeyGroupRange, MIN_EVENT_TIME, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, StateBackendKind,
+    BATCH_BYTES, Failure, KeyGroupRange, MIN_EVENT_TIME, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, StateBackendKind,
 };
 
 use super::{Opener, attempt_rng, broken};
@@ -21,6 +21,7 @@ use crate::run::segment::Segment;
 use crate::run::shared::TaskError;
 use crate::run::state::GuestState;
 use crate::run::state_check::{self, StoredSegment, UNCHECKED_KEYS, WRITTEN_BY};
+use crate::run::table::TableStore;
 use crate::run::uploads::Chains;
 
 impl Opener<'_> {
@@ -81,7 +82,7 @@ impl Opener<'_> {
             discard,
         };
         let reporter = Reporter::open(self.task, self.reach().leader).await?;
-        let (state, mut chains) = self.restored_state(&names).await?;
+        let (state, mut chains) = self.restored_state(&names, false).await?;
         restored.append(&mut chains);
         let uids: BTreeSet<_> = state.backend.states().map(|(_, state)| state.uid.clone()).collect();
         let mut host = SegmentHost::new(outlet, state, names, Arc::clone(self.shared));
@@ -109,10 +110,28 @@ impl Opener<'_> {
         Ok(Segment::Guest(segment))
     }
 
-    /// Returns the initial state and timers of a guest segment's operators, and the segments that were loaded.
+    pub(super) async fn open_table(
+        &self,
+        id: NodeId,
+        node: &StreamNode,
+        sink: &NativeConnector,
+        outlet: Outlet,
+    ) -> Result<Segment, TaskError> {
+        let table = millrace_catalog::sink(sink).map_err(Failure::from)?.table();
+        let table = table.ok_or_else(|| broken(format!("the sink of node {id} has no table")))?;
+        let names = BTreeMap::from([(id, (node.uid.clone(), node.name.clone()))]);
+        let (state, _) = self.restored_state(&names, true).await?;
+        let host = SegmentHost::new(outlet, state, names, Arc::clone(self.shared));
+        let store = TableStore::open(&table, id, host, Arc::clone(self.shared)).await;
+        Ok(Segment::Table(Box::new(store.map_err(|failure| failure.in_operator(&node.name))?)))
+    }
+
+    /// Returns the initial state and timers of a segment's operators, and the files that were loaded. A table is on disk
+    /// from the start, because its readers need sorted files.
     async fn restored_state(
         &self,
         names: &BTreeMap<NodeId, (String, String)>,
+        is_table: bool,
     ) -> Result<(GuestState, Chains), TaskError> {
         let settings = &self.task.settings;
         let subtask = self.task.attempt.subtask;
@@ -124,10 +143,13 @@ impl Opener<'_> {
         let key_groups = KeyGroupRange::of_subtask(subtask, vertex.parallelism, vertex.max_parallelism);
         let options = BackendOptions { key_groups, max_parallelism: vertex.max_parallelism, limits };
         let uids = names.iter().map(|(node, (uid, _))| (*node, uid.clone())).collect();
-        let disk = (settings.state_backend == StateBackendKind::Disk).then(|| Arc::clone(self.disk));
+        let disk = (is_table || settings.state_backend == StateBackendKind::Disk).then(|| Arc::clone(self.disk));
         let mut state = GuestState::new(options, &self.environment.timer_limits, uids, disk);
         state.backend.set_tracking(settings.checkpoints.periodic);
         state.timers.set_tracking(settings.checkpoints.periodic);
+        if is_table {
+            state.spill()?;
+        }
         Ok(restore::restore(self.task, &self.environment.checkpoint_storage, &self.copies, state).await?)
     }
 }

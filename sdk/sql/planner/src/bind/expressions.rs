@@ -175,7 +175,8 @@ impl Binder<'_> {
             "GROUP_ID" if arguments.is_empty() => Ok(placeholder(GROUPING, GROUP_ID, arguments, Type::BigInt)),
             _ if OVER_ONLY.contains(&name) => at.fail(format!("{name} needs OVER (PARTITION BY … ORDER BY …)")),
             _ => scalar_call(at, name, arguments).map_err(|error| {
-                let declared = self.catalog.functions.iter().filter_map(|function| function.name.as_deref());
+                let declared = self.catalog.function_names();
+                let declared = declared.iter().map(String::as_str);
                 match suggestion(name, declared.chain(aggregates::NAMES)).filter(|_| !is_function(name)) {
                     Some(meant) => at.error(format!("there is no function {name}; did you mean {meant}?")),
                     None => error,
@@ -185,8 +186,8 @@ impl Binder<'_> {
     }
 
     pub(super) fn user_call(&self, at: Position, number: usize, arguments: Vec<Expr>, is_table: bool) -> Result<Expr> {
-        let function = &self.catalog.functions[number];
-        let name = function.name.as_deref().unwrap_or_default();
+        let function = self.catalog.function_at(number);
+        let name = &function.name;
         if function.is_table != is_table {
             let usage =
                 if is_table { "a value; call it in SELECT" } else { "a table; join it with LATERAL TABLE(…)" };

@@ -177,7 +177,8 @@ impl Binder<'_> {
         let value = match &*relation.kind {
             RelationKind::Unnest { collection, .. } => self.restricted(scope, collection, &[])?,
             RelationKind::Function { name, arguments } => {
-                let declared = self.catalog.functions.iter().filter_map(|function| function.name.as_deref());
+                let declared = self.catalog.function_names();
+                let declared = declared.iter().map(String::as_str);
                 let missing = || {
                     name.at.error(unknown(
                         "table function",

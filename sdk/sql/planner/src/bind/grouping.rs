@@ -15,7 +15,7 @@ use crate::exprs::{
     AGGREGATE, GROUP_WINDOW, GROUPING, arguments, as_placeholder, constant, int, intern, null, rewrite, truth, walk,
     with_arguments,
 };
-use crate::plan::{Op, Rel, aggregate, expand_subqueries, make};
+use crate::plan::{Op, Rel, aggregate, expand_subqueries, make, with_row_if_empty};
 
 /// The keys, and for each grouping set the positions of its own.
 #[derive(Default)]
@@ -128,7 +128,7 @@ impl Binder<'_> {
             keys = rel.all_columns().split_off(width);
         }
         let first_call = keys.len();
-        let rel = aggregate(at, rel, keys, calls.collect())?;
+        let rel = with_row_if_empty(aggregate(at, rel, keys, calls.collect())?)?;
         let known = groups.keys.iter().chain(&groupings).zip(0..).chain(aggregates.iter().zip(first_call..));
         for (at, expr) in exprs {
             let mut stray = None;

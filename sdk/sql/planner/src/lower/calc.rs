@@ -79,7 +79,7 @@ impl Lowering<'_> {
             let projection = columns.iter().map(|column| available[*column].clone()).collect();
             rest.into_iter().for_each(|expr| *expr = on_columns(expr, &columns));
             flow = self.step(flow, &ready, &[projection]);
-            flow = match call.map(|(number, _)| &self.catalog.functions[number]) {
+            flow = match call.map(|(number, _)| self.catalog.function_at(number)) {
                 Some(function) => {
                     self.remote(flow, &function.remote, &function.target, &function.arguments, &function.result)
                 }

@@ -85,6 +85,9 @@ pub(crate) struct Graph {
     /// The nodes that equal parts of the script share.
     pub(super) shared: Vec<(Digest, usize)>,
     pub has_endless_source: bool,
+    /// The first table that is read from the cluster's own storage, and the first one that is not.
+    pub stored_input: Option<String>,
+    pub(super) other_input: Option<String>,
     pub paths: Vec<String>,
     pub warnings: Vec<String>,
 }
@@ -144,6 +147,22 @@ impl Graph {
             ));
         }
         Ok(())
+    }
+
+    /// Checks that only a query reads stored tables, and then nothing else. The leader runs it, without a job.
+    pub fn check_stored_input(&self, at: Position, is_query: bool) -> Result<()> {
+        let Some(stored) = &self.stored_input else { return Ok(()) };
+        let is_remote = |planned: &Planned| matches!(planned.code, Code::Responses(_));
+        let refusal = match &self.other_input {
+            _ if !is_query => "a job cannot read it; put its query into a view, and use that in both places".to_owned(),
+            Some(other) => format!("a query cannot also read '{other}'; materialize that, too"),
+            None if self.nodes.iter().any(is_remote) => {
+                "a query on it can neither look up rows nor call your functions; do that in a materialized table"
+                    .to_owned()
+            }
+            None => return Ok(()),
+        };
+        at.fail(format!("the cluster stores the table '{stored}', so {refusal}"))
     }
 
     pub(super) fn append(&mut self, flow: &mut Flow, step: &Step, settings: &Settings, text: &str) {

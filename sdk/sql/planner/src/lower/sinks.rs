@@ -51,6 +51,11 @@ impl Lowering<'_> {
         Ok(flow.is_updating())
     }
 
+    /// Returns columns in which no two rows of a relation agree, if it knows any.
+    pub fn key_of(&mut self, rel: &Node) -> Result<Vec<usize>> {
+        Ok(self.lower(rel, &[], &rel.all_columns())?.key.unwrap_or_default())
+    }
+
     pub fn insert(&mut self, table: ResolvedTable, rel: &Node, targets: &mut Vec<Target>) -> Result<()> {
         let sink = table.locate(sql_tables::sink(&table.table, &self.session.settings))?;
         let required = table.table.required.iter().filter(|_| self.session.drops_nulls);

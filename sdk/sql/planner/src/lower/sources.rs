@@ -81,6 +81,8 @@ impl Lowering<'_> {
             );
         }
         self.graph.has_endless_source |= !is_bounded;
+        let input = if scan.table.is_stored { &mut self.graph.stored_input } else { &mut self.graph.other_input };
+        input.get_or_insert(table.name.clone());
         self.graph.paths.extend(scan.table.path());
         let is_single = endpoint.is_single || is_lookup;
         let identity = digest(&(&table.name, &endpoint.identity, &scan.table.hint, self.graph.reader));

@@ -1,17 +1,43 @@
 //! Creates aggregations. One that groups by the windows of its input assigns them itself, and so can share panes.
 
-use sql_operators::aggregates::Assigner;
+use sql_operators::aggregates::{Assigner, Function};
+use sql_operators::joins::JoinKind;
 use sql_scalar::Expr;
 use sql_syntax::{Position, Result};
 
 use super::build::{make, project};
 use super::node::{AggregateCall, Op, Rel};
-use crate::exprs::{columns_in, has_volatile, inline, intern};
+use super::pushdown::join;
+use crate::exprs::{case, columns_in, has_volatile, inline, int, intern, test};
 
 /// Returns a relation of the keys and the calls.
 pub(crate) fn aggregate(at: Position, input: Rel, keys: Vec<Expr>, calls: Vec<AggregateCall>) -> Result<Rel> {
     let fused = with_window(at, &input, &keys, &calls);
     fused.unwrap_or_else(|| make(at, Op::Aggregate { keys, calls, window: None }, vec![input]))
+}
+
+/// Gives an aggregation of stored tables without keys its row also if they have none. Only a stream cannot know that.
+pub(crate) fn with_row_if_empty(rel: Rel) -> Result<Rel> {
+    let Op::Aggregate { keys, calls, window: None } = &rel.op else { return Ok(rel) };
+    // The join of a correlated subquery does the same.
+    if !keys.is_empty() || rel.is_correlated || !reads_stored(&rel) {
+        return Ok(rel);
+    }
+    let joined = join(rel.at, JoinKind::Left, [make(rel.at, Op::Unit, Vec::new())?, rel.clone()], Vec::new())?;
+    let results = calls.iter().zip(joined.all_columns()).map(or_empty).collect();
+    project(joined, results)
+}
+
+/// Returns the result of a call from a column that is null if there was no row.
+pub(super) fn or_empty((call, column): (&AggregateCall, Expr)) -> Expr {
+    match call.function {
+        Function::Count => case(test("IS NULL", &[&column]), int(0), column),
+        _ => column,
+    }
+}
+
+fn reads_stored(rel: &Rel) -> bool {
+    matches!(&rel.op, Op::Scan(scan) if scan.table.is_stored) || rel.inputs.iter().any(reads_stored)
 }
 
 pub(crate) fn distinct(input: Rel) -> Result<Rel> {

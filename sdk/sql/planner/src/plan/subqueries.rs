@@ -8,6 +8,7 @@ use sql_syntax::{Position, Result};
 use super::build::{make, project};
 use super::decorrelate::{Enclosing, Lifted, bind_outer};
 use super::grouping::distinct;
+use super::grouping::or_empty;
 use super::node::{AggregateCall, Op, Rel};
 use super::pushdown::{filter, join};
 use crate::exprs::{
@@ -145,10 +146,6 @@ impl Subquery {
         if is_single && input.is_updating {
             lifted.rel = make(self.at, Op::SingleRow, vec![lifted.rel])?;
         }
-        let or_empty = |(result, column): (&AggregateCall, Expr)| match result.function {
-            Function::Count => case(test("IS NULL", &[&column]), int(0), column),
-            _ => column,
-        };
         let results =
             results.iter().zip(lifted.rel.all_columns()).map(or_empty).map(|value| joined(&value, &outer)).collect();
         let conditions = lifted.conditions.iter().map(|condition| joined(condition, &outer)).collect();

@@ -4,7 +4,7 @@ use millrace::graph::WatermarkAlignment;
 use sql_scalar::Expr;
 use sql_syntax::ast::{ColumnKind, Name, Options, TableDefinition};
 use sql_syntax::{Position, Result};
-use sql_tables::{ChangelogMode, Column, Table, TableError, duration_ms};
+use sql_tables::{ChangelogMode, Column, STORED, Table, TableError, duration_ms};
 
 use crate::error::unknown;
 
@@ -14,6 +14,8 @@ const ALIGNMENT_INTERVAL_MS: u64 = 1_000;
 #[derive(Clone)]
 pub(crate) struct ResolvedTable {
     pub table: Table,
+    /// Whether the cluster stores its rows.
+    pub is_stored: bool,
     pub hint: Vec<(String, String)>,
     pub idle_timeout_ms: Option<u64>,
     pub alignment: Option<WatermarkAlignment>,
@@ -40,6 +42,9 @@ pub(crate) struct Watermark {
 
 impl ResolvedTable {
     pub fn new(definition: &TableDefinition, hint: &Options, folder: Option<&str>, is_sink: bool) -> Result<Self> {
+        // The key of a stored table may be null, as that of a group.
+        let is_stored =
+            definition.options.iter().any(|(key, it)| key.text == "connector" && it.eq_ignore_ascii_case(STORED));
         let mut columns = Vec::new();
         let mut required = Vec::new();
         let (mut with_required_parts, mut cut_times) = (Vec::new(), Vec::new());
@@ -47,7 +52,7 @@ impl ResolvedTable {
             if let ColumnKind::Stored { ty, is_required, has_required_parts, time_digits, metadata, is_virtual } = kind
                 && !(is_sink && *is_virtual)
             {
-                if *is_required || definition.primary_key.iter().any(|key| key.text == name.text) {
+                if *is_required || (!is_stored && definition.primary_key.iter().any(|key| key.text == name.text)) {
                     required.push(columns.len());
                 }
                 let is_cut = time_digits.iter().any(|digits| *digits > 3) && metadata.is_none();
@@ -98,6 +103,7 @@ impl ResolvedTable {
                 cut_times,
                 options: texts(&options),
             },
+            is_stored,
             hint: texts(hint),
             idle_timeout_ms,
             alignment: alignment.transpose()?,
@@ -123,6 +129,22 @@ impl ResolvedTable {
     }
 }
 
+/// Makes the paths of a table absolute, for readers in other folders.
+pub(crate) fn resolve_paths(table: &mut TableDefinition, folder: Option<&str>) -> Result<()> {
+    for (key, value) in &mut table.options {
+        resolve_value(key, value, folder)?;
+        if is_relative_path(key, value) {
+            return key.at.fail("a table in the catalog needs an absolute path, or one that begins with files://");
+        }
+    }
+    Ok(())
+}
+
+fn is_relative_path(key: &Name, value: &str) -> bool {
+    PATHS.contains(&key.text.as_str())
+        && !(value.starts_with('/') || value.starts_with("file:") || value.contains("://"))
+}
+
 fn resolve_value(key: &Name, value: &mut String, folder: Option<&str>) -> Result<()> {
     let mut variables = value.split("${").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
     if let Some(name) = variables.find(|name| !name.starts_with("secret:")) {
@@ -130,10 +152,7 @@ fn resolve_value(key: &Name, value: &mut String, folder: Option<&str>) -> Result
             "the variable '{name}' has no value; give --var {name}=VALUE, or to a bundle -- --{name} VALUE"
         ));
     }
-    if let Some(folder) = folder
-        && PATHS.contains(&key.text.as_str())
-        && !(value.starts_with('/') || value.starts_with("file:") || value.contains("://"))
-    {
+    if let Some(folder) = folder.filter(|_| is_relative_path(key, value)) {
         *value = format!("{}/{}", folder.trim_end_matches('/'), value.trim_start_matches("./"));
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! `ALTER TABLE`. It changes the declaration, and the views that read the table, but no data.
 
-use sql_syntax::ast::{Alteration, ColumnPlace, Name, TableDefinition};
-use sql_syntax::{Position, Result};
+use sql_syntax::ast::{Alteration, ColumnKind, ColumnPlace, Name, TableDefinition};
+use sql_syntax::{Position, Result, quoted_text};
 
 use crate::bind::Binder;
 use crate::catalog::{Catalog, Object, WrittenView};
@@ -26,6 +26,7 @@ fn check_part(at: Position, part: &str, is_new: bool, exists: bool) -> Result<()
 }
 
 fn add_or_modify(table: &mut TableDefinition, are_new: bool, parts: TableDefinition) -> Result<()> {
+    table.column_texts.extend(parts.column_texts);
     for (name, kind) in parts.columns {
         let known = position(table, &name).ok();
         check_part(name.at, &format!("a column '{}'", name.text), are_new, known.is_some())?;
@@ -37,6 +38,7 @@ fn add_or_modify(table: &mut TableDefinition, are_new: bool, parts: TableDefinit
     if let Some((column, _)) = &parts.watermark {
         check_part(column.at, "a watermark", are_new, table.watermark.is_some())?;
         table.watermark = parts.watermark;
+        table.watermark_text = parts.watermark_text;
     }
     if let Some(first) = parts.primary_key.first() {
         check_part(first.at, "a primary key", are_new, !table.primary_key.is_empty())?;
@@ -67,7 +69,17 @@ fn apply(table: &mut TableDefinition, change: Alteration) -> Result<()> {
         }
         Alteration::DropWatermark => check_part(at, "a watermark", false, table.watermark.take().is_some())?,
         Alteration::RenameColumn(old, new) => {
-            position(table, &old)?;
+            let is_metadata =
+                matches!(table.columns[position(table, &old)?].1, ColumnKind::Stored { metadata: Some(_), .. });
+            let mut text = table.column_texts.remove(&old.text).unwrap_or_default();
+            // It keeps its key, which may have been its name.
+            if let Some(at) = text.to_ascii_uppercase().find(" METADATA").filter(|_| is_metadata) {
+                let end = at + " METADATA".len();
+                if !text[end..].trim_start().to_ascii_uppercase().starts_with("FROM") {
+                    text.insert_str(end, &format!(" FROM {}", quoted_text(&old.text)));
+                }
+            }
+            table.column_texts.insert(new.text.clone(), text);
             let names = table
                 .columns
                 .iter_mut()

@@ -1,14 +1,18 @@
 //! `CREATE` and `DROP`. A declaration is checked at once, whether it is used or not.
 
 use sql_scalar::Type;
-use sql_syntax::Result;
 use sql_syntax::ast::{self, ColumnKind, Insert, Name, ObjectKind, OnConflict, Query, Returns, TableDefinition, View};
+use sql_syntax::{Result, quoted_name};
 
+use super::printing::type_text;
 use crate::bind::{Binder, unique};
-use crate::catalog::{Catalog, Function, Object, WrittenView};
+use crate::catalog::{Catalog, Function, Object, WrittenView, entry_name};
 use crate::error::unknown;
 
-fn takes_effect(name: &Name, exists: bool, on_conflict: OnConflict) -> Result<bool> {
+pub(super) const NO_COLUMNS: &str =
+    "the table has no columns; list them in parentheses, as in (id BIGINT, name STRING)";
+
+pub(super) fn takes_effect(name: &Name, exists: bool, on_conflict: OnConflict) -> Result<bool> {
     if exists && on_conflict == OnConflict::Fail {
         return name.at.fail(format!("'{}' exists already; DROP it first, or write CREATE OR REPLACE", name.text));
     }
@@ -24,7 +28,7 @@ impl Catalog {
         query: Option<Box<Query>>,
     ) -> Result<Option<Insert>> {
         let name = table.name.clone();
-        if !takes_effect(&name, self.objects.contains_key(&name.text), on_conflict)? {
+        if !takes_effect(&name, self.has(ObjectKind::Table, &name.text), on_conflict)? {
             return Ok(None);
         }
         self.inherit(&mut table)?;
@@ -34,6 +38,7 @@ impl Catalog {
             for (text, column) in unique(bound.names).into_iter().zip(bound.rel.all_columns()) {
                 let own = Name { text, at: name.at };
                 if table.columns.iter().all(|(known, _)| known.text != own.text) {
+                    table.column_texts.insert(own.text.clone(), type_text(&column.ty));
                     let kind = ColumnKind::Stored {
                         ty: column.ty,
                         is_required: false,
@@ -48,9 +53,10 @@ impl Catalog {
             }
         }
         if table.columns.is_empty() {
-            return name.at.fail("the table has no columns; list them in parentheses, as in (id BIGINT, name STRING)");
+            return name.at.fail(NO_COLUMNS);
         }
         Binder::new(self).scan(name.at, &table, &Vec::new())?;
+        self.forget(ObjectKind::Table, &name.text);
         self.objects.insert(name.text.clone(), Object::Table(table.into()));
         Ok(query.map(|query| Insert {
             table: name,
@@ -61,21 +67,28 @@ impl Catalog {
         }))
     }
 
-    pub(super) fn create_view(&mut self, view: &View, on_conflict: OnConflict) -> Result<()> {
-        if takes_effect(&view.name, self.objects.contains_key(&view.name.text), on_conflict)? {
+    pub(super) fn create_view(&mut self, view: &View, text: &str, on_conflict: OnConflict) -> Result<()> {
+        if takes_effect(&view.name, self.has(ObjectKind::View, &view.name.text), on_conflict)? {
             let mut binder = Binder::new(self);
             let bound = binder.view(view)?;
             let written = WrittenView { view: view.clone(), tables: binder.read_columns, implicit: binder.implicit };
+            self.forget(ObjectKind::View, &view.name.text);
             self.objects.insert(view.name.text.clone(), Object::View(bound));
-            self.views.retain(|known| known.view.name.text != view.name.text);
+            self.statements
+                .insert(view.name.text.clone(), format!("CREATE VIEW {} {text}", quoted_name(&view.name.text)));
             self.views.push(written);
         }
         Ok(())
     }
 
-    pub(super) fn create_function(&mut self, function: ast::Function, on_conflict: OnConflict) -> Result<()> {
+    pub(super) fn create_function(
+        &mut self,
+        function: ast::Function,
+        text: &str,
+        on_conflict: OnConflict,
+    ) -> Result<()> {
         let ast::Function { name, arguments, returns, target } = function;
-        if !takes_effect(&name, self.function(&name.text).is_some(), on_conflict)? {
+        if !takes_effect(&name, self.has(ObjectKind::Function, &name.text), on_conflict)? {
             return Ok(());
         }
         let Some((component, offered)) =
@@ -90,39 +103,55 @@ impl Catalog {
         };
         name.at.locate(arguments.iter().chain([&result]).try_for_each(sql_tables::check_function_type))?;
         let remote = sql_tables::function(component, offered, &arguments, &result, is_table);
-        self.remove(ObjectKind::Function, &name, true)?;
-        self.functions.push(Function {
-            name: Some(name.text),
-            target: target.text,
-            arguments,
-            result,
-            is_table,
-            remote,
-        });
+        self.forget(ObjectKind::Function, &name.text);
+        let statement = format!("CREATE FUNCTION {}{text}", quoted_name(&name.text));
+        self.statements.insert(entry_name(ObjectKind::Function, &name.text), statement);
+        let mut numbered = self.numbered.borrow_mut();
+        self.functions.push(numbered.len());
+        numbered.push(Function { name: name.text, target: target.text, arguments, result, is_table, remote }.into());
         Ok(())
     }
 
     pub(super) fn remove(&mut self, kind: ObjectKind, name: &Name, if_exists: bool) -> Result<()> {
-        if kind == ObjectKind::Function {
-            match self.function(&name.text) {
-                Some(position) => self.functions[position].name = None,
-                None if if_exists => {}
-                None => {
-                    return name.at.fail(unknown(
-                        "function",
-                        &name.text,
-                        self.functions.iter().filter_map(|known| known.name.as_deref()),
-                    ));
-                }
-            }
-            return Ok(());
+        if self.check_kind("DROP", kind, name, if_exists)? {
+            self.forget(kind, &name.text);
         }
-        match (self.object(name), kind) {
-            (Err(error), _) if !if_exists => return Err(error),
-            (Ok(Object::Table(_)), ObjectKind::View) => return name.at.fail("this is a table; use DROP TABLE"),
-            (Ok(Object::View(_)), ObjectKind::Table) => return name.at.fail("this is a view; use DROP VIEW"),
-            _ => self.objects.remove(&name.text),
-        };
         Ok(())
+    }
+
+    /// Returns whether this catalog itself has an object that a statement is about.
+    pub(super) fn check_kind(&self, verb: &str, kind: ObjectKind, name: &Name, if_exists: bool) -> Result<bool> {
+        let found = match self.objects.get(&name.text) {
+            _ if !self.has(kind, &name.text) && if_exists => return Ok(false),
+            _ if !self.has(kind, &name.text) && kind == ObjectKind::Function => {
+                return name.at.fail(unknown("function", &name.text, self.function_names().iter().map(String::as_str)));
+            }
+            _ if kind == ObjectKind::Function => kind,
+            Some(Object::Table(_)) if self.statements.contains_key(&name.text) => ObjectKind::MaterializedTable,
+            Some(Object::Table(_)) => ObjectKind::Table,
+            Some(Object::View(_)) => ObjectKind::View,
+            None if self.broken.contains_key(&name.text) => kind,
+            None => return name.at.fail(unknown("table", &name.text, self.objects.keys().map(String::as_str))),
+        };
+        match found {
+            _ if found == kind => Ok(true),
+            ObjectKind::MaterializedTable => {
+                name.at.fail(format!("this is a materialized table; use {verb} MATERIALIZED TABLE"))
+            }
+            ObjectKind::View => name.at.fail(format!("this is a view; use {verb} VIEW")),
+            _ => name.at.fail(format!("this is a table; use {verb} TABLE")),
+        }
+    }
+
+    pub(super) fn forget(&mut self, kind: ObjectKind, name: &str) {
+        if kind == ObjectKind::Function {
+            let number = self.own_function(name);
+            self.functions.retain(|known| Some(*known) != number);
+        } else {
+            self.objects.remove(name);
+            self.views.retain(|known| known.view.name.text != name);
+        }
+        self.statements.remove(&entry_name(kind, name));
+        self.broken.remove(&entry_name(kind, name));
     }
 }

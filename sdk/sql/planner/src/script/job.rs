@@ -56,7 +56,7 @@ impl Job {
             }
             _ => {}
         }
-        Ok(())
+        self.graph.check_stored_input(at, self.outcome != Some(Outcome::Insert))
     }
 
     pub fn finish(mut self, catalog: &Catalog) -> (Graph, Option<Outcome>) {

@@ -22,7 +22,7 @@ pub fn run_file(path: &Path, parallelism: u32, seed: Option<u64>) -> Result<Stri
 }
 
 pub fn run(files: &[File], folder: Option<String>, parallelism: u32, seed: Option<u64>) -> Result<String> {
-    let script = Rc::new(plan(files, &Options { folder, variables: Vec::new() })?);
+    let script = Rc::new(plan(files, &Options { folder, ..Options::default() })?);
     let columns = match &script.outcome {
         Outcome::Query { columns, .. } => columns.iter().map(|(name, ty)| format!("{name} {ty}")).collect::<Vec<_>>(),
         Outcome::Answer { rows, .. } => return Ok(rows.iter().map(|row| row.join(" | ") + "\n").collect()),

@@ -1,6 +1,7 @@
 //! Tests of whole scripts, without a cluster.
 
 mod cases;
+mod catalog;
 mod changes;
 mod engine;
 mod errors;

@@ -30,13 +30,15 @@ impl Encoder for Upserts {
     fn encode(&mut self, [before, after]: [Option<Row<'_>>; 2], out: &mut BatchWriter) -> millrace::Result<()> {
         match (before, after) {
             (_, Some(row)) => record(&self.table, out, |out| self.row.write(row, false, out)),
-            (Some(row), None) => record(&self.table, out, |out| {
-                self.key.write(row, true, out)?;
-                out.pop();
-                out.extend_from_slice(br#","@kind":"-D"}"#);
-                Ok(())
-            }),
+            (Some(row), None) => record(&self.table, out, |out| write_delete(&mut self.key, row, out)),
             (None, None) => Ok(()),
         }
     }
+}
+
+pub fn write_delete(columns: &mut PayloadWriter, row: Row<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    columns.write(row, true, out)?;
+    out.pop();
+    out.extend_from_slice(br#","@kind":"-D"}"#);
+    Ok(())
 }

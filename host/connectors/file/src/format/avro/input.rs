@@ -240,6 +240,10 @@ impl Rows for AvroRows {
         self.emitter.wanted.lacking(|name| self.names.iter().any(|own| own.eq_ignore_ascii_case(name)))
     }
 
+    fn stored_type(&self) -> Result<RowType, String> {
+        self.schema.row_type()
+    }
+
     fn position(&self) -> Position {
         self.position
     }

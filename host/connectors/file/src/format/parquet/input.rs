@@ -18,7 +18,7 @@ use super::field_ids::{MappedField, StoredNames};
 use super::footer::{self, Fault};
 use super::group::Group;
 use super::pages::place_of;
-use super::plan::Plan;
+use super::plan::{Plan, declarable};
 use crate::format::emitter::{Emitter, Wanted};
 use crate::format::interface::{Piece, Position, Rows};
 
@@ -178,6 +178,10 @@ impl Rows for ParquetRows {
 
     fn lacking(&self) -> Vec<String> {
         self.emitter.wanted.lacking(|name| self.plan.schema.find(name).is_some())
+    }
+
+    fn stored_type(&self) -> Result<RowType, String> {
+        declarable(&self.plan.schema)
     }
 
     fn position(&self) -> Position {

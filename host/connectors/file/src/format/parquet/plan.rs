@@ -81,6 +81,22 @@ impl Plan {
     }
 }
 
+/// Replaces the one type that only files have.
+pub fn declarable(row: &RowType) -> Result<RowType, String> {
+    fn of(stored: &typed::Type) -> Result<typed::Type, String> {
+        let kind = match &stored.kind {
+            Kind::Unsigned => Kind::Decimal { precision: 20, scale: 0 },
+            Kind::Array(item) => Kind::Array(of(item)?.into()),
+            Kind::Map(key, value) => Kind::Map(of(key)?.into(), of(value)?.into()),
+            Kind::Row(row) => Kind::Row(declarable(row)?),
+            other => other.clone(),
+        };
+        Ok(typed::Type { kind, ..*stored })
+    }
+    let fields = row.fields().iter().map(|field| Ok((field.name.clone(), of(&field.of)?)));
+    RowType::new(fields.collect::<Result<Vec<_>, String>>()?)
+}
+
 fn row_of(nodes: Vec<(&str, Node)>) -> Result<(RowType, Vec<Node>), String> {
     let schema = RowType::new(nodes.iter().map(|(name, node)| ((*name).to_owned(), node.kind.clone().nullable())))?;
     Ok((schema, nodes.into_iter().map(|(_, node)| node).collect()))

@@ -1,21 +1,22 @@
-//! The values of a result's rows: their texts and their order.
+//! The values of a query's rows: their texts and their order.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
-use anyhow::{Context, Result};
-use millrace_client::api::{SqlColumn, SqlDescription, SqlOrder};
+use serde_json::Result;
 use serde_json::value::RawValue;
+
+use crate::sql::{SqlColumn, SqlDescription, SqlOrder};
 
 const NUMERIC_TYPES: [&str; 7] = ["TINYINT", "SMALLINT", "INT", "BIGINT", "DECIMAL", "FLOAT", "DOUBLE"];
 
-pub(super) struct Row<'a> {
-    pub(super) json: &'a str,
+pub struct Row<'a> {
+    pub json: &'a str,
     /// Strings without their quotes, and other values as JSON. `None` is `NULL`.
-    pub(super) cells: Vec<Option<String>>,
+    pub cells: Vec<Option<String>>,
 }
 
-pub(super) fn is_numeric(column: &SqlColumn) -> bool {
+pub fn is_numeric(column: &SqlColumn) -> bool {
     is_number(&column.type_name)
 }
 
@@ -24,17 +25,17 @@ fn is_number(type_name: &str) -> bool {
 }
 
 /// Returns the JSON of a row without the values that are only for its order.
-pub(super) fn selected<'a>(json: &'a str, query: &SqlDescription) -> Result<Cow<'a, str>> {
+pub fn selected<'a>(json: &'a str, query: &SqlDescription) -> Result<Cow<'a, str>> {
     if query.sort_types.is_empty() {
         return Ok(json.into());
     }
-    let mut values: Vec<&RawValue> = serde_json::from_str(json).context("a row of the query cannot be read")?;
+    let mut values: Vec<&RawValue> = serde_json::from_str(json)?;
     values.truncate(query.columns.len());
     Ok(serde_json::to_string(&values)?.into())
 }
 
 /// Reads rows and sorts them. Rows with equal keys keep their order.
-pub(super) fn sorted<'a>(
+pub fn sorted<'a>(
     rows: impl Iterator<Item = &'a str>,
     columns: &[SqlColumn],
     sort_types: &[String],
@@ -55,12 +56,12 @@ pub(super) fn sorted<'a>(
 }
 
 fn parse(json: &str) -> Result<Row<'_>> {
-    let values: Vec<Option<&RawValue>> = serde_json::from_str(json).context("a row of the query cannot be read")?;
+    let values: Vec<Option<&RawValue>> = serde_json::from_str(json)?;
     let text = |value: &RawValue| match value.get() {
         string if string.starts_with('"') => serde_json::from_str(string),
         other => Ok(other.to_owned()),
     };
-    let cells = values.into_iter().map(|value| value.map(text).transpose()).collect::<Result<_, _>>()?;
+    let cells = values.into_iter().map(|value| value.map(text).transpose()).collect::<Result<_>>()?;
     Ok(Row { json, cells })
 }
 
@@ -81,27 +82,4 @@ fn compare_numbers(a: &str, b: &str) -> Ordering {
         let by_digits = (a.len(), a).cmp(&(b.len(), b));
         if a.starts_with('-') { by_digits.reverse() } else { by_digits }
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn numbers_are_sorted_by_their_exact_values() -> Result<()> {
-        let expected = [
-            "[9007199254740993]",
-            "[9007199254740992]",
-            "[10]",
-            "[9]",
-            "[-9007199254740992]",
-            "[-9007199254740993]",
-            "[null]",
-        ];
-        let columns = [SqlColumn { name: "n".to_owned(), type_name: "BIGINT".to_owned() }];
-        let order = [SqlOrder { column: 0, descending: true, nulls_first: false }];
-        let rows = sorted(expected.into_iter().rev(), &columns, &[], &order)?;
-        assert_eq!(rows.iter().map(|row| row.json).collect::<Vec<_>>(), expected);
-        Ok(())
-    }
 }

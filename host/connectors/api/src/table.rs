@@ -1,0 +1,248 @@
+//! A table that the cluster stores, and the form of its rows in keyed state. Its sink, its store and its readers share it.
+//!
+//! An entry's key is the JSON array of the row's key, or the whole row in a table without a key. From [`DIGEST_BYTES`] on,
+//! its SHA-256 stands in. The value is the number of such rows, in eight bytes, and then the row as JSON.
+//!
+//! Invariant: equal rows have equal bytes, however their JSON was spelled.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use millrace_formats::typed::{Chunk, Kind, RowType, Type, parse_text};
+use serde_json::value::RawValue;
+use sha2::{Digest, Sha256};
+
+use crate::change_events::without_kind;
+
+/// The name of the keyed state.
+pub const ROWS_STATE: &str = "rows";
+/// Maximum length of a table's name, as in PostgreSQL.
+const NAME_BYTES_MAX: usize = 63;
+/// Maximum length of a row's JSON.
+const ROW_BYTES_MAX: usize = 1024 * 1024;
+const DIGEST_BYTES: usize = 32;
+
+/// The columns and the key of a table.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Table {
+    pub name: String,
+    pub row_type: Arc<RowType>,
+    /// Positions of columns. Without any, the table counts equal rows.
+    key: Vec<usize>,
+    /// Whether a job that begins without rows may take the place of one that has left some.
+    pub may_overwrite: bool,
+}
+
+/// Checks the name of a table. After a dot, it may have a version of a materialized table.
+pub fn check_name(name: &str) -> Result<(), String> {
+    let is_word = |word: &str| {
+        (1..=NAME_BYTES_MAX).contains(&word.len())
+            && word.chars().all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-'))
+    };
+    if name.splitn(2, '.').all(is_word) && !name.starts_with(|first: char| first.is_ascii_digit() || first == '-') {
+        return Ok(());
+    }
+    Err(format!(
+        "\"{name:.80}\" cannot be the name of a table: use up to {NAME_BYTES_MAX} letters, digits, _ and -, and begin \
+         with a letter"
+    ))
+}
+
+/// Returns the number of rows that a value stands for, and their JSON. In a change, a negative number deletes.
+pub fn split_value(value: &[u8]) -> Option<(i64, &[u8])> {
+    value.split_first_chunk().map(|(count, row)| (i64::from_le_bytes(*count), row))
+}
+
+/// The reverse of [`split_value`].
+pub fn value_of(count: i64, row: &[u8]) -> Vec<u8> {
+    [&count.to_le_bytes(), row].concat()
+}
+
+fn shortened(key: Vec<u8>) -> Vec<u8> {
+    if key.len() < DIGEST_BYTES { key } else { Sha256::digest(key).to_vec() }
+}
+
+impl Table {
+    /// # Errors
+    /// What is wrong with the key.
+    pub fn new(name: &str, row_type: RowType, key: &[String]) -> Result<Self, String> {
+        let mut positions = Vec::new();
+        for column in key {
+            let at = row_type.position(column).ok_or_else(|| format!("the schema has no column {column:?}"))?;
+            let kind = &row_type.fields()[at].of.kind;
+            // Zero has two signs, and NaN equals nothing.
+            if !kind.is_scalar() || matches!(kind, Kind::Float | Kind::Double) {
+                return Err(format!("the column {column:?} is a {kind}, which cannot be part of a key"));
+            }
+            if positions.contains(&at) {
+                return Err(format!("it has the column {column:?} twice"));
+            }
+            positions.push(at);
+        }
+        Ok(Self { name: name.to_owned(), row_type: Arc::new(row_type), key: positions, may_overwrite: false })
+    }
+
+    /// Returns the names of the key's columns.
+    pub fn key(&self) -> Vec<String> {
+        self.key.iter().map(|at| self.row_type.fields()[*at].name.clone()).collect()
+    }
+
+    /// Returns the fingerprint of the keyed state. A job cannot go on from rows with other columns, or another key.
+    pub fn fingerprint(&self) -> String {
+        format!("table-1 ({}) by {:?}.", self.row_type.text(), self.key())
+    }
+
+    /// Returns the entry's key for the values of the key's columns, each as text. `None` is null.
+    ///
+    /// # Errors
+    /// If they are not values of those columns.
+    pub fn entry_key(&self, texts: &[Option<&str>]) -> Result<Vec<u8>, String> {
+        if self.key.is_empty() {
+            return Err("the table has no key".to_owned());
+        }
+        if texts.len() != self.key.len() {
+            return Err(format!("a key has one value for each of {:?}, not {}", self.key(), texts.len()));
+        }
+        let mut row = Chunk::new(Arc::clone(&self.row_type));
+        for (at, text) in self.key.iter().zip(texts) {
+            let field = &self.row_type.fields()[*at];
+            let column = &mut row.rows.children[*at];
+            match text {
+                Some(text) => parse_text(&field.of.kind, text, &mut Vec::new())
+                    .and_then(|cell| column.push(cell))
+                    .map_err(|reason| format!("the column {:?}: {reason}", field.name))?,
+                None => column.push_null(),
+            }
+        }
+        Ok(self.key_in(&row))
+    }
+
+    fn key_in(&self, row: &Chunk) -> Vec<u8> {
+        let mut key = Vec::new();
+        for at in &self.key {
+            key.push(if key.is_empty() { b'[' } else { b',' });
+            row.get(*at, 0).put_json(&self.row_type.fields()[*at].of.kind, &mut key);
+        }
+        key.push(b']');
+        shortened(key)
+    }
+}
+
+/// Turns records into changes of a table's entries.
+pub struct ChangeEncoder {
+    table: Table,
+    row: Chunk,
+    /// For a delete by key, which may lack all other columns.
+    partial_row: Chunk,
+    has_maps: bool,
+}
+
+impl ChangeEncoder {
+    pub fn new(table: Table) -> Self {
+        let fields = table.row_type.fields();
+        let optional = |(at, field): (usize, &millrace_formats::typed::Field)| {
+            let is_nullable = field.of.is_nullable || !table.key.contains(&at);
+            (field.name.clone(), Type { is_nullable, ..field.of.clone() })
+        };
+        let partial = RowType::new(fields.iter().enumerate().map(optional));
+        Self {
+            row: Chunk::new(Arc::clone(&table.row_type)),
+            partial_row: Chunk::new(partial.map_or_else(|_| Arc::clone(&table.row_type), Arc::new)),
+            has_maps: fields.iter().any(|field| has_map(&field.of)),
+            table,
+        }
+    }
+
+    /// Returns the key and the value of a record's change.
+    ///
+    /// # Errors
+    /// What does not fit the table.
+    pub fn encode(&mut self, record: &[u8]) -> Result<(Vec<u8>, Vec<u8>), String> {
+        let (json, is_delete) = without_kind(record)?;
+        let is_keyed = !self.table.key.is_empty();
+        let row = if is_delete && is_keyed { &mut self.partial_row } else { &mut self.row };
+        row.rows.truncate(0);
+        row.push_json(&json)?;
+        let mut value = value_of(if is_delete { -1 } else { 1 }, &[]);
+        let start = value.len();
+        row.put_json(0, &mut value);
+        let json = &value[start..];
+        if json.len() > ROW_BYTES_MAX {
+            return Err(format!("it has {} bytes, but the limit is {ROW_BYTES_MAX}", json.len()));
+        }
+        let key = match (is_keyed, self.has_maps) {
+            (true, _) => self.table.key_in(row),
+            (false, false) => shortened(json.to_vec()),
+            (false, true) => {
+                let sorted = serde_json::from_slice(json).and_then(with_sorted_members);
+                shortened(sorted.map_err(|error| error.to_string())?.get().into())
+            }
+        };
+        Ok((key, value))
+    }
+}
+
+fn has_map(of: &Type) -> bool {
+    matches!(of.kind, Kind::Map(..)) || of.kind.parts().into_iter().any(has_map)
+}
+
+/// Recurses as deep as the schema is nested, which is limited.
+fn with_sorted_members(json: &RawValue) -> serde_json::Result<Box<RawValue>> {
+    match json.get().as_bytes().first() {
+        Some(b'{') => {
+            let members: BTreeMap<String, &RawValue> = serde_json::from_str(json.get())?;
+            let sorted = members.into_iter().map(|(name, value)| Ok((name, with_sorted_members(value)?)));
+            serde_json::value::to_raw_value(&sorted.collect::<serde_json::Result<BTreeMap<_, _>>>()?)
+        }
+        Some(b'[') => {
+            let items: Vec<&RawValue> = serde_json::from_str(json.get())?;
+            serde_json::value::to_raw_value(&items.into_iter().map(with_sorted_members).collect::<Result<Vec<_>, _>>()?)
+        }
+        _ => Ok(json.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    fn table(schema: &str, key: &[&str]) -> Result<Table, String> {
+        Table::new("t", schema.parse().unwrap(), &key.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn every_spelling_of_a_key_finds_its_row() {
+        let table = table("d DECIMAL(5, 2), s STRING, v INT NOT NULL", &["s", "d"]).unwrap();
+        let mut encoder = ChangeEncoder::new(table.clone());
+        for text in ["A", &"A".repeat(100)] {
+            let (key, _) = encoder.encode(format!(r#"{{"d":"1.50","s":"{text}","v":1}}"#).as_bytes()).unwrap();
+            let escaped = text.replace('A', "\\u0041");
+            let delete = encoder.encode(format!(r#"{{"@kind":"-D", "s":"{escaped}","d":1.5}}"#).as_bytes()).unwrap();
+            assert_eq!((&delete.0, split_value(&delete.1).unwrap().0), (&key, -1));
+            assert_eq!(table.entry_key(&[Some(text), Some("1.5")]).unwrap(), key);
+            assert_ne!(table.entry_key(&[Some(text), None]).unwrap(), key);
+        }
+        assert!(table.entry_key(&[Some("A"), Some("1.501")]).unwrap_err().contains("\"d\""));
+        assert!(encoder.encode(br#"{"s":"A"}"#).unwrap_err().contains("NOT NULL"));
+    }
+
+    #[test]
+    fn rows_without_a_key_are_equal_in_any_order_of_their_maps() {
+        let mut encoder = ChangeEncoder::new(table("m ARRAY<MAP<STRING, INT>>", &[]).unwrap());
+        let mut key = |json: &str| encoder.encode(json.as_bytes()).unwrap().0;
+        assert_eq!(key(r#"{"m":[{"a":1,"b":2}]}"#), key(r#"{"m":[{"b":2,"a":1}],"@kind":"-U"}"#));
+        assert_ne!(key(r#"{"m":[{"a":1,"b":2}]}"#), key(r#"{"m":[{"a":2,"b":1}]}"#));
+    }
+
+    #[test]
+    fn keys_and_names_that_cannot_work_are_refused() {
+        for key in [&["f"][..], &["a"], &["i", "i"], &["I"]] {
+            assert!(table("f DOUBLE, a ARRAY<INT>, i INT", key).is_err(), "{key:?}");
+        }
+        for name in ["", "1a", "a/b", "a..b", "a.", "é", &"a".repeat(64)] {
+            assert!(check_name(name).is_err(), "{name}");
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! The `table` sink. It checks each record against the schema, and passes its change on to the table's store.
+
+use async_trait::async_trait;
+use millrace_connector_api::options::parse_checked;
+use millrace_connector_api::table::{ChangeEncoder, Table, check_name};
+use millrace_connector_api::{BadRecords, ConnectorError, Sink, SinkConnector, SinkContext};
+use millrace_formats::typed::RowType;
+use millrace_graph::Format;
+use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+/// Fills a [table that the cluster stores](../sql/stored-tables.md), from JSON objects. A record with `"@kind": "-D"` deletes a
+/// row. The job needs periodic checkpoints, since readers see the table as the newest one has it.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Options {
+    /// The table.
+    name: String,
+    /// Its columns.
+    schema: RowType,
+    /// The columns by which a record replaces or deletes a row. Without any, the table can have equal rows, and a delete
+    /// removes one of them.
+    #[serde(default)]
+    key: Vec<String>,
+    /// Whether a job that does not go on from the table's rows may replace them. It does so with its first checkpoint.
+    #[serde(default)]
+    overwrite: bool,
+}
+
+/// A `table` sink with parsed options.
+pub struct TableSink(Table);
+
+impl TableSink {
+    pub fn parse(text: &str) -> Result<Self, ConnectorError> {
+        parse_checked("sink", "table", text, |Options { name, schema, key, overwrite }| {
+            check_name(&name).map_err(|reason| format!("option \"name\": {reason}"))?;
+            let mut table = Table::new(&name, schema, &key).map_err(|reason| format!("option \"key\": {reason}"))?;
+            table.may_overwrite = overwrite;
+            Ok(Self(table))
+        })
+    }
+}
+
+#[async_trait]
+impl SinkConnector for TableSink {
+    fn accepts(&self, format: Format) -> bool {
+        format == Format::Json
+    }
+
+    fn publishes_with_checkpoints(&self) -> bool {
+        true
+    }
+
+    fn depends_on_order(&self) -> bool {
+        true
+    }
+
+    /// An unaligned checkpoint has records in flight, so its tables would not be of one moment.
+    fn needs_aligned_barriers(&self) -> bool {
+        true
+    }
+
+    fn table(&self) -> Option<Table> {
+        Some(self.0.clone())
+    }
+
+    fn claims(&self) -> Vec<String> {
+        vec![format!("the table \"{}\"", self.0.name)]
+    }
+
+    async fn open(self: Box<Self>, _: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
+        Ok(Box::new(Writer {
+            name: self.0.name.clone(),
+            encoder: ChangeEncoder::new(self.0),
+            changes: BatchBuilder::new(BatchFlags { timestamped: false, keyed: true }),
+            bad_records: BadRecords::default(),
+        }))
+    }
+}
+
+struct Writer {
+    name: String,
+    encoder: ChangeEncoder,
+    changes: BatchBuilder,
+    bad_records: BadRecords,
+}
+
+#[async_trait]
+impl Sink for Writer {
+    fn skip_bad_records(&mut self, into: BadRecords) {
+        self.bad_records = into;
+    }
+
+    async fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
+        for row in batch.rows() {
+            match self.encoder.encode(row.payload) {
+                Ok((key, value)) => self.changes.push(None, Some(&key), &value),
+                Err(reason) => {
+                    let message = format!("a record does not fit the table \"{}\": {reason}", self.name);
+                    let remedy = "correct the record before the sink, or the sink's \"schema\"";
+                    self.bad_records.add(row.payload, None, ConnectorError::Service { message, remedy })?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn take_rows(&mut self) -> Option<BatchView> {
+        (!self.changes.is_empty()).then(|| self.changes.finish_view())
+    }
+}

@@ -1,0 +1,77 @@
+//! The SQL runtime of a tenant, and the bundles that the cluster makes of it.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use millrace_sandbox::CompiledComponent;
+use millrace_storage::{Application, Capabilities, ComponentSpec, Manifest, digest_of, write_bundle};
+use millrace_types::{BundleId, Digest, Failure};
+
+use crate::dispatcher::TenantDispatcher;
+use crate::dispatcher::bundles::no_such_bundle;
+use crate::error::{DispatcherError, blocking};
+
+/// The name of the application and of its entry component, in the bundles that the cluster makes.
+pub(super) const NAME: &str = "millrace-sql";
+/// Number of such bundles that a tenant keeps. There is one for each release and each bundle of functions.
+const BUNDLES_MAX: usize = 3;
+
+/// Returns the manifest of such a bundle, without components.
+pub(super) fn sql_manifest() -> Manifest {
+    let application = Application {
+        name: NAME.to_owned(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        entry: Some(NAME.to_owned()),
+        parallelism: None,
+    };
+    Manifest { application, components: BTreeMap::new(), capabilities: Capabilities::default(), graph: None }
+}
+
+impl TenantDispatcher {
+    pub(super) async fn compiled_sql(&self) -> Result<(Digest, CompiledComponent), DispatcherError> {
+        let (digest, bytes) = self.sql_runtime().await?;
+        let sandbox = self.services.bundles.sandbox();
+        match sandbox.compiled(&self.tenant, &digest) {
+            Some(runtime) => Ok((digest, runtime)),
+            None => Ok((digest, sandbox.compile(&self.tenant, &digest, bytes).await.map_err(Failure::from)?)),
+        }
+    }
+
+    async fn sql_runtime(&self) -> Result<(Digest, Bytes), DispatcherError> {
+        let sandbox = self.services.bundles.sandbox().clone();
+        blocking(move || sandbox.included_sql().map_err(DispatcherError::Invalid)).await
+    }
+
+    /// Returns the bundle with the runtime and the components of another bundle. Makes it if the tenant lacks it.
+    pub(super) async fn sql_bundle(&self, functions: Option<&str>) -> Result<BundleId, DispatcherError> {
+        let (digest, runtime) = self.sql_runtime().await?;
+        let contents = digest_of(format!("{digest} {}", functions.unwrap_or_default()).as_bytes()).to_string();
+        let file_name = format!("{NAME}-{contents:.16}.mrb");
+        let mut made = self.bundles();
+        made.retain(|bundle| bundle.name == NAME && bundle.id.file_name().starts_with(&format!("{NAME}-")));
+        if let Some(bundle) = made.iter().find(|bundle| bundle.id.file_name() == file_name) {
+            return Ok(bundle.id.clone());
+        }
+        let mut manifest = sql_manifest();
+        let mut components = BTreeMap::new();
+        if let Some(id) = functions {
+            let id: BundleId = id.parse().map_err(|_| no_such_bundle(id))?;
+            manifest = Manifest { application: manifest.application, graph: None, ..self.manifest(&id).await? };
+            for (name, digest) in &self.bundle(&id)?.components {
+                components.insert(name.clone(), self.services.bundles.component(&self.tenant, *digest).await?);
+            }
+        }
+        let spec = ComponentSpec { path: format!("{NAME}.wasm"), ..ComponentSpec::default() };
+        manifest.components.insert(NAME.to_owned(), spec);
+        components.insert(NAME.to_owned(), runtime);
+        let write = move || write_bundle(&manifest, &components).map_err(|error| error.to_string());
+        let bytes = blocking(move || write().map_err(DispatcherError::Invalid)).await?;
+        for old in made.iter().skip(BUNDLES_MAX - 1) {
+            match self.delete_bundle(&old.id).await {
+                Ok(()) | Err(DispatcherError::NotFound(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(self.upload_bundle(&file_name, bytes.into()).await?.id.clone())
+    }
+}

@@ -1,0 +1,87 @@
+//! Plans a script with the tenant's catalog, and with the schemas of the inputs whose columns it leaves out.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use millrace_connector_api::{ConnectorError, InputSchema};
+use millrace_graph::NativeConnector;
+use millrace_rest_api::{SqlDescription, SqlRequest};
+use millrace_types::{Failure, Role};
+
+use crate::dispatcher::TenantDispatcher;
+use crate::dispatcher::catalog::entries_of;
+use crate::dispatcher::jobs::RunRequest;
+use crate::error::DispatcherError;
+use crate::planning::sql::{HostWork, PlannedScript, arguments, catalog_argument, plan_script, schemas_argument};
+use crate::tables::catalog::Columns;
+use crate::tables::directory::Listing;
+
+/// Maximum number of a script's tables without columns. It is planned once more for each.
+const SCHEMAS_MAX: usize = 64;
+const SCHEMA_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// A planned script, and what the planner has seen.
+pub(super) struct Script {
+    pub description: SqlDescription,
+    pub work: HostWork,
+    pub listing: Listing,
+    pub schemas: BTreeMap<String, Columns>,
+}
+
+impl TenantDispatcher {
+    /// Describes a script for a caller with this role. Stores nothing, and starts nothing.
+    pub async fn check_sql(&self, request: &SqlRequest, role: Role) -> Result<SqlDescription, DispatcherError> {
+        Ok(self.plan_sql(request, role).await?.description)
+    }
+
+    pub(super) async fn plan_correct_sql(&self, request: &SqlRequest, role: Role) -> Result<Script, DispatcherError> {
+        let script = self.plan_sql(request, role).await?;
+        match &script.description.error {
+            Some(error) => Err(DispatcherError::Invalid(error.to_string())),
+            None => Ok(script),
+        }
+    }
+
+    async fn plan_sql(&self, request: &SqlRequest, role: Role) -> Result<Script, DispatcherError> {
+        let run = RunRequest { args: arguments(request)?, ..RunRequest::default() };
+        run.check_size()?;
+        let (_, runtime) = self.compiled_sql().await?;
+        let listing = self.table_listing()?;
+        let mut schemas = BTreeMap::new();
+        loop {
+            let mut args = run.args.clone();
+            args.push(catalog_argument(&entries_of(&listing))?);
+            args.extend(schemas_argument(&schemas));
+            let PlannedScript { mut description, mut work } =
+                plan_script(self.services.bundles.sandbox(), &runtime, &args).await?;
+            // Asking an input sends it the tenant's secrets, which only those may do who can run a job.
+            let unknown = work.unknown_schema.take().filter(|_| role >= Role::Developer);
+            if let Some(((connector, options), error)) = unknown.zip(description.error.as_mut()) {
+                let source = NativeConnector { connector, options };
+                match Box::pin(self.schema_of(&source, schemas.len())).await {
+                    Ok(InputSchema { row_type, key }) => {
+                        schemas.insert(source.options, Columns { schema: row_type.text().to_owned(), key });
+                        continue;
+                    }
+                    Err(failure) => error.message = failure.message,
+                }
+            }
+            return Ok(Script { description, work, listing, schemas });
+        }
+    }
+
+    async fn schema_of(&self, connector: &NativeConnector, known: usize) -> Result<InputSchema, Failure> {
+        if known == SCHEMAS_MAX {
+            return Err(ConnectorError::no_schema(format!("a script can ask only {SCHEMAS_MAX} inputs")).into());
+        }
+        let reach = self.services.calls.reach_of(&self.tenant);
+        let ask = async {
+            let source = millrace_catalog::source(connector)?;
+            source.check(&reach).await?;
+            source.schema(&reach).await
+        };
+        let answer = tokio::time::timeout(SCHEMA_TIMEOUT, ask).await;
+        let answer = answer.unwrap_or_else(|_| Err(ConnectorError::no_schema("its input does not answer")));
+        answer.map_err(|error| reach.secrets.used.hide_in(error.into()))
+    }
+}

@@ -1,0 +1,255 @@
+//! A tenant's stored tables: list them, and open their snapshots.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use millrace_connector_api::table::Table;
+use millrace_graph::{StreamGraph, StreamNode};
+use millrace_job_core::CompletedCheckpoint;
+use millrace_rest_api::{SqlColumn, TableChange, TableInfo, TableJob};
+use millrace_types::{ProtocolVersion, suggestion};
+
+use crate::dispatcher::TenantDispatcher;
+use crate::error::DispatcherError;
+use crate::job::declaration_store::DeclaredName;
+use crate::job::run_settings::DECLARATION;
+use crate::tables::catalog::{Columns, Object, TableVersion, is_version};
+use crate::tables::directory::{Listing, table_of};
+use crate::tables::readers::Pinned;
+use crate::tables::snapshot::TableSnapshot;
+
+/// How long a reader waits for the first checkpoint of a table.
+const FIRST_CHECKPOINT_WAIT: Duration = Duration::from_secs(20);
+/// A table that is thawed changes without an entry in the metadata log.
+const LOOK_AGAIN: Duration = Duration::from_secs(1);
+/// The size of the catalog from which nothing is added. The rest is for the leader's notes on tables.
+pub(super) const CATALOG_FULL_BYTES: usize = 768 * 1024;
+
+/// Which version of a materialized table a reader wants.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Wanted {
+    Current,
+    Next,
+}
+
+pub(super) fn no_such_table(listing: &Listing, name: &str) -> DispatcherError {
+    let known = listing.readable().filter_map(|(name, _)| name.split('.').next());
+    let hint = match suggestion(name, known) {
+        _ if listing.catalog.objects.contains_key(name) => "the catalog only declares it".to_owned(),
+        Some(meant) => format!("did you mean \"{meant}\"?"),
+        None => "GET /tables lists them".to_owned(),
+    };
+    DispatcherError::NotFound(format!("the cluster stores no table \"{name:.80}\"; {hint}"))
+}
+
+fn table_job(listing: &Listing, table: &str, version: Option<&TableVersion>) -> TableJob {
+    let job = listing.tables.get(table).and_then(|listed| listed.job.as_ref());
+    let pointer = listing.checkpoint(table).map(|checkpoint| &checkpoint.pointer);
+    let failure = job.filter(|job| job.status.is_terminal()).and_then(|job| job.failure.as_ref());
+    TableJob {
+        jobid: job.map(|job| job.submission.id.to_string()),
+        status: job.map(|job| job.status),
+        checkpoint: pointer.map(|pointer| pointer.id.0),
+        completed_at: pointer.map(|pointer| pointer.completed_at.0),
+        error: version.and_then(|version| version.error.clone()).or(failure.map(ToString::to_string)),
+    }
+}
+
+fn table_info(name: &str, columns: &Columns, job: TableJob) -> TableInfo {
+    let table = columns.schema.parse().and_then(|row_type| Table::new(name, row_type, &[]));
+    let fields = table.iter().flat_map(|table| table.row_type.fields());
+    TableInfo {
+        name: name.to_owned(),
+        columns: fields.map(|field| SqlColumn { name: field.name.clone(), type_name: field.of.to_string() }).collect(),
+        key: columns.key.clone(),
+        suspended: false,
+        job,
+        change: None,
+    }
+}
+
+impl TenantDispatcher {
+    pub(super) fn table_listing(&self) -> Result<Listing, DispatcherError> {
+        self.services.tables.directory.list(&self.services.records.state(), &self.tenant)
+    }
+
+    /// Returns the stored tables, by name.
+    pub fn tables(&self) -> Result<Vec<TableInfo>, DispatcherError> {
+        let listing = &self.table_listing()?;
+        let of_jobs = listing.of_jobs().map(|(name, it)| table_info(name, &it.columns, table_job(listing, name, None)));
+        let mut tables: Vec<_> = of_jobs.collect();
+        let job = |version: &TableVersion| table_job(listing, &version.table, Some(version));
+        for Object { entry, materialized, .. } in listing.catalog.objects.values() {
+            tables.extend(materialized.as_ref().map(|table| TableInfo {
+                suspended: table.is_suspended,
+                change: table.next.as_ref().map(|next| TableChange { job: job(next), held: table.is_held }),
+                ..table_info(&entry.name, &table.current.query.columns, job(&table.current))
+            }));
+        }
+        tables.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(tables)
+    }
+
+    /// Opens a table as its newest checkpoint has it.
+    pub async fn snapshot(&self, name: &str) -> Result<TableSnapshot, DispatcherError> {
+        let [snapshot] = self.open_tables([(name, Wanted::Current)]).await?;
+        Ok(snapshot)
+    }
+
+    /// Opens a materialized table, and the changed query that is built beside it.
+    pub async fn snapshots_of_change(&self, name: &str) -> Result<[TableSnapshot; 2], DispatcherError> {
+        self.open_tables([(name, Wanted::Current), (name, Wanted::Next)]).await
+    }
+
+    async fn open_tables<const N: usize>(
+        &self,
+        wanted: [(&str, Wanted); N],
+    ) -> Result<[TableSnapshot; N], DispatcherError> {
+        let opened = self.open_all(&wanted).await?;
+        opened.try_into().map_err(|_| DispatcherError::Internal("a table was not opened".to_owned()))
+    }
+
+    /// Opens several tables. Those of one job are of the same checkpoint.
+    pub(super) async fn snapshots(&self, names: &[String]) -> Result<Vec<TableSnapshot>, DispatcherError> {
+        self.open_all(&names.iter().map(|name| (name.as_str(), Wanted::Current)).collect::<Vec<_>>()).await
+    }
+
+    /// Waits until a table has another checkpoint, and opens that.
+    pub async fn snapshot_after(&self, name: &str, seen: &TableSnapshot) -> Result<TableSnapshot, DispatcherError> {
+        let mut states = self.services.records.watch();
+        loop {
+            if let Ok(mut pinned) = self.pin(&[(name, Wanted::Current)])?
+                && let Some(pinned) = pinned.pop()
+                && (pinned.checkpoint.job, pinned.checkpoint.pointer.id) != (seen.job(), seen.checkpoint())
+            {
+                return self.services.tables.snapshots.open(name, pinned).await;
+            }
+            if matches!(tokio::time::timeout(LOOK_AGAIN, states.changed()).await, Ok(None)) {
+                return Err(not_leading());
+            }
+        }
+    }
+
+    async fn open_all(&self, wanted: &[(&str, Wanted)]) -> Result<Vec<TableSnapshot>, DispatcherError> {
+        let mut states = self.services.records.watch();
+        let deadline = tokio::time::Instant::now() + FIRST_CHECKPOINT_WAIT;
+        let pinned = loop {
+            match self.pin(wanted)? {
+                Ok(pinned) => break pinned,
+                Err(name) if !matches!(tokio::time::timeout_at(deadline, states.changed()).await, Ok(Some(_))) => {
+                    return Err(DispatcherError::Conflict(format!(
+                        "the table \"{name}\" has no rows until its job has completed a checkpoint: GET /tables shows \
+                         that job"
+                    )));
+                }
+                Err(_) => {}
+            }
+        };
+        let mut snapshots = Vec::new();
+        for ((name, _), pinned) in wanted.iter().zip(pinned) {
+            snapshots.push(self.services.tables.snapshots.open(name, pinned).await?);
+        }
+        Ok(snapshots)
+    }
+
+    /// Pins the newest checkpoints of tables, or returns a table whose first one is still to come.
+    fn pin<'a>(&self, wanted: &[(&'a str, Wanted)]) -> Result<Result<Vec<Pinned>, &'a str>, DispatcherError> {
+        let mut pins = self.services.tables.readers.lock();
+        let listing = &self.table_listing()?;
+        // Another leader may have served a newer checkpoint already.
+        if !self.services.gateways.may_act() {
+            return Err(not_leading());
+        }
+        let mut pinned = Vec::new();
+        for (name, wanted) in wanted {
+            let version = match (listing.catalog.materialized(name), wanted) {
+                (Some(table), Wanted::Current) => Some(&table.current),
+                (Some(table), Wanted::Next) if table.next.is_some() => table.next.as_ref(),
+                (None, Wanted::Current) if !is_version(name) && listing.tables.contains_key(*name) => None,
+                (None, Wanted::Current) => return Err(no_such_table(listing, name)),
+                (_, Wanted::Next) => {
+                    return Err(DispatcherError::NotFound(format!("the table \"{name}\" has no changed query")));
+                }
+            };
+            let table = version.map_or(*name, |version| &version.table);
+            if let Some(newest) = listing.checkpoint(table) {
+                pinned.push(pins.pin(&self.tenant, table, newest));
+                continue;
+            }
+            let TableJob { error, status, .. } = table_job(listing, table, version);
+            let ended = status.filter(|status| status.is_terminal()).map(|status| format!("it is {status}"));
+            return match error.or(ended).filter(|_| version.is_none_or(|version| !version.is_due)) {
+                Some(why) => Err(DispatcherError::Conflict(format!(
+                    "the table \"{name}\" has no rows, since its job has completed no checkpoint: {why}"
+                ))),
+                None => Ok(Err(name)),
+            };
+        }
+        Ok(Ok(pinned))
+    }
+
+    pub(super) fn check_cluster_has_tables(&self) -> Result<(), DispatcherError> {
+        if self.services.records.state().version() >= ProtocolVersion::TABLES {
+            return Ok(());
+        }
+        let text = "catalogs and tables need this release on all processes: wait until `millrace cluster status` shows \
+                    protocol version 15";
+        Err(DispatcherError::Unavailable(text.to_owned()))
+    }
+
+    /// Refuses a job that would begin a table anew, unless its sink says so. `INSERT INTO` must not lose rows.
+    pub(super) fn check_keeps_rows(
+        &self,
+        graph: &StreamGraph,
+        from: Option<&CompletedCheckpoint>,
+    ) -> Result<(), DispatcherError> {
+        let is_new = |node: &&StreamNode| from.is_none_or(|from| !from.operators.contains_key(&node.store_uid()));
+        for Table { name, .. } in graph.nodes.iter().filter(is_new).filter_map(table_of).filter(|it| !it.may_overwrite)
+        {
+            if let Some(rows) = self.table_listing()?.checkpoint(&name) {
+                return Err(DispatcherError::Conflict(format!(
+                    "the table \"{name}\" has the rows of job {}, and this job would begin without them: start it with \
+                     -s {} and the same uid of the sink, or set the sink's option \"overwrite\", or drop the table",
+                    rows.job, rows.pointer.folder
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the tables that a job is about to fill.
+    pub(super) fn check_tables(
+        &self,
+        graph: &StreamGraph,
+        options: &BTreeMap<String, String>,
+        is_checkpointed: bool,
+    ) -> Result<(), DispatcherError> {
+        let names: Vec<_> = graph.nodes.iter().filter_map(table_of).map(|table| table.name).collect();
+        let state = self.services.records.state();
+        for (at, name) in names.iter().enumerate() {
+            self.check_cluster_has_tables()?;
+            let catalog = self.services.tables.directory.catalog(&state, &self.tenant)?;
+            let is_declared = options.get(DECLARATION) == Some(&DeclaredName::of_table(name).to_string());
+            let is_full = state.tenant(&self.tenant).is_some_and(|it| it.catalog.json.len() > CATALOG_FULL_BYTES);
+            let refusal = if !is_checkpointed {
+                "readers see what a checkpoint has, so set execution.checkpointing.interval, such as to 1s"
+            } else if names[..at].contains(name) {
+                "the job has two sinks for it; join their streams with a union"
+            } else if is_version(name) && !(is_declared && catalog.version(name).is_some()) {
+                "only the versions of materialized tables have a dot in their names"
+            } else if catalog.materialized(name).is_some() {
+                "it is a materialized table; choose another name"
+            } else if is_full && !is_version(name) && !self.table_listing()?.tables.contains_key(name) {
+                "the catalog is full; drop some tables"
+            } else {
+                continue;
+            };
+            return Err(DispatcherError::Invalid(format!("the job cannot fill the table \"{name}\": {refusal}")));
+        }
+        Ok(())
+    }
+}
+
+fn not_leading() -> DispatcherError {
+    DispatcherError::NotLeading("this JobManager may no longer be the leader: read again".to_owned())
+}

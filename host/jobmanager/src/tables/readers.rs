@@ -1,0 +1,140 @@
+//! Keeps the files of a checkpoint for its readers.
+//!
+//! A reader pins a job while it looks up that job's newest checkpoint. A deletion begins after the pointer has moved on,
+//! and waits for the pins that exist then. Later readers cannot know its files, so they never hold it up.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use millrace_types::{JobId, TenantId};
+use tokio::sync::watch;
+
+use super::catalog::TableCheckpoint;
+
+/// How long a deletion waits for readers. One that takes longer may fail.
+pub(crate) const READING_MAX: Duration = Duration::from_secs(600);
+
+/// Cheap to clone.
+#[derive(Clone, Default)]
+pub(crate) struct Readers(Arc<Mutex<Pins>>);
+
+#[derive(Default)]
+pub(crate) struct Pins {
+    /// For each job, the pins between two deletions share a channel. The newest comes last.
+    channels: BTreeMap<JobId, Vec<watch::Sender<()>>>,
+    /// The tables that stay at a checkpoint, while the version that replaces them catches up with it.
+    frozen: BTreeMap<(TenantId, String), Pinned>,
+}
+
+/// A checkpoint whose files stay until this and its clones are dropped.
+#[derive(Clone)]
+pub(crate) struct Pinned {
+    pub checkpoint: TableCheckpoint,
+    _pin: watch::Receiver<()>,
+}
+
+impl Pins {
+    /// Pins a table's newest checkpoint, which the caller has looked up under this lock, or the one at which it is frozen.
+    pub(crate) fn pin(&mut self, tenant: &TenantId, table: &str, newest: &TableCheckpoint) -> Pinned {
+        if let Some(frozen) = self.frozen.get(&(tenant.clone(), table.to_owned())) {
+            return frozen.clone();
+        }
+        let channels = self.channels.entry(newest.job).or_default();
+        let open = channels.pop().unwrap_or_default();
+        let pinned = Pinned { checkpoint: newest.clone(), _pin: open.subscribe() };
+        channels.push(open);
+        pinned
+    }
+
+    /// As [`Self::pin`], and later readers get the same checkpoint until the table is thawed.
+    pub(crate) fn freeze(&mut self, tenant: &TenantId, table: &str, newest: &TableCheckpoint) {
+        let pinned = self.pin(tenant, table, newest);
+        self.frozen.insert((tenant.clone(), table.to_owned()), pinned);
+    }
+
+    pub(crate) fn thaw(&mut self, tenant: &TenantId, table: &str) {
+        self.frozen.remove(&(tenant.clone(), table.to_owned()));
+    }
+
+    pub(crate) fn has_readers(&self, job: JobId) -> bool {
+        self.channels.get(&job).is_some_and(|channels| channels.iter().any(|channel| !channel.is_closed()))
+    }
+
+    /// Forgets removed tenants, and the jobs without readers.
+    pub(crate) fn sweep(&mut self, exists: impl Fn(&TenantId) -> bool) {
+        self.frozen.retain(|(tenant, _), _| exists(tenant));
+        self.channels.retain(|_, channels| channels.iter().any(|channel| !channel.is_closed()));
+    }
+}
+
+impl Readers {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Pins> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns a future that ends when those who read a job's tables now are done.
+    pub(crate) fn departure(&self, job: JobId) -> impl Future<Output = ()> + use<> {
+        let mut earlier = Vec::new();
+        if let Some(channels) = self.lock().channels.get_mut(&job) {
+            channels.retain(|channel| !channel.is_closed());
+            earlier.clone_from(channels);
+            channels.push(watch::Sender::default());
+        }
+        async move {
+            let closed = futures::future::join_all(earlier.iter().map(watch::Sender::closed));
+            let _ = tokio::time::timeout(READING_MAX, closed).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use millrace_metadata_core::CheckpointPointer;
+    use millrace_types::{CheckpointId, SnapshotKind, Timestamp};
+    use tokio::time::Instant;
+
+    use super::*;
+    use crate::tables::catalog::Columns;
+
+    const JOB: JobId = JobId::from_bytes([1; 16]);
+
+    fn checkpoint(id: u64) -> TableCheckpoint {
+        let pointer = CheckpointPointer {
+            id: CheckpointId(id),
+            kind: SnapshotKind::Checkpoint,
+            folder: String::new(),
+            metadata_bytes: 0,
+            metadata_checksum: 0,
+            completed_at: Timestamp(0),
+        };
+        let columns = Columns { schema: String::new(), key: Vec::new() };
+        TableCheckpoint {
+            job: JOB,
+            submitted_at: Timestamp(0),
+            uid: String::new(),
+            columns,
+            pointer,
+            is_disposable: true,
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_deletion_waits_for_all_earlier_readers_and_for_no_later_one() {
+        let readers = Readers::default();
+        let pin = |id| readers.lock().pin(&TenantId::default_tenant(), "t", &checkpoint(id));
+        let slow = pin(1);
+        drop(readers.departure(JOB));
+        let second = readers.departure(JOB);
+        let _later = pin(3);
+        let began = Instant::now();
+        let leave = async {
+            tokio::time::sleep(READING_MAX / 2).await;
+            drop(slow);
+        };
+        let (waited, ()) = tokio::join!(async { (second.await, began.elapsed()).1 }, leave);
+        assert_eq!(waited, READING_MAX / 2);
+        readers.departure(JOB).await;
+        assert_eq!(began.elapsed(), READING_MAX / 2 + READING_MAX, "a reader that never leaves is given up");
+    }
+}

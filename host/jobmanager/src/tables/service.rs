@@ -1,0 +1,64 @@
+//! What a leader keeps in memory for tables.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use millrace_metadata_core::MetadataState;
+use millrace_storage::StorageAccess;
+use millrace_types::TenantId;
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+
+use super::directory::Directory;
+use super::readers::Readers;
+use super::snapshot::Snapshots;
+
+/// Maximum number of queries that run at a time, of all tenants. Each takes a thread.
+const QUERIES_MAX: usize = 8;
+
+pub(crate) struct Tables {
+    pub directory: Directory,
+    pub readers: Readers,
+    pub snapshots: Snapshots,
+    pub queries: Arc<Semaphore>,
+    turns: Mutex<BTreeMap<TenantId, Arc<tokio::sync::Mutex<Swaps>>>>,
+}
+
+/// The versions of a tenant's materialized tables that are catching up, by their tables.
+pub(crate) type Swaps = BTreeMap<String, Swap>;
+
+pub(crate) struct Swap {
+    /// The table that it replaces.
+    pub replaced: String,
+    /// Where the input of each endless source had ended, by uid.
+    pub ends: BTreeMap<String, Vec<u8>>,
+    /// Set if the replaced table was frozen before those ends were asked for.
+    pub frozen_at: Option<Instant>,
+}
+
+impl Tables {
+    pub(crate) fn new(storage: StorageAccess, runtime: Handle) -> Self {
+        Self {
+            directory: Directory::default(),
+            readers: Readers::default(),
+            snapshots: Snapshots::new(storage, runtime),
+            queries: Arc::new(Semaphore::new(QUERIES_MAX)),
+            turns: Mutex::default(),
+        }
+    }
+
+    /// Returns the lock that whoever changes a tenant's catalog holds.
+    pub(crate) fn turn(&self, tenant: &TenantId) -> Arc<tokio::sync::Mutex<Swaps>> {
+        Arc::clone(self.turns.lock().unwrap_or_else(PoisonError::into_inner).entry(tenant.clone()).or_default())
+    }
+
+    /// Forgets what is no longer in use.
+    pub(crate) fn sweep(&self, state: &MetadataState) {
+        self.directory.sweep(state);
+        self.snapshots.sweep();
+        let mut pins = self.readers.lock();
+        pins.sweep(|tenant| state.knows_tenant(tenant));
+        self.turns.lock().unwrap_or_else(PoisonError::into_inner).retain(|tenant, _| state.knows_tenant(tenant));
+    }
+}

@@ -1,0 +1,164 @@
+//! Opens the files that a table has in one checkpoint. Readers of the same checkpoint share them.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use millrace_connector_api::table::{ROWS_STATE, Table};
+use millrace_state::{SegmentError, SegmentInput, StateFiles};
+use millrace_storage::StorageAccess;
+use millrace_types::{CheckpointId, JobId, Timestamp};
+use tokio::runtime::Handle;
+use tokio::sync::{OnceCell, Semaphore};
+use tokio::time::Instant;
+
+use super::catalog::TableCheckpoint;
+use super::readers::Pinned;
+use crate::checkpoints::checkpoint_files;
+use crate::checkpoints::stored_file::StoredFiles;
+use crate::error::{DispatcherError, lost_task};
+
+/// Maximum number of the leader's threads that read tables. The metadata log and checkpoints need the others.
+const THREADS_MAX: usize = 4;
+/// How long files stay open without a new reader, and for how many tables.
+const IDLE_MAX: Duration = Duration::from_secs(2);
+const OPEN_TABLES_MAX: usize = 32;
+
+type Shared = Arc<OnceCell<Arc<Opened>>>;
+/// By job, checkpoint and uid, each with the time of its last reader.
+type OpenTables = BTreeMap<(JobId, CheckpointId, String), (Shared, Instant)>;
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Snapshots {
+    storage: StorageAccess,
+    runtime: Handle,
+    threads: Arc<Semaphore>,
+    open: Arc<Mutex<OpenTables>>,
+}
+
+struct Opened {
+    table: Table,
+    files: StateFiles,
+    taken_at: Timestamp,
+}
+
+/// A table as one checkpoint has it; cheap to clone.
+#[derive(Clone)]
+pub struct TableSnapshot {
+    snapshots: Snapshots,
+    opened: Arc<Opened>,
+    pinned: Arc<Pinned>,
+}
+
+impl Snapshots {
+    pub(crate) fn new(storage: StorageAccess, runtime: Handle) -> Self {
+        Self { storage, runtime, threads: Arc::new(Semaphore::new(THREADS_MAX)), open: Arc::default() }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, OpenTables> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn sweep(&self) {
+        self.lock().retain(|_, (_, used_at)| used_at.elapsed() < IDLE_MAX);
+    }
+
+    pub(crate) async fn open(&self, name: &str, pinned: Pinned) -> Result<TableSnapshot, DispatcherError> {
+        let checkpoint = &pinned.checkpoint;
+        let shared = {
+            let mut open = self.lock();
+            let key = (checkpoint.job, checkpoint.pointer.id, checkpoint.uid.clone());
+            let shared = open.remove(&key).map(|(shared, _)| shared).unwrap_or_default();
+            if open.len() >= OPEN_TABLES_MAX {
+                let oldest = open.values().map(|(_, used_at)| *used_at).min();
+                open.retain(|_, (_, used_at)| Some(*used_at) != oldest);
+            }
+            open.insert(key, (Arc::clone(&shared), Instant::now()));
+            shared
+        };
+        let opened = Arc::clone(shared.get_or_try_init(|| Box::pin(self.open_files(name, checkpoint))).await?);
+        Ok(TableSnapshot { snapshots: self.clone(), opened, pinned: Arc::new(pinned) })
+    }
+
+    async fn open_files(&self, name: &str, at: &TableCheckpoint) -> Result<Arc<Opened>, DispatcherError> {
+        let table = at.columns.schema.parse().and_then(|row_type| Table::new(name, row_type, &at.columns.key));
+        let table = table.map_err(DispatcherError::Internal)?;
+        let stored = checkpoint_files::read_pointer(&self.storage, at.job, &at.pointer).await;
+        let checkpoint = stored.map_err(|failure| unreadable(name, &failure))?.checkpoint;
+        let job_folder = checkpoint_files::parse(&at.pointer.folder)?.parent().to_string();
+        let state =
+            checkpoint.operators.get(&at.uid).filter(|state| state.subtasks.len() == state.parallelism as usize);
+        let state = state.ok_or_else(|| unreadable(name, &format!("{} lacks some of its rows", at.pointer.folder)))?;
+        let segments: Vec<_> = state.subtasks.values().flat_map(|subtask| subtask.keyed.clone()).collect();
+        let max_parallelism = state.max_parallelism;
+        let storage = self.storage.clone();
+        self.blocking(move || {
+            let store = storage.open_at(checkpoint.folder.as_deref().unwrap_or(&job_folder))?;
+            let mut files = StoredFiles::new(&store);
+            let mut inputs = Vec::new();
+            for segment in segments {
+                inputs.push(SegmentInput { source: files.open(segment.blob)?, key_groups: segment.key_groups });
+            }
+            let files = StateFiles::open(inputs, max_parallelism, ROWS_STATE);
+            let files = files.map_err(|error| unreadable(&table.name, &error))?;
+            Ok(Arc::new(Opened { table, files, taken_at: checkpoint.triggered_at }))
+        })
+        .await
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, DispatcherError> + Send + 'static,
+    ) -> Result<T, DispatcherError> {
+        let thread = Arc::clone(&self.threads).acquire_owned().await;
+        // The work goes on if the reader hangs up, so it is what holds the permit.
+        self.runtime.spawn_blocking(move || (work(), thread).0).await.map_err(|error| match error.is_cancelled() {
+            true => DispatcherError::NotLeading("this JobManager is no longer the leader: read again".to_owned()),
+            false => lost_task(&error),
+        })?
+    }
+}
+
+fn unreadable(table: &str, reason: &dyn std::fmt::Display) -> DispatcherError {
+    DispatcherError::Unavailable(format!("the table \"{table}\" cannot be read: {reason}"))
+}
+
+impl TableSnapshot {
+    pub fn table(&self) -> &Table {
+        &self.opened.table
+    }
+
+    pub fn job(&self) -> JobId {
+        self.pinned.checkpoint.job
+    }
+
+    pub fn checkpoint(&self) -> CheckpointId {
+        self.pinned.checkpoint.pointer.id
+    }
+
+    /// Returns when the checkpoint began. The table reflects what the sources had read by then.
+    pub fn taken_at(&self) -> Timestamp {
+        self.opened.taken_at
+    }
+
+    /// Returns the size of its files. They also have replaced rows, until those are merged.
+    pub fn bytes(&self) -> u64 {
+        self.opened.files.bytes()
+    }
+
+    /// Reads its files, and those of an earlier snapshot, on another thread.
+    pub(super) async fn read<T: Send + 'static>(
+        &self,
+        earlier: Option<&Self>,
+        read: impl FnOnce(&StateFiles, Option<&StateFiles>) -> Result<T, SegmentError> + Send + 'static,
+    ) -> Result<T, DispatcherError> {
+        let own = Arc::clone(&self.opened);
+        let earlier = earlier.map(|earlier| Arc::clone(&earlier.opened));
+        let work = move || {
+            read(&own.files, earlier.as_ref().map(|earlier| &earlier.files))
+                .map_err(|error| unreadable(&own.table.name, &error))
+        };
+        self.snapshots.blocking(work).await
+    }
+}

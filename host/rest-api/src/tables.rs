@@ -1,0 +1,78 @@
+//! A tenant's catalog, and the tables that the cluster stores: a Millrace extension.
+
+use millrace_types::JobStatus;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::sql::SqlColumn;
+
+/// `GET /catalog`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CatalogList {
+    /// Sorted by name.
+    pub objects: Vec<CatalogObject>,
+}
+
+/// What a statement has declared.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CatalogObject {
+    /// That of a function ends in `()`.
+    pub name: String,
+    pub kind: ObjectKind,
+    pub statement: String,
+    /// The objects and stored tables that the statement names.
+    pub uses: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ObjectKind {
+    Table,
+    MaterializedTable,
+    View,
+    Function,
+}
+
+/// `GET /tables`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TableList {
+    /// Sorted by name.
+    pub tables: Vec<TableInfo>,
+}
+
+/// A table whose rows the cluster has.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct TableInfo {
+    pub name: String,
+    pub columns: Vec<SqlColumn>,
+    /// Empty if the table can have equal rows.
+    pub key: Vec<String>,
+    pub suspended: bool,
+    pub job: TableJob,
+    /// A changed query that is being built beside the one that answers.
+    pub change: Option<TableChange>,
+}
+
+/// The job that fills a table.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub struct TableJob {
+    /// Null before it is submitted, and once the cluster has forgotten it.
+    pub jobid: Option<String>,
+    pub status: Option<JobStatus>,
+    /// The checkpoint that readers get.
+    pub checkpoint: Option<u64>,
+    /// When that was complete, in milliseconds since 1970.
+    pub completed_at: Option<u64>,
+    /// Why the job has failed, or could not be started.
+    pub error: Option<String>,
+}
+
+/// A changed query of a materialized table.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TableChange {
+    pub job: TableJob,
+    /// Whether it waits for `ALTER MATERIALIZED TABLE … SWAP`.
+    pub held: bool,
+}

@@ -1,0 +1,146 @@
+//! `CREATE`, `ALTER` and `DROP` in the tenant's catalog.
+
+use sql_syntax::Result;
+use sql_syntax::ast::{
+    Alteration, Insert, MaterializedChange, Name, ObjectKind, OnConflict, Statement, TableDefinition,
+};
+
+use super::declarations::takes_effect;
+use super::entries::{CatalogChange, Entry};
+use super::lasting::{Lasting, only_statement};
+use super::{materialized, printing};
+use crate::bind::Binder;
+use crate::catalog::{Catalog, Object, entry_name};
+use crate::plan::resolve_paths;
+use crate::session::Session;
+
+/// Returns the object that a statement creates, changes or drops.
+pub(super) fn subject(statement: &Statement) -> Option<(ObjectKind, &Name)> {
+    Some(match statement {
+        Statement::CreateTable { table, .. } => (ObjectKind::Table, &table.name),
+        Statement::AlterTable { name, .. } => (ObjectKind::Table, name),
+        Statement::CreateView { view, .. } => (ObjectKind::View, &view.name),
+        Statement::CreateFunction { function, .. } => (ObjectKind::Function, &function.name),
+        Statement::CreateMaterialized { table, .. } => (ObjectKind::MaterializedTable, &table.name),
+        Statement::AlterMaterialized { name, .. } => (ObjectKind::MaterializedTable, name),
+        Statement::Drop { kind, name, .. } => (*kind, name),
+        _ => return None,
+    })
+}
+
+/// One statement about one object.
+pub(super) struct LastingStatement<'a> {
+    pub lasting: &'a mut Lasting,
+    pub catalog: &'a mut Catalog,
+    pub session: &'a Session,
+    pub kind: ObjectKind,
+    pub name: Name,
+}
+
+impl LastingStatement<'_> {
+    /// Returns the `INSERT` that fills a table with `AS`.
+    pub fn execute(&mut self, statement: Statement) -> Result<Option<Insert>> {
+        let name = self.name.clone();
+        let key = entry_name(self.kind, &name.text);
+        if self.catalog.has(self.kind, &name.text) {
+            return name.at.fail(format!("a temporary '{}' would hide this one; DROP it first", name.text));
+        }
+        match statement {
+            Statement::CreateTable { table, on_conflict, query, has_data } if self.takes_effect(on_conflict)? => {
+                // The script's own objects may lend it their columns.
+                let insert = self.catalog.create_table(*table, OnConflict::Fail, query)?;
+                let table = self.catalog.table(&name)?.clone();
+                self.catalog.forget(self.kind, &name.text);
+                return self.put_table(table).map(|()| insert.filter(|_| has_data));
+            }
+            Statement::CreateView { view, on_conflict, written } if self.takes_effect(on_conflict)? => {
+                Binder::new(self.catalog).view(&view)?;
+                self.put(format!("CREATE VIEW {} {written}", sql_syntax::quoted_name(&name.text)))?;
+            }
+            Statement::CreateFunction { function, on_conflict, written } if self.takes_effect(on_conflict)? => {
+                let mut scratch = Catalog::default();
+                scratch.create_function(function, &written, OnConflict::Fail)?;
+                self.put(scratch.statements.remove(&key).unwrap_or_default())?;
+            }
+            Statement::CreateMaterialized { table, on_conflict } if self.takes_effect(on_conflict)? => {
+                materialized::define(&table, self.lasting, self.catalog, self.session)?;
+            }
+            Statement::AlterTable { if_exists, change, .. } if self.exists("ALTER", if_exists)? => {
+                self.alter_table(change)?
+            }
+            Statement::AlterMaterialized { change, .. } if self.exists("ALTER", false)? => match change {
+                MaterializedChange::Suspend => self.lasting.note(CatalogChange::Suspend(key)),
+                MaterializedChange::Resume => self.lasting.note(CatalogChange::Resume(key)),
+                MaterializedChange::Swap => self.lasting.note(CatalogChange::Swap(key)),
+                MaterializedChange::Query(query) => {
+                    let old = self.lasting.entry(&key).map(|entry| only_statement(name.at.file, &entry.statement));
+                    let Some(Ok(Statement::CreateMaterialized { mut table, .. })) = old else {
+                        return name.at.fail("its definition cannot be read; write CREATE OR ALTER MATERIALIZED TABLE");
+                    };
+                    table.primary_key.iter_mut().for_each(|column| column.at = name.at);
+                    table.name = name;
+                    table.query = *query;
+                    materialized::define(&table, self.lasting, self.catalog, self.session)?;
+                }
+            },
+            Statement::Drop { if_exists, .. } if self.exists("DROP", if_exists)? => {
+                self.lasting.remove(self.kind, &name, self.catalog)?;
+            }
+            _ => {}
+        }
+        Ok(None)
+    }
+
+    fn exists(&mut self, verb: &str, if_exists: bool) -> Result<bool> {
+        self.lasting.entry(&entry_name(self.kind, &self.name.text));
+        let lasting = self.catalog.lasting.as_deref().unwrap_or(self.catalog);
+        lasting.check_kind(verb, self.kind, &self.name, if_exists)
+    }
+
+    fn takes_effect(&mut self, on_conflict: OnConflict) -> Result<bool> {
+        let is_stored = self.lasting.entry(&entry_name(self.kind, &self.name.text)).map(|entry| entry.stored.is_some());
+        if !takes_effect(&self.name, is_stored.is_some(), on_conflict)? {
+            return Ok(false);
+        }
+        // Rows and their job must not go because a statement has the wrong name.
+        let is_materialized = self.kind == ObjectKind::MaterializedTable;
+        match is_stored {
+            Some(_) if is_materialized => self.exists("DROP", false),
+            Some(true) => {
+                self.name.at.fail(format!("the cluster stores the rows of '{}'; DROP it first", self.name.text))
+            }
+            _ => Ok(true),
+        }
+    }
+
+    fn put(&mut self, statement: String) -> Result<()> {
+        let entry = Entry { name: entry_name(self.kind, &self.name.text), statement, uses: Vec::new(), stored: None };
+        let entry = self.lasting.define(self.kind, &self.name, entry, self.catalog)?;
+        self.lasting.note(CatalogChange::Put(self.kind, entry));
+        Ok(())
+    }
+
+    fn put_table(&mut self, mut table: TableDefinition) -> Result<()> {
+        resolve_paths(&mut table, self.catalog.folder.as_deref())?;
+        self.put(printing::table_statement(&table))
+    }
+
+    fn alter_table(&mut self, change: Alteration) -> Result<()> {
+        let name = self.name.clone();
+        if self.lasting.entry(&name.text).is_some_and(|entry| entry.stored.is_some()) {
+            return name.at.fail("the job that fills this table decides its columns; change that job");
+        }
+        let new_name = if let Alteration::Rename(new) = &change { new.clone() } else { name.clone() };
+        let lasting = self.catalog.lasting.as_deref().unwrap_or(self.catalog);
+        let mut scratch =
+            Catalog { numbered: lasting.numbered.clone(), functions: lasting.functions.clone(), ..Catalog::default() };
+        scratch.objects.insert(name.text.clone(), Object::Table(self.catalog.table(&name)?.clone().into()));
+        scratch.alter_table(&name, false, change)?;
+        if new_name.text != name.text {
+            self.lasting.remove(self.kind, &name, self.catalog)?;
+            self.name = new_name;
+            self.takes_effect(OnConflict::Fail)?;
+        }
+        self.put_table(scratch.table(&self.name)?.clone())
+    }
+}

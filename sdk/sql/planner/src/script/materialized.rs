@@ -1,0 +1,110 @@
+//! Turns a materialized table into the script of the job that fills it.
+
+use sql_scalar::{Field, Type};
+use sql_syntax::ast::{ColumnKind, MaterializedTable, Name, ObjectKind, OnConflict, Statement, TableDefinition};
+use sql_syntax::{Result, quoted_name, quoted_text};
+
+use super::entries::{CatalogChange, Entry, StoredColumns};
+use super::job::Job;
+use super::lasting::Lasting;
+use super::printing;
+use crate::bind::{Binder, unique};
+use crate::catalog::Catalog;
+use crate::lower::{Graph, Lowering};
+use crate::session::Session;
+
+const FRESHNESS_MS_DEFAULT: u64 = 1_000;
+const CHECKPOINT_INTERVAL: &str = "execution.checkpointing.interval";
+/// The cluster names the table of each version with this variable.
+const OPTIONS: &str = "('connector' = 'table', 'name' = '${millrace-table}')";
+/// As in the host's `connectors/api/src/table.rs`.
+const NAME_BYTES_MAX: usize = 63;
+
+fn can_be_key(ty: &Type) -> bool {
+    !matches!(ty, Type::Float | Type::Double | Type::Array(_) | Type::Multiset(_) | Type::Map(..) | Type::Row(_))
+}
+
+fn check_name(name: &Name) -> Result<()> {
+    let text = &name.text;
+    if text.len() <= NAME_BYTES_MAX
+        && text.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
+        && text.chars().all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-'))
+    {
+        return Ok(());
+    }
+    name.at
+        .fail(format!("name a materialized table with up to {NAME_BYTES_MAX} of the letters a to z, digits, _ and -"))
+}
+
+/// Plans the job once, so that a mistake is shown in the user's statement. Returns the columns of its table.
+fn plan(table: &MaterializedTable, catalog: &mut Catalog, session: &Session) -> Result<StoredColumns> {
+    let MaterializedTable { name, primary_key, query, .. } = table;
+    let mut definition = TableDefinition::empty(name.clone());
+    definition.options.push((Name { text: "connector".to_owned(), at: name.at }, sql_tables::STORED.to_owned()));
+    definition.primary_key.clone_from(primary_key);
+    if primary_key.is_empty() {
+        let bound = Binder::new(catalog).outermost_query(&query.query)?;
+        let key = Lowering::new(&mut Graph::default(), session, catalog).key_of(&bound.rel)?;
+        let names = unique(bound.names);
+        let column = |at: &usize| {
+            let text = names.get(*at).filter(|_| can_be_key(&bound.rel.columns[*at].ty))?.clone();
+            Some(Name { text, at: name.at })
+        };
+        definition.primary_key = key.iter().map(column).collect::<Option<_>>().unwrap_or_default();
+    }
+    let inserts = catalog.create_table(definition, OnConflict::Fail, Some(query.query.clone().into()))?;
+    let definition = catalog.table(name)?;
+    let field = |(name, kind): &(Name, ColumnKind)| match kind {
+        ColumnKind::Stored { ty, .. } => Some(Field { name: name.text.clone(), ty: ty.clone() }),
+        ColumnKind::Computed(_) => None,
+    };
+    let fields: Vec<_> = definition.columns.iter().filter_map(field).collect();
+    let key: Vec<_> = definition.primary_key.iter().map(|column| column.text.clone()).collect();
+    if let Some(field) = fields.iter().find(|field| key.contains(&field.name) && !can_be_key(&field.ty)) {
+        return name.at.fail(format!("the column '{}' is {}, which cannot be part of a key", field.name, field.ty));
+    }
+    Job::default().add(name.at, &Statement::Inserts(Vec::from_iter(inserts)), catalog, session)?;
+    catalog.forget(ObjectKind::Table, &name.text);
+    Ok(StoredColumns { schema: sql_tables::schema(&fields), key })
+}
+
+pub(super) fn define(
+    table: &MaterializedTable,
+    lasting: &mut Lasting,
+    catalog: &mut Catalog,
+    session: &Session,
+) -> Result<()> {
+    let name = &table.name;
+    check_name(name)?;
+    let columns = plan(table, catalog, session)?;
+    lasting.note_lookups(catalog);
+    let shared = catalog.lasting.as_deref().unwrap_or(catalog);
+    Binder::new(shared).outermost_query(&table.query.query).map_err(|error| {
+        error.at.error(format!("a materialized table can only use what is in the catalog: {}", error.message))
+    })?;
+    let uses = shared.named.take().into_iter().collect();
+    let quoted = quoted_name(&name.text);
+    let head = if table.head.is_empty() { String::new() } else { format!(" {}", table.head) };
+    let statement = format!("CREATE MATERIALIZED TABLE {quoted}{head} AS\n{}", table.query.text);
+    let earlier = lasting.entry(&name.text).and_then(|entry| entry.stored.clone());
+    let key = printing::primary_key(&columns.key).map(|key| format!("({key}) ")).unwrap_or_default();
+    let entry = Entry { name: name.text.clone(), statement, uses, stored: Some(columns) };
+    let entry = lasting.define(ObjectKind::MaterializedTable, name, entry, catalog)?;
+    if earlier.is_some() {
+        // Readers get the earlier columns until the swap.
+        lasting.restore(Entry { stored: earlier, ..entry.clone() }, catalog);
+    }
+    let set = |(key, value): (&String, &String)| format!("SET {} = {};\n", quoted_text(key), quoted_text(value));
+    let settings: String = session.result_options().map(set).collect();
+    let script = format!(
+        "{settings}USE CATALOG millrace;\nCREATE TEMPORARY TABLE {quoted} {key}WITH {OPTIONS} AS\n{}",
+        table.query.text
+    );
+    // The shell's other jobs have these, and the table has its own.
+    let mut options = session.job_options();
+    options.retain(|(key, _)| key != CHECKPOINT_INTERVAL && key != "pipeline.name");
+    options
+        .push((CHECKPOINT_INTERVAL.to_owned(), format!("{} ms", table.freshness_ms.unwrap_or(FRESHNESS_MS_DEFAULT))));
+    lasting.note(CatalogChange::Materialize { entry, script, options, is_held: table.is_held });
+    Ok(())
+}

@@ -1,0 +1,48 @@
+//! Writes a table as the statement that declares it.
+
+use sql_scalar::Type;
+use sql_syntax::ast::{Name, TableDefinition};
+use sql_syntax::{quoted_name, quoted_text};
+
+pub(super) fn type_text(ty: &Type) -> String {
+    match ty {
+        Type::Array(element) => format!("ARRAY<{}>", type_text(element)),
+        Type::Multiset(element) => format!("MULTISET<{}>", type_text(element)),
+        Type::Map(key, value) => format!("MAP<{}, {}>", type_text(key), type_text(value)),
+        Type::Row(fields) => {
+            let fields = fields.iter().map(|field| format!("{} {}", quoted_name(&field.name), type_text(&field.ty)));
+            format!("ROW<{}>", fields.collect::<Vec<_>>().join(", "))
+        }
+        _ => ty.to_string(),
+    }
+}
+
+pub(super) fn primary_key<'a>(columns: impl IntoIterator<Item = &'a String>) -> Option<String> {
+    let names: Vec<_> = columns.into_iter().map(|column| quoted_name(column)).collect();
+    (!names.is_empty()).then(|| format!("PRIMARY KEY ({}) NOT ENFORCED", names.join(", ")))
+}
+
+pub(super) fn table_statement(definition: &TableDefinition) -> String {
+    format!("CREATE {}", table(definition))
+}
+
+pub(super) fn table(table: &TableDefinition) -> String {
+    let column = |name: &Name| {
+        format!("{} {}", quoted_name(&name.text), table.column_texts.get(&name.text).map_or("", String::as_str))
+    };
+    let watermark = |name: &Name| format!("WATERMARK FOR {} AS {}", quoted_name(&name.text), table.watermark_text);
+    let elements = table.columns.iter().map(|(name, _)| column(name));
+    let elements = elements.chain(table.watermark.iter().map(|(name, _)| watermark(name)));
+    let elements: Vec<_> = elements.chain(primary_key(table.primary_key.iter().map(|name| &name.text))).collect();
+    let mut text = format!("TABLE {} (\n  {}\n)", quoted_name(&table.name.text), elements.join(",\n  "));
+    if let Some(comment) = &table.comment {
+        text.extend([" COMMENT ", &quoted_text(comment)]);
+    }
+    if !table.partition_keys.is_empty() {
+        let names: Vec<_> = table.partition_keys.iter().map(|name| quoted_name(&name.text)).collect();
+        text.extend([" PARTITIONED BY (", &names.join(", "), ")"]);
+    }
+    let options =
+        table.options.iter().map(|(key, value)| format!("{} = {}", quoted_text(&key.text), quoted_text(value)));
+    text + &format!(" WITH (\n  {}\n)", options.collect::<Vec<_>>().join(",\n  "))
+}

@@ -1,0 +1,69 @@
+//! The statements about materialized tables.
+
+use crate::ast::{MaterializedChange, MaterializedTable, Name, Statement, TableDefinition, WrittenQuery};
+use crate::error::Result;
+use crate::parser::Parser;
+
+const UNITS_MS: [(&str, u64); 4] = [("SECOND", 1_000), ("MINUTE", 60_000), ("HOUR", 3_600_000), ("DAY", 86_400_000)];
+/// Each checkpoint is an entry of the metadata log.
+const FRESHNESS_MS_MIN: f64 = 100.0;
+
+impl Parser {
+    pub fn materialized_table(&mut self, name: Name) -> Result<MaterializedTable> {
+        let ((primary_key, is_held, freshness_ms), head) = self.written(|parser| {
+            let mut parts = TableDefinition::empty(name.clone());
+            if parser.eat("(") {
+                if !parser.primary_key(&mut parts, None)? {
+                    return parser
+                        .at()
+                        .fail("the columns come from the query; write only (PRIMARY KEY (…) NOT ENFORCED)");
+                }
+                parser.expect(")")?;
+            }
+            parser.clause("COMMENT", Self::string)?;
+            parser.refuse("PARTITIONED BY", "the cluster stores the rows by their key")?;
+            let is_held = parser.clause("WITH", Self::is_held)?.unwrap_or(false);
+            let freshness_ms = parser.clause("FRESHNESS =", Self::freshness_ms)?;
+            parser.refuse("REFRESH_MODE = FULL", "the table is always refreshed continuously")?;
+            parser.eat("REFRESH_MODE = CONTINUOUS");
+            Ok((parts.primary_key, is_held, freshness_ms))
+        })?;
+        self.expect("AS")?;
+        Ok(MaterializedTable { name, primary_key, is_held, freshness_ms, head, query: self.written_query()? })
+    }
+
+    pub fn alter_materialized(&mut self) -> Result<Statement> {
+        let name = self.object_name()?;
+        let change = match self.expect_any(&["SUSPEND", "RESUME", "SWAP", "AS"])? {
+            "SUSPEND" => MaterializedChange::Suspend,
+            "RESUME" => MaterializedChange::Resume,
+            "SWAP" => MaterializedChange::Swap,
+            _ => MaterializedChange::Query(self.written_query()?.into()),
+        };
+        Ok(Statement::AlterMaterialized { name, change })
+    }
+
+    fn written_query(&mut self) -> Result<WrittenQuery> {
+        self.written(Self::query).map(|(query, text)| WrittenQuery { query, text })
+    }
+
+    fn is_held(&mut self) -> Result<bool> {
+        self.options()?.iter().try_fold(false, |_, (key, value)| match (key.text.as_str(), value.as_str()) {
+            ("swap", "manual") => Ok(true),
+            ("swap", "automatic") => Ok(false),
+            _ => key.at.fail("the only option is 'swap', which is 'automatic' or 'manual'"),
+        })
+    }
+
+    fn freshness_ms(&mut self) -> Result<u64> {
+        self.expect("INTERVAL")?;
+        let amount = self.string()?;
+        let unit = UNITS_MS.iter().find(|(unit, _)| self.eat(unit) || self.eat(&format!("{unit}S")));
+        let Some((_, unit_ms)) = unit else { return self.expected("SECOND, MINUTE, HOUR or DAY") };
+        let ms = amount.text.trim().parse::<f64>().map(|amount| amount * *unit_ms as f64);
+        match ms.ok().filter(|ms| (FRESHNESS_MS_MIN..=f64::from(u32::MAX)).contains(ms)) {
+            Some(ms) => Ok(ms.round() as u64),
+            None => amount.at.fail("give a freshness from 0.1 seconds to 49 days"),
+        }
+    }
+}

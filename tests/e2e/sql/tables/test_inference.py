@@ -1,0 +1,67 @@
+"""Tables get their columns from what PostgreSQL, PyArrow and fastavro have written."""
+
+import io
+import json
+from datetime import UTC, date, datetime
+from decimal import Decimal
+
+import fastavro
+import pyarrow as pa
+import pyarrow.parquet as pq
+import pytest
+from clients import BINARY, Kafka, Postgres, Sql, table
+from services import Site, run
+
+ROW = {"id": 1, "price": Decimal("2.50"), "day": date(2026, 1, 31), "at": datetime(2026, 1, 31, 8, tzinfo=UTC), "tags": ["a"]}
+TYPES = ["INT", "DECIMAL(8, 2)", "DATE", "TIMESTAMP_LTZ(6)", "ARRAY<STRING>"]
+SHOWN = [1, "2.50", "2026-01-31", "2026-01-31 08:00:00.000000Z", ["a"]]
+AVRO = [
+    ["null", "int"],
+    {"type": "bytes", "logicalType": "decimal", "precision": 8, "scale": 2},
+    {"type": "int", "logicalType": "date"},
+    {"type": "long", "logicalType": "timestamp-micros"},
+    {"type": "array", "items": "string"},
+]
+
+
+def declared(options: str, partitions: str = "") -> str:
+    return table("t", "", options, partitions).replace("() ", "")
+
+
+def read(sql: Sql, declaration: str) -> tuple[list[str], list[object]]:
+    answer = json.loads(sql.run(declaration + "TABLE t", "--json"), parse_float=str)
+    return [column["type"] for column in answer["columns"]], *answer["rows"]
+
+
+def test_postgres_also_gives_its_key(sql: Sql, postgres: Postgres) -> None:
+    postgres.run("""CREATE TABLE asked (id int PRIMARY KEY, price numeric(8, 2), "a `day`" date, at timestamptz, tags text[]);
+        INSERT INTO asked VALUES (1, 2.5, '2026-01-31', '2026-01-31 08:00Z', '{a}')""")
+    assert read(sql, declared(postgres.jdbc("asked"))) == (TYPES, SHOWN)
+    shown = run(BINARY, "sql", "-m", sql.address, text=declared(postgres.cdc("asked")) + "SHOW CREATE TABLE t;")
+    assert "PRIMARY KEY (`id`)" in shown
+
+
+def test_parquet_with_partitions(sql: Sql) -> None:
+    types = [pa.uint64(), pa.decimal128(8, 2), pa.date32(), pa.timestamp("us", "UTC"), pa.list_(pa.string())]
+    (sql.folder / "in/land=de").mkdir(parents=True)
+    pq.write_table(pa.Table.from_pylist([ROW], pa.schema(zip(ROW, types, strict=True))), sql.folder / "in/land=de/a")
+    expected = ["DECIMAL(20, 0)", *TYPES[1:], "STRING"], [*SHOWN, "de"]
+    assert read(sql, declared("connector=filesystem path=in format=parquet", "land")) == expected
+
+
+def test_avro_in_a_file_and_in_a_registry(sql: Sql, kafka: Kafka, site: str) -> None:
+    schema = {"type": "record", "name": "r", "fields": [{"name": name, "type": of} for name, of in zip(ROW, AVRO, strict=True)]}
+    with (sql.folder / "in").open("wb") as file:
+        fastavro.writer(file, schema, [ROW])
+    assert read(sql, declared("connector=filesystem path=in format=avro")) == (TYPES, SHOWN)
+    value = io.BytesIO()
+    fastavro.schemaless_writer(value, schema, ROW)
+    kafka.send("asked", {"value": b"\0\0\0\0\x4d" + value.getvalue()})
+    entry = {"id": 0x4D, "schema": json.dumps(schema)}
+    Site.documents["/subjects/asked-value/versions/latest"] = Site.documents["/schemas/ids/77"] = entry
+    topic = declared(kafka.options("asked") + f"format=avro-confluent avro-confluent.url={site}")
+    assert read(sql, topic) == (TYPES, SHOWN)
+    for of, error in [(["null", "r"], "contains itself"), (["int", "string"], "union of several")]:
+        entry["schema"] = json.dumps(schema | {"fields": [{"name": "next", "type": of}]})
+        with pytest.raises(RuntimeError, match=error):
+            sql.run(topic)

@@ -1,0 +1,172 @@
+"""The catalog and stored tables, as the tenants of one cluster use them."""
+
+import json
+import random
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from urllib.parse import quote
+
+import pytest
+from clients import BINARY, Kafka, Sql, standalone, table
+from services import ROOT, run, until
+from stored import FRESH, RefusalError, Tenant
+
+ADMIN = "mrt_" + "5a" * 32
+ORDERS = table("orders", "item STRING, amount BIGINT", "connector=stream stream=orders format=json")
+SALES = "SELECT item, SUM(amount) AS total FROM orders GROUP BY item"
+TEA = {"item": "tea", "amount": 2}
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return tmp_path_factory.mktemp("hosted")
+
+
+@pytest.fixture(scope="module")
+def admin(folder: Path) -> Iterator[Tenant]:
+    with standalone(folder, ["-Dsecurity.authentication.enabled=true", f"-Dsecurity.authentication.admin-token={ADMIN}"], {}) as address:
+        yield Tenant(address, ADMIN)
+
+
+def member(admin: Tenant, tenant: str, role: str) -> Tenant:
+    return Tenant(admin.address, admin.call(f"tokens?tenant={tenant}", {"role": role})["token"])
+
+
+@pytest.fixture(scope="module")
+def acme(admin: Tenant) -> Tenant:
+    admin.call("tenants", {"name": "acme"})
+    return member(admin, "acme", "developer")
+
+
+@pytest.fixture
+def user(acme: Tenant, folder: Path) -> Iterator[Tenant]:
+    """Has an order. After the test, the dropped tables have to leave no job and no checkpoint."""
+    acme.post("orders", [TEA])
+    acme.run(ORDERS)
+    yield acme
+    for stored in acme.call("tables")["tables"]:
+        acme.call(f"tables/{stored['name']}", method="DELETE")
+    acme.run("DROP TABLE orders")
+    until(lambda: acme.call("overview")["jobs-running"], 0)
+    acme.call("streams/orders", method="DELETE")
+    until(lambda: list(folder.rglob("_metadata")), [])
+
+
+def test_the_manuals_first_table(sql: Sql) -> None:
+    page = (ROOT / "docs/sql/stored-tables.md").read_text().replace("localhost:8081", sql.address)
+    create, read = re.findall(r"```sh\n(.*?)```", page.replace("orders", "first_orders"), re.DOTALL)
+    run("bash", "-ec", create.replace("millrace sql", f"'{BINARY}' sql -m {sql.address}"))
+    until(lambda: run("bash", "-ec", read), read.split("# ")[1])
+    assert sql.rows("USE CATALOG millrace; SELECT total + 1 FROM sales") == [[6]]
+
+
+def test_a_table_answers_while_it_is_suspended_or_cancelled_and_then_goes_on(user: Tenant) -> None:
+    user.post("orders", [{"amount": 7}])
+    user.run(f"CREATE MATERIALIZED TABLE sales {FRESH} AS {SALES}", parallelism=2)
+    until(lambda: user.rows("sales?keys=" + quote('[[null],["no"]]')), [{"item": None, "total": 7}])
+    for total, status in [(2, "FINISHED"), (4, "CANCELED")]:
+        until(lambda: user.rows("sales?key=tea"), [{"item": "tea", "total": total}])
+        if status == "FINISHED":
+            user.run("ALTER MATERIALIZED TABLE sales SUSPEND")
+        else:
+            user.call(f"jobs/{user.table('sales')['job']['jobid']}", method="PATCH")
+        until(lambda: user.table("sales")["job"]["status"], status)
+        user.post("orders", [TEA])
+        jobs = user.call("jobs")
+        assert user.query("SELECT 8 / COUNT(*), MAX(total) FROM sales WHERE item IN ('tea', 'no')") == [[8, total]]
+        assert user.query("SELECT COUNT(*), MAX(total) FROM sales WHERE total < 0") == [[0, None]]
+        assert user.call("jobs") == jobs
+        user.run("ALTER MATERIALIZED TABLE sales RESUME")
+    until(lambda: user.query("SELECT total FROM sales ORDER BY item DESC"), [[6], [7]])
+
+
+def test_a_held_change_shows_its_differences_and_needs_all_input(user: Tenant) -> None:
+    user.post("orders", [TEA, {"item": "mug", "amount": 9}])
+    user.run(f"CREATE MATERIALIZED TABLE sales WITH ('swap' = 'manual') {FRESH} AS {SALES}")
+    old, new = ([{"item": "mug", "total": 9}, {"item": "tea", "total": total}] for total in (4, 2))
+    follower = user.follow("sales")
+    until(lambda: next(follower), old)
+    user.run(f"ALTER MATERIALIZED TABLE sales AS {SALES.replace('SUM', 'MAX')}")
+    until(lambda: user.rows("sales/differences"), [{"before": old[1], "after": new[1]}])
+    assert user.rows("sales") == old
+    user.run("ALTER MATERIALIZED TABLE sales SWAP")
+    until(lambda: user.table("sales")["change"], None)
+    assert next(rows for rows in follower if rows != old) == new
+    user.run("ALTER TABLE orders SET ('scan.startup.mode' = 'latest-offset')")
+    with pytest.raises(RefusalError, match="cannot be read again"):
+        user.run(f"ALTER MATERIALIZED TABLE sales AS {SALES}")
+
+
+def test_a_changed_query_catches_up_with_a_topic(sql: Sql, kafka: Kafka) -> None:
+    user = Tenant(sql.address)
+    declared = table("votes", "n INT", kafka.options("votes").replace("latest-offset", "unbounded") + "format=json")
+    kafka.send("votes", {"value": '{"n": 1}'})
+    # The last offset is then a transaction's marker.
+    sql.run(declared + "INSERT INTO votes /*+ OPTIONS('sink.delivery-guarantee' = 'exactly-once') */ VALUES 2, 4")
+    user.run(declared)
+    for function, result in [("SUM", 7), ("COUNT", 3)]:
+        user.run(f"CREATE OR ALTER MATERIALIZED TABLE tally {FRESH} AS SELECT {function}(n) AS n FROM votes")
+        until(lambda: user.rows("tally"), [{"n": result}])
+
+
+def test_the_rows_of_an_ended_job_stay_until_they_are_overwritten(user: Tenant) -> None:
+    def fill(values: str, option: str = "") -> None:
+        sinks = "".join(table(name, "n INT", f"connector=table name=t{name} {option}") for name in "ab")
+        ticks = table("ticks", "n INT", "connector=datagen number-of-rows=3 rows-per-second=5")
+        statement = f"{sinks}{ticks} INSERT INTO a VALUES {values}; INSERT INTO b TABLE ticks"
+        job = user.call("sql/run", {"statement": statement, "options": {"execution.checkpointing.interval": "100ms"}})["jobid"]
+        until(lambda: user.call(f"jobs/{job}")["state"], "FINISHED")
+
+    fill("1, 1, 2")
+    with pytest.raises(RefusalError, match=r"409 .*overwrite"):
+        fill("3")
+    assert user.query("SELECT ta.n, COUNT(*) FROM ta, tb GROUP BY ta.n ORDER BY 1") == [[1, 6], [2, 3]]
+    fill("3", "sink.overwrite=true")
+    assert user.rows("ta") == [{"n": 3}]
+
+
+def test_a_slow_reader_outlasts_checkpoints_merges_and_a_drop(user: Tenant) -> None:
+    rng = random.Random(0)
+    items = [rng.randbytes(8).hex() for _ in range(400)]
+    user.post("orders", [{"item": item, "amount": 1} for item in items])
+    # More than the sockets and a page hold.
+    user.run(f"CREATE MATERIALIZED TABLE wide {FRESH} AS SELECT *, REPEAT(item, 2500) AS filling FROM ({SALES})")
+    until(lambda: user.query("SELECT COUNT(*) FROM wide"), [[len(items) + 1]])
+    with user.open("tables/wide") as slow:
+        for step in range(12):
+            user.post("orders", [*({"item": item, "amount": 1} for item in rng.sample(items, 10)), TEA])
+            until(lambda: user.rows("wide?key=tea")[0]["total"], 4 + 2 * step)
+        user.run("DROP MATERIALIZED TABLE wide")
+        until(lambda: user.call("overview")["jobs-running"], 0)
+        rows = sorted((row["item"], row["total"]) for row in map(json.loads, slow))
+    assert rows == sorted([("tea", 2), *((item, 1) for item in items)])
+
+
+def test_tenants_roles_and_quotas_are_kept_apart(admin: Tenant, user: Tenant) -> None:
+    user.run(f"CREATE MATERIALIZED TABLE sales {FRESH} AS {SALES}")
+    admin.call("tenants", {"name": "other"})
+    other = member(admin, "other", "developer")
+    viewer = member(admin, "acme", "viewer")
+    until(lambda: viewer.query("TABLE sales"), [["tea", 2]])
+    assert (other.call("tables"), other.call("catalog")) == ({"tables": []}, {"objects": []})
+    by_option = table("t", "item STRING", "connector=table name=sales").replace("TABLE", "TEMPORARY TABLE") + "TABLE t"
+    for caller, path, statement, method, error in [
+        *((Tenant(user.address), path, None, "GET", "401") for path in ["catalog", "tables", "tables/sales"]),
+        *((other, f"tables/sales{rest}", None, "GET", "404") for rest in ["", "?key=tea", "?follow=true", "/differences"]),
+        (other, "tables/sales?tenant=acme", None, "GET", "403"),
+        (other, "tables/sales", None, "DELETE", "404"),
+        (other, "sql/query", by_option, "POST", "404"),
+        (viewer, "tables/sales", None, "DELETE", "403"),
+        (viewer, "sql/query", "DROP MATERIALIZED TABLE sales; SHOW TABLES", "POST", "400 this takes only"),
+        (viewer, "sql/query", "TABLE orders", "POST", "400 this takes only"),
+        (viewer, "sql/query", "SELECT * FROM sales, orders", "POST", "400 .*cannot also read"),
+    ]:
+        with pytest.raises(RefusalError, match=f"^{error}"):
+            caller.call(path, statement and {"statement": statement}, method)
+    asking = {"statement": "CREATE TABLE t WITH ('connector' = 'filesystem', 'path' = 'files://no', 'format' = 'avro')"}
+    assert ["no columns" in caller.call("sql/check", asking)["error"]["message"] for caller in (viewer, user)] == [True, False]
+    admin.call("tenants/acme/quotas", {"state-bytes": 1_000_000}, "PATCH")
+    with pytest.raises(RefusalError, match="needs more than"):
+        viewer.query("SELECT REPEAT(item, 1000000) FROM sales")
+    admin.call("tenants/acme/quotas", {"state-bytes": None}, "PATCH")

@@ -1,0 +1,119 @@
+/** One object of the catalog: its statement, what depends on it, and the rows of a stored table. */
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+import { sendJson } from "../../api/client";
+import { keys } from "../../api/keys";
+import type { TableInfo } from "../../api/types";
+import { pathOf, publicUrl } from "../../api/urls";
+import { formatBytes, formatCount } from "../../format/numbers";
+import { href, Link, navigate } from "../../router";
+import { ActionButton } from "../../ui/ActionButton";
+import { Copyable } from "../../ui/Copyable";
+import { FormDialog } from "../../ui/FormDialog";
+import { KeyValues, Panel, Stat } from "../../ui/parts";
+import { Notice, Shown } from "../../ui/states";
+import { usePageTitle } from "../../ui/usePageTitle";
+import { Rows } from "../sql/Rows";
+import { IN_CATALOG, quotedName } from "../sql/scripts";
+import { cellOf } from "../sql/table";
+import { type Item, kindOf, useCatalog } from "./catalog";
+import { FillingJob, Freshness, Names } from "./parts";
+import { readSample } from "./sample";
+
+const ROWS_POLL_MS = 3000;
+
+const EFFECTS = {
+  Suspend: "Its job stops. The table keeps its rows, and still answers.",
+  Resume: "Its job goes on where it has stopped.",
+  Swap: "The changed query takes over once it has caught up. The rows of the current one are then deleted.",
+  Drop: "It leaves the catalog. Rows that the cluster stores for it are deleted for good; data in other systems stays.",
+} as const;
+
+type Action = keyof typeof EFFECTS;
+
+export default function TablePage({ name }: { name: string }) {
+  usePageTitle(name);
+  const catalog = useCatalog();
+  const item = catalog.data?.find((one) => one.name === name);
+  return (
+    <>
+      <div className="pagehead">
+        <h1 className="wrap-anywhere">{name}</h1>
+        <Link to={["tables"]} className="small">All tables</Link>
+        <span className="spread" />
+        {item && <Actions item={item} />}
+      </div>
+      <Shown of={catalog} what="The catalog">{() => (item ? <Details item={item} /> : <Notice title="The catalog has nothing of this name" />)}</Shown>
+    </>
+  );
+}
+
+function Actions({ item: { name, declared, stored, usedBy } }: { item: Item }) {
+  const [action, setAction] = useState<Action | null>(null);
+  const kind = declared?.kind ?? "table";
+  const subject = `${kind.replace("-", " ")} ${quotedName(kind === "function" ? name.slice(0, -"()".length) : name)}`;
+  const send = async () => {
+    await sendJson("POST", "/sql/run", { declarations: IN_CATALOG, statement: action === "Drop" ? `DROP ${subject}` : `ALTER ${subject} ${action}` });
+    if (action === "Drop") navigate(href(["tables"]));
+  };
+  const toggle = stored?.suspended || stored?.job.error || stored?.job.status === "CANCELED" ? "Resume" : "Suspend";
+  return (
+    <div className="row" role="group" aria-label="Actions">
+      {kind !== "function" && <ActionButton label="Query" least="developer" opensDialog={false} onClick={() => navigate(href(["sql", "table", name]))} />}
+      {stored?.change?.held && <ActionButton label="Swap" least="developer" onClick={() => setAction("Swap")} />}
+      {kind === "materialized-table" && <ActionButton label={toggle} least="developer" onClick={() => setAction(toggle)} />}
+      <ActionButton label="Drop" least="developer" look="danger" refusal={usedBy.length > 0 ? `It is used by ${usedBy.join(", ")}.` : null} onClick={() => setAction("Drop")} />
+      {action !== null && (
+        <FormDialog title={`${action} ${name}?`} confirm={`${action} it`} danger={action === "Drop"} send={send} onClose={() => setAction(null)}>
+          <p>{EFFECTS[action]}</p>
+        </FormDialog>
+      )}
+    </div>
+  );
+}
+
+function Details({ item }: { item: Item }) {
+  const { declared, stored, usedBy } = item;
+  return (
+    <div className="stack">
+      {stored && <Stored table={stored} />}
+      <Panel title={kindOf(item)}>
+        <div className="stack">
+          <KeyValues entries={[["Uses", <Names key="uses" names={declared?.uses ?? []} />], ["Used by", <Names key="users" names={usedBy} />]]} />
+          {declared && <pre className="log sqlplan" tabIndex={0}>{declared.statement}</pre>}
+          {stored && <Copyable what="the command that reads" text={`curl -H "Authorization: Bearer $TOKEN" ${publicUrl(pathOf("tables", stored.name))}`} />}
+        </div>
+      </Panel>
+    </div>
+  );
+}
+
+function Stored({ table: { name, columns, key, job, change, suspended } }: { table: TableInfo }) {
+  const hasRows = typeof job.checkpoint === "number";
+  const sample = useQuery({ queryKey: keys.path(pathOf("tables", name)), queryFn: () => readSample(name), refetchInterval: ROWS_POLL_MS, enabled: hasRows });
+  const failure = job.error ?? change?.job.error;
+  return (
+    <>
+      {failure && <p className="banner tone-bad wrap-anywhere" role="alert">{failure}</p>}
+      <dl className="stats">
+        <Stat label="Job"><FillingJob job={job} suspended={suspended} /></Stat>
+        {change && <Stat label="Changed query" note={change.held ? "Waits for your swap" : "Catching up"}><FillingJob job={change.job} /></Stat>}
+        <Stat label="Refreshed"><Freshness job={job} /></Stat>
+        <Stat label="Size">{formatBytes(sample.data?.bytes)}</Stat>
+        <Stat label="Key">{key.join(", ") || "None"}</Stat>
+      </dl>
+      <Panel title="Rows" flush>
+        {!hasRows ? <Notice title="No rows yet">They come with the job's first checkpoint.</Notice> : (
+          <Shown of={sample} what="Rows">
+            {({ rows, isWhole }) => (
+              <>
+                <Rows columns={columns} rows={rows.map((row, id) => ({ id, cells: columns.map((column) => cellOf(row[column.name] ?? null)) }))} />
+                <p className="partline dim small">{isWhole ? "All" : "Only"} {formatCount(rows.length)} of its rows, in no order.</p>
+              </>
+            )}
+          </Shown>
+        )}
+      </Panel>
+    </>
+  );
+}

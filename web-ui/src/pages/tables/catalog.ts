@@ -1,0 +1,34 @@
+/** The tenant's catalog together with the tables that jobs fill. */
+import { usePath } from "../../api/queries";
+import type { CatalogList, CatalogObject, TableInfo, TableList } from "../../api/types";
+
+export interface Item {
+  name: string;
+  declared: CatalogObject | undefined;
+  stored: TableInfo | undefined;
+  usedBy: string[];
+}
+
+const KINDS: Record<CatalogObject["kind"], string> = { "table": "Table", "materialized-table": "Materialized table", "view": "View", "function": "Function" };
+
+export const kindOf = ({ declared }: Item): string => (declared === undefined ? "Table of a job" : KINDS[declared.kind]);
+
+function itemsOf({ objects }: CatalogList, { tables }: TableList): Item[] {
+  const names = new Set([...objects, ...tables].map(({ name }) => name));
+  return [...names].sort().map((name) => ({
+    name,
+    declared: objects.find((object) => object.name === name),
+    stored: tables.find((table) => table.name === name),
+    usedBy: objects.filter(({ uses }) => uses.includes(name)).map((object) => object.name),
+  }));
+}
+
+export function useCatalog() {
+  const catalog = usePath<CatalogList>("/catalog");
+  const tables = usePath<TableList>("/tables");
+  return {
+    data: catalog.data && tables.data && itemsOf(catalog.data, tables.data),
+    error: catalog.error ?? tables.error,
+    refetch: () => Promise.all([catalog.refetch(), tables.refetch()]),
+  };
+}
