@@ -208,11 +208,12 @@ _lint-python:
     scripts/python -m mypy --strict --scripts-are-modules scripts/check scripts/docs tests/bench/languages/{measure,skipping}.py tests/platforms
     scripts/python -m mypy --strict tests/bench/state
     scripts/python -m mypy --strict --exclude udfs tests/oracles/sql tests/bench/sql tests/oracles/datastream/ask.py
-    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables tests/bench/mirror.py
+    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables tests/bench/{mirror,processes,tables}.py
 
 _lint-go:
     test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false . ./internal/... ./millracehttp ./millracenet
     cd guest-examples/flights-go && go vet && cd ../polyglot/go && go vet
+    cd tests/oracles/postgres && go vet
 
 _lint-java:
     java -XX:TieredStopAtLevel=1 -jar "${XDG_CACHE_HOME:-$HOME/.cache}/millrace/google-java-format-1.24.0-all-deps.jar" --aosp --dry-run --set-exit-if-changed $(git ls-files '*.java' ':!tests')
@@ -259,6 +260,10 @@ bench-sql *ARGS: build
 # Measure mirrors of PostgreSQL: `sink`, with further binaries to compare, or `lag`.
 bench-mirror PART *ARGS: build compile
     scripts/python tests/bench/mirror.py {{PART}} target/release/millrace {{ARGS}}
+
+# Measure reads of a stored table beside PostgreSQL: `speed` or `panels`.
+bench-tables PART *ARGS: build compile
+    scripts/python tests/bench/tables.py {{PART}} target/release/millrace {{ARGS}}
 
 # Build packages in target/packages: all formats, or `archive`, `deb`, `wheel`.
 package *FORMATS: build

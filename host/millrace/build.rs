@@ -41,6 +41,7 @@ const PROJECTS: [Project; 2] = [
         modules: &[
             ("connectors.wasm", "examples/connectors_module.wasm"),
             ("core.wasm", "examples/core_module.wasm"),
+            ("postgres.wasm", "examples/postgres_module.wasm"),
             ("services.wasm", "examples/services_module.wasm"),
         ],
     },
@@ -63,6 +64,8 @@ fn main() -> Result<()> {
         "inspect",
         "javascript",
         "modules",
+        "postgres",
+        "postgres-calls",
         "rust",
         "rust-macros",
         "services",

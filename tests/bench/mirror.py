@@ -5,64 +5,30 @@
 """
 
 import argparse
-import contextlib
-import json
 import os
 import re
 import subprocess
 import tempfile
 import time
 import zipfile
-from collections.abc import Iterator
 from pathlib import Path
 from statistics import median
-from typing import Any
 
 import boto3
+from processes import WAIT_S_MAX, cluster, psql, run, server
 from pyiceberg.catalog import load_catalog
 
-ROOT = Path(__file__).resolve().parents[2]
 TABLE = "CREATE TABLE t (id int PRIMARY KEY, n int, at timestamptz, note varchar(80))"
 COPIED_ROWS = 500_000
 ROUNDS = 3
 UPDATES_PER_S = 1_000
 COMMIT_INTERVAL_S = 10
 LOAD_S = 90
-WAIT_S_MAX = 900
-
-
-def run(*command: str | Path) -> str:
-    return subprocess.run(command, stdout=subprocess.PIPE, text=True, timeout=WAIT_S_MAX, check=True).stdout
-
-
-def psql(url: str, *statements: str) -> str:
-    return run("psql", "-XqAt", "-vON_ERROR_STOP=1", url, *(f"--command={it}" for it in statements)).strip()
 
 
 def until(url: str, condition: str) -> None:
     """Waits in the server: a process for each look would take a third of a processor."""
     psql(url, f"DO $$ BEGIN WHILE NOT ({condition}) LOOP PERFORM pg_sleep(0.02); COMMIT; END LOOP; END $$")
-
-
-@contextlib.contextmanager
-def server(kind: str) -> Iterator[dict[str, Any]]:
-    command: list[str | Path] = [ROOT / "target/debug/millrace-test-server", kind]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
-        assert process.stdout
-        yield json.loads(process.stdout.readline())
-
-
-@contextlib.contextmanager
-def cluster(binary: Path, *flags: str) -> Iterator[tuple[str, int]]:
-    """Yields its address and its process id."""
-    with tempfile.TemporaryDirectory() as folder:
-        command: list[str | Path] = [binary, "standalone", "--listen=127.0.0.1:0", f"--data-dir={folder}", *flags]
-        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
-            try:
-                assert process.stdout
-                yield re.findall(r"http://(\S+)", process.stdout.readline())[0], process.pid
-            finally:
-                process.kill()
 
 
 def fill(url: str, rows: int) -> None:

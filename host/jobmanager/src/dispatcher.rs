@@ -19,6 +19,7 @@ pub(crate) mod jobs;
 mod leftovers;
 mod materializing;
 pub(crate) mod peeks;
+mod postgres;
 mod queries;
 pub(crate) mod quotas;
 mod replacing;

@@ -11,3 +11,4 @@ pub(crate) mod query;
 pub(crate) mod readers;
 pub(crate) mod service;
 pub(crate) mod snapshot;
+pub(crate) mod thread;

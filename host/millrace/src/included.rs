@@ -1,4 +1,4 @@
-//! The components that `build.rs` compiles from `sdk/connectors` and `sdk/sql`.
+//! The components that `build.rs` compiles from `sdk/connectors`, `sdk/postgres` and `sdk/sql`.
 
 use std::sync::LazyLock;
 
@@ -10,6 +10,7 @@ use wit_parser::Resolve;
 
 /// Empty if it was not built.
 const MODULE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/connectors.wasm"));
+const POSTGRES_MODULE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/postgres.wasm"));
 const SQL_MODULE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/sql.wasm"));
 
 const CONTRACT_WIT: &str = include_str!("../../../sdk/wit/millrace.wit");
@@ -24,13 +25,23 @@ const SQL_RUNTIME: &str = "MILLRACE_SQL_RUNTIME";
 pub(crate) fn connectors() -> Result<(Digest, Bytes), String> {
     static COMPONENT: LazyLock<Result<(Digest, Bytes), String>> = LazyLock::new(|| {
         if MODULE.is_empty() {
-            return Err("this binary was built without the connectors webhook, mqtt and nats: build Millrace where \
-                        `rustup target add wasm32-unknown-unknown` has been run, and without MILLRACE_WITHOUT_CORE"
-                .to_owned());
+            return Err(lacks("the connectors webhook, mqtt and nats"));
         }
         component(MODULE)
     });
     COMPONENT.clone()
+}
+
+/// Returns the component that answers PostgreSQL's dialect and its digest, or why there is none.
+pub(crate) fn postgres() -> Result<(Digest, Bytes), String> {
+    if POSTGRES_MODULE.is_empty() { Err(lacks("PostgreSQL's dialect")) } else { component(POSTGRES_MODULE) }
+}
+
+fn lacks(what: &str) -> String {
+    format!(
+        "this binary was built without {what}: build Millrace where `rustup target add wasm32-unknown-unknown` has been \
+         run, and without MILLRACE_WITHOUT_CORE"
+    )
 }
 
 /// Returns the SQL runtime and its digest, or why there is none.
@@ -41,9 +52,7 @@ pub(crate) fn sql() -> Result<(Digest, Bytes), String> {
             return with_files(std::fs::read(&path).map_err(unreadable)?);
         }
         if SQL_MODULE.is_empty() {
-            return Err("this binary was built without SQL: build Millrace where `rustup target add \
-                        wasm32-unknown-unknown` has been run, and without MILLRACE_WITHOUT_CORE"
-                .to_owned());
+            return Err(lacks("SQL"));
         }
         with_files(SQL_MODULE.to_vec())
     });

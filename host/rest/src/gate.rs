@@ -36,9 +36,10 @@ use crate::limits::Limits;
 use crate::open_ended::{self, is_open_ended};
 use crate::options::RestOptions;
 use crate::origin::{OF_PAGES, Pages};
+use crate::postgres::RestClient;
 use crate::state::RestState;
 use crate::uploads::Uploads;
-use crate::{openapi, page, payload, routes};
+use crate::{openapi, page, payload, routes, sql};
 
 /// Marks a request that another member has forwarded.
 const FORWARDED: HeaderName = HeaderName::from_static("x-millrace-forwarded");
@@ -110,6 +111,10 @@ impl Gate {
         Router::new().fallback(answer).with_state(self)
     }
 
+    pub(crate) fn client(&self) -> RestClient {
+        RestClient { router: self.clone().router(), limits: self.limits.clone() }
+    }
+
     /// Returns the sender that ends event streams.
     pub(crate) fn stopping(&self) -> watch::Sender<bool> {
         self.stopping.clone()
@@ -155,7 +160,7 @@ impl Gate {
             return RestError::new(StatusCode::SERVICE_UNAVAILABLE, text.to_owned()).into_response();
         }
         let router = self.routes_of(dispatcher);
-        let reads = matches!(*request.method(), Method::GET | Method::HEAD);
+        let reads = matches!(*request.method(), Method::GET | Method::HEAD) || sql::is_query(request.uri().path());
         let work = dispatcher.spawn(router.oneshot(request));
         let finished = if reads {
             tokio::select! {

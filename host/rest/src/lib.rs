@@ -47,6 +47,7 @@ mod path;
 mod payload;
 mod peek;
 mod plan;
+mod postgres;
 mod processes;
 mod prometheus;
 mod query;

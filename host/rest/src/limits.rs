@@ -42,6 +42,8 @@ pub(crate) struct Limits {
     pub(crate) failed_records: Limit,
     /// Each takes an instance of the SQL runtime.
     pub(crate) statements: Limit,
+    pub(crate) postgres_connections: Limit,
+    pub(crate) postgres_bytes: Limit,
 }
 
 impl Default for Limits {
@@ -57,7 +59,9 @@ impl Default for Limits {
             savepoint_lists: Limit::new("lists of savepoints are being made", 1, 16),
             inspections: Limit::new("requests are reading state", 2, 8),
             failed_records: Limit::new("requests are reading failed records", 4, 32),
-            statements: Limit::new("SQL statements are being planned", 4, 32),
+            statements: Limit::new("SQL statements are being planned or answered", 4, 32),
+            postgres_connections: Limit::new("clients of PostgreSQL are connected", 100, 500),
+            postgres_bytes: Limit::new("bytes of rows wait for clients of PostgreSQL", 128 * MIB, 512 * MIB),
         }
     }
 }

@@ -188,6 +188,7 @@ mod tests {
         let options = RestOptions {
             path_prefix: String::new(),
             listen: String::new(),
+            postgres_listen: None,
             authentication: true,
             has_credentials: false,
             oidc: None,

@@ -14,6 +14,8 @@ use crate::origin::Origin;
 pub struct RestOptions {
     /// The address to listen on, as `HOST:PORT`; port 0 picks a free port.
     pub listen: String,
+    /// The address for clients of PostgreSQL, if they are served.
+    pub postgres_listen: Option<String>,
     /// A path that requests may begin with, such as `/millrace`; or empty.
     pub path_prefix: String,
     /// Whether clients need a token, unless the cluster waives them: Millrace's `security.authentication.enabled`.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use millrace_jobmanager::JobManager;
 use millrace_tls::{Incoming, RestTls, Stream};
+use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpListener;
 
 use crate::gate::Gate;
@@ -18,9 +19,13 @@ const DRAIN_MAX: Duration = Duration::from_secs(5);
 /// How long a client may leave a response unread. It holds a share of the limits meanwhile.
 const UNREAD_MAX: Duration = Duration::from_secs(300);
 
+/// How long a client of PostgreSQL may be silent before its machine is asked whether it is still there.
+const KEEPALIVE: Duration = Duration::from_secs(60);
+
 /// A REST server that is already listening.
 pub struct RestServer {
     listener: TcpListener,
+    postgres: Option<TcpListener>,
     address: SocketAddr,
     tls: RestTls,
     gate: Gate,
@@ -45,17 +50,27 @@ impl axum::serve::Listener for Connections {
     }
 }
 
+async fn listen(address: &str) -> std::io::Result<TcpListener> {
+    let listener = TcpListener::bind(address).await?;
+    // Connections inherit it.
+    SockRef::from(&listener).set_tcp_user_timeout(Some(UNREAD_MAX))?;
+    Ok(listener)
+}
+
 impl RestServer {
     /// Starts listening; [`Self::run`] then serves the connections. This process handles requests while it is the
     /// leader, and otherwise forwards them to the leader.
     pub async fn bind(options: RestOptions, job_manager: &JobManager) -> std::io::Result<Self> {
-        let listener = TcpListener::bind(&options.listen).await?;
-        // Connections inherit it.
-        socket2::SockRef::from(&listener).set_tcp_user_timeout(Some(UNREAD_MAX))?;
+        let listener = listen(&options.listen).await?;
+        let mut postgres = None;
+        if let Some(address) = &options.postgres_listen {
+            let listener = postgres.insert(listen(address).await?);
+            SockRef::from(&*listener).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE))?;
+        }
         let address = listener.local_addr()?;
         let tls = options.tls.clone();
         let gate = Gate::new(job_manager.lead(), job_manager.group(), Arc::new(options), address)?;
-        Ok(Self { listener, address, tls, gate })
+        Ok(Self { listener, postgres, address, tls, gate })
     }
 
     /// Returns whether clients need a token.
@@ -89,7 +104,13 @@ impl RestServer {
         };
         let incoming = Incoming::new(self.listener, self.tls.acceptor());
         let connections = Connections { incoming, address: self.address };
+        let client = Box::new(self.gate.client());
+        let postgres = async {
+            millrace_postgres_port::serve(self.postgres?, self.tls.acceptor_for("postgresql"), client).await;
+            Some(())
+        };
         tokio::select! {
+            Some(()) = postgres => Ok(()),
             served = axum::serve(connections, self.gate.router()).with_graceful_shutdown(stop).into_future() => served,
             () = late => {
                 tracing::warn!("requests that took more than {} s were aborted at shutdown", DRAIN_MAX.as_secs());

@@ -19,6 +19,12 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
         .api_route("/sql/check", post(VIEWER, check, "Get the columns and the plan of a SQL script, or its mistake"))
         .api_route("/sql/run", post(DEVELOPER, run, "Run a SQL script"))
         .api_route("/sql/query", post(VIEWER, query, "Get the result of a SELECT on stored tables"))
+        .api_route("/sql/postgres", post(VIEWER, postgres, "Internal: answer a statement of the PostgreSQL port"))
+}
+
+/// Returns whether a post only reads, and so ends when its client goes away.
+pub(crate) fn is_query(path: &str) -> bool {
+    matches!(path.strip_prefix("/v1").unwrap_or(path), "/sql/query" | "/sql/postgres")
 }
 
 /// `POST /sql/check`.
@@ -61,4 +67,14 @@ async fn query(
     let rows = rows.into_iter().flatten().map(RawValue::from_string).chain(answer).map(|row| row.map(JsonText));
     let rows = rows.collect::<Result<_, _>>().map_err(|error| RestError::try_again(error.to_string()))?;
     Ok(Json(SqlResult { columns: description.columns, rows }))
+}
+
+/// `POST /sql/postgres`.
+async fn postgres(
+    State(state): State<RestState>,
+    Tenant(tenant): Tenant,
+    Body(JsonText(request)): Body<JsonText>,
+) -> Result<Vec<u8>, RestError> {
+    let _share = state.limits.statements.take(tenant.tenant(), 1).await?;
+    Ok(Box::pin(tenant.answer_postgres(request.get())).await?)
 }

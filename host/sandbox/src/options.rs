@@ -116,6 +116,8 @@ pub struct SandboxOptions {
     pub included_connectors: fn() -> Result<(millrace_types::Digest, bytes::Bytes), String>,
     /// Returns the component that runs SQL, and its digest.
     pub included_sql: fn() -> Result<(millrace_types::Digest, bytes::Bytes), String>,
+    /// Returns the component that answers PostgreSQL's dialect.
+    pub included_postgres: fn() -> Result<(millrace_types::Digest, bytes::Bytes), String>,
 }
 
 impl SandboxOptions {
@@ -133,6 +135,7 @@ impl SandboxOptions {
             slice: Duration::from_millis(1),
             blocked_time_max: Duration::from_secs(10),
             included_connectors: || Err("this program includes no connectors that run as guest code".to_owned()),
+            included_postgres: || Err("this program lacks PostgreSQL's dialect".to_owned()),
             included_sql: || Err("this program includes no SQL runtime".to_owned()),
         }
     }

@@ -215,6 +215,14 @@ impl Sandbox {
         (self.0.options.included_sql)()
     }
 
+    /// Returns the component that answers PostgreSQL's dialect, and its digest.
+    ///
+    /// # Errors
+    /// Why the program has none.
+    pub fn included_postgres(&self) -> Result<(Digest, Bytes), String> {
+        (self.0.options.included_postgres)()
+    }
+
     /// Returns the counts of guests' failures so far.
     pub fn faults(&self) -> GuestFaults {
         self.0.faults.current()

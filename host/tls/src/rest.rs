@@ -53,6 +53,13 @@ impl RestTls {
         Ok(Self(Some(Configurations { server: Arc::new(server), client: believes.then_some(client), member })))
     }
 
+    /// Returns an acceptor with the same certificate for another protocol than HTTP, by its name in ALPN.
+    pub fn acceptor_for(&self, protocol: &str) -> Option<Acceptor> {
+        let mut server = ServerConfig::clone(&self.0.as_ref()?.server);
+        server.alpn_protocols = vec![protocol.into()];
+        Some(Acceptor::new(Arc::new(server), ""))
+    }
+
     /// Returns whether the server speaks HTTPS.
     pub fn is_enabled(&self) -> bool {
         self.0.is_some()

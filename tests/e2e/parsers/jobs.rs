@@ -40,6 +40,11 @@ const BODIES: [&str; 3] = [
     r#"{"role": "viewer", "name": "ci", "expires-in-seconds": 1}"#,
 ];
 
+const STATEMENTS: [&str; 2] = [
+    "SELECT k, round(avg(d), 1), to_char(max(ts) + '1.5 days', 'FMDD Mon') FROM t WHERE s ~ '^a' OR k IN (1, $1) GROUP BY 1",
+    "WITH c AS (SELECT unnest(a) x FROM t) SELECT lag(x, 1) OVER (ORDER BY -x), '{1,2}'::int[], date '2026-01-31' - 9 FROM c",
+];
+
 /// Changes a byte or a digit, removes a piece, or repeats a piece: that makes texts deep and long.
 fn vary(rng: &mut StdRng, sample: &str) -> Vec<u8> {
     let mut bytes = sample.as_bytes().to_vec();
@@ -70,7 +75,8 @@ fn variations_of_manifests_graphs_options_and_bodies_never_panic() {
     let mut rng = StdRng::seed_from_u64(seed);
     let rounds = if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 20_000 } else { 200 };
     let graph = serde_json::to_string(&Manifest::parse(MANIFEST).unwrap().stream_graph().unwrap()).unwrap();
-    let targets: [(FuzzTarget, &[&str]); 4] = [
+    let targets: [(FuzzTarget, &[&str]); 5] = [
+        (fuzz_targets::postgres_statement, &STATEMENTS),
         (fuzz_targets::manifest, &[MANIFEST]),
         (fuzz_jobs::graph, &[&graph]),
         (fuzz_jobs::connector_options, &OPTIONS),

@@ -21,7 +21,17 @@ fn samples() -> Result<Vec<Vec<u8>>> {
     let mut frames = BytesMut::new();
     Frame::Batch { handle: 3, exclusive: false, batch: batch.as_bytes().clone() }.encode(&mut frames);
     let manifest = std::fs::read(repository::root().join("guest-examples/wordcount-js/millrace.toml"))?;
-    Ok(vec![batch.as_bytes().to_vec(), frames.to_vec(), std::fs::read(repository::bundle("faulty")?)?, manifest])
+    let bind = b"Bp\0s\0\0\x01\0\x01\0\x02\0\0\0\x01a\xff\xff\xff\xff\0\0".to_vec();
+    let statement =
+        b"SELECT s || 'x', a[1] % 2, ts - interval '1 day 2:03', d / $1 FROM t\0\0\x01\0\0\0\0\0\x02\0\x07".to_vec();
+    Ok(vec![
+        batch.as_bytes().to_vec(),
+        frames.to_vec(),
+        std::fs::read(repository::bundle("faulty")?)?,
+        manifest,
+        bind,
+        statement,
+    ])
 }
 
 fn damage(rng: &mut StdRng, sample: &[u8]) -> Vec<u8> {

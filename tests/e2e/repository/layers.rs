@@ -30,10 +30,10 @@ const FORBIDDEN: [&str; 10] =
 
 /// The layers, bottom up. A crate may use those of lower layers.
 const LAYERS: [&[&str]; 11] = [
-    &["types", "tls", "http", "inspect", "formats"],
+    &["types", "tls", "http", "inspect", "formats", "postgres-calls"],
     &["graph", "wire", "protocol", "rest-api", "kafka"],
     &["job-core", "resource-core", "metadata-core", "task-core"],
-    &["state", "storage", "metadata", "network", "sandbox", "connector-api"],
+    &["state", "storage", "metadata", "network", "sandbox", "connector-api", "postgres-port"],
     &["connector-net", "streams"],
     &["connector-basic", "connector-file", "connector-guest", "connector-kafka", "connector-postgres"],
     &["connector-iceberg"],

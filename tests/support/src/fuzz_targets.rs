@@ -4,6 +4,8 @@
 //! Each function panics if a parser breaks its contract: every accepted value can be encoded again.
 
 use bytes::{Bytes, BytesMut};
+use millrace_postgres_calls::{Arguments, Formats, Request, StoredTable, TableCall, read_reply};
+use millrace_postgres_port::Message;
 use millrace_storage::{BundleLimits, Manifest, read_bundle};
 use millrace_wire::{BatchBuilder, BatchView, Frame, Hello, HelloReply};
 
@@ -11,8 +13,14 @@ use millrace_wire::{BatchBuilder, BatchView, Frame, Hello, HelloReply};
 pub type FuzzTarget = fn(&[u8]);
 
 /// All targets, by name.
-pub const TARGETS: [(&str, FuzzTarget); 4] =
-    [("batch", batch), ("frame", frame), ("bundle", bundle), ("manifest", manifest)];
+pub const TARGETS: [(&str, FuzzTarget); 6] = [
+    ("batch", batch),
+    ("frame", frame),
+    ("bundle", bundle),
+    ("manifest", manifest),
+    ("postgres-message", postgres_message),
+    ("postgres-statement", postgres_statement),
+];
 
 /// Parses a batch of rows. An accepted batch must keep its rows in a round trip.
 pub fn batch(bytes: &[u8]) {
@@ -58,4 +66,41 @@ pub fn manifest(bytes: &[u8]) {
     let Ok(manifest) = Manifest::parse(bytes) else { return };
     let Ok(written) = manifest.to_toml() else { panic!("a manifest that was read cannot be written") };
     assert!(Manifest::parse(&written).is_ok_and(|again| again == manifest), "{written}");
+}
+
+/// Parses a client's message to the PostgreSQL port. An accepted one must not also be one without its last byte.
+pub fn postgres_message(bytes: &[u8]) {
+    let Some((tag, body)) = bytes.split_first() else { return };
+    let is_accepted = |body| Message::parse(Some(*tag).filter(|tag| *tag != 0), body).is_ok();
+    assert!(!(is_accepted(body) && body.split_last().is_some_and(|(_, cut)| is_accepted(cut))), "its end is unclear");
+}
+
+struct OneRow;
+
+impl millrace_postgres::Storage for OneRow {
+    fn call(&self, _: &TableCall) {}
+
+    fn rows(&self, _: u32, visit: &mut dyn FnMut(&[u8]) -> bool) {
+        visit(br#"{"k":-7,"s":"a\"b","d":"1.50","ts":"2026-03-29T01:30:00Z","a":[1,null]}"#);
+    }
+}
+
+/// Describes and runs a statement of that port. After a zero byte comes the binary value of its parameters. Both steps must
+/// give the same columns.
+pub fn postgres_statement(bytes: &[u8]) {
+    let mut parts = bytes.splitn(2, |byte| *byte == 0);
+    let text = String::from_utf8_lossy(parts.next().unwrap_or_default()).into_owned();
+    let schema = "k INT, s STRING, d DECIMAL(5, 2), ts TIMESTAMP_LTZ(3), a ARRAY<INT>".to_owned();
+    let tables = [StoredTable { name: "t".to_owned(), schema, key: vec!["k".to_owned()] }];
+    let ask = |request: &Request| read_reply(&millrace_postgres::answer(request, &tables, &OneRow));
+    let request = Request { text, ..Request::default() };
+    let Ok((described, _)) = ask(&request) else { return };
+    let values = vec![parts.next().map(Vec::from); described.parameter_types.len()];
+    let arguments =
+        Arguments { values, formats: Formats(vec![true]), result_formats: Formats(vec![bytes.len() % 2 == 1]) };
+    if let Ok((run, _)) =
+        ask(&Request { parameter_types: described.parameter_types, arguments: Some(arguments), ..request })
+    {
+        assert_eq!(run.columns, described.columns);
+    }
 }

@@ -156,6 +156,15 @@ export type components = {
             component?: boolean | null;
             record?: string | null;
         };
+        CatalogList: {
+            objects: components["schemas"]["CatalogObject"][];
+        };
+        CatalogObject: {
+            kind: components["schemas"]["ObjectKind"];
+            name: string;
+            statement: string;
+            uses: string[];
+        };
         CheckpointConfig: {
             aligned_checkpoint_timeout: number;
             changelog_periodic_materialization_interval: number;
@@ -665,6 +674,8 @@ export type components = {
             role?: "viewer" | "operator" | "developer" | "admin" | null;
             stream?: string | null;
         };
+        /** @enum {string} */
+        ObjectKind: "table" | "materialized-table" | "view" | "function";
         OperationState: {
             id: string;
         };
@@ -791,6 +802,11 @@ export type components = {
             follow?: boolean;
             from?: number | null;
             limit?: number | null;
+        };
+        ReadQuery2: {
+            follow?: boolean;
+            key?: string | null;
+            keys?: string | null;
         };
         RecordContent: {
             format: string;
@@ -997,6 +1013,7 @@ export type components = {
         };
         SqlDescription: {
             bounded: boolean;
+            "changes-catalog"?: boolean;
             columns: components["schemas"]["SqlColumn"][];
             declarations?: string | null;
             error?: components["schemas"]["SqlError"] | null;
@@ -1026,7 +1043,7 @@ export type components = {
             descending: boolean;
             "nulls-first": boolean;
         };
-        SqlOutcome: "error" | "declared" | "answer" | "query" | "insert";
+        SqlOutcome: "error" | "declared" | "catalog" | "answer" | "query" | "insert";
         SqlRequest: {
             declarations?: string | null;
             folder?: string | null;
@@ -1043,9 +1060,14 @@ export type components = {
                 [key: string]: string;
             } | null;
         };
+        SqlResult: {
+            columns: components["schemas"]["SqlColumn"][];
+            rows: components["schemas"]["JsonText"][];
+        };
         SqlStarted: {
             description: components["schemas"]["SqlDescription"];
             jobid?: string | null;
+            rows?: string[] | null;
             warnings: string[];
         };
         StatefulOperator: {
@@ -1174,6 +1196,28 @@ export type components = {
             timestamps: {
                 [key: string]: number;
             };
+        };
+        TableChange: {
+            held: boolean;
+            job: components["schemas"]["TableJob"];
+        };
+        TableInfo: {
+            change?: components["schemas"]["TableChange"] | null;
+            columns: components["schemas"]["SqlColumn"][];
+            job: components["schemas"]["TableJob"];
+            key: string[];
+            name: string;
+            suspended: boolean;
+        };
+        TableJob: {
+            checkpoint?: number | null;
+            "completed-at"?: number | null;
+            error?: string | null;
+            jobid?: string | null;
+            status?: components["schemas"]["JobStatus"] | null;
+        };
+        TableList: {
+            tables: components["schemas"]["TableInfo"][];
         };
         TaskCounts: {
             canceled: number;
@@ -1494,6 +1538,8 @@ export type BundleManifest = components['schemas']['BundleManifest'];
 export type BundleUploaded = components['schemas']['BundleUploaded'];
 export type CancelQuery = components['schemas']['CancelQuery'];
 export type CaptureQuery = components['schemas']['CaptureQuery'];
+export type CatalogList = components['schemas']['CatalogList'];
+export type CatalogObject = components['schemas']['CatalogObject'];
 export type CheckpointConfig = components['schemas']['CheckpointConfig'];
 export type CheckpointCounts = components['schemas']['CheckpointCounts'];
 export type CheckpointEntry = components['schemas']['CheckpointEntry'];
@@ -1580,6 +1626,7 @@ export type NewAddresses = components['schemas']['NewAddresses'];
 export type NewMember = components['schemas']['NewMember'];
 export type NewTenant = components['schemas']['NewTenant'];
 export type NewToken = components['schemas']['NewToken'];
+export type ObjectKind = components['schemas']['ObjectKind'];
 export type OperationState = components['schemas']['OperationState'];
 export type OperationStatus_for_CheckpointOutcome = components['schemas']['OperationStatus_for_CheckpointOutcome'];
 export type OperationStatus_for_DisposalOutcome = components['schemas']['OperationStatus_for_DisposalOutcome'];
@@ -1606,6 +1653,7 @@ export type Quantile = components['schemas']['Quantile'];
 export type QuotaList = components['schemas']['QuotaList'];
 export type QuotaUse = components['schemas']['QuotaUse'];
 export type ReadQuery = components['schemas']['ReadQuery'];
+export type ReadQuery2 = components['schemas']['ReadQuery2'];
 export type RecordContent = components['schemas']['RecordContent'];
 export type RemovedTenant = components['schemas']['RemovedTenant'];
 export type RemoveQuery = components['schemas']['RemoveQuery'];
@@ -1642,6 +1690,7 @@ export type SqlError = components['schemas']['SqlError'];
 export type SqlOrder = components['schemas']['SqlOrder'];
 export type SqlOutcome = components['schemas']['SqlOutcome'];
 export type SqlRequest = components['schemas']['SqlRequest'];
+export type SqlResult = components['schemas']['SqlResult'];
 export type SqlStarted = components['schemas']['SqlStarted'];
 export type StatefulOperator = components['schemas']['StatefulOperator'];
 export type StateQuery = components['schemas']['StateQuery'];
@@ -1660,6 +1709,10 @@ export type SubtaskDurations = components['schemas']['SubtaskDurations'];
 export type SubtasksAccumulators = components['schemas']['SubtasksAccumulators'];
 export type SubtasksSummary = components['schemas']['SubtasksSummary'];
 export type SubtaskTimes = components['schemas']['SubtaskTimes'];
+export type TableChange = components['schemas']['TableChange'];
+export type TableInfo = components['schemas']['TableInfo'];
+export type TableJob = components['schemas']['TableJob'];
+export type TableList = components['schemas']['TableList'];
 export type TaskCounts = components['schemas']['TaskCounts'];
 export type TaskManagerDetails = components['schemas']['TaskManagerDetails'];
 export type TaskManagerFigures = components['schemas']['TaskManagerFigures'];

@@ -140,6 +140,8 @@ impl TenantDispatcher {
     ) -> Result<Vec<String>, DispatcherError> {
         self.check_cluster_has_tables()?;
         self.services.records.wait_until_current().await?;
+        // A job that this change starts would hide the one before it, whose checkpoint nobody would then delete.
+        self.note_ended_jobs().await?;
         let listing = self.table_listing()?;
         let mut catalog = Catalog::clone(&listing.catalog);
         for change in changes {

@@ -82,7 +82,7 @@ impl TenantDispatcher {
     }
 
     /// Notes where the rows of a table are once its job has ended, and forgets that once a later job has rows.
-    async fn note_ended_jobs(&self) -> Result<(), DispatcherError> {
+    pub(super) async fn note_ended_jobs(&self) -> Result<(), DispatcherError> {
         let listing = self.table_listing()?;
         let mut catalog = Catalog::clone(&listing.catalog);
         for (name, table) in listing.readable() {

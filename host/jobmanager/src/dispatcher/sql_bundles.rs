@@ -29,7 +29,13 @@ pub(super) fn sql_manifest() -> Manifest {
 
 impl TenantDispatcher {
     pub(super) async fn compiled_sql(&self) -> Result<(Digest, CompiledComponent), DispatcherError> {
-        let (digest, bytes) = self.sql_runtime().await?;
+        self.compiled(self.sql_runtime().await?).await
+    }
+
+    pub(super) async fn compiled(
+        &self,
+        (digest, bytes): (Digest, Bytes),
+    ) -> Result<(Digest, CompiledComponent), DispatcherError> {
         let sandbox = self.services.bundles.sandbox();
         match sandbox.compiled(&self.tenant, &digest) {
             Some(runtime) => Ok((digest, runtime)),

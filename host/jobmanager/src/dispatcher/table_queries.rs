@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use millrace_graph::{GraphContext, GraphLimits, JobGraph};
 use millrace_rest_api::SqlDescription;
-use millrace_types::{Failure, Quota, Usage};
+use millrace_types::{Digest, Failure, Quota, SandboxLimits, Usage};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::sql_bundles::{NAME, sql_manifest};
 use crate::error::DispatcherError;
 use crate::planning::instance_quotas::InstanceQuotas;
-use crate::tables::query::{MEMORY_BYTES_MAX, Query, tables_of};
+use crate::tables::query::{Query, tables_of};
+use crate::tables::thread::{self, MEMORY_BYTES_MAX, Throttle};
 
 /// How long a query waits for others to end.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -35,33 +36,44 @@ impl TenantDispatcher {
             default_parallelism: 1,
         };
         let chained = JobGraph::build(&graph, &context).map_err(|error| DispatcherError::Invalid(error.to_string()))?;
-        let quotas = InstanceQuotas::of(&services.records.state(), &self.tenant, None);
-        let digests = BTreeMap::from([(NAME.to_owned(), digest)]);
-        let components = services.planner.component_refs(&sql_manifest(), &digests, &quotas);
-        let limits = components.into_values().next().map(|runtime| runtime.limits).unwrap_or_default();
         let names = tables_of(&graph);
         let snapshots = self.snapshots(&names).await?;
-        let place = tokio::time::timeout(WAIT_MAX, Arc::clone(&services.tables.queries).acquire_owned()).await;
-        let place = place.map_err(|_| DispatcherError::Unavailable("too many queries run: try again".to_owned()))?;
         let memory = [Quota::Memory, Quota::StateBytes].into_iter().filter_map(|quota| self.quota(quota));
         let query = Query {
             sandbox,
             runtime,
-            limits,
+            limits: self.query_limits(digest),
             memory_bytes_max: memory.fold(MEMORY_BYTES_MAX, u64::min),
-            processor_percent: self.quota(Quota::ProcessorPercent),
             args,
             description,
             graph,
             chained,
             tables: names.into_iter().zip(snapshots).collect(),
         };
+        self.run_query(async move |throttle| query.run(throttle).await).await
+    }
+
+    /// Returns the limits that an instance of a component would have in one of the tenant's jobs.
+    pub(super) fn query_limits(&self, component: Digest) -> SandboxLimits {
+        let quotas = InstanceQuotas::of(&self.services.records.state(), &self.tenant, None);
+        let digests = BTreeMap::from([(NAME.to_owned(), component)]);
+        let components = self.services.planner.component_refs(&sql_manifest(), &digests, &quotas);
+        components.into_values().next().map(|component| component.limits).unwrap_or_default()
+    }
+
+    /// Waits for a thread, and meters what the query takes of it.
+    pub(super) async fn run_query<T: Send + 'static>(
+        &self,
+        query: impl AsyncFnOnce(Throttle) -> Result<T, DispatcherError> + Send + 'static,
+    ) -> Result<T, DispatcherError> {
+        let place = tokio::time::timeout(WAIT_MAX, Arc::clone(&self.services.tables.queries).acquire_owned()).await;
+        let place = place.map_err(|_| DispatcherError::Unavailable("too many queries run: try again".to_owned()))?;
         let tenant = self.clone();
         let ended = move |used: Duration| {
             let used = Usage { processor_us: u64::try_from(used.as_micros()).unwrap_or(u64::MAX), ..Usage::default() };
             tenant.services.monitoring.meters.add_to_tenant(&tenant.tenant, used);
             drop(place);
         };
-        query.run(ended).await
+        thread::run(self.quota(Quota::ProcessorPercent), query, ended).await
     }
 }

@@ -10,7 +10,6 @@ mod result;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use millrace_graph::{JobGraph, NativeConnector, NodeKind, StreamGraph};
 use millrace_rest_api::SqlDescription;
@@ -21,19 +20,13 @@ use millrace_types::{
 };
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use serde::Deserialize;
-use tokio::sync::oneshot;
-use tokio::time::Instant;
 
 use self::host::QueryHost;
 use self::result::QueryResult;
 use super::changes::TableChanges;
 use super::snapshot::TableSnapshot;
+use super::thread::{Throttle, too_much};
 use crate::error::DispatcherError;
-
-/// How long a query may run.
-const RUNNING_MAX: Duration = Duration::from_secs(60);
-/// Maximum size of a query's state, and of the rows between its operators.
-pub(crate) const MEMORY_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 /// The options of the source `table`, which exists only here.
 #[derive(Deserialize)]
@@ -57,8 +50,6 @@ pub(crate) struct Query {
     pub runtime: CompiledComponent,
     pub limits: SandboxLimits,
     pub memory_bytes_max: u64,
-    /// The share of a processor that it may take.
-    pub processor_percent: Option<u64>,
     pub args: Vec<String>,
     pub description: SqlDescription,
     pub graph: StreamGraph,
@@ -67,38 +58,27 @@ pub(crate) struct Query {
 }
 
 impl Query {
-    /// Returns the rows in their order, as JSON arrays. The query has a thread of its own, which ends if the future is
-    /// dropped. `ended` gets the processor time that it took.
-    pub(crate) async fn run(
-        self,
-        ended: impl FnOnce(Duration) + Send + 'static,
-    ) -> Result<Vec<String>, DispatcherError> {
-        let (mut sender, receiver) = oneshot::channel();
-        let no_thread = |error| DispatcherError::Unavailable(format!("the query cannot get a thread: {error}"));
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().map_err(no_thread)?;
-        let work = move || {
-            let mut running = Running::new(&self);
-            let outcome = runtime.block_on(async {
-                tokio::select! {
-                    rows = Box::pin(running.run()) => Some(rows),
-                    () = tokio::time::sleep(RUNNING_MAX) => Some(Err(too_much(&format!("{} s", RUNNING_MAX.as_secs())))),
-                    () = sender.closed() => None,
-                }
-            });
-            let used = running.processor_time();
-            drop(running);
-            ended(used);
-            let _nobody_waits = outcome.map(|outcome| sender.send(outcome));
-        };
-        std::thread::Builder::new().name("query".to_owned()).spawn(work).map_err(no_thread)?;
-        receiver.await.map_err(|_| DispatcherError::Internal("the thread of the query was aborted".to_owned()))?
+    /// Returns the rows in their order, as JSON arrays.
+    pub(crate) async fn run(&self, throttle: Throttle) -> Result<Vec<String>, DispatcherError> {
+        Running::new(self, throttle).run().await
     }
 }
 
-fn too_much(limit: &str) -> DispatcherError {
-    DispatcherError::Invalid(format!(
-        "the query needs more than {limit}: narrow it with WHERE, or keep its result in a materialized table"
-    ))
+/// Returns how the only subtask of a query opens some operators.
+pub(crate) fn open_spec(operators: Vec<OperatorSpec>, limits: SandboxLimits) -> OpenSpec {
+    OpenSpec {
+        args: Vec::new(),
+        default_parallelism: 1,
+        graph_digest: None,
+        operators,
+        subtask: 0,
+        parallelism: 1,
+        max_parallelism: 1,
+        batch_bytes: BATCH_BYTES,
+        record_bytes_max: RECORD_BYTES_MAX,
+        state_cache_bytes: STATE_CACHE_BYTES,
+        limits,
+    }
 }
 
 fn broken(what: &str) -> DispatcherError {
@@ -107,7 +87,7 @@ fn broken(what: &str) -> DispatcherError {
 
 struct Running<'a> {
     query: &'a Query,
-    began: Instant,
+    throttle: Throttle,
     instances: Vec<OperatorInstance<QueryHost>>,
     /// The instance of each operator.
     places: BTreeMap<NodeId, usize>,
@@ -119,20 +99,16 @@ struct Running<'a> {
 }
 
 impl<'a> Running<'a> {
-    fn new(query: &'a Query) -> Self {
+    fn new(query: &'a Query, throttle: Throttle) -> Self {
         Self {
             query,
-            began: Instant::now(),
+            throttle,
             instances: Vec::new(),
             places: BTreeMap::new(),
             queues: BTreeMap::new(),
             memory_bytes: Arc::default(),
             result: QueryResult::new(query.description.limit),
         }
-    }
-
-    fn processor_time(&self) -> Duration {
-        self.instances.iter().map(OperatorInstance::cpu_time).sum()
     }
 
     async fn run(&mut self) -> Result<Vec<String>, DispatcherError> {
@@ -164,16 +140,9 @@ impl<'a> Running<'a> {
                 });
                 let spec = OpenSpec {
                     args: args.clone(),
-                    default_parallelism: 1,
                     graph_digest: Some(graph.digest()),
-                    operators: operators.collect(),
-                    subtask: 0,
-                    parallelism: 1,
                     max_parallelism: vertex.max_parallelism,
-                    batch_bytes: BATCH_BYTES,
-                    record_bytes_max: RECORD_BYTES_MAX,
-                    state_cache_bytes: STATE_CACHE_BYTES,
-                    limits: limits.clone(),
+                    ..open_spec(operators.collect(), limits.clone())
                 };
                 let host = QueryHost::new(vertex.max_parallelism, Arc::clone(&self.memory_bytes), *memory_bytes_max);
                 let mut instance = sandbox.open(runtime, spec, Box::new(host)).await.map_err(Failure::from)?;
@@ -258,10 +227,7 @@ impl<'a> Running<'a> {
         for (node, port, batch) in host.take_output() {
             self.route(node, port, &batch);
         }
-        if let Some(percent) = self.query.processor_percent {
-            let due = self.processor_time().mul_f64(100.0 / percent.max(1) as f64);
-            tokio::time::sleep_until(self.began + due).await;
-        }
+        self.throttle.pause().await;
         Ok(())
     }
 

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use bytes::Bytes;
 use millrace_metadata_core::MetadataState;
 use millrace_storage::StorageAccess;
-use millrace_types::TenantId;
+use millrace_types::{Digest, TenantId};
 use tokio::runtime::Handle;
-use tokio::sync::Semaphore;
+use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::Instant;
 
 use super::directory::Directory;
@@ -22,6 +23,8 @@ pub(crate) struct Tables {
     pub readers: Readers,
     pub snapshots: Snapshots,
     pub queries: Arc<Semaphore>,
+    /// The component that answers PostgreSQL's dialect.
+    pub postgres: OnceCell<(Digest, Bytes)>,
     turns: Mutex<BTreeMap<TenantId, Arc<tokio::sync::Mutex<Swaps>>>>,
 }
 
@@ -44,6 +47,7 @@ impl Tables {
             readers: Readers::default(),
             snapshots: Snapshots::new(storage, runtime),
             queries: Arc::new(Semaphore::new(QUERIES_MAX)),
+            postgres: OnceCell::new(),
             turns: Mutex::default(),
         }
     }

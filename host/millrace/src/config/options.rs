@@ -89,6 +89,7 @@ pub(crate) const FILE_ROOTS: &str = "file.roots";
 pub(crate) const HTTP_ORIGINS: &str = "http.allowed-origins";
 pub(crate) const KAFKA_BROKERS: &str = "kafka.allowed-brokers";
 pub(crate) const SECRETS_DIR: &str = "secrets.dir";
+pub(crate) const POSTGRES_LISTEN: &str = "postgres.listen";
 pub(crate) const REST_PREFIX: &str = "rest.path-prefix";
 pub(crate) const REST_ORIGINS: &str = "rest.allowed-origins";
 pub(crate) const BUNDLE_MAX: &str = "rest.upload.size-max";
@@ -125,6 +126,12 @@ const PROCESS_OPTIONS: &[OptionSpec] = &[
         Kind::Text,
         "",
         "allowed folders for connectors and savepoints, separated by ':'; savepoints may also use s3://bucket/prefix",
+    ),
+    option(
+        POSTGRES_LISTEN,
+        Kind::Text,
+        "",
+        "HOST:PORT at which clients of PostgreSQL read stored tables; off unless set",
     ),
     option(
         REST_PREFIX,

@@ -55,6 +55,7 @@ impl Configuration {
         }
         let mut options = SandboxOptions::new(data_dir.join("compiled"), compiler);
         options.included_connectors = crate::included::connectors;
+        options.included_postgres = crate::included::postgres;
         options.included_sql = crate::included::sql;
         options.instances_max = self.count(INSTANCES)?.max(1);
         // A builder imports the same packages as an operator does when it is opened.

@@ -8,7 +8,7 @@ use millrace_jobmanager::AdminToken;
 use millrace_rest::{AuditLog, Oidc, OidcClient, OidcOptions};
 use millrace_types::Role;
 
-use super::{Configuration, Kind, OptionSpec, option};
+use super::{Configuration, Kind, OptionSpec, POSTGRES_LISTEN, option};
 
 const AUTHENTICATION: &str = "security.authentication.enabled";
 const ADMIN_TOKEN: &str = "security.authentication.admin-token";
@@ -98,6 +98,19 @@ impl Configuration {
             Some(stated) => Ok(stated),
             None => Ok(!is_loopback(listen)?),
         }
+    }
+
+    /// Returns the address of the PostgreSQL port. Beyond loopback it needs the tokens and the certificate of the REST API.
+    pub(crate) fn postgres_listen(&self, rest: &str, has_tls: bool) -> Result<Option<String>> {
+        let Some(listen) = Some(self.text(POSTGRES_LISTEN)).filter(|listen| !listen.is_empty()) else {
+            return Ok(None);
+        };
+        let is_local = is_loopback(listen).with_context(|| format!("{POSTGRES_LISTEN} must be HOST:PORT"))?;
+        ensure!(
+            is_local || (has_tls && self.asks_for_tokens(rest)?),
+            "{POSTGRES_LISTEN} is not a loopback address, so set {AUTHENTICATION} and security.ssl.rest.enabled"
+        );
+        Ok(Some(listen.to_owned()))
     }
 
     /// Returns whether the options ask for tokens, or name any that clients may use.

@@ -222,7 +222,7 @@ impl Core {
 }
 
 pub(crate) async fn bind_rest(options: RestOptions, job_manager: &JobManager) -> Result<RestServer> {
-    let listen = options.listen.clone();
+    let listen = options.postgres_listen.iter().fold(options.listen.clone(), |rest, port| format!("{rest} or {port}"));
     let server = RestServer::bind(options, job_manager).await;
     server.with_context(|| format!("cannot listen on {listen}: is another cluster running there?"))
 }

@@ -27,7 +27,7 @@ def standalone(folder: Path, flags: list[str], secrets: dict[str, str]) -> Itera
     with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, env=variables) as process:
         try:
             assert process.stdout
-            yield re.findall(r"http://(\S+)", process.stdout.readline().decode())[0]
+            yield re.findall(r"https?://(\S+)", process.stdout.readline().decode())[0]
         finally:
             process.kill()
 

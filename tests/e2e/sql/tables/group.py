@@ -6,13 +6,9 @@ import subprocess
 from pathlib import Path
 
 from clients import BINARY
-from services import ROOT, run
+from services import ROOT, free_address, run
 
 MEMBERS = [1, 2, 3]
-
-
-def free_address() -> str:
-    return f"127.0.0.1:{run(ROOT / 'target/debug/millrace-test-server', 'port').strip()}"
 
 
 class Group(contextlib.ExitStack):
@@ -20,14 +16,16 @@ class Group(contextlib.ExitStack):
         super().__init__()
         self.folder = folder
         self.rest = [free_address() for _ in MEMBERS]
-        self.rpc = [free_address() for _ in MEMBERS]
-        peers = ",".join(f"{member}={rpc}" for member, rpc in zip(MEMBERS, self.rpc, strict=True))
+        self.rpc = [free_address(rest.split(":")[0]) for rest in self.rest]
+        peers = ",".join(f"{member}={rpc}:{rest.split(':')[1]}" for member, rpc, rest in zip(MEMBERS, self.rpc, self.rest, strict=True))
         shared = ["--peers", peers, "-D", f"high-availability.storageDir={folder}/shared"]
         self.commands = {
             f"jm-{member}": ["jobmanager", "--id", str(member), "--listen", rest, "--rpc", rpc, *shared]
             for member, rest, rpc in zip(MEMBERS, self.rest, self.rpc, strict=True)
         }
         self.commands |= {f"tm-{number}": ["taskmanager", "--jobmanager", ",".join(self.rpc), "--slots=6"] for number in (1, 2)}
+        self.postgres = free_address()
+        self.commands["jm-1"].append(f"-Dpostgres.listen={self.postgres}")
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         for name in self.commands:
             self.callback(self.kill, name)

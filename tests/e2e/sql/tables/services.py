@@ -12,6 +12,8 @@ from typing import Any, ClassVar
 
 ROOT = Path(__file__).resolve().parents[4]
 WAIT_S_MAX = 120
+IS_LONG = "MILLRACE_ACCEPTANCE" in os.environ
+SEED = int(os.environ.get("MILLRACE_SEED", "0"))
 PASSWORD = "tutorial"
 
 
@@ -27,6 +29,12 @@ def run(*command: str | Path, text: str = "") -> str:
     if done.returncode:
         raise RuntimeError(done.stdout + done.stderr)
     return done.stdout
+
+
+def free_address(host: str = "") -> str:
+    """The port is not reserved, so it comes with a loopback address that no other test has."""
+    host = host or "127." + ".".join(str(1 + byte % 254) for byte in os.urandom(3))
+    return f"{host}:{run(ROOT / 'target/debug/millrace-test-server', 'port').strip()}"
 
 
 @contextlib.contextmanager

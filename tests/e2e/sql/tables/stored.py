@@ -12,6 +12,8 @@ from typing import Any
 from services import WAIT_S_MAX
 
 FRESH = "FRESHNESS = INTERVAL '0.2' SECOND"
+ADMIN = "mrt_" + "5a" * 32
+HOSTED = ["-Dsecurity.authentication.enabled=true", f"-Dsecurity.authentication.admin-token={ADMIN}"]
 
 
 class RefusalError(Exception):
@@ -38,6 +40,10 @@ class Tenant:
     def call(self, path: str, body: Any = None, method: str | None = None) -> Any:
         with self.open(path, body, method) as response:
             return json.loads(response.read() or "{}", parse_float=str)
+
+    def add_tenant(self, name: str) -> "Tenant":
+        self.call("tenants", {"name": name})
+        return Tenant(self.address, self.call(f"tokens?tenant={name}", {"role": "developer"})["token"])
 
     def run(self, statement: str, **fields: Any) -> Any:
         return self.call("sql/run", {"declarations": "USE CATALOG millrace;", "statement": statement, **fields})

@@ -30,7 +30,8 @@ def declared(options: str, partitions: str = "") -> str:
 
 def read(sql: Sql, declaration: str) -> tuple[list[str], list[object]]:
     answer = json.loads(sql.run(declaration + "TABLE t", "--json"), parse_float=str)
-    return [column["type"] for column in answer["columns"]], *answer["rows"]
+    (row,) = answer["rows"]
+    return [column["type"] for column in answer["columns"]], row
 
 
 def test_postgres_also_gives_its_key(sql: Sql, postgres: Postgres) -> None:

@@ -10,9 +10,8 @@ from urllib.parse import quote
 import pytest
 from clients import BINARY, Kafka, Sql, standalone, table
 from services import ROOT, run, until
-from stored import FRESH, RefusalError, Tenant
+from stored import ADMIN, FRESH, HOSTED, RefusalError, Tenant
 
-ADMIN = "mrt_" + "5a" * 32
 ORDERS = table("orders", "item STRING, amount BIGINT", "connector=stream stream=orders format=json")
 SALES = "SELECT item, SUM(amount) AS total FROM orders GROUP BY item"
 TEA = {"item": "tea", "amount": 2}
@@ -20,23 +19,18 @@ TEA = {"item": "tea", "amount": 2}
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return tmp_path_factory.mktemp("hosted")
+    return Path(tmp_path_factory.mktemp("hosted"))
 
 
 @pytest.fixture(scope="module")
 def admin(folder: Path) -> Iterator[Tenant]:
-    with standalone(folder, ["-Dsecurity.authentication.enabled=true", f"-Dsecurity.authentication.admin-token={ADMIN}"], {}) as address:
+    with standalone(folder, HOSTED, {}) as address:
         yield Tenant(address, ADMIN)
-
-
-def member(admin: Tenant, tenant: str, role: str) -> Tenant:
-    return Tenant(admin.address, admin.call(f"tokens?tenant={tenant}", {"role": role})["token"])
 
 
 @pytest.fixture(scope="module")
 def acme(admin: Tenant) -> Tenant:
-    admin.call("tenants", {"name": "acme"})
-    return member(admin, "acme", "developer")
+    return admin.add_tenant("acme")
 
 
 @pytest.fixture
@@ -145,16 +139,15 @@ def test_a_slow_reader_outlasts_checkpoints_merges_and_a_drop(user: Tenant) -> N
 
 def test_tenants_roles_and_quotas_are_kept_apart(admin: Tenant, user: Tenant) -> None:
     user.run(f"CREATE MATERIALIZED TABLE sales {FRESH} AS {SALES}")
-    admin.call("tenants", {"name": "other"})
-    other = member(admin, "other", "developer")
-    viewer = member(admin, "acme", "viewer")
+    other = admin.add_tenant("other")
+    viewer = Tenant(user.address, user.call("tokens", {"role": "viewer"})["token"])
     until(lambda: viewer.query("TABLE sales"), [["tea", 2]])
     assert (other.call("tables"), other.call("catalog")) == ({"tables": []}, {"objects": []})
     by_option = table("t", "item STRING", "connector=table name=sales").replace("TABLE", "TEMPORARY TABLE") + "TABLE t"
     for caller, path, statement, method, error in [
         *((Tenant(user.address), path, None, "GET", "401") for path in ["catalog", "tables", "tables/sales"]),
         *((other, f"tables/sales{rest}", None, "GET", "404") for rest in ["", "?key=tea", "?follow=true", "/differences"]),
-        (other, "tables/sales?tenant=acme", None, "GET", "403"),
+        (other, "tables/sales?tenant=acme", None, "GET", "404"),
         (other, "tables/sales", None, "DELETE", "404"),
         (other, "sql/query", by_option, "POST", "404"),
         (viewer, "tables/sales", None, "DELETE", "403"),

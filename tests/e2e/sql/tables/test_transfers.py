@@ -5,7 +5,6 @@ first seed. The gate runs one short round; the suite `tables` runs longer ones, 
 """
 
 import contextlib
-import os
 import random
 import threading
 from collections.abc import Callable, Iterator
@@ -15,14 +14,13 @@ from pathlib import Path
 from typing import Any
 
 import duckdb
+import psycopg
 import pytest
 from clients import BINARY, table
 from group import Group
-from services import run, until
+from services import IS_LONG, SEED, run, until
 from stored import FRESH, RefusalError, Tenant
 
-IS_LONG = "MILLRACE_ACCEPTANCE" in os.environ
-SEED = int(os.environ.get("MILLRACE_SEED", "0"))
 ACCOUNTS = 300
 PAUSE_S = 0.1
 TRANSFERS = table("transfers", "payer INT, payee INT, amount BIGINT", "connector=stream stream=transfers format=json")
@@ -56,6 +54,10 @@ def outages_ignored() -> Iterator[None]:
             raise
     except (OSError, HTTPException):
         pass
+    except psycopg.OperationalError as error:
+        # Only a lost connection has no code.
+        if error.sqlstate not in (None, "57P03"):
+            raise
 
 
 class Bank:
@@ -89,6 +91,11 @@ class Bank:
     def note(self, who: str, rows: list[Any]) -> None:
         self.readings[who].append(sorted((row["account"], row["total"], row["entries"]) for row in rows))
 
+    def read(self) -> None:
+        self.note("reader", self.user.rows("balances"))
+        with psycopg.connect(f"postgresql://{self.group.postgres}", autocommit=True) as port:
+            self.readings["reader"].append(port.execute("SELECT account, total, entries FROM balances ORDER BY 1").fetchall())
+
     def follow(self) -> None:
         for rows in self.user.follow("balances"):
             self.note("follower", rows)
@@ -113,7 +120,9 @@ class Bank:
         job = f"jobs/{self.retried(lambda: self.user.table('balances'))['job']['jobid']}"
         vertices = self.retried(lambda: self.user.call(job))["vertices"]
         wanted = self.rng.choice([count for count in (1, 2, 3) if count != vertices[-1]["parallelism"]])
-        bounds = {it["id"]: {"parallelism": {"lowerBound": 1, "upperBound": min(wanted, it["maxParallelism"])}} for it in vertices}
+        bounds = {
+            it["id"]: {"parallelism": {"lowerBound": 1, "upperBound": min(wanted, it["maxParallelism"])}} for it in vertices
+        }
         self.retried(lambda: self.user.call(f"{job}/resource-requirements", bounds, "PUT"))
         until(lambda: self.retried(lambda: self.user.call(job))["vertices"][-1]["parallelism"], wanted)
 
@@ -162,8 +171,8 @@ def test_every_reading_is_a_prefix_of_the_transfers(tmp_path: Path, language: st
         amounts = random.Random(f"amounts {seed}")
         bank.retried(lambda: bank.transfer(amounts))
         group.command("cluster", "backup", tmp_path / "backup")
-        steps = [bank.kill_task_managers, bank.kill_leader, bank.rescale]
-        work = [lambda: bank.transfer(amounts), lambda: bank.note("reader", bank.user.rows("balances")), bank.follow]
+        steps: list[Callable[[], None]] = [bank.kill_task_managers, bank.kill_leader, bank.rescale]
+        work = [lambda: bank.transfer(amounts), bank.read, bank.follow]
         if language == "sql":
             bank.retried(lambda: bank.user.run(TRANSFERS.replace("TABLE", "TABLE IF NOT EXISTS")))
             bank.change_query()
@@ -173,9 +182,10 @@ def test_every_reading_is_a_prefix_of_the_transfers(tmp_path: Path, language: st
             work.append(bank.compare_tables)
         steps *= 3 if IS_LONG else 1
         bank.rng.shuffle(steps)
+        steps.append(lambda: group.restore(tmp_path / "backup"))
         running = [threads.submit(bank.keep, each) for each in work]
         try:
-            for step in [*steps, lambda: group.restore(tmp_path / "backup")]:
+            for step in steps:
                 print(step.__name__)
                 step()
                 bank.catch_up()

@@ -1,0 +1,181 @@
+//! What a connection keeps between its messages.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use bytes::Bytes;
+use millrace_postgres_calls::settings::{self, REPORTED, STATEMENT_TIMEOUT, Settings};
+use millrace_postgres_calls::{Answer, Arguments, Error, Request, read_reply};
+use millrace_tls::Stream;
+use tokio::io::{AsyncWriteExt, BufStream};
+use tokio::sync::Notify;
+
+use crate::cluster::Login;
+use crate::incoming::Fault;
+use crate::outgoing;
+use crate::transaction::{Status, Transaction};
+
+/// Maximum number of a session's prepared statements and portals, and the size of their texts and arguments.
+const OBJECTS_MAX: usize = 2_048;
+const OBJECTS_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+pub(crate) struct Prepared {
+    pub text: String,
+    pub answer: Answer,
+    pub time_zone: String,
+}
+
+/// A statement with its arguments. A cursor is one, too.
+pub(crate) struct Portal {
+    pub statement: Arc<Prepared>,
+    pub arguments: Arguments,
+    /// The rows that are left once it has run, and the time zone in which they were computed.
+    pub rows: Option<(Bytes, String)>,
+    /// Whether it outlasts its transaction.
+    pub is_held: bool,
+    /// The number of savepoints before it, until its transaction commits.
+    pub depth: Option<usize>,
+}
+
+pub(crate) struct Session {
+    pub stream: BufStream<Stream>,
+    pub login: Box<dyn Login>,
+    pub cancelled: Arc<Notify>,
+    pub state: State,
+}
+
+#[derive(Default)]
+pub(crate) struct State {
+    pub user: String,
+    pub database: String,
+    pub transaction: Transaction,
+    /// What `RESET` goes back to.
+    pub initial: Settings,
+    pub reported: Option<Settings>,
+    pub statements: BTreeMap<String, Arc<Prepared>>,
+    pub portals: BTreeMap<String, Portal>,
+}
+
+impl Prepared {
+    fn bytes(&self) -> usize {
+        let Answer { parameter_types, columns, .. } = &self.answer;
+        self.text.len() + size_of_val(&**parameter_types) + size_of_val(&**columns)
+    }
+}
+
+impl State {
+    pub fn check_room(&self) -> Result<(), Error> {
+        let statements = self.statements.iter().map(|(name, statement)| name.len() + statement.bytes());
+        let portals = self.portals.iter().map(|(name, Portal { statement, arguments, .. })| {
+            let values = arguments.values.iter().flatten().map(Vec::len).sum::<usize>();
+            let formats = arguments.formats.0.len() + arguments.result_formats.0.len();
+            name.len() + statement.bytes() + size_of_val(&*arguments.values) + values + formats
+        });
+        if statements.len() + portals.len() < OBJECTS_MAX
+            && statements.chain(portals).sum::<usize>() < OBJECTS_BYTES_MAX
+        {
+            return Ok(());
+        }
+        let limits = format!("{OBJECTS_MAX} prepared statements and cursors, with {OBJECTS_BYTES_MAX} bytes");
+        Err(Error::new("54000", format!("a session can have {limits}: close some")))
+    }
+
+    pub fn statement(&self, name: &str) -> Result<Arc<Prepared>, Error> {
+        let missing = || Error::new("26000", format!("prepared statement \"{name}\" does not exist"));
+        self.statements.get(name).cloned().ok_or_else(missing)
+    }
+
+    pub fn portal(&mut self, name: &str) -> Result<&mut Portal, Error> {
+        self.portals.get_mut(name).ok_or_else(|| Error::new("34000", format!("cursor \"{name}\" does not exist")))
+    }
+
+    pub fn add_portal(&mut self, name: String, portal: Portal) -> Result<(), Error> {
+        if self.portals.contains_key(&name) && !name.is_empty() {
+            return Err(Error::new("42P03", format!("cursor \"{name}\" already exists")));
+        }
+        if !name.is_empty() {
+            self.check_room()?;
+        }
+        self.portals.insert(name, portal);
+        Ok(())
+    }
+
+    pub fn end_transaction(&mut self, commits: bool) {
+        self.transaction.end(commits);
+        self.portals.retain(|_, portal| portal.is_held && (portal.depth.take().is_none() || commits));
+    }
+
+    pub fn time_zone(&self) -> String {
+        self.transaction.settings.effective.time_zone().to_owned()
+    }
+}
+
+fn now_us() -> i64 {
+    SystemTime::UNIX_EPOCH.elapsed().ok().and_then(|since| since.as_micros().try_into().ok()).unwrap_or_default()
+}
+
+impl Session {
+    pub async fn send(&mut self, messages: &[u8]) -> Result<(), Fault> {
+        Ok(self.stream.write_all(messages).await?)
+    }
+
+    /// Asks the cluster about the statement that begins at an offset of a text. Also returns its rows.
+    pub async fn call(
+        &mut self,
+        (text, start): (&str, usize),
+        types: &[u32],
+        arguments: Option<Arguments>,
+        prepared_in_zone: Option<String>,
+    ) -> Result<(Answer, Bytes), Error> {
+        let State { transaction, user, database, .. } = &mut self.state;
+        let request = Request {
+            text: text.get(start..).unwrap_or_default().to_owned(),
+            parameter_types: types.to_vec(),
+            arguments,
+            settings: transaction.settings.effective.clone(),
+            prepared_in_zone,
+            now_us: *transaction.began_at_us.get_or_insert_with(now_us),
+            is_aborted: transaction.status == Status::Aborted,
+            user: user.clone(),
+            database: database.clone(),
+        };
+        let timeout_ms = request.settings.get(STATEMENT_TIMEOUT).and_then(settings::span_ms).unwrap_or(0);
+        let cancelled = |why| Err(Error::new("57014", format!("canceling statement due to {why}")));
+        let reply = tokio::select! {
+            reply = self.login.call(&request) => reply,
+            () = self.cancelled.notified() => cancelled("user request"),
+            () = tokio::time::sleep(Duration::from_millis(timeout_ms)), if timeout_ms > 0 => cancelled("statement timeout"),
+        }?;
+        let in_characters = |offset: usize| Some(text.get(..start.checked_add(offset)?)?.chars().count());
+        let (answer, rows) =
+            read_reply(&reply).map_err(|error| Error { offset: error.offset.and_then(in_characters), ..error })?;
+        Ok((answer, reply.slice(rows..)))
+    }
+
+    /// Ends an implicit transaction, and tells the client that it is its turn.
+    pub async fn report_ready(&mut self) -> Result<(), Fault> {
+        let status = self.state.transaction.status;
+        if status == Status::Idle {
+            self.state.end_transaction(true);
+        }
+        let settings = self.state.transaction.settings.effective.clone();
+        let earlier = self.state.reported.replace(settings.clone());
+        for (name, _) in REPORTED.into_iter().filter(|_| earlier.as_ref() != Some(&settings)) {
+            if earlier.as_ref().is_none_or(|earlier| earlier.get(name) != settings.get(name)) {
+                self.send(&outgoing::parameter_status(name, settings.get(name).unwrap_or_default())).await?;
+            }
+        }
+        self.send(&outgoing::ready(status as u8)).await?;
+        Ok(self.stream.flush().await?)
+    }
+
+    pub async fn report_error(&mut self, error: &Error) -> Result<(), Fault> {
+        match self.state.transaction.status {
+            Status::Idle => self.state.end_transaction(false),
+            Status::Open | Status::Aborted => self.state.transaction.abort(),
+        }
+        self.send(&outgoing::error("ERROR", error)).await?;
+        Ok(self.stream.flush().await?)
+    }
+}

@@ -1,0 +1,163 @@
+//! What the three parts that speak PostgreSQL say to each other (`docs/decisions/089-postgres-port.md`).
+//!
+//! The port keeps sessions, and posts a [`Request`] to the leader for each statement. The leader hands it to a new
+//! instance in the sandbox, and serves its [`TableCall`]s. Only that instance parses SQL.
+//!
+//! Port and leader may be of neighbouring releases, so new fields need defaults.
+
+pub mod settings;
+
+use serde::{Deserialize, Serialize};
+
+use settings::Settings;
+
+/// Maximum size of a result's rows.
+pub const ROWS_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// The node of the module that answers.
+pub const OPERATOR_NODE: u32 = 1;
+/// The instance emits its calls on one port, and the parts of its reply on the other.
+pub const CALL_PORT: u32 = 0;
+pub const REPLY_PORT: u32 = 1;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Request {
+    /// Only its first statement is answered.
+    pub text: String,
+    /// Ids of types. 0 asks for one to be inferred.
+    pub parameter_types: Vec<u32>,
+    /// Without them, the statement is only described.
+    pub arguments: Option<Arguments>,
+    pub settings: Settings,
+    /// The time zone of a prepared statement's literals.
+    pub prepared_in_zone: Option<String>,
+    /// When the transaction began, in microseconds since 1970.
+    pub now_us: i64,
+    pub is_aborted: bool,
+    pub user: String,
+    pub database: String,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Arguments {
+    pub values: Vec<Option<Vec<u8>>>,
+    pub formats: Formats,
+    pub result_formats: Formats,
+}
+
+/// Whether values are binary. One flag stands for all values, and none for text.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Formats(pub Vec<bool>);
+
+impl Formats {
+    pub fn is_binary(&self, at: usize) -> bool {
+        self.0.get(at).or(self.0.first()).is_some_and(|flag| *flag)
+    }
+
+    pub fn fit(&self, count: usize) -> bool {
+        self.0.len() <= 1 || self.0.len() == count
+    }
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Answer {
+    pub command: Command,
+    /// The offset of the text's next statement.
+    pub next: Option<usize>,
+    pub parameter_types: Vec<u32>,
+    pub columns: Vec<Column>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Column {
+    pub name: String,
+    pub type_id: u32,
+    /// -1 if it varies.
+    pub bytes: i16,
+    pub modifier: i32,
+}
+
+/// What a statement asks of the session. A missing name stands for all.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Command {
+    Empty,
+    Select,
+    Show,
+    Begin,
+    Commit,
+    Rollback,
+    Savepoint(String),
+    Release(String),
+    RollbackTo(String),
+    Set {
+        name: String,
+        value: Option<String>,
+        is_local: bool,
+    },
+    Reset(Option<String>),
+    DiscardAll,
+    Deallocate(Option<String>),
+    Declare {
+        cursor: String,
+        is_held: bool,
+    },
+    Fetch {
+        cursor: String,
+        count: Option<u64>,
+    },
+    Close(Option<String>),
+    /// Has no effect here, and completes with this tag.
+    Other(String),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Error {
+    /// The SQLSTATE.
+    pub code: String,
+    pub message: String,
+    /// The offset of the mistake in the text.
+    pub offset: Option<usize>,
+}
+
+impl Error {
+    pub fn new(code: &str, message: impl Into<String>) -> Self {
+        Self { code: code.to_owned(), message: message.into(), offset: None }
+    }
+
+    pub fn aborted() -> Self {
+        Self::new("25P02", "current transaction is aborted, commands ignored until end of transaction block")
+    }
+}
+
+/// Returns the first line of a reply. The messages `DataRow` follow it.
+pub fn reply_head(outcome: &Result<Answer, Error>) -> Vec<u8> {
+    let mut line = serde_json::to_vec(outcome).unwrap_or_default();
+    line.push(b'\n');
+    line
+}
+
+/// Returns the answer of a reply, and the offset of its rows.
+pub fn read_reply(reply: &[u8]) -> Result<(Answer, usize), Error> {
+    let head = reply.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
+    let unreadable = |error| Error::new("XX000", format!("the leader's reply cannot be read: {error}"));
+    let outcome: Result<Answer, Error> = serde_json::from_slice(head).map_err(unreadable)?;
+    Ok((outcome?, head.len()))
+}
+
+/// The instance gets a list of these, and then the request, as two records.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredTable {
+    pub name: String,
+    pub schema: String,
+    pub key: Vec<String>,
+}
+
+/// Tables go by their positions in that list.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum TableCall {
+    /// Comes once, so that the tables of a job are of the same checkpoint.
+    Open(Vec<usize>),
+    /// Starts a cursor anew, on at least the rows with these keys. `scan` of the state with its number then returns
+    /// batches of rows, and at last an empty one.
+    Read { cursor: u32, table: usize, keys: Option<Vec<Vec<String>>> },
+}

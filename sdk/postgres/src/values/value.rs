@@ -1,0 +1,134 @@
+//! Values. Their types are in the plan, which only compares values of one type.
+
+use std::cmp::Ordering;
+use std::hash::{Hash, Hasher};
+use std::rc::Rc;
+
+use super::interval::Interval;
+use super::numeric::Numeric;
+
+/// Equality and order are those of `GROUP BY` and `ORDER BY`: null equals itself, and comes last.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Value {
+    Bool(bool),
+    /// Also ids, the days of a date, and the microseconds of a time or since 1970.
+    Int(i64),
+    Float(Float),
+    Numeric(Rc<Numeric>),
+    /// Also JSON.
+    Text(Rc<str>),
+    /// Also a UUID.
+    Bytes(Rc<[u8]>),
+    Interval(Rc<Interval>),
+    Array(Rc<[Self]>),
+    #[default]
+    Null,
+}
+
+/// Both zeros are equal, and NaN is above all others.
+#[derive(Debug, Clone, Copy)]
+pub struct Float(pub f64);
+
+/// Gives a type with `Ord` the traits that have to agree with it.
+macro_rules! compared_by_order {
+    ($($of:ty),+) => {$(
+        impl PartialOrd for $of {
+            fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+                Some(self.cmp(other))
+            }
+        }
+
+        impl PartialEq for $of {
+            fn eq(&self, other: &Self) -> bool {
+                self.cmp(other).is_eq()
+            }
+        }
+
+        impl Eq for $of {}
+    )+};
+}
+
+compared_by_order!(Float, Interval, Numeric);
+
+impl Ord for Float {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.0.partial_cmp(&other.0).unwrap_or_else(|| self.0.is_nan().cmp(&other.0.is_nan()))
+    }
+}
+
+impl Hash for Float {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (!self.0.is_nan()).then(|| (self.0 + 0.0).to_bits()).hash(state);
+    }
+}
+
+macro_rules! variants {
+    ($($variant:ident($inner:pat): $from:ty, $getter:ident -> $to:ty = $get:expr;)+) => {$(
+        impl From<$from> for Value {
+            fn from(value: $from) -> Self {
+                Self::$variant(value.into())
+            }
+        }
+
+        impl Value {
+            /// Panics on another variant, which the plan's types rule out.
+            pub fn $getter(&self) -> $to {
+                match self {
+                    Self::$variant($inner) => $get,
+                    _ => unreachable!("a value is not of its type"),
+                }
+            }
+        }
+    )+};
+}
+
+variants! {
+    Bool(value): bool, boolean -> bool = *value;
+    Int(value): i64, int -> i64 = *value;
+    Float(value): f64, float -> f64 = value.0;
+    Numeric(value): Numeric, numeric -> &Numeric = value;
+    Text(value): &str, text -> &str = value;
+    Bytes(value): Vec<u8>, bytes -> &[u8] = value;
+    Interval(value): Interval, interval -> Interval = **value;
+    Array(value): Vec<Value>, array -> &[Value] = value;
+}
+
+impl From<f64> for Float {
+    fn from(value: f64) -> Self {
+        Self(value)
+    }
+}
+
+impl From<String> for Value {
+    fn from(text: String) -> Self {
+        Self::Text(text.into())
+    }
+}
+
+impl From<usize> for Value {
+    fn from(count: usize) -> Self {
+        Self::Int(count as i64)
+    }
+}
+
+impl<T: Into<Self>> From<Option<T>> for Value {
+    fn from(value: Option<T>) -> Self {
+        value.map_or(Self::Null, Into::into)
+    }
+}
+
+impl<T: Into<Self>> FromIterator<T> for Value {
+    fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
+        Self::Array(items.into_iter().map(Into::into).collect())
+    }
+}
+
+impl Value {
+    pub fn is_null(&self) -> bool {
+        matches!(self, Self::Null)
+    }
+
+    pub fn non_null(&self) -> Option<&Self> {
+        Some(self).filter(|value| !value.is_null())
+    }
+}

@@ -1,0 +1,254 @@
+"""Clients get the same from the PostgreSQL port as from PostgreSQL with the same rows. MILLRACE_SEED is the first seed."""
+
+import asyncio
+import re
+import socket
+import struct
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import asyncpg
+import psycopg
+import pytest
+import random_selects
+import sqlalchemy
+import twins
+from clients import BINARY, Postgres, standalone
+from services import IS_LONG, ROOT, SEED, WAIT_S_MAX, free_address, run, until
+from stored import ADMIN, HOSTED, Tenant
+
+ZONES = ["UTC", "Europe/Berlin", "America/New_York"]
+# Drivers prepare a statement, and ask for binary values, from its sixth run on.
+RUNS = 7
+BY_VALUE = " AND ".join(f"{name} IS NOT DISTINCT FROM ${number}" for number, name in enumerate(twins.COLUMNS, 1))
+ENDLESS = "SELECT count(*) FROM many a, many b, many c"
+
+
+@dataclass
+class Port:
+    admin: Tenant
+    user: Tenant
+    address: str
+    folder: Path
+    postgres: str
+
+    def url(self, token: str = "") -> str:
+        return f"postgresql://test:{token or self.user.token}@{self.address}/twin"
+
+    def agree(self, client: Callable[[str], Any]) -> None:
+        assert client(self.url()) == client(self.postgres)
+
+
+def connect(url: str, **settings: Any) -> Any:
+    return psycopg.connect(url, autocommit=True, **settings)
+
+
+@pytest.fixture(scope="module")
+def port(tmp_path_factory: pytest.TempPathFactory, postgres: Postgres) -> Iterator[Port]:
+    folder = tmp_path_factory.mktemp("port")
+    address = free_address()
+    postgres.run("CREATE DATABASE twin TEMPLATE template0 LOCALE 'C.UTF-8'; ALTER DATABASE twin SET timezone = 'UTC'")
+    with standalone(folder, [*HOSTED, f"-Dpostgres.listen={address}", f"-Dsecurity.audit.file={folder}/audit"], {}) as rest:
+        admin = Tenant(rest, ADMIN)
+        port = Port(admin, admin.add_tenant("acme"), address, folder, f"postgresql://test@127.0.0.1:{postgres.port}/twin")
+        with connect(port.postgres) as twin:
+            twins.fill(port.user, twin)
+        yield port
+
+
+def test_chosen_queries(port: Port) -> None:
+    lines = Path(__file__).with_name("port_cases.sql").read_text().splitlines()
+    with connect(port.url()) as ours, connect(port.postgres) as theirs:
+        wrong = [
+            f"{line}\n  {what}"
+            for line in lines
+            for is_binary in (False, True)
+            if (what := twins.difference(twins.answer(ours, line, is_binary), twins.answer(theirs, line, is_binary)))
+        ]
+    assert not wrong, "\n".join(wrong)
+
+
+def test_random_queries(port: Port) -> None:
+    seeds = range(SEED, SEED + (4000 if IS_LONG else 300))
+    wrong = []
+    failed = 0
+    with connect(port.url()) as ours, connect(port.postgres) as theirs:
+        for seed in seeds:
+            for connection in (ours, theirs) if seed % 50 == 0 else ():
+                connection.execute(f"SET TIME ZONE '{ZONES[seed % len(ZONES)]}'")
+            query = random_selects.query(seed)
+            answers = [twins.answer(connection, query, seed % 3 == 0) for connection in (ours, theirs)]
+            failed += any(isinstance(answer, str) for answer in answers)
+            # Whether a row reaches an expression that overflows depends on the plan.
+            if all(answer[:5] != "22003" for answer in answers) and (what := twins.difference(*answers)):
+                wrong.append(f"seed {seed}: {query}\n  {what}")
+    assert not wrong, f"{len(wrong)} differ:\n" + "\n".join(sorted(wrong, key=len)[:10])
+    assert failed < len(seeds) / 10
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT DISTINCT ON (id) id, unnest(tags) FROM notes ORDER BY id",
+        "SELECT CASE WHEN b THEN unnest(tags) END FROM notes",
+        "WITH RECURSIVE a AS (TABLE notes), notes AS (SELECT 2) TABLE a",
+        "SELECT (SELECT * FROM (SELECT 1 AS a) t)",
+        "SELECT '.' ~ '[--/]'",
+        "SELECT 'a' ~ 'a++'",
+        "SELECT now() AT TIME ZONE 'GMT+0100'",
+        "SELECT '\\101'::\"char\"",
+        "BEGIN; DECLARE c CURSOR FOR SELECT now(); SET TIME ZONE 'Asia/Tokyo'; FETCH c",
+        pytest.param("SELECT ({0}) < ({0}) FROM notes".format(",".join("k" * 20_000)), id="wide rows"),
+    ],
+)
+def test_a_query_that_would_differ_is_refused(port: Port, query: str) -> None:
+    with connect(port.url()) as connection:
+        assert twins.answer(connection, query, False)[:5] in ("0A000", "22P02", "42803", "42P19", "54011")
+
+
+def test_psql(port: Port) -> None:
+    commands = "\\d\n\\dt\n\\di\n\\dm\n\\dv\n\\df\n\\d items\n\\d notes\n\\set FETCH_COUNT 7\nTABLE notes ORDER BY id;"
+    port.agree(lambda url: run("psql", "-X", "-vON_ERROR_STOP=1", url, text=commands))
+    assert re.search(
+        r"twin .*public .*timestamp with",
+        run("psql", "-X", "-vON_ERROR_STOP=1", port.url(), text="\\l\n\\dn\n\\d+ items"),
+        re.DOTALL,
+    )
+
+
+def test_transactions_settings_and_cursors(port: Port) -> None:
+    script = """; | SELECT 1; SET TIME ZONE 'europe/berlin'; SELECT 1 / 0 | SAVEPOINT a | BEGIN | SET LOCAL timezone = 'Asia/Tokyo'
+        | SAVEPOINT a | SET timezone TO 'Asia/Baku' | SELECT nothing | SELECT 1 | ROLLBACK TO a
+        | DECLARE c CURSOR WITH HOLD FOR SELECT id FROM notes ORDER BY 1 | DECLARE e CURSOR FOR SELECT 1 | FETCH 5 c | COMMIT
+        | FETCH ALL FROM c | FETCH e | BEGIN; SET TIME ZONE 'Asia/Baku'; SELECT 1 / 0 | COMMIT
+        | SET statement_timeout = 120000; SHOW statement_timeout | SET timezone = 'Asia/Baku' | DISCARD ALL | CLOSE c
+        | BEGIN; DECLARE c CURSOR WITH HOLD FOR SELECT 1; ROLLBACK | FETCH c | SET search_path = pg_catalog, public; SELECT current_schema
+        | BEGIN; SAVEPOINT a; DECLARE c CURSOR FOR SELECT 1; RELEASE a; SAVEPOINT b; DECLARE e CURSOR FOR SELECT 2; ROLLBACK TO b
+        | FETCH c | FETCH e"""
+    with connect(port.url()) as ours, connect(port.postgres) as theirs:
+        for step in script.split("|"):
+            assert not twins.difference(*(twins.answer(it, step, False) for it in (ours, theirs))), step
+            assert len({(it.info.transaction_status, it.info.parameter_status("TimeZone")) for it in (ours, theirs)}) == 1, step
+
+
+def test_psycopg(port: Port) -> None:
+    def client(url: str) -> Any:
+        with psycopg.connect(url, options="-c TimeZone=Europe/Berlin") as connection:
+            rows = connection.cursor("named").execute("SELECT * FROM orders ORDER BY id").fetchmany(2 * RUNS)
+            by_value = "SELECT * FROM orders WHERE " + re.sub(r"\$\d+", "%s", BY_VALUE)
+            found = [connection.execute(by_value, row, binary=row[0] % 2 == 0).fetchone() for row in rows]
+            with pytest.raises(psycopg.errors.DivisionByZero), connection.pipeline():
+                connection.cursor().executemany("SELECT 1 / %s", [[1], [0], [2]])
+            connection.rollback()
+            return found, connection.execute("SELECT id FROM orders WHERE id = ANY (%s) ORDER BY 1", [[3, 4]]).fetchall()
+
+    port.agree(client)
+
+
+def test_asyncpg(port: Port) -> None:
+    async def client(url: str) -> Any:
+        async with asyncpg.create_pool(url, min_size=1, max_size=1) as pool:
+            async with pool.acquire() as connection, connection.transaction():
+                rows = [row async for row in connection.cursor("SELECT * FROM orders ORDER BY id LIMIT $1", 12, prefetch=4)]
+                statement = await connection.prepare(f"SELECT * FROM orders WHERE {BY_VALUE}")
+                found = [statement.get_parameters(), *[await statement.fetch(*row) for row in rows]]
+                statement = await connection.prepare("SELECT timestamptz '2020-01-01', ('{1}'::int[])[$1]")
+                await connection.execute("SET TIME ZONE 'Asia/Tokyo'; DECLARE c CURSOR FOR SELECT FROM notes")
+                found += [statement.get_parameters(), await statement.fetch(1)]
+                found += [row async for query in ["FETCH 3 c", "SHOW timezone"] async for row in connection.cursor(query, prefetch=1)]
+            query = "SELECT $1, tz + $2, d * $3, ARRAY[d] FROM orders WHERE id = ANY ($4) ORDER BY id"
+            return found, await pool.fetch(query, "a", timedelta(hours=30), 3, [1, 2])
+
+    port.agree(lambda url: asyncio.run(client(url)))
+
+
+def test_sqlalchemy(port: Port) -> None:
+    def client(url: str) -> Any:
+        with sqlalchemy.create_engine(url.replace(":", "+psycopg:", 1), poolclass=sqlalchemy.NullPool).connect() as connection:
+            metadata = sqlalchemy.MetaData()
+            metadata.reflect(connection)
+            orders = metadata.tables["orders"].c
+            query = sqlalchemy.select(orders.s, sqlalchemy.func.avg(orders.v / 3)).where(
+                orders.s.icontains("A"), orders.k.in_([1, 2])
+            )
+            rows = connection.execute(query.group_by(orders.s).order_by(orders.s).limit(3)).all()
+            return rows, sorted(
+                str(sqlalchemy.schema.CreateTable(table).compile(connection)) for table in metadata.tables.values()
+            )
+
+    port.agree(client)
+
+
+@pytest.mark.skipif(not IS_LONG, reason="compiles its clients: `just acceptance tables`")
+@pytest.mark.parametrize("driver", ["pgx", "pgjdbc"])
+def test_other_drivers(port: Port, driver: str) -> None:
+    port.agree(lambda url: run(ROOT / "tests/oracles/postgres/run", driver, url))
+
+
+def test_a_query_is_cancelled_and_frees_its_thread(port: Port) -> None:
+    with connect(port.url()) as connection, ThreadPoolExecutor() as threads:
+        running = threads.submit(connection.execute, ENDLESS)
+        until(lambda: connection.cancel_safe() or running.done())
+        assert isinstance(running.exception(), psycopg.errors.QueryCanceled)
+        # More than the cluster runs at a time.
+        for _ in range(10):
+            assert twins.answer(connection, f"SET statement_timeout = 100; {ENDLESS}", False)[:5] == "57014"
+        assert connection.execute("SELECT 1").fetchone() == (1,)
+
+
+def test_tokens_tenants_and_limits(port: Port) -> None:
+    with pytest.raises(psycopg.OperationalError, match="token"):
+        connect(port.url("wrong"))
+    with connect(port.url(port.admin.add_tenant("other").token), user="acme", dbname="acme") as other:
+        assert twins.answer(other, "TABLE orders", False)[:5] == "42P01"
+        assert other.execute("SELECT count(*) FROM pg_class").fetchone() == (0,)
+    token = port.user.call("tokens", {"role": "viewer"})
+    with connect(port.url(token["token"])) as viewer:
+        for query, code in [
+            ("DROP TABLE orders", "25006"),
+            ("BEGIN ISOLATION LEVEL REPEATABLE READ", "0A000"),
+            ("SET DateStyle = German", "0A000"),
+            ("SELECT sqrt(d) FROM orders", "42883"),
+            ("SELECT " + "(" * 5000, "54001"),
+            ("SELECT repeat('x', 1000000) FROM orders", "54000"),
+            ("SELECT repeat('x', 1000000) || id FROM many ORDER BY 1", "54000"),
+        ]:
+            assert twins.answer(viewer, query, False)[:5] == code, query
+        assert viewer.execute("SELECT count(*) FROM notes").fetchone() == (12,)
+        port.user.call(f"tokens/{token['id']}", method="DELETE")
+        with pytest.raises(psycopg.OperationalError, match="token"):
+            viewer.execute("SELECT 1")
+    assert any(token["id"] in line and "/sql/postgres" in line for line in (port.folder / "audit").read_text().splitlines())
+    host, number = port.address.split(":")
+    with socket.create_connection((host, int(number)), WAIT_S_MAX) as raw:
+        raw.sendall(struct.pack(">I", 2**31))
+        assert b"the limit is" in raw.recv(1000)
+
+
+def test_the_port_has_the_certificate_of_rest_and_needs_it_beyond_loopback(tmp_path: Path) -> None:
+    address = free_address()
+    with pytest.raises(RuntimeError, match="not a loopback address"):
+        run(BINARY, "standalone", "--listen=127.0.0.1:0", f"--data-dir={tmp_path}/open", "-Dpostgres.listen=0.0.0.0:0")
+    pem = tmp_path / "own.pem"
+    subject = ["-subj", "/CN=test", "-addext", f"subjectAltName=IP:{address.split(':')[0]}"]
+    pem.write_text(run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "-", *subject))
+    flags = [f"-Dpostgres.listen={address}", "-Dsecurity.ssl.rest.enabled=true", f"-Dsecurity.ssl.rest.keystore={pem}"]
+    with (
+        standalone(tmp_path, [*HOSTED, *flags], {}),
+        connect(f"postgresql://a:{ADMIN}@{address}", sslmode="verify-full", sslrootcert=pem) as it,
+    ):
+        assert it.pgconn.ssl_in_use
+        assert it.execute("SELECT 1").fetchone() == (1,)
+
+
+def test_the_readme_from_curl_to_psql(tmp_path: Path) -> None:
+    address = free_address()
+    (block,) = (block for block in re.findall(r"```sh\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL) if "psql" in block)
+    start, *middle, read = block.replace("127.0.0.1:5433", address).splitlines()
+    with standalone(tmp_path, start.split()[2:-1], {}) as rest:
+        run("bash", "-ec", "\n".join(middle).replace("localhost:8081", rest).replace("millrace sql", f"'{BINARY}' sql -m {rest}"))
+        until(lambda: run("bash", "-ec", read).strip(), read.split("# ")[1])
