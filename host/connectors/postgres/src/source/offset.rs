@@ -44,6 +44,8 @@ enum Stored<O> {
     V2(O, Vec<Option<Storage>>),
     /// Also with the shape of each table, and the stale copies.
     V3(O, Vec<(Option<Storage>, Option<Shape>)>, Vec<TableName>),
+    /// Also with the ids of each shape.
+    V4(O, Vec<(Option<Storage>, Option<Shape>)>, Vec<TableName>, Vec<Option<Ids>>),
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -102,6 +104,20 @@ pub struct Shape {
     pub columns: i32,
     pub names: i32,
     pub labels: i32,
+    /// `None` in an older offset.
+    #[serde(skip)]
+    pub ids: Option<Ids>,
+}
+
+/// These show a change that was taken back between two looks. Each is 0 if the table has no such thing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ids {
+    pub file: u32,
+    /// The constraint of its primary key, and the file of that index.
+    pub key: u32,
+    pub key_file: u32,
+    /// Stands for the transactions that have written the labels of its enums.
+    pub labelled_by: i64,
 }
 
 /// How a table was stored when it last was known to have no gap.
@@ -237,6 +253,12 @@ impl Offset {
             Stored::V1(offset) => (offset, Vec::new()),
             Stored::V2(offset, storages) => (offset, storages.into_iter().map(|storage| (storage, None)).collect()),
             Stored::V3(offset, looks, stale) => (Self { stale, ..offset }, looks),
+            Stored::V4(offset, mut looks, stale, ids) => {
+                for ((_, shape), ids) in looks.iter_mut().zip(ids) {
+                    *shape = shape.map(|shape| Shape { ids, ..shape });
+                }
+                (Self { stale, ..offset }, looks)
+            }
         };
         offset.tables.iter_mut().zip(looks).for_each(|(table, look)| (table.storage, table.shape) = look);
         let mut ranges = offset.tables.iter().flat_map(|table| &table.ranges);
@@ -245,7 +267,8 @@ impl Offset {
 
     pub fn encode(&self) -> Result<Vec<u8>, ConnectorError> {
         let looks = self.tables.iter().map(|table| (table.storage.clone(), table.shape)).collect();
-        postcard::to_stdvec(&Stored::V3(self, looks, self.stale.clone())).map_err(|_| UNREADABLE)
+        let ids = self.tables.iter().map(|table| table.shape?.ids).collect();
+        postcard::to_stdvec(&Stored::V4(self, looks, self.stale.clone(), ids)).map_err(|_| UNREADABLE)
     }
 
     /// Notes that a truncate has to precede the next snapshot of a table with this name. If it is forgotten, the sink

@@ -1,6 +1,6 @@
 //! Finds the changes of a table's columns that give its rows other values, although the server leaves its files as they are.
 
-use super::offset::{Offset, Shape};
+use super::offset::{Ids, Offset, Shape};
 use super::options::Options;
 use super::source_table::SourceTable;
 use crate::client::Connection;
@@ -22,7 +22,8 @@ const SHAPES: &str = "\
         LEFT JOIN composites USING (root, attnum)), \
     types AS (SELECT root, oid, bool_or(attnum <= last) AS is_old FROM parts JOIN known USING (root) GROUP BY 1, 2), \
     labels AS (SELECT root, max(e.oid) AS last, hashtext(string_agg(e.oid || enumlabel, ' ' ORDER BY e.oid)) AS whole, \
-        hashtext(string_agg(e.oid || enumlabel, ' ' ORDER BY e.oid) FILTER (WHERE e.oid <= label AND is_old)) AS old \
+        hashtext(string_agg(e.oid || enumlabel, ' ' ORDER BY e.oid) FILTER (WHERE e.oid <= label AND is_old)) AS old, \
+        sum(e.xmin::text::int8) AS writers, sum(e.xmin::text::int8) FILTER (WHERE e.oid <= label AND is_old) AS old_writers \
         FROM types JOIN known USING (root) JOIN pg_enum e ON enumtypid = types.oid GROUP BY root), \
     shapes AS (SELECT root, hashtext(string_agg(text, ',' ORDER BY attnum)) AS whole, \
         hashtext(string_agg(text, ',' ORDER BY attnum) FILTER (WHERE NOT is_new)) AS old, \
@@ -30,8 +31,13 @@ const SHAPES: &str = "\
         bool_or(is_new AND is_filled) AS is_filled FROM columns GROUP BY root) \
     SELECT CASE WHEN s.root IS NOT NULL THEN relnatts END, s.whole, s.names, coalesce(l.last, 0), coalesce(l.whole, 0), coalesce(s.old, 0), coalesce(l.old, 0), s.added, \
         s.is_filled OR s.added IS NOT NULL AND relkind = 'p', \
-        EXISTS (SELECT FROM pg_attribute WHERE attrelid = known.root AND attisdropped AND attnum > known.last) \
-    FROM known LEFT JOIN shapes s USING (root) LEFT JOIN labels l USING (root) LEFT JOIN pg_class c ON c.oid = known.root ORDER BY position";
+        EXISTS (SELECT FROM pg_attribute WHERE attrelid = known.root AND attisdropped AND attnum > known.last), \
+        relfilenode, coalesce(k.oid, 0), coalesce((SELECT relfilenode FROM pg_class WHERE oid = conindid), 0), \
+        coalesce(l.writers, 0), coalesce(l.old_writers, 0), relreplident = 'f' \
+    FROM known LEFT JOIN shapes s USING (root) LEFT JOIN labels l USING (root) LEFT JOIN pg_class c ON c.oid = known.root \
+    LEFT JOIN pg_constraint k ON conrelid = known.root AND contype = 'p' ORDER BY position";
+
+const NEW_KEY: &str = "its primary key was dropped and added again";
 
 /// How the columns of a table have changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,7 +46,7 @@ pub enum Reshaped {
     Extended(Vec<String>),
     /// The same statement on the copy keeps that right.
     Altered(&'static str),
-    /// Later events have other values under the same name.
+    /// Only a new snapshot makes the copy right.
     Revalued(String),
 }
 
@@ -61,17 +67,25 @@ pub async fn find(
     let rows = connection.query(SHAPES, &[&oids, &columns, &labels]).await?;
     let found = rows.iter().zip(tables).zip(&offset.tables).map(|((row, table), progress)| {
         let Some(last_column) = row.optional(0)? else { return Ok(None) };
+        let ids = Ids { file: row.get(10)?, key: row.get(11)?, key_file: row.get(12)?, labelled_by: row.get(13)? };
         let now = Shape {
             last_column,
             columns: row.get(1)?,
             names: row.get(2)?,
             last_label: row.get(3)?,
             labels: row.get(4)?,
+            ids: Some(ids),
         };
         let Some(before) = progress.shape else { return Ok(Some((now, None))) };
         let added: Vec<String> =
             row.optional::<String>(7)?.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
         let is_altered = before.columns != row.get::<i32>(5)?;
+        let labelled_by = row.get(14)?;
+        let earlier = before.ids.unwrap_or(Ids { labelled_by, ..ids });
+        // `REINDEX` keeps the constraint, and a longer `varchar` the file.
+        let has_new_key = earlier.key != ids.key && (earlier.key_file != ids.key_file || ids.key_file == 0);
+        // The server forgets the value of an added column when it writes that into the rows of a new file.
+        let may_be_filled = row.is(8) || !added.is_empty() && earlier.file != ids.file;
         let declared = options.row_type_of(&table.table.name);
         let is_replaced = |name: &&String| {
             let was_there =
@@ -84,11 +98,14 @@ pub async fn find(
             None if is_altered => Some(Reshaped::Altered(
                 "a column was dropped, renamed or converted, or its key or a composite type was changed",
             )),
-            None if before.labels != row.get::<i32>(6)? => {
+            None if before.labels != row.get::<i32>(6)? || earlier.labelled_by != labelled_by => {
                 Some(Reshaped::Revalued("a value of an enum was renamed".to_owned()))
             }
+            // With whole old rows the server takes updates without a key, so rows may have shared one meanwhile.
+            None if has_new_key && row.is(15) => Some(Reshaped::Revalued(NEW_KEY.to_owned())),
+            None if has_new_key => Some(Reshaped::Altered(NEW_KEY)),
             None if row.is(9) => Some(Reshaped::Altered("a column was added and dropped")),
-            None if row.is(8) => Some(Reshaped::Altered("a column was added, and may have a value in all rows")),
+            None if may_be_filled => Some(Reshaped::Altered("a column was added, and may have a value in all rows")),
             None => (!added.is_empty()).then_some(Reshaped::Extended(added)),
         };
         Ok(Some((now, change)))

@@ -101,6 +101,18 @@ const CASES: &[(&str, &[&str], bool)] = &[
     (PARTED, &["ALTER TABLE @ DROP v, ADD v int DEFAULT 3"], true),
     (PLAIN, &["ALTER TABLE @ ADD t text DEFAULT 'a'; ALTER TABLE @ ALTER t DROP DEFAULT"], true),
     (LABELLED, &["ALTER TYPE @_label RENAME VALUE 'a' TO 'b'"], true),
+    (PLAIN, &["ALTER TABLE @ ADD t text DEFAULT 'a'; ALTER TABLE @ ALTER t DROP DEFAULT; VACUUM FULL @"], true),
+    (LABELLED, &["ALTER TYPE @_label RENAME VALUE 'a' TO 'b'; ALTER TYPE @_label RENAME VALUE 'b' TO 'a'"], true),
+    (
+        PLAIN,
+        &[
+            "BEGIN; ALTER TABLE @ REPLICA IDENTITY FULL, DROP CONSTRAINT @_pkey; INSERT INTO @ VALUES (1, -1)",
+            "DELETE FROM @ WHERE v = -1; ALTER TABLE @ ADD PRIMARY KEY (k); COMMIT",
+        ],
+        true,
+    ),
+    (PLAIN, &["REINDEX TABLE @"], false),
+    (PLAIN, &["ALTER TABLE @ ALTER k TYPE int"], false),
     (COMPOSED, &["ALTER TYPE @_label RENAME VALUE 'a' TO 'b'"], true),
     (COMPOSED, &["ALTER TYPE @_pair DROP ATTRIBUTE n"], true),
     (COMPOSED, &["ALTER TYPE @_pair RENAME ATTRIBUTE n TO m"], false),
