@@ -66,7 +66,9 @@ impl State {
         let current = self.time_zone();
         match &mut self.portal(name)?.rows {
             Some((rows, zone)) if *zone == current => Ok(take_rows(rows, count_max)),
-            Some((_, zone)) => Err(Error::new("0A000", format!("the cursor was opened in the time zone {zone}: set that again"))),
+            Some((_, zone)) => {
+                Err(Error::new("0A000", format!("the cursor was opened in the time zone {zone}: set that again")))
+            }
             None => Err(Error::new("0A000", "FETCH needs a DECLARE")),
         }
     }

@@ -171,7 +171,7 @@ impl Session {
             if self.state.transaction.settings.lasting.get(&name) != Some(&value) {
                 let name = name.replace('"', "\"\"");
                 let text = format!("SET \"{name}\" = '{}'", value.replace('\'', "''"));
-                let (answer, mut rows) = self.call((&text, 0), &[], Some(Arguments::default())).await?;
+                let (answer, mut rows) = self.call((&text, 0), &[], Some(Arguments::default()), None).await?;
                 self.state.apply(answer, &mut rows)?;
             }
         }

@@ -65,7 +65,7 @@ pub struct TableJob {
     pub checkpoint: Option<u64>,
     /// When that was complete, in milliseconds since 1970.
     pub completed_at: Option<u64>,
-    /// Why the job has failed, or could not be started.
+    /// Why the job waits, has failed since that checkpoint, or could not be started.
     pub error: Option<String>,
 }
 

@@ -10,7 +10,7 @@ use aide::axum::ApiRouter;
 use aide::generate::GenContext;
 use aide::openapi::{Operation, Response as Described};
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{RawQuery, State};
 use axum::http::{HeaderName, HeaderValue};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -113,7 +113,12 @@ async fn read(
     Tenant(tenant): Tenant,
     Path(name): Path<String>,
     Query(query): Query<ReadQuery>,
+    RawQuery(raw): RawQuery,
 ) -> Result<Rows, RestError> {
+    // They would be joined to one key with a comma.
+    if raw.unwrap_or_default().split('&').filter(|part| part.starts_with("key=")).count() > 1 {
+        return Err(RestError::bad_request("to look up several keys, write keys=[[\"a\"],[\"b\"]]".to_owned()));
+    }
     let share = state.limits.table_readers.take(tenant.tenant(), 1).await?;
     let snapshot = tenant.snapshot(&name).await?;
     let keys = query.entry_keys(&snapshot)?;

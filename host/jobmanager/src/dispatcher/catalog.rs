@@ -151,7 +151,7 @@ impl TenantDispatcher {
                         (kind == ObjectKind::Function).then(|| self.bundle_of_functions(request)).transpose()?;
                     catalog.objects.insert(entry.name.clone(), Object { kind, entry, bundle, materialized: None });
                 }
-                CatalogChange::Materialize { entry, script, mut options, held } => {
+                CatalogChange::Materialize { entry, script, settings, mut options, held } => {
                     // A bundle of the request is for the session's functions, which a lasting statement cannot name.
                     let used = used_entries(&listing, &catalog, &entry.uses, &SqlRequest::default())?;
                     let columns =
@@ -160,7 +160,13 @@ impl TenantDispatcher {
                     options.extend(given.map(|(key, value)| (key.clone(), value.clone())).collect::<Vec<_>>());
                     let version = TableVersion {
                         table: format!("{}.{:08x}", entry.name, rand::random::<u32>()),
-                        query: TableQuery { script, entries: used.entries, functions: used.functions, columns },
+                        query: TableQuery {
+                            script,
+                            settings,
+                            entries: used.entries,
+                            functions: used.functions,
+                            columns,
+                        },
                         options,
                         parallelism: request.parallelism,
                         is_due: true,
@@ -173,6 +179,11 @@ impl TenantDispatcher {
                 CatalogChange::Suspend(name) => set_suspended(materialized(&mut catalog, &name)?, true),
                 CatalogChange::Resume(name) => set_suspended(materialized(&mut catalog, &name)?, false),
                 CatalogChange::Swap(name) => match materialized(&mut catalog, &name)? {
+                    Materialized { next: Some(next), .. } if let Some(why) = self.failure_of(&listing, &next.table) => {
+                        return Err(DispatcherError::Conflict(format!(
+                            "the changed query of \"{name}\" has failed: {why}"
+                        )));
+                    }
                     Materialized { next: Some(_), is_held, .. } => *is_held = false,
                     _ => return Err(DispatcherError::Conflict(format!("the table \"{name}\" has no changed query"))),
                 },
@@ -190,10 +201,11 @@ impl TenantDispatcher {
         catalog: &mut Catalog,
         listing: &Listing,
         mut entry: Entry,
-        version: TableVersion,
+        mut version: TableVersion,
         is_held: bool,
     ) -> Result<(), DispatcherError> {
         let now = clock::now();
+        catalog.materialized(&entry.name).inspect(|table| version.inherit(&table.current));
         let plan = self.plan_version(&version).await?;
         let Some(mut table) = catalog.objects.remove(&entry.name).and_then(|object| object.materialized) else {
             let table = Materialized { current: version, next: None, is_held, is_suspended: false };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use millrace_job_core::declared::{TIMEOUT_MS, Version};
+use millrace_job_core::declared::{Stage, TIMEOUT_MS, Version};
 use millrace_metadata_core::{CatalogRecord, TenantChange};
 use millrace_rest_api::SqlRequest;
 use millrace_types::{BundleId, ProtocolVersion};
@@ -100,7 +100,7 @@ impl TenantDispatcher {
 
     async fn job_version(&self, version: &TableVersion) -> Result<Version, DispatcherError> {
         let request = SqlRequest {
-            statement: version.query.script.clone(),
+            statement: version.query.settings.values().chain([&version.query.script]).cloned().collect(),
             variables: Some(BTreeMap::from([(TABLE_VARIABLE.to_owned(), version.table.clone())])),
             ..SqlRequest::default()
         };
@@ -144,7 +144,13 @@ impl TenantDispatcher {
                     continue;
                 }
                 let (_, declaration) = self.read_declaration(&declared).await?;
-                if declaration.change.is_some() {
+                if let Some(change) = &declaration.change {
+                    // The slots may never come, and the correction must not wait for them.
+                    if let (true, Stage::Trying(trial)) = (version.is_due, &change.stage)
+                        && self.job(trial.job).is_ok_and(|job| job.view.waiting.is_some())
+                    {
+                        self.ask_to_abandon(trial.job, "its table was changed while it waited for slots").await;
+                    }
                     continue;
                 }
                 if !version.is_due {

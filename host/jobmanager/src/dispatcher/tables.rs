@@ -7,7 +7,7 @@ use millrace_connector_api::table::Table;
 use millrace_graph::{StreamGraph, StreamNode};
 use millrace_job_core::CompletedCheckpoint;
 use millrace_rest_api::{SqlColumn, TableChange, TableInfo, TableJob};
-use millrace_types::{ProtocolVersion, suggestion};
+use millrace_types::{FailureKind, ProtocolVersion, suggestion};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
@@ -42,19 +42,6 @@ pub(super) fn no_such_table(listing: &Listing, name: &str) -> DispatcherError {
     DispatcherError::NotFound(format!("the cluster stores no table \"{name:.80}\"; {hint}"))
 }
 
-fn table_job(listing: &Listing, table: &str, version: Option<&TableVersion>) -> TableJob {
-    let job = listing.tables.get(table).and_then(|listed| listed.job.as_ref());
-    let pointer = listing.checkpoint(table).map(|checkpoint| &checkpoint.pointer);
-    let failure = job.filter(|job| job.status.is_terminal()).and_then(|job| job.failure.as_ref());
-    TableJob {
-        jobid: job.map(|job| job.submission.id.to_string()),
-        status: job.map(|job| job.status),
-        checkpoint: pointer.map(|pointer| pointer.id.0),
-        completed_at: pointer.map(|pointer| pointer.completed_at.0),
-        error: version.and_then(|version| version.error.clone()).or(failure.map(ToString::to_string)),
-    }
-}
-
 fn table_info(name: &str, columns: &Columns, job: TableJob) -> TableInfo {
     let table = columns.schema.parse().and_then(|row_type| Table::new(name, row_type, &[]));
     let fields = table.iter().flat_map(|table| table.row_type.fields());
@@ -73,12 +60,42 @@ impl TenantDispatcher {
         self.services.tables.directory.list(&self.services.records.state(), &self.tenant)
     }
 
+    /// Returns why the job of a table was refused, or has failed for good.
+    pub(super) fn failure_of(&self, listing: &Listing, table: &str) -> Option<String> {
+        listing.catalog.version(table).and_then(|version| version.error.clone()).or_else(|| {
+            let job = listing.tables.get(table)?.job.as_ref().filter(|job| job.status.is_terminal())?;
+            let last = job.failure.as_ref()?;
+            // The leader ends a job that keeps failing, and that failure hides the cause.
+            let history = self.job_of(job).view.exceptions;
+            let mut failures = history.entries.iter().map(|entry| &entry.failure);
+            Some(failures.find(|it| it.kind != FailureKind::Checkpoint).unwrap_or(last).to_string())
+        })
+    }
+
+    fn table_job(&self, listing: &Listing, table: &str) -> TableJob {
+        let job = listing.tables.get(table).and_then(|listed| listed.job.as_ref());
+        let pointer = listing.checkpoint(table).map(|checkpoint| &checkpoint.pointer);
+        let completed_at = pointer.map(|pointer| pointer.completed_at);
+        let live = job.filter(|job| !job.status.is_terminal()).map(|job| self.job_of(job).view);
+        let trouble = live.as_ref().and_then(|view| {
+            let recent = view.exceptions.entries.first().filter(|entry| Some(entry.at) > completed_at);
+            view.waiting.as_ref().map(|it| format!("its job {it}")).or(recent.map(|entry| entry.failure.to_string()))
+        });
+        TableJob {
+            jobid: job.map(|job| job.submission.id.to_string()),
+            status: live.map(|view| view.status).or(job.map(|job| job.status)),
+            checkpoint: pointer.map(|pointer| pointer.id.0),
+            completed_at: completed_at.map(|at| at.0),
+            error: self.failure_of(listing, table).or(trouble),
+        }
+    }
+
     /// Returns the stored tables, by name.
     pub fn tables(&self) -> Result<Vec<TableInfo>, DispatcherError> {
         let listing = &self.table_listing()?;
-        let of_jobs = listing.of_jobs().map(|(name, it)| table_info(name, &it.columns, table_job(listing, name, None)));
+        let of_jobs = listing.of_jobs().map(|(name, it)| table_info(name, &it.columns, self.table_job(listing, name)));
         let mut tables: Vec<_> = of_jobs.collect();
-        let job = |version: &TableVersion| table_job(listing, &version.table, Some(version));
+        let job = |version: &TableVersion| self.table_job(listing, &version.table);
         for Object { entry, materialized, .. } in listing.catalog.objects.values() {
             tables.extend(materialized.as_ref().map(|table| TableInfo {
                 suspended: table.is_suspended,
@@ -176,9 +193,13 @@ impl TenantDispatcher {
                 pinned.push(pins.pin(&self.tenant, table, newest));
                 continue;
             }
-            let TableJob { error, status, .. } = table_job(listing, table, version);
+            let status = self.table_job(listing, table).status;
             let ended = status.filter(|status| status.is_terminal()).map(|status| format!("it is {status}"));
-            return match error.or(ended).filter(|_| version.is_none_or(|version| !version.is_due)) {
+            return match self
+                .failure_of(listing, table)
+                .or(ended)
+                .filter(|_| version.is_none_or(|version| !version.is_due))
+            {
                 Some(why) => Err(DispatcherError::Conflict(format!(
                     "the table \"{name}\" has no rows, since its job has completed no checkpoint: {why}"
                 ))),
@@ -231,14 +252,14 @@ impl TenantDispatcher {
             let catalog = self.services.tables.directory.catalog(&state, &self.tenant)?;
             let is_declared = options.get(DECLARATION) == Some(&DeclaredName::of_table(name).to_string());
             let is_full = state.tenant(&self.tenant).is_some_and(|it| it.catalog.json.len() > CATALOG_FULL_BYTES);
-            let refusal = if !is_checkpointed {
+            let refusal = if catalog.materialized(name).is_some() {
+                "it is a materialized table; choose another name"
+            } else if !is_checkpointed {
                 "readers see what a checkpoint has, so set execution.checkpointing.interval, such as to 1s"
             } else if names[..at].contains(name) {
                 "the job has two sinks for it; join their streams with a union"
             } else if is_version(name) && !(is_declared && catalog.version(name).is_some()) {
                 "only the versions of materialized tables have a dot in their names"
-            } else if catalog.materialized(name).is_some() {
-                "it is a materialized table; choose another name"
             } else if is_full && !is_version(name) && !self.table_listing()?.tables.contains_key(name) {
                 "the catalog is full; drop some tables"
             } else {

@@ -20,6 +20,7 @@ use crate::job_master::checkpoints::delete_all;
 use crate::options::JobManagerOptions;
 use crate::planning::bundle_store::BundleStore;
 use crate::records::Records;
+use crate::tables::directory::fills_tables;
 pub(crate) use resuming::Resumer;
 use resuming::{KnownManifests, RESUMED_AT_ONCE, resume};
 use unready::UnreadyJob;
@@ -46,9 +47,9 @@ pub(crate) fn clean_up(options: Arc<JobManagerOptions>, records: Records, bundle
 async fn delete_leftovers(options: &JobManagerOptions, records: &Records) {
     let state = records.state();
     for tenant in state.tenants() {
-        for record in
-            state.jobs(tenant).filter(|record| record.status == JobStatus::Finished && !record.checkpoints.is_empty())
-        {
+        let finished = state.jobs(tenant).filter(|it| it.status == JobStatus::Finished && !it.checkpoints.is_empty());
+        // The last checkpoint of a job with tables has their rows.
+        for record in finished.filter(|record| !fills_tables(record)) {
             let Ok(settings) = RunSettings::parse(&record.submission.settings) else { continue };
             let job = record.submission.id;
             if let Ok(folder) = start::checkpoint_folder(options, &settings, (tenant, job)).await {

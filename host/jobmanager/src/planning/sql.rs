@@ -65,6 +65,7 @@ pub(crate) enum CatalogChange {
     Materialize {
         entry: Entry,
         script: String,
+        settings: BTreeMap<String, String>,
         options: BTreeMap<String, String>,
         held: bool,
     },

@@ -83,6 +83,9 @@ pub(crate) struct TableVersion {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TableQuery {
     pub script: String,
+    /// The statements `SET` before it, by their keys.
+    #[serde(default)]
+    pub settings: BTreeMap<String, String>,
     /// The entries that it uses, as they were when it was defined.
     pub entries: Vec<Entry>,
     pub functions: Option<String>,
@@ -117,6 +120,17 @@ pub(crate) fn is_version(table: &str) -> bool {
 impl Object {
     pub fn materialized(entry: Entry, table: Materialized) -> Self {
         Self { kind: ObjectKind::MaterializedTable, entry, bundle: None, materialized: Some(table) }
+    }
+}
+
+impl TableVersion {
+    /// Takes over what it does not state. A change from another shell must not lose a table's time zone.
+    pub fn inherit(&mut self, earlier: &Self) {
+        let pairs = [(&mut self.query.settings, &earlier.query.settings), (&mut self.options, &earlier.options)];
+        for (own, theirs) in pairs {
+            *own = theirs.clone().into_iter().chain(std::mem::take(own)).collect();
+        }
+        self.parallelism = self.parallelism.or(earlier.parallelism);
     }
 }
 

@@ -65,6 +65,10 @@ fn sinks_of(record: &JobRecord) -> Arc<[TableSink]> {
     nodes.unwrap_or_default().iter().filter_map(sink).collect()
 }
 
+pub(crate) fn fills_tables(record: &JobRecord) -> bool {
+    !sinks_of(record).is_empty()
+}
+
 impl Directory {
     fn lock(&self) -> MutexGuard<'_, Decoded> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)

@@ -53,9 +53,12 @@ pub(crate) fn json(CatalogUse { used, changes }: &CatalogUse) -> Value {
             };
             json!({ "put": [kind, of_entry(entry)] })
         }
-        CatalogChange::Materialize { entry, script, options, is_held } => {
-            let options: Map<_, _> = options.iter().map(|(key, value)| (key.clone(), json!(value))).collect();
-            json!({ "materialize": { "entry": of_entry(entry), "script": script, "options": options, "held": is_held } })
+        CatalogChange::Materialize { entry, script, settings, options, is_held } => {
+            let [settings, options]: [Map<_, _>; 2] =
+                [settings, options].map(|all| all.iter().map(|(key, value)| (key.clone(), json!(value))).collect());
+            json!({ "materialize": {
+                "entry": of_entry(entry), "script": script, "settings": settings, "options": options, "held": is_held,
+            } })
         }
         CatalogChange::Drop(name) => json!({ "drop": name }),
         CatalogChange::Suspend(name) => json!({ "suspend": name }),

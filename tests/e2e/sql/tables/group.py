@@ -17,7 +17,9 @@ class Group(contextlib.ExitStack):
         self.folder = folder
         self.rest = [free_address() for _ in MEMBERS]
         self.rpc = [free_address(rest.split(":")[0]) for rest in self.rest]
-        peers = ",".join(f"{member}={rpc}:{rest.split(':')[1]}" for member, rpc, rest in zip(MEMBERS, self.rpc, self.rest, strict=True))
+        peers = ",".join(
+            f"{member}={rpc}:{rest.split(':')[1]}" for member, rpc, rest in zip(MEMBERS, self.rpc, self.rest, strict=True)
+        )
         shared = ["--peers", peers, "-D", f"high-availability.storageDir={folder}/shared"]
         self.commands = {
             f"jm-{member}": ["jobmanager", "--id", str(member), "--listen", rest, "--rpc", rpc, *shared]

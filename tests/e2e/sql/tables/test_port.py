@@ -159,7 +159,9 @@ def test_asyncpg(port: Port) -> None:
                 statement = await connection.prepare("SELECT timestamptz '2020-01-01', ('{1}'::int[])[$1]")
                 await connection.execute("SET TIME ZONE 'Asia/Tokyo'; DECLARE c CURSOR FOR SELECT FROM notes")
                 found += [statement.get_parameters(), await statement.fetch(1)]
-                found += [row async for query in ["FETCH 3 c", "SHOW timezone"] async for row in connection.cursor(query, prefetch=1)]
+                found += [
+                    row async for query in ["FETCH 3 c", "SHOW timezone"] async for row in connection.cursor(query, prefetch=1)
+                ]
             query = "SELECT $1, tz + $2, d * $3, ARRAY[d] FROM orders WHERE id = ANY ($4) ORDER BY id"
             return found, await pool.fetch(query, "a", timedelta(hours=30), 3, [1, 2])
 

@@ -92,6 +92,24 @@ def test_a_held_change_shows_its_differences_and_needs_all_input(user: Tenant) -
         user.run(f"ALTER MATERIALIZED TABLE sales AS {SALES}")
 
 
+def test_a_change_keeps_the_settings_and_a_mistake_can_be_seen_and_corrected(user: Tenant) -> None:
+    hours = "SELECT DATE_FORMAT(TO_TIMESTAMP_LTZ(amount, 3), 'HH') AS {} FROM orders"
+    user.run(
+        f"SET 'table.local-time-zone' = 'Asia/Tokyo'; CREATE MATERIALIZED TABLE t {FRESH} AS {hours.format('a')}", parallelism=9
+    )
+    until(lambda: "slot" in str(user.table("t")["job"]["error"]))
+    for column in "ab":
+        user.run(f"ALTER MATERIALIZED TABLE t AS {hours.format(column)}", parallelism=1)
+        until(lambda: user.table("t")["job"]["status"], "RUNNING")
+        until(lambda: user.rows("t"), [{column: "09"}])
+    user.run("ALTER MATERIALIZED TABLE t AS SELECT CAST(item AS INT) AS n FROM orders")
+    until(lambda: user.table("t")["change"]["job"]["status"], "FAILED")
+    with pytest.raises(RefusalError, match=r"has failed.*tea"):
+        user.run("ALTER MATERIALIZED TABLE t SWAP")
+    with pytest.raises(RefusalError, match=r"400 .*several"):
+        user.rows("t?key=a&key=b")
+
+
 def test_a_changed_query_catches_up_with_a_topic(sql: Sql, kafka: Kafka) -> None:
     user = Tenant(sql.address)
     declared = table("votes", "n INT", kafka.options("votes").replace("latest-offset", "unbounded") + "format=json")

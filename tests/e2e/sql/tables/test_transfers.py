@@ -175,6 +175,7 @@ def test_every_reading_is_a_prefix_of_the_transfers(tmp_path: Path, language: st
         work = [lambda: bank.transfer(amounts), bank.read, bank.follow]
         if language == "sql":
             bank.retried(lambda: bank.user.run(TRANSFERS.replace("TABLE", "TABLE IF NOT EXISTS")))
+            bank.retried(lambda: bank.user.run("CREATE MATERIALIZED TABLE IF NOT EXISTS finished AS SELECT 1 AS n"))
             bank.change_query()
             steps.append(bank.change_query)
         else:
@@ -194,3 +195,4 @@ def test_every_reading_is_a_prefix_of_the_transfers(tmp_path: Path, language: st
         for each in running:
             each.result()
         bank.check()
+        assert language != "sql" or bank.user.rows("finished") == [{"n": 1}]

@@ -29,6 +29,8 @@ pub enum CatalogChange {
     Materialize {
         entry: Entry,
         script: String,
+        /// The statements `SET` before the script, by their keys.
+        settings: Vec<(String, String)>,
         options: Vec<(String, String)>,
         is_held: bool,
     },

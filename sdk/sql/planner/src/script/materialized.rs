@@ -32,8 +32,7 @@ fn check_name(name: &Name) -> Result<()> {
     {
         return Ok(());
     }
-    name.at
-        .fail(format!("name a materialized table with up to {NAME_BYTES_MAX} of the letters a to z, digits, _ and -"))
+    name.at.fail(format!("name a materialized table with up to {NAME_BYTES_MAX} ASCII letters, digits, _ and -"))
 }
 
 /// Plans the job once, so that a mistake is shown in the user's statement. Returns the columns of its table.
@@ -62,6 +61,9 @@ fn plan(table: &MaterializedTable, catalog: &mut Catalog, session: &Session) -> 
     let key: Vec<_> = definition.primary_key.iter().map(|column| column.text.clone()).collect();
     if let Some(field) = fields.iter().find(|field| key.contains(&field.name) && !can_be_key(&field.ty)) {
         return name.at.fail(format!("the column '{}' is {}, which cannot be part of a key", field.name, field.ty));
+    }
+    if fields.iter().any(|field| field.name == "@kind") {
+        return name.at.fail("rename the column '@kind', since that name marks the kind of a change");
     }
     Job::default().add(name.at, &Statement::Inserts(Vec::from_iter(inserts)), catalog, session)?;
     catalog.forget(ObjectKind::Table, &name.text);
@@ -94,17 +96,17 @@ pub(super) fn define(
         // Readers get the earlier columns until the swap.
         lasting.restore(Entry { stored: earlier, ..entry.clone() }, catalog);
     }
-    let set = |(key, value): (&String, &String)| format!("SET {} = {};\n", quoted_text(key), quoted_text(value));
-    let settings: String = session.result_options().map(set).collect();
-    let script = format!(
-        "{settings}USE CATALOG millrace;\nCREATE TEMPORARY TABLE {quoted} {key}WITH {OPTIONS} AS\n{}",
-        table.query.text
-    );
+    let set = |(key, value): (&String, &String)| {
+        (key.clone(), format!("SET {} = {};\n", quoted_text(key), quoted_text(value)))
+    };
+    let settings = session.result_options().map(set).collect();
+    let script =
+        format!("USE CATALOG millrace;\nCREATE TEMPORARY TABLE {quoted} {key}WITH {OPTIONS} AS\n{}", table.query.text);
     // The shell's other jobs have these, and the table has its own.
     let mut options = session.job_options();
     options.retain(|(key, _)| key != CHECKPOINT_INTERVAL && key != "pipeline.name");
     options
         .push((CHECKPOINT_INTERVAL.to_owned(), format!("{} ms", table.freshness_ms.unwrap_or(FRESHNESS_MS_DEFAULT))));
-    lasting.note(CatalogChange::Materialize { entry, script, options, is_held: table.is_held });
+    lasting.note(CatalogChange::Materialize { entry, script, settings, options, is_held: table.is_held });
     Ok(())
 }

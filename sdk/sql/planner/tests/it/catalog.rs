@@ -1,4 +1,5 @@
 //! Scripts change a catalog, and later ones find what they have left.
+#![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeMap;
 
