@@ -88,6 +88,15 @@ impl millrace_postgres::Storage for OneRow {
 /// Describes and runs a statement of that port. After a zero byte comes the binary value of its parameters. Both steps must
 /// give the same columns.
 pub fn postgres_statement(bytes: &[u8]) {
+    // The limit of depth is made for optimised Wasm. Unoptimised frames are many times as large.
+    const STACK_BYTES: usize = 32 * 1024 * 1024;
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
+        assert!(thread.spawn_scoped(scope, || describe_and_run(bytes)).is_ok_and(|thread| thread.join().is_ok()));
+    });
+}
+
+fn describe_and_run(bytes: &[u8]) {
     let mut parts = bytes.splitn(2, |byte| *byte == 0);
     let text = String::from_utf8_lossy(parts.next().unwrap_or_default()).into_owned();
     let schema = "k INT, s STRING, d DECIMAL(5, 2), ts TIMESTAMP_LTZ(3), a ARRAY<INT>".to_owned();

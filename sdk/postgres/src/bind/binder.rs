@@ -136,9 +136,17 @@ impl<'a> Binder<'a> {
         })
     }
 
-    pub fn slots_of_outer_queries(&self) -> Slots {
+    /// Returns the slots of outer queries, and of the calls that name no column of this one.
+    pub fn slots_without_own_columns(&self) -> Slots {
         let tables = self.visible().skip(1).flat_map(|names| &names.tables);
-        tables.flat_map(|table| &table.columns).flat_map(|(_, column)| column.reads()).collect()
+        let mut slots: Slots = tables.flat_map(|table| &table.columns).flat_map(|(_, column)| column.reads()).collect();
+        let windows = self.calls.windows.iter().flatten().map(|((_, call), slot)| (call, slot));
+        for (call, slot) in self.calls.aggregates.iter().flatten().map(|(call, slot)| (call, slot)).chain(windows) {
+            if call.exprs().all(|expr| expr.reads().is_subset(&slots)) {
+                slots.insert(*slot);
+            }
+        }
+        slots
     }
 
     /// Binds an expression whose parts are computed only for some rows, so that none may return rows of its own.

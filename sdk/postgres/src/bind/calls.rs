@@ -20,6 +20,10 @@ fn slot_among<T: PartialEq>(calls: &mut Option<Vec<(T, Slot)>>, call: T, free: S
     }))
 }
 
+fn has_subquery(expr: &Expr) -> bool {
+    matches!(expr.kind, ExprKind::Subquery(_)) || expr.operands.iter().any(has_subquery)
+}
+
 fn joined(values: &[Value], separator: &str) -> String {
     values.iter().filter_map(Value::non_null).map(Value::text).collect::<Vec<_>>().join(separator)
 }
@@ -65,7 +69,10 @@ impl<'a> Binder<'a> {
             ("json_build_object", _) if arguments.iter().all(has_plain_json) => {
                 Ok(self.apply(name, arguments, Type::Json, |a, _| json_object(a)))
             }
-            ("pg_typeof", 1) => Ok(Expr::constant(i64::from(arguments[0].of.id()), Type::Regtype)),
+            ("pg_typeof", 1) => {
+                arguments.push(Expr::constant(i64::from(arguments[0].of.id()), Type::Regtype));
+                Ok(self.apply(name, arguments, Type::Regtype, |a, _| Ok(a[1].clone())))
+            }
             ("date", 1) => self.cast(arguments.remove(0), Type::Date),
             ("array_to_string", 2) if arguments[0].of.element().is_some_and(|of| of != Type::Bool) => {
                 arguments[0] = self.cast(arguments[0].clone(), Type::Array(&Type::Text))?;
@@ -135,7 +142,7 @@ impl<'a> Binder<'a> {
         self.expr(key).and_then(|key| self.comparable(key))
     }
 
-    fn order(&mut self, order: &'a [Order<ast::Expr>]) -> Result<Vec<Order<Expr>>> {
+    pub fn order(&mut self, order: &'a [Order<ast::Expr>]) -> Result<Vec<Order<Expr>>> {
         order.iter().map(|key| Ok(key.of(self.key(&key.expr)?))).collect()
     }
 
@@ -175,8 +182,9 @@ impl<'a> Binder<'a> {
         let reads: Slots = aggregate.exprs().flat_map(Expr::reads).collect();
         let own = self.visible().take(1).flat_map(|names| &names.tables).flat_map(|table| &table.columns);
         let own: Slots = own.flat_map(|(_, column)| column.reads()).collect();
-        // It would belong to the outer query.
-        if !reads.is_empty() && reads.is_disjoint(&own) {
+        // It would belong to the outer query, even for a column that only an unused table of `WITH` names.
+        let may_hide_columns = self.visible().count() > 1 && aggregate.exprs().any(has_subquery);
+        if (!reads.is_empty() || may_hide_columns) && reads.is_disjoint(&own) {
             return unsupported("an aggregate of only the columns of an outer query");
         }
         let result = aggregate.result;

@@ -120,9 +120,9 @@ impl<'a> Binder<'a> {
             return Ok(self.test(ExprKind::Or, tests));
         }
         let value = self.expr(value)?;
-        let outer = self.slots_of_outer_queries();
-        let (mut fixed, others): (Vec<_>, Vec<_>) =
-            self.exprs(items)?.into_iter().partition(|item| item.reads().is_subset(&outer));
+        let items = self.exprs(items)?;
+        let outer = self.slots_without_own_columns();
+        let (mut fixed, others): (Vec<_>, Vec<_>) = items.into_iter().partition(|item| item.reads().is_subset(&outer));
         let mut tests = Vec::new();
         if let Ok(of) = Type::common([&value].into_iter().chain(&fixed).map(|expr| expr.of))
             && fixed.len() > 1

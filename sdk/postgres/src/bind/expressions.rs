@@ -87,7 +87,13 @@ impl<'a> Binder<'a> {
                 let items = items.collect::<Result<_>>()?;
                 self.array(items, *element)?
             }
-            _ => self.expr(operand).and_then(|operand| self.cast(operand, to))?,
+            _ => match self.expr(operand)? {
+                // psql writes this for a table without rows, so only a row may fail.
+                vector if vector.of == Type::Int2Vector && to.is_array() => {
+                    self.apply("cast", vec![vector], to, |_, _| unsupported("an array that begins at 0; omit the cast"))
+                }
+                operand => self.cast(operand, to)?,
+            },
         };
         Ok(if cast.modifier == modifier {
             cast

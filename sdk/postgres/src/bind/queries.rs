@@ -71,7 +71,9 @@ impl<'a> Binder<'a> {
             Body::Select(select) => self.select(select, &[]),
             Body::Nested(query) => self.open_query(query),
             Body::Values(rows) => {
-                let mut rows = rows.iter().map(|row| self.exprs(row)).collect::<Result<Vec<_>>>()?;
+                let mut rows = self.within(Scope::Select(Names::default()), |binder| {
+                    rows.iter().map(|row| binder.exprs(row)).collect::<Result<Vec<_>>>()
+                })?;
                 let columns: Vec<_> =
                     (1..).map(|number| format!("column{number}")).zip(self.stacked(&mut rows)?).collect();
                 Ok(Query { plan: Plan::leaf(Operator::Values(rows), slots_of(&columns)), columns })
@@ -146,18 +148,20 @@ impl<'a> Binder<'a> {
     fn recursive(&mut self, table: &'a CommonTable) -> Result<Query> {
         let ast::Query { with, body, order, limit, offset } = &table.query;
         let is_bare = with.is_empty() && order.is_empty() && limit.is_none() && offset.is_none();
+        let ordinary = |binder: &mut Self| {
+            renamed(binder.within(Scope::Recursion(table, None), |binder| binder.query(&table.query))?, &table.alias)
+        };
         let (Body::Set { operator: SetOperator::Union, is_all, sides }, true) = (body, is_bare) else {
-            return renamed(
-                self.within(Scope::Recursion(table, None), |binder| binder.query(&table.query))?,
-                &table.alias,
-            );
+            return ordinary(self);
         };
         let first = self.within(Scope::Recursion(table, None), |binder| binder.body(&sides[0]))?;
         let first = renamed(self.settled(first)?, &table.alias)?;
         let working = self.new_slot();
         let next = self
             .within(Scope::Recursion(table, Some((first.columns.clone(), working))), |binder| binder.body(&sides[1]))?;
-        let working = Some(working).filter(|slot| next.plan.free().contains(slot));
-        self.set_operation(SetOperator::Union, *is_all, [first, next], working)
+        if !next.plan.free().contains(&working) {
+            return ordinary(self);
+        }
+        self.set_operation(SetOperator::Union, *is_all, [first, next], Some(working))
     }
 }

@@ -46,18 +46,23 @@ fn name_of(expr: &ast::Expr) -> (&str, bool) {
     }
 }
 
-/// Checks that an expression has one value in each group.
-fn check_grouped(expr: &Expr, keys: &[Expr], names: &Names) -> Result<()> {
+/// Checks that an expression has one value in each group. A column that its table's key decides becomes a key too, since
+/// stored keys can be null or finer than microseconds, and such rows must stay apart.
+fn check_grouped(expr: &Expr, keys: &mut Vec<Expr>, names: &Names) -> Result<()> {
+    if keys.contains(expr) {
+        return Ok(());
+    }
     let Some(slot) = expr.as_column() else {
-        return expr.operands.iter().filter(|_| !keys.contains(expr)).try_for_each(|it| check_grouped(it, keys, names));
+        return expr.operands.iter().try_for_each(|operand| check_grouped(operand, keys, names));
     };
     let is_it = |column: &Expr| column.as_column() == Some(slot);
-    for table in
-        names.tables.iter().filter(|table| table.key.is_empty() || table.key.iter().any(|it| !keys.contains(it)))
-    {
-        if let Some((name, _)) = table.columns.iter().find(|(_, column)| is_it(column) && !keys.iter().any(is_it)) {
-            let advice = "must appear in the GROUP BY clause or be used in an aggregate function";
-            return fail(GROUPING, format!("column \"{}.{name}\" {advice}", table.name));
+    for table in &names.tables {
+        if let Some((name, column)) = table.columns.iter().find(|(_, it)| is_it(it) && !keys.iter().any(is_it)) {
+            if table.key.is_empty() || table.key.iter().any(|it| !keys.contains(it)) {
+                let advice = "must appear in the GROUP BY clause or be used in an aggregate function";
+                return fail(GROUPING, format!("column \"{}.{name}\" {advice}", table.name));
+            }
+            keys.push(column.clone());
         }
     }
     Ok(())
@@ -137,6 +142,11 @@ impl<'a> Binder<'a> {
         mut columns: Vec<Column>,
         names: &Names,
     ) -> Result<Clauses> {
+        // Even a window that no call names can make the query an aggregate.
+        for (_, window) in &select.windows {
+            self.exprs(&window.partition)?;
+            self.order(&window.order)?;
+        }
         let having = select.having.as_ref().map(|having| self.condition(having)).transpose()?;
         let order = self.order_of_output(order, &mut columns)?;
         let keys = select

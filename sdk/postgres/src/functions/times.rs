@@ -176,11 +176,11 @@ impl Fields {
             return Ok(numeric::Numeric::new(digits, scale).into());
         }
         // PostgreSQL adds the parts as floats, which shows in the last digit.
-        let apart = match (lower == "epoch", self.span) {
-            (true, Some(span)) => span.us.into(),
-            (true, None) => digits,
-            (false, _) => digits % i128::from(SECOND_US),
-        };
+        if let ("epoch", Some(interval::Interval { months, days, us })) = (lower.as_str(), self.span) {
+            let in_days = [f64::from(months / 12) * 365.25, f64::from(months % 12 * 30), f64::from(days)];
+            return Ok(in_days.iter().fold(us as f64 / 1e6, |sum, days| sum + days * 86_400.0).into());
+        }
+        let apart = if lower == "epoch" { digits } else { digits % i128::from(SECOND_US) };
         let unit = 10_f64.powi(scale);
         Ok(((digits - apart) as f64 / unit + apart as f64 / unit).into())
     }

@@ -49,3 +49,7 @@ SELECT concat_ws(1, 2, 3)
 SELECT power('-inf'::float8, 0.5)
 SELECT '2020-01-01-05'::timestamptz
 SELECT interval '1h-30m'
+SELECT (VALUES (0.1::real IN (0.1, k))), 0.1::real IN (0.1, count(*)), 0.1::real IN (0.1, sum(id)) FROM notes GROUP BY k
+SELECT 1 FROM notes WINDOW w AS (ORDER BY count(*))
+SELECT o.id, o.s, o.tags, count(*) FROM notes n LEFT JOIN orders o ON o.id = n.k GROUP BY o.id
+WITH RECURSIVE t AS (SELECT 'a' x UNION ALL SELECT 'b'::name) TABLE t

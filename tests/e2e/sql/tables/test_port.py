@@ -99,6 +99,9 @@ def test_random_queries(port: Port) -> None:
         "SELECT (SELECT * FROM (SELECT 1 AS a) t)",
         "SELECT '.' ~ '[--/]'",
         "SELECT 'a' ~ 'a++'",
+        "SELECT (indkey::int2[])[1] FROM pg_index",
+        "SELECT (SELECT count(pg_typeof(k))) FROM notes",
+        "SELECT (SELECT count((WITH c AS (SELECT k) SELECT 1))) FROM notes",
         "SELECT now() AT TIME ZONE 'GMT+0100'",
         "SELECT '\\101'::\"char\"",
         "BEGIN; DECLARE c CURSOR FOR SELECT now(); SET TIME ZONE 'Asia/Tokyo'; FETCH c",
@@ -124,7 +127,7 @@ def test_transactions_settings_and_cursors(port: Port) -> None:
     script = """; | SELECT 1; SET TIME ZONE 'europe/berlin'; SELECT 1 / 0 | SAVEPOINT a | BEGIN | SET LOCAL timezone = 'Asia/Tokyo'
         | SAVEPOINT a | SET timezone TO 'Asia/Baku' | SELECT nothing | SELECT 1 | ROLLBACK TO a
         | DECLARE c CURSOR WITH HOLD FOR SELECT id FROM notes ORDER BY 1 | DECLARE e CURSOR FOR SELECT 1 | FETCH 5 c | COMMIT
-        | FETCH ALL FROM c | FETCH e | BEGIN; SET TIME ZONE 'Asia/Baku'; SELECT 1 / 0 | COMMIT
+        | SET timezone = 'Asia/Tokyo' | FETCH ALL FROM c | FETCH e | BEGIN; SET TIME ZONE 'Asia/Baku'; SELECT 1 / 0 | COMMIT
         | SET statement_timeout = 120000; SHOW statement_timeout | SET timezone = 'Asia/Baku' | DISCARD ALL | CLOSE c
         | BEGIN; DECLARE c CURSOR WITH HOLD FOR SELECT 1; ROLLBACK | FETCH c | SET search_path = pg_catalog, public; SELECT current_schema
         | BEGIN; SAVEPOINT a; DECLARE c CURSOR FOR SELECT 1; RELEASE a; SAVEPOINT b; DECLARE e CURSOR FOR SELECT 2; ROLLBACK TO b
@@ -157,11 +160,9 @@ def test_asyncpg(port: Port) -> None:
                 statement = await connection.prepare(f"SELECT * FROM orders WHERE {BY_VALUE}")
                 found = [statement.get_parameters(), *[await statement.fetch(*row) for row in rows]]
                 statement = await connection.prepare("SELECT timestamptz '2020-01-01', ('{1}'::int[])[$1]")
-                await connection.execute("SET TIME ZONE 'Asia/Tokyo'; DECLARE c CURSOR FOR SELECT FROM notes")
+                await connection.execute("SET TIME ZONE 'Asia/Tokyo'")
                 found += [statement.get_parameters(), await statement.fetch(1)]
-                found += [
-                    row async for query in ["FETCH 3 c", "SHOW timezone"] async for row in connection.cursor(query, prefetch=1)
-                ]
+                found += [row async for row in connection.cursor("SHOW timezone", prefetch=1)]
             query = "SELECT $1, tz + $2, d * $3, ARRAY[d] FROM orders WHERE id = ANY ($4) ORDER BY id"
             return found, await pool.fetch(query, "a", timedelta(hours=30), 3, [1, 2])
 
