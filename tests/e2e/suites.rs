@@ -42,7 +42,8 @@ suites! {
     python: "test-python",
     rust_examples: "test-rust-examples",
     sql: "test-sql",
-    sql_tables: "test-sql-tables",
+    sql_tables: "test-sql-tables" "-k" "not (test_port.py or test_transfers.py)",
+    sql_tables_readers: "test-sql-tables" "-k" "test_port.py or test_transfers.py",
 }
 
 #[test]

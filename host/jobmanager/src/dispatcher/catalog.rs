@@ -170,6 +170,7 @@ impl TenantDispatcher {
                         options,
                         parallelism: request.parallelism,
                         is_due: true,
+                        is_changing: false,
                         has_all_input: false,
                         error: None,
                     };
@@ -205,7 +206,9 @@ impl TenantDispatcher {
         is_held: bool,
     ) -> Result<(), DispatcherError> {
         let now = clock::now();
-        catalog.materialized(&entry.name).inspect(|table| version.inherit(&table.current));
+        if let Some(table) = catalog.materialized(&entry.name) {
+            version = table.completed(version);
+        }
         let plan = self.plan_version(&version).await?;
         let Some(mut table) = catalog.objects.remove(&entry.name).and_then(|object| object.materialized) else {
             let table = Materialized { current: version, next: None, is_held, is_suspended: false };
@@ -215,7 +218,12 @@ impl TenantDispatcher {
         if let Some(other) = table.next.take_if(|next| next.query != version.query || next.error.is_some()) {
             catalog.retire(other, now);
         }
-        let is_same = |known: &&mut TableVersion| known.query == version.query;
+        // The very statement of a job that cannot go on builds its table anew.
+        let is_stuck = |known: &TableVersion| {
+            let runs_alike = (&known.options, known.parallelism) == (&version.options, version.parallelism);
+            runs_alike && known.error.is_some() && listing.running(&known.table).is_none()
+        };
+        let is_same = |known: &&mut TableVersion| known.query == version.query && !is_stuck(known);
         if let Some(same) = table.next.iter_mut().chain([&mut table.current]).find(is_same) {
             same.is_due |= (&same.options, same.parallelism) != (&version.options, version.parallelism);
             same.options = version.options;

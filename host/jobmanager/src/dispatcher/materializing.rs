@@ -21,6 +21,7 @@ use crate::tables::readers::READING_MAX;
 use crate::tables::service::Swaps;
 
 const INTERVAL: Duration = Duration::from_millis(500);
+const ANEW: &str = "In SQL, repeat the statement with CREATE OR ALTER to build a table anew whose job has ended";
 
 impl Dispatcher {
     pub(crate) async fn maintain_tables(self) {
@@ -140,7 +141,7 @@ impl TenantDispatcher {
                 let declared = DeclaredName::of_table(&version.table);
                 let lacks_job =
                     version.error.is_none() && !is_suspended && !listing.tables.contains_key(&version.table);
-                if !version.is_due && !lacks_job {
+                if !version.is_due && !version.is_changing && !lacks_job {
                     continue;
                 }
                 let (_, declaration) = self.read_declaration(&declared).await?;
@@ -154,10 +155,11 @@ impl TenantDispatcher {
                     continue;
                 }
                 if !version.is_due {
-                    // Its job was refused, or is forgotten. That keeps the declaration from being read again, too.
+                    // An error keeps the declaration of a forgotten job from being read again, too.
                     let error = declaration.concluded.and_then(|(_, error)| error);
-                    let error = error.unwrap_or_else(|| "its job has ended; RESUME starts it".to_owned());
-                    version.error = Some(error).filter(|_| !self.has_job(&version.table));
+                    let is_forgotten = !is_suspended && !self.has_job(&version.table);
+                    version.error = error.or(is_forgotten.then(|| "its job has ended; RESUME starts it".to_owned()));
+                    version.is_changing = false;
                     continue;
                 }
                 let told = async {
@@ -166,7 +168,8 @@ impl TenantDispatcher {
                 };
                 match Box::pin(told).await {
                     Err(error) if error.is_passing() => continue,
-                    told => version.error = told.err().map(|error| error.to_string()),
+                    Err(error) => (version.is_changing, version.error) = (false, Some(format!("{error}. {ANEW}"))),
+                    Ok(change) => (version.is_changing, version.error) = (change.is_some(), None),
                 }
                 version.is_due = false;
                 refusals.extend(version.error.as_ref().map(|why| format!("the job of \"{name}\" is unchanged: {why}")));

@@ -25,6 +25,8 @@ use crate::tables::service::{Swap, Swaps};
 const FROZEN_MAX: Duration = Duration::from_secs(60);
 /// A version that is catching up takes a checkpoint at least so often, whatever its freshness.
 const CHECKPOINT_INTERVAL_MS: u64 = 2_000;
+/// Time for the windows that a newly idle source releases to reach a checkpoint.
+const IDLE_MARGIN: Duration = Duration::from_millis(2 * CHECKPOINT_INTERVAL_MS);
 
 type Ends = BTreeMap<String, Vec<u8>>;
 
@@ -145,16 +147,27 @@ impl TenantDispatcher {
                 Err(error) => next.error = Some(error.to_string()),
             }
         }
-        if *is_held || *is_suspended || !next.has_all_input {
+        let has_stopped = listing.running(&next.table).is_none() && !endless_sources(graph).is_empty();
+        if *is_held || *is_suspended || !next.has_all_input || has_stopped {
             return Ok(());
         }
         let Some(swap) = swaps.get_mut(&next.table) else {
-            let swap = Swap { replaced: current.table.clone(), ends: self.current_ends(graph).await?, frozen_at: None };
+            let swap = Swap {
+                replaced: current.table.clone(),
+                ends: self.current_ends(graph).await?,
+                caught_up_at: None,
+                frozen_at: None,
+            };
             swaps.insert(next.table.clone(), swap);
             return Ok(());
         };
         let mut wants_checkpoint = clock::now().since_ms(checkpoint.pointer.completed_at) > CHECKPOINT_INTERVAL_MS;
-        if self.has_caught_up(graph, checkpoint, &swap.ends).await? {
+        // A quiet source holds back the new job's watermark, and so its windows, until it counts as idle there too.
+        let idle_ms = graph.nodes.iter().filter_map(|node| node.idle_timeout_ms).max().filter(|_| !built.is_final);
+        let settling = idle_ms.map_or(Duration::ZERO, |ms| Duration::from_millis(ms).saturating_add(IDLE_MARGIN));
+        if self.has_caught_up(graph, checkpoint, &swap.ends).await?
+            && swap.caught_up_at.get_or_insert_with(Instant::now).elapsed() >= settling
+        {
             if swap.frozen_at.is_some() {
                 catalog.swap(name, clock::now());
                 return Ok(());

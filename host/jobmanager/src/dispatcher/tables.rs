@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use millrace_connector_api::table::Table;
-use millrace_graph::{StreamGraph, StreamNode};
+use millrace_graph::StreamGraph;
 use millrace_job_core::CompletedCheckpoint;
 use millrace_rest_api::{SqlColumn, TableChange, TableInfo, TableJob};
-use millrace_types::{FailureKind, ProtocolVersion, suggestion};
+use millrace_types::{FailureKind, JobStatus, ProtocolVersion, suggestion};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
@@ -64,6 +64,9 @@ impl TenantDispatcher {
     pub(super) fn failure_of(&self, listing: &Listing, table: &str) -> Option<String> {
         listing.catalog.version(table).and_then(|version| version.error.clone()).or_else(|| {
             let job = listing.tables.get(table)?.job.as_ref().filter(|job| job.status.is_terminal())?;
+            if job.status == JobStatus::Canceled && is_version(table) {
+                return Some("its job was cancelled; RESUME starts it".to_owned());
+            }
             let last = job.failure.as_ref()?;
             // The leader ends a job that keeps failing, and that failure hides the cause.
             let history = self.job_of(job).view.exceptions;
@@ -218,16 +221,18 @@ impl TenantDispatcher {
         Err(DispatcherError::Unavailable(text.to_owned()))
     }
 
-    /// Refuses a job that would begin a table anew, unless its sink says so. `INSERT INTO` must not lose rows.
+    /// Refuses a job that would begin a table anew or from older rows, unless its sink says so.
     pub(super) fn check_keeps_rows(
         &self,
         graph: &StreamGraph,
         from: Option<&CompletedCheckpoint>,
     ) -> Result<(), DispatcherError> {
-        let is_new = |node: &&StreamNode| from.is_none_or(|from| !from.operators.contains_key(&node.store_uid()));
-        for Table { name, .. } in graph.nodes.iter().filter(is_new).filter_map(table_of).filter(|it| !it.may_overwrite)
-        {
-            if let Some(rows) = self.table_listing()?.checkpoint(&name) {
+        for node in &graph.nodes {
+            let Some(Table { name, may_overwrite: false, .. }) = table_of(node) else { continue };
+            let restored = from.filter(|from| from.operators.contains_key(&node.store_uid()));
+            if let Some(rows) = self.table_listing()?.checkpoint(&name)
+                && restored.is_none_or(|from| from.completed_at < rows.pointer.completed_at)
+            {
                 return Err(DispatcherError::Conflict(format!(
                     "the table \"{name}\" has the rows of job {}, and this job would begin without them: start it with \
                      -s {} and the same uid of the sink, or set the sink's option \"overwrite\", or drop the table",

@@ -73,6 +73,9 @@ pub(crate) struct TableVersion {
     pub parallelism: Option<u32>,
     /// Whether its declaration has yet to be told to run, or to stop.
     pub is_due: bool,
+    /// Whether its declaration has been told, and the outcome is still to come.
+    #[serde(default)]
+    pub is_changing: bool,
     /// Whether its sources still had all their input when its job had begun.
     pub has_all_input: bool,
     /// Why it was not started, or cannot take the place of the current version.
@@ -124,17 +127,26 @@ impl Object {
 }
 
 impl TableVersion {
-    /// Takes over what it does not state. A change from another shell must not lose a table's time zone.
-    pub fn inherit(&mut self, earlier: &Self) {
+    fn with_settings_of(mut self, earlier: &Self) -> Self {
         let pairs = [(&mut self.query.settings, &earlier.query.settings), (&mut self.options, &earlier.options)];
         for (own, theirs) in pairs {
             *own = theirs.clone().into_iter().chain(std::mem::take(own)).collect();
         }
         self.parallelism = self.parallelism.or(earlier.parallelism);
+        self
     }
 }
 
 impl Materialized {
+    /// Gives a version the settings that it does not state, so that a change from another shell keeps the time zone.
+    pub fn completed(&self, version: TableVersion) -> TableVersion {
+        let like_current = version.clone().with_settings_of(&self.current);
+        match &self.next {
+            Some(next) if like_current.query != self.current.query => version.with_settings_of(next),
+            _ => like_current,
+        }
+    }
+
     pub fn versions(&self) -> impl Iterator<Item = &TableVersion> {
         std::iter::once(&self.current).chain(&self.next)
     }

@@ -36,6 +36,8 @@ pub(crate) struct Swap {
     pub replaced: String,
     /// Where the input of each endless source had ended, by uid.
     pub ends: BTreeMap<String, Vec<u8>>,
+    /// When it first had reached such ends.
+    pub caught_up_at: Option<Instant>,
     /// Set if the replaced table was frozen before those ends were asked for.
     pub frozen_at: Option<Instant>,
 }

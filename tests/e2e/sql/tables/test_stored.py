@@ -73,6 +73,14 @@ def test_a_table_answers_while_it_is_suspended_or_cancelled_and_then_goes_on(use
         assert user.call("jobs") == jobs
         user.run("ALTER MATERIALIZED TABLE sales RESUME")
     until(lambda: user.query("SELECT total FROM sales ORDER BY item DESC"), [[6], [7]])
+    job = user.table("sales")["job"]["jobid"]
+    user.call(f"jobs/{job}/stop", {"drain": True})
+    until(lambda: user.table("sales")["job"]["status"], "FINISHED")
+    user.run("ALTER MATERIALIZED TABLE sales RESUME")
+    until(lambda: "CREATE OR ALTER" in str(user.table("sales")["job"]["error"]))
+    user.post("orders", [TEA])
+    user.run(f"CREATE OR ALTER MATERIALIZED TABLE sales {FRESH} AS {SALES}")
+    until(lambda: user.rows("sales?key=tea"), [{"item": "tea", "total": 8}])
 
 
 def test_a_held_change_shows_its_differences_and_needs_all_input(user: Tenant) -> None:
@@ -84,6 +92,12 @@ def test_a_held_change_shows_its_differences_and_needs_all_input(user: Tenant) -
     user.run(f"ALTER MATERIALIZED TABLE sales AS {SALES.replace('SUM', 'MAX')}")
     until(lambda: user.rows("sales/differences"), [{"before": old[1], "after": new[1]}])
     assert user.rows("sales") == old
+    user.call(f"jobs/{user.table('sales')['change']['job']['jobid']}", method="PATCH")
+    until(lambda: user.table("sales")["change"]["job"]["error"] is not None)
+    with pytest.raises(RefusalError, match="has failed"):
+        user.run("ALTER MATERIALIZED TABLE sales SWAP")
+    user.run("ALTER MATERIALIZED TABLE sales RESUME")
+    until(lambda: user.table("sales")["change"]["job"]["error"], None)
     user.run("ALTER MATERIALIZED TABLE sales SWAP")
     until(lambda: user.table("sales")["change"], None)
     assert next(rows for rows in follower if rows != old) == new
@@ -108,6 +122,33 @@ def test_a_change_keeps_the_settings_and_a_mistake_can_be_seen_and_corrected(use
         user.run("ALTER MATERIALIZED TABLE t SWAP")
     with pytest.raises(RefusalError, match=r"400 .*several"):
         user.rows("t?key=a&key=b")
+
+
+def test_a_swap_waits_for_the_windows_that_a_quiet_source_holds_back(user: Tenant) -> None:
+    columns = "amount BIGINT, t AS TO_TIMESTAMP_LTZ(amount, 0), WATERMARK FOR t AS t"
+    user.post("orders", [{"amount": 100}])
+    user.run("".join(table(f"{name}_in", columns, f"connector=stream stream={name} format=json") for name in ("orders", "quiet")))
+    query = "SELECT COUNT(*) AS {} FROM (TABLE orders_in UNION ALL TABLE quiet_in) GROUP BY TUMBLE(t, INTERVAL '10' SECOND)"
+    user.run(f"SET 'table.exec.source.idle-timeout' = '4 s'; CREATE MATERIALIZED TABLE t {FRESH} AS {query.format('a')}")
+    follower = user.follow("t")
+    until(lambda: user.rows("t"), [{"a": 1}])
+    user.run(f"ALTER MATERIALIZED TABLE t AS {query.format('b')}")
+    assert next(rows for rows in follower if rows != [{"a": 1}]) == [{"b": 1}]
+
+
+def test_a_job_cannot_take_a_table_back_to_an_older_savepoint(sql: Sql) -> None:
+    user = Tenant(sql.address)
+    script = table("a", "n INT", "connector=stream stream=later format=json") + table("b", "n INT", "connector=table name=later")
+    options = {"execution.checkpointing.interval": "100ms"}
+    request = {"statement": script + "INSERT INTO b TABLE a", "options": options}
+    job = user.call("sql/run", request)["jobid"]
+    assert user.rows("later") == []
+    older, newest = (
+        re.findall(r"/\S*savepoint-[\w-]+", run(BINARY, verb, "-m", sql.address, job))[0] for verb in ("savepoint", "stop")
+    )
+    until(lambda: user.table("later")["job"]["status"], "FINISHED")
+    with pytest.raises(RefusalError, match=f"409 .*{newest}"):
+        user.call("sql/run", request | {"options": options | {"execution.state-recovery.path": older}})
 
 
 def test_a_changed_query_catches_up_with_a_topic(sql: Sql, kafka: Kafka) -> None:
