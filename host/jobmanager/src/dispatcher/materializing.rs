@@ -148,7 +148,9 @@ impl TenantDispatcher {
                 if let Some(change) = &declaration.change {
                     // The slots may never come, and the correction must not wait for them.
                     if let (true, Stage::Trying(trial)) = (version.is_due, &change.stage)
-                        && self.job(trial.job).is_ok_and(|job| job.view.waiting.is_some())
+                        && self
+                            .job(trial.job)
+                            .is_ok_and(|job| job.view.waiting.is_some_and(|it| it.slots_have < it.slots_needed))
                     {
                         self.ask_to_abandon(trial.job, "its table was changed while it waited for slots").await;
                     }

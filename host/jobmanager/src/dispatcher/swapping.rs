@@ -152,7 +152,11 @@ impl TenantDispatcher {
             return Ok(());
         }
         let Some(swap) = swaps.get_mut(&next.table) else {
+            // A quiet source holds back the new job's windows until it counts as idle there too.
+            let can_be_idle = graph.nodes.iter().any(|node| node.idle_timeout_ms.is_some());
+            let watermark = self.watermark_of(listing.running(&current.table).filter(|_| can_be_idle)).await;
             let swap = Swap {
+                watermark,
                 replaced: current.table.clone(),
                 ends: self.current_ends(graph).await?,
                 caught_up_at: None,
@@ -162,10 +166,11 @@ impl TenantDispatcher {
             return Ok(());
         };
         let mut wants_checkpoint = clock::now().since_ms(checkpoint.pointer.completed_at) > CHECKPOINT_INTERVAL_MS;
-        // A quiet source holds back the new job's watermark, and so its windows, until it counts as idle there too.
-        let idle_ms = graph.nodes.iter().filter_map(|node| node.idle_timeout_ms).max().filter(|_| !built.is_final);
-        let settling = idle_ms.map_or(Duration::ZERO, |ms| Duration::from_millis(ms).saturating_add(IDLE_MARGIN));
+        let settling = swap.watermark.map_or(Duration::ZERO, |_| IDLE_MARGIN);
         if self.has_caught_up(graph, checkpoint, &swap.ends).await?
+            && (swap.watermark.is_none()
+                || built.is_final
+                || self.watermark_of(built.job.as_deref()).await >= swap.watermark)
             && swap.caught_up_at.get_or_insert_with(Instant::now).elapsed() >= settling
         {
             if swap.frozen_at.is_some() {
@@ -184,6 +189,13 @@ impl TenantDispatcher {
             let _ = self.checkpoint(checkpoint.job, None).await;
         }
         Ok(())
+    }
+
+    /// Returns the watermark that has reached a job's table.
+    async fn watermark_of(&self, job: Option<&JobRecord>) -> Option<i64> {
+        let job = job?.submission.id;
+        let vertex = self.job(job).ok()?.view.graph.vertices.iter().find(|vertex| vertex.keeps_table())?.id;
+        self.job_flow(job).await.ok()?.vertices.get(&vertex)?.watermark
     }
 
     fn freeze(&self, table: &str) -> Result<(), DispatcherError> {

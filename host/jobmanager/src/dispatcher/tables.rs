@@ -82,7 +82,11 @@ impl TenantDispatcher {
         let live = job.filter(|job| !job.status.is_terminal()).map(|job| self.job_of(job).view);
         let trouble = live.as_ref().and_then(|view| {
             let recent = view.exceptions.entries.first().filter(|entry| Some(entry.at) > completed_at);
-            view.waiting.as_ref().map(|it| format!("its job {it}")).or(recent.map(|entry| entry.failure.to_string()))
+            view.waiting
+                .as_ref()
+                .filter(|it| it.slots_have < it.slots_needed)
+                .map(|it| format!("its job {it}"))
+                .or(recent.map(|entry| entry.failure.to_string()))
         });
         TableJob {
             jobid: job.map(|job| job.submission.id.to_string()),

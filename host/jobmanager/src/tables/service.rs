@@ -36,7 +36,9 @@ pub(crate) struct Swap {
     pub replaced: String,
     /// Where the input of each endless source had ended, by uid.
     pub ends: BTreeMap<String, Vec<u8>>,
-    /// When it first had reached such ends.
+    /// The watermark that the replaced table had when the swap began, if the next one has to reach that.
+    pub watermark: Option<i64>,
+    /// When it first had reached both.
     pub caught_up_at: Option<Instant>,
     /// Set if the replaced table was frozen before those ends were asked for.
     pub frozen_at: Option<Instant>,

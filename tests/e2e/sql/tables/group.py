@@ -20,7 +20,7 @@ class Group(contextlib.ExitStack):
         peers = ",".join(
             f"{member}={rpc}:{rest.split(':')[1]}" for member, rpc, rest in zip(MEMBERS, self.rpc, self.rest, strict=True)
         )
-        shared = ["--peers", peers, "-D", f"high-availability.storageDir={folder}/shared"]
+        shared = ["--peers", peers, "-Djobmanager.scheduler=adaptive", "-D", f"high-availability.storageDir={folder}/shared"]
         self.commands = {
             f"jm-{member}": ["jobmanager", "--id", str(member), "--listen", rest, "--rpc", rpc, *shared]
             for member, rest, rpc in zip(MEMBERS, self.rest, self.rpc, strict=True)

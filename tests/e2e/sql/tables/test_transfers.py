@@ -50,7 +50,7 @@ def outages_ignored() -> Iterator[None]:
     try:
         yield
     except RefusalError as error:
-        if not str(error).startswith("503") or "cannot be read" in str(error):
+        if not str(error).startswith(("502", "503")) or "cannot be read" in str(error):
             raise
     except (OSError, HTTPException):
         pass

@@ -312,6 +312,10 @@ impl<'a> Changes<'a> {
         if had == [true; 2] {
             return Ok(());
         }
+        if relation.has_other_identity && !is_insert && self.options.gaps == OnGap::Copy {
+            self.unfit = Some((relation.at, "it had another replica identity"));
+            return Ok(());
+        }
         if self.options.describe && self.options.gaps == OnGap::Copy {
             let now = self.tables[relation.at].columns.iter().map(|column| &column.name);
             let is_added = |name: &String| self.added.iter().any(|(at, added)| *at == relation.at && added == name);

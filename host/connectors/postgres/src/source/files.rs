@@ -92,6 +92,8 @@ pub struct Evidence {
     pub has_rewritten_row: bool,
     /// Whether it was a partition from its creation on.
     pub is_born_partition: bool,
+    /// Whether it is a new partition with a row that was written before it was last attached.
+    pub has_brought_row: bool,
     /// Whether a column that the job reads was altered since the last look.
     pub has_altered_column: bool,
 }
@@ -116,6 +118,7 @@ pub async fn examine(
     may_read: bool,
     is_read: impl Fn(&String) -> bool,
 ) -> Result<Evidence> {
+    let is_new = before.file(oid).is_none_or(|file| file.node.is_none());
     let oid = oid.to_string();
     let [next, running] = [before.next.to_string(), array(&before.running)];
     let history = connection.query_one(HISTORY, &[&oid, &table.table.oid.to_string()]).await?;
@@ -133,6 +136,7 @@ pub async fn examine(
         is_empty: history.is(2),
         is_readable: may_read,
         has_old_row: false,
+        has_brought_row: false,
         has_rewritten_row: false,
         is_born_partition: history.is(5),
         has_altered_column: altered.iter().any(|row| row.get(0).is_ok_and(|name| is_read(&name))),
@@ -146,6 +150,14 @@ pub async fn examine(
         let found = connection.query_one(&query, &[&next, &running, &history.get::<String>(4)?]).await?;
         evidence.is_empty = found.is(0);
         evidence.has_old_row = found.is(1);
+        if is_new && !evidence.is_born_partition {
+            let query = format!(
+                "SELECT EXISTS (SELECT FROM pg_inherits WHERE inhrelid = {oid} AND EXISTS ({rows} \
+                 AND (age(xmin) > age(pg_inherits.xmin) \
+                 OR xmin = pg_inherits.xmin AND xmax = 0 AND cmin::text::int8 < pg_inherits.cmin::text::int8)))"
+            );
+            evidence.has_brought_row = connection.query_one(&query, &[]).await?.is(0);
+        }
         // The stream may not have brought a truncate yet, so this cannot wait for one.
         if !evidence.has_old_row && !evidence.is_empty {
             // A delete that this snapshot does not see, or that was rolled back, has overwritten `cmin`.

@@ -244,6 +244,8 @@ fn finding(table: &SourceTable, before: &Storage, file: &File, evidence: &Eviden
         _ if evidence.is_empty && !old.has_had_rows => return None,
         _ if file.node.is_none() => Finding::Gap("is UNLOGGED"),
         Some(_) if old.links != file.links => Finding::Gap("was detached, and attached again"),
+        // A count would miss an update while it was detached.
+        None if old.has_had_rows && evidence.has_brought_row => Finding::Gap("was attached with rows"),
         None if !evidence.is_empty && !evidence.is_born_partition => Finding::MayAdd,
         // A table's first file has its id.
         None if file.node == Some(file.oid) => return None,

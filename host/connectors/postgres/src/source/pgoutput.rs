@@ -38,6 +38,8 @@ pub struct RelationColumn<'a> {
     pub name: &'a str,
     pub type_oid: u32,
     pub type_modifier: i32,
+    /// Whether it is part of the replica identity.
+    pub identifies: bool,
 }
 
 pub enum Change<'a> {
@@ -107,8 +109,13 @@ fn relation<'a>(rest: &mut &'a [u8]) -> Result<Frame<'a>> {
     let (_schema, _table, is_full) = (take_text(rest)?, take_text(rest)?, rest.try_get_u8()? == b'f');
     let mut columns = Vec::new();
     for _ in 0..rest.try_get_u16()? {
-        let (_flags, name) = (rest.try_get_u8()?, take_text(rest)?);
-        columns.push(RelationColumn { name, type_oid: rest.try_get_u32()?, type_modifier: rest.try_get_i32()? });
+        let (flags, name) = (rest.try_get_u8()?, take_text(rest)?);
+        columns.push(RelationColumn {
+            name,
+            type_oid: rest.try_get_u32()?,
+            type_modifier: rest.try_get_i32()?,
+            identifies: flags & 1 != 0,
+        });
     }
     Ok(Frame::Relation { oid, is_full, columns })
 }

@@ -20,6 +20,8 @@ pub struct Relation {
     pub names: Vec<String>,
     /// The positions of the key's columns.
     pub key: Vec<usize>,
+    /// Whether the replica identity lacked one of those, so that a change of the key does not show.
+    pub has_other_identity: bool,
     pub hash: u64,
     pub events: Events,
     pub description: Option<Description>,
@@ -83,6 +85,7 @@ impl<'a> Relations<'a> {
         let relation = Relation {
             at,
             names,
+            has_other_identity: columns.iter().any(|it| it.identifies) && key.clone().any(|at| !columns[at].identifies),
             key: key.collect(),
             hash: columns_hash(declared.into_iter()),
             description,

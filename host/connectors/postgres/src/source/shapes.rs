@@ -15,9 +15,11 @@ const SHAPES: &str = "\
             UNION SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid) w(within) WHERE within >= 16384), \
     composites AS (SELECT root, p.attnum, string_agg(a.attnum || ' ' || atttypid, ' ' ORDER BY attrelid, a.attnum) AS attributes \
         FROM parts p JOIN pg_type USING (oid) JOIN pg_attribute a ON attrelid = typrelid AND a.attnum > 0 GROUP BY 1, 2), \
-    columns AS (SELECT root, attnum, attname, attnum > last AS is_new, atthasmissing OR atthasdef OR attnotnull AS is_filled, \
+    columns AS (SELECT root, attnum, attname, attnum > last AS is_new, atthasmissing OR atthasdef OR attnotnull \
+            OR attributes IS NOT NULL AS is_filled, \
         concat_ws(' ', attnum, attname, CASE WHEN typcategory <> 'S' THEN atttypid || ' ' || (atttypmod < 0) END, attributes, \
-            EXISTS (SELECT FROM pg_index WHERE indrelid = root AND indisprimary AND attnum = ANY (indkey))) AS text \
+            EXISTS (SELECT FROM pg_index WHERE indrelid = root AND indisprimary AND attnum = ANY (indkey)), \
+            nullif(attgenerated, '')) AS text \
         FROM known JOIN pg_attribute ON attrelid = root AND attnum > 0 AND NOT attisdropped JOIN pg_type t ON t.oid = atttypid \
         LEFT JOIN composites USING (root, attnum)), \
     types AS (SELECT root, oid, bool_or(attnum <= last) AS is_old FROM parts JOIN known USING (root) GROUP BY 1, 2), \
@@ -104,6 +106,8 @@ pub async fn find(
             // With whole old rows the server takes updates without a key, so rows may have shared one meanwhile.
             None if has_new_key && row.is(15) => Some(Reshaped::Revalued(NEW_KEY.to_owned())),
             None if has_new_key => Some(Reshaped::Altered(NEW_KEY)),
+            // Rows may have carried it under another name, and the catalog keeps no trace of that.
+            None if before.labels != now.labels => Some(Reshaped::Altered("a column can have a new value of an enum")),
             None if row.is(9) => Some(Reshaped::Altered("a column was added and dropped")),
             None if may_be_filled => Some(Reshaped::Altered("a column was added, and may have a value in all rows")),
             None => (!added.is_empty()).then_some(Reshaped::Extended(added)),

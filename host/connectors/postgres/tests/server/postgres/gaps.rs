@@ -21,6 +21,8 @@ const LABELLED: &str = "CREATE TYPE @_label AS ENUM ('a'); CREATE TABLE @ (k int
     INSERT INTO @ SELECT k, k, 'a' FROM generate_series(1, 30) k";
 const COMPOSED: &str = "CREATE TYPE @_label AS ENUM ('a'); CREATE TYPE @_pair AS (n int, label @_label);
     CREATE TABLE @ (k int PRIMARY KEY, v int, t @_pair); INSERT INTO @ SELECT k, k, '(1,a)' FROM generate_series(1, 30) k";
+const GENERATED: &str = "CREATE TABLE @ (k int PRIMARY KEY, v int, t text GENERATED ALWAYS AS ('a') STORED);
+    INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
 const PARTED: &str = "CREATE TABLE @ (k int PRIMARY KEY, v int) PARTITION BY RANGE (k);
     CREATE TABLE @_a PARTITION OF @ FOR VALUES FROM (0) TO (20); CREATE TABLE @_b PARTITION OF @ FOR VALUES FROM (20) TO (100);
     CREATE TABLE @_empty PARTITION OF @ FOR VALUES FROM (100) TO (200); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
@@ -116,7 +118,10 @@ const CASES: &[(&str, &[&str], bool)] = &[
     (COMPOSED, &["ALTER TYPE @_label RENAME VALUE 'a' TO 'b'"], true),
     (COMPOSED, &["ALTER TYPE @_pair DROP ATTRIBUTE n"], true),
     (COMPOSED, &["ALTER TYPE @_pair RENAME ATTRIBUTE n TO m"], false),
-    (LABELLED, &["ALTER TYPE @_label ADD VALUE 'b' BEFORE 'a'"], false),
+    (LABELLED, &["ALTER TYPE @_label ADD VALUE 'b' BEFORE 'a'"], true),
+    (PLAIN, &["CREATE TYPE @_one AS (n int); ALTER TABLE @ ADD t @_one"], true),
+    (GENERATED, &["ALTER TABLE @ ALTER t DROP EXPRESSION"], true),
+    (PARTED, &[CREATE_PARTITION, "ALTER TABLE @ DETACH PARTITION @_new; UPDATE @_new SET v = 2", ATTACH], true),
     (PLAIN, &["ALTER TABLE @ ADD t varchar(3)", "ALTER TABLE @ ALTER t TYPE text"], false),
     (PARTED, &["DELETE FROM @ WHERE k < 20", "DROP TABLE @_a"], false),
     (PARTED, &["DELETE FROM @ WHERE k < 20", "VACUUM (FULL, ANALYZE) @"], false),
@@ -275,6 +280,18 @@ async fn a_user_without_select_misses_no_gap() -> Result<()> {
     };
     let waited = mirror.until(&mut from, |mirror, _| Ok(wrong(mirror).is_empty())).await;
     waited.map_err(|error| error.context(format!("{:#?}", wrong(&mirror))))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_key_that_changed_under_another_replica_identity_is_copied_again() -> Result<()> {
+    let server = PostgresServer::start(&[])?;
+    let ([mut from, mut to], mut mirror, names) = start(&server, 0, &[PLAIN], "exactly-once").await?;
+    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await?;
+    from.run(
+        "BEGIN; ALTER TABLE t0 ALTER v SET NOT NULL, ADD UNIQUE (v); ALTER TABLE t0 REPLICA IDENTITY USING INDEX t0_v_key;
+         UPDATE t0 SET k = 99 WHERE k = 1; DELETE FROM t0 WHERE k = 2; ALTER TABLE t0 REPLICA IDENTITY DEFAULT; COMMIT",
+    )?;
+    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await
 }
 
 async fn try_all_cases(is_away: bool) -> Result<()> {
