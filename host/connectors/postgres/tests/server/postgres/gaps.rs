@@ -1,6 +1,8 @@
 //! A database's owner changes tables in ways that send no rows, while a mirror fails at random places. `MILLRACE_SEED=N` repeats
 //! the plan.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Result, ensure};
 use bytes::Bytes;
 use millrace_test_servers::{PostgresServer, Psql};
@@ -225,10 +227,8 @@ fn differences(from: &mut Psql, to: &mut Psql, tables: &[String]) -> Result<[Vec
         .collect::<Vec<_>>()
         .join(" UNION ALL ");
     let [source, copy] = [from.run(&rows)?, to.run(&rows)?];
-    let only = |one: &str, other: &str| {
-        one.lines().filter(|row| !other.lines().any(|it| it == *row)).map(Into::into).collect()
-    };
-    Ok([only(&source, &copy), only(&copy, &source)])
+    let [source, copy]: [BTreeSet<_>; 2] = [source.lines().collect(), copy.lines().collect()];
+    Ok([&source - &copy, &copy - &source].map(|rows| rows.into_iter().map(Into::into).collect()))
 }
 
 fn are_equal(from: &mut Psql, to: &mut Psql, tables: &[String]) -> Result<bool> {
