@@ -78,7 +78,7 @@ class Twins:
             time.sleep(1)
 
     def rate(self, url: str, script: str, *flags: str) -> float:
-        (self.folder / "read.sql").write_text(script)
+        (self.folder / "read.sql").write_text(f"{script};\n")
         report = run("pgbench", "-n", "-Mprepared", f"-Drows={self.rows}", "-f", self.folder / "read.sql", *flags, url)
         return float(re.findall(r"tps = ([\d.]+)", report)[0])
 

@@ -315,7 +315,7 @@ pub enum TenantChange {
         delivery: Delivery,
         error: Option<String>,
     },
-    /// Is refused unless its revision is the next one. Only from [`ProtocolVersion::TABLES`] on.
+    /// Is refused unless its revision is the next one. Only from `ProtocolVersion::TABLES` on.
     SetCatalog(CatalogRecord),
 }
 
