@@ -30,7 +30,7 @@ APPLICATION = """
 from millrace import application, native
 
 def add(a, b):
-    return a | {"total": a["total"] + b["total"], "entries": a["entries"] + 1}
+    return a | {"total": a["total"] + b["total"], "entries": a["entries"] + 1} if a else b
 
 def entries(transfer):
     return [{"account": transfer[side], "total": sign * transfer["amount"], "entries": 1} for side, sign in [("payer", -1), ("payee", 1)]]
@@ -39,7 +39,7 @@ def entries(transfer):
 def bank(env, args):
     transfers = env.read(native("stream", "json", name="transfers"), uid="transfers")
     transfers.write(native("table", "json", name="journal", schema="payer INT, payee INT, amount BIGINT"), uid="journal")
-    balances = transfers.flat_map(entries).key_by(lambda entry: entry["account"]).reduce(add, uid="add")
+    balances = transfers.flat_map(entries).key_by(lambda entry: entry["account"]).fold(add, uid="add").map(lambda it: it[1])
     schema = "account INT, total BIGINT, entries BIGINT"
     balances.write(native("table", "json", name="balances", schema=schema, key=["account"]), uid="balances")
 """
@@ -141,7 +141,7 @@ class Bank:
 
     def run_python(self) -> None:
         project = self.group.folder / "bank"
-        run(BINARY, "new", "--lang", "python", project)
+        run("env", f"--chdir={project.parent}", BINARY, "new", "--lang", "python", project.name)
         (project / "app.py").write_text(APPLICATION)
         run(BINARY, "build", project)
         self.group.command("run", "-d", "-p2", "-Dexecution.checkpointing.interval=200ms", project / "target/bundles/bank.mrb")
