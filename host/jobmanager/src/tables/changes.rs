@@ -9,7 +9,7 @@ use millrace_state::{SegmentError, StateFiles};
 use super::snapshot::TableSnapshot;
 use crate::error::DispatcherError;
 
-/// A page has about so many bytes of rows.
+/// A page has about this many bytes of rows.
 const PAGE_BYTES: usize = 512 * 1024;
 
 /// A row that is added, removed, or replaced by one with the same key. Rows are JSON objects.

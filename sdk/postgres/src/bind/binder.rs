@@ -110,7 +110,7 @@ impl<'a> Binder<'a> {
         bound
     }
 
-    /// Binds something that sees only so many of the outermost scopes.
+    /// Binds something that sees only this many of the outermost scopes.
     pub fn outside<T>(&mut self, count: usize, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let hidden = self.scopes.split_off(count);
         let bound = bind(self);

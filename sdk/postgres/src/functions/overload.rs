@@ -10,7 +10,7 @@ pub type Body = fn(&[Value], &Context<'_>) -> Result<Value>;
 
 pub struct Overload {
     pub parameters: Vec<Type>,
-    /// So many of the last parameters may be left out.
+    /// This many of the last parameters may be left out.
     pub optional: usize,
     pub result: Type,
     /// Missing if PostgreSQL has it, and Millrace does not. Another overload must not take its place.

@@ -8,7 +8,7 @@ use crate::plan::{Expr, Operator, Plan, Row};
 use crate::syntax::ast::{Order, SetOperator};
 use crate::values::value::Value;
 
-/// A sort with a limit drops what is beyond it after at least so many rows.
+/// A sort with a limit drops what is beyond it after at least this many rows.
 const SORTED_ROWS_MIN: usize = 1_024;
 
 impl<'a> Machine<'a> {

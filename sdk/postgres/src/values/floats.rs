@@ -2,7 +2,7 @@
 
 use super::types::Type;
 
-/// So many digits after the first tell any two floats apart.
+/// This many digits after the first tell any two floats apart.
 const DECIMALS_MAX: usize = 16;
 /// A step this many places behind a number's last digit reaches another float only from exactly between the two.
 const NUDGE_PLACES: usize = 40;

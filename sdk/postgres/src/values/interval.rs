@@ -9,7 +9,7 @@ use millrace_formats::calendar::add_months;
 use super::times::{DAY_US, HOUR_US, MINUTE_US, SECOND_US, Zone, check_days, check_moment, clock, clock_text};
 use crate::error::{Result, fail};
 
-/// Where intervals are compared or divided, a month has so many days.
+/// Where intervals are compared or divided, a month has this many days.
 const MONTH_DAYS: i32 = 30;
 
 #[derive(Debug, Clone, Copy, Default)]

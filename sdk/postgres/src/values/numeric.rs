@@ -12,7 +12,7 @@ use crate::error::{Result, division_by_zero, unsupported};
 /// Maximum number of digits after the point, and of an exponent.
 pub const SCALE_MAX: i32 = 1_000;
 const BITS_MAX: u64 = 16_000;
-/// PostgreSQL gives a quotient at least so many digits. It counts them in groups of four.
+/// PostgreSQL gives a quotient at least this many digits. It counts them in groups of four.
 const QUOTIENT_DIGITS_MIN: i32 = 16;
 
 #[derive(Debug, Clone, Default)]
@@ -59,7 +59,7 @@ impl Numeric {
         Some(Self::new(if number.starts_with('-') { -magnitude } else { magnitude }, fraction.len() as i32 - exponent))
     }
 
-    /// Keeps so many significant digits, and no zeros at the end.
+    /// Keeps this many significant digits, and no zeros at the end.
     pub fn from_float(number: f64, digits: usize) -> Result<Self> {
         let parsed = Self::parse(&format!("{number:.*e}", digits - 1));
         parsed.map_or_else(|| unsupported(format_args!("{number} as a numeric")), |parsed| Ok(parsed.trimmed()))
