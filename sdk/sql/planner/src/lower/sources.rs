@@ -134,7 +134,7 @@ impl Lowering<'_> {
                 let planned = &mut self.graph.nodes[node];
                 let node = &mut planned.node;
                 node.generates_watermarks = true;
-                node.idle_timeout_ms = scan.table.idle_timeout_ms.or(self.session.idle_timeout_ms);
+                node.idle_timeout_ms = scan.table.idle_timeout_ms.or(self.session.idle_timeout_ms).filter(|ms| *ms > 0);
                 node.alignment.clone_from(&scan.table.alignment);
                 planned.may_idle = node.idle_timeout_ms.is_some();
                 planned.is_watching = is_watching && node.idle_timeout_ms.is_none();

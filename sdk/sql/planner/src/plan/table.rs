@@ -78,7 +78,7 @@ impl ResolvedTable {
         // A watermark follows each batch.
         take("scan.watermark.emit.strategy");
         let duration = |(key, value): (Name, String)| key.at.locate(duration_ms(&value));
-        let idle_timeout_ms = take("scan.watermark.idle-timeout").map(duration).transpose()?.filter(|ms| *ms > 0);
+        let idle_timeout_ms = take("scan.watermark.idle-timeout").map(duration).transpose()?;
         let alignment = take("scan.watermark.alignment.group").map(|(key, group)| {
             let drift = take("scan.watermark.alignment.max-drift");
             let max_drift_ms =

@@ -32,7 +32,9 @@ fn check_name(name: &Name) -> Result<()> {
     {
         return Ok(());
     }
-    name.at.fail(format!("name a materialized table with up to {NAME_BYTES_MAX} ASCII letters, digits, _ and -"))
+    name.at.fail(format!(
+        "name a materialized table with up to {NAME_BYTES_MAX} ASCII letters, digits, _ and -; begin with a letter or _"
+    ))
 }
 
 /// Plans the job once, so that a mistake is shown in the user's statement. Returns the columns of its table.

@@ -32,3 +32,12 @@ fn an_operator_with_state_is_idle_only_between_a_table_and_a_join() {
         );
     }
 }
+
+#[test]
+fn a_table_turns_off_the_timeout_of_its_session() {
+    let tables = TABLES.replace("'s')", "'s', 'scan.watermark.idle-timeout' = '0')");
+    let script =
+        plan(&[File { name: String::new(), text: format!("{tables} TABLE sums") }], &Options::default()).unwrap();
+    let program = Program::build(|env, _| script.build(env), &[], 3).unwrap();
+    assert!(program.graph().nodes.iter().all(|node| node.idle_timeout_ms.is_none()));
+}
