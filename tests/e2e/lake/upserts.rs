@@ -25,7 +25,20 @@ pub async fn changes_are_applied(lake: &mut Lake) -> Result<()> {
         changes_exceed_every_buffer(lake).await?;
     }
     rows_are_found_by_the_ids_of_their_fields(lake).await?;
+    a_replaced_column_and_a_wider_float_key_are_noticed(lake).await?;
     a_description_extends_its_table(lake).await
+}
+
+async fn a_replaced_column_and_a_wider_float_key_are_noticed(lake: &mut Lake) -> Result<()> {
+    let name = "changes.replaced";
+    let options = |of: &str| json!({ "schema": format!("id {of} NOT NULL, v STRING"), "key": ["id"], "evolve": true });
+    let mut job = Job::new(&lake.table(name, &options("FLOAT")), &lake.reach);
+    job.start(1, None).await?;
+    lake.oracle.call("iceberg.replace_column", json!([name, "v"]))?;
+    job.write(0, &[r#"{"id": 0.1, "v": "a"}"#]).await?;
+    refused(job.complete(ROLLING).await, "dropped and added again")?;
+    let mut wider = Job::new(&lake.table(name, &options("DOUBLE")), &lake.reach);
+    refused(wider.start(1, None).await, "cannot become a double")
 }
 
 /// Keys of 160 MB are more than a subtask holds, and take the committer several passes.

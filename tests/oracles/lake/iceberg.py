@@ -105,6 +105,11 @@ def replace_schema(name):
     assert schemas == [1], schemas
 
 
+def replace_column(name, column):
+    catalog().load_table(name).update_schema().delete_column(column).commit()
+    catalog().load_table(name).update_schema().add_column(column, StringType()).commit()
+
+
 def roll_back(name):
     table = catalog().load_table(name)
     table.manage_snapshots().rollback_to_snapshot(table.current_snapshot().parent_snapshot_id).commit()

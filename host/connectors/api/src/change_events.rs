@@ -15,9 +15,14 @@ pub const UNAVAILABLE: &str = "__debezium_unavailable_value";
 const UNAVAILABLE_TEXTS: [&str; 3] =
     [UNAVAILABLE, "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==", "b68a35a7-17ad-35b3-af2a-ae46edb4545a"];
 
-/// The same for an array of integers.
-const UNAVAILABLE_NUMBERS: &str =
-    "[95,95,100,101,98,101,122,105,117,109,95,117,110,97,118,97,105,108,97,98,108,101,95,118,97,108,117,101]";
+/// Its JSON for arrays of integers and of floats, and for an `hstore` as an object and as a string.
+const UNAVAILABLE_VALUES: [&str; 4] = [
+    "[95,95,100,101,98,101,122,105,117,109,95,117,110,97,118,97,105,108,97,98,108,101,95,118,97,108,117,101]",
+    "[95.0,95.0,100.0,101.0,98.0,101.0,122.0,105.0,117.0,109.0,95.0,117.0,110.0,97.0,118.0,\
+     97.0,105.0,108.0,97.0,98.0,108.0,101.0,95.0,118.0,97.0,108.0,117.0,101.0]",
+    r#"{"__debezium_unavailable_value":"__debezium_unavailable_value"}"#,
+    r#""{\"__debezium_unavailable_value\":\"__debezium_unavailable_value\"}""#,
+];
 
 /// The field of a row that has its kind of change, in Flink's notation.
 pub const KIND: &str = "@kind";
@@ -48,6 +53,8 @@ pub enum Change<'a> {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct Source<'a> {
+    #[serde(borrow)]
+    pub db: Option<&'a RawValue>,
     #[serde(borrow)]
     pub schema: Cow<'a, str>,
     #[serde(borrow)]
@@ -175,12 +182,13 @@ pub fn is_unavailable(json: &[u8]) -> bool {
     }
     let item = json.strip_prefix(b"[").and_then(|items| items.strip_suffix(b"]")).map_or(json, <[u8]>::trim_ascii);
     let text = item.strip_prefix(b"\"").and_then(|text| text.strip_suffix(b"\""));
-    json == UNAVAILABLE_NUMBERS.as_bytes() || UNAVAILABLE_TEXTS.iter().any(|known| text == Some(known.as_bytes()))
+    UNAVAILABLE_VALUES.iter().any(|known| json == known.as_bytes())
+        || UNAVAILABLE_TEXTS.iter().any(|known| text == Some(known.as_bytes()))
 }
 
 /// Returns whether a row has a placeholder.
 pub fn has_unavailable(row: &str) -> bool {
-    let may_have = UNAVAILABLE_TEXTS.iter().chain([&UNAVAILABLE_NUMBERS]).any(|text| row.contains(text));
+    let may_have = UNAVAILABLE_TEXTS.iter().chain(&UNAVAILABLE_VALUES).any(|text| row.contains(text));
     let members = || serde_json::from_str::<BTreeMap<String, &RawValue>>(row).unwrap_or_default();
     may_have && members().values().any(|value| is_unavailable(value.get().as_bytes()))
 }

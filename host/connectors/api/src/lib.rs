@@ -21,6 +21,7 @@ mod connector;
 mod endpoints;
 mod entry;
 mod error;
+mod event_check;
 mod leader;
 pub mod options;
 mod origins;
@@ -47,6 +48,7 @@ pub use connector::{
 pub use endpoints::{Endpoints, Permit};
 pub use entry::{Connectors, Entry};
 pub use error::ConnectorError;
+pub use event_check::EventCheck;
 pub use leader::{Leader, LeaderLink, unexpected_answer};
 pub use origins::Origin;
 pub use pending::Pending;

@@ -48,17 +48,32 @@ impl Tables {
         for (id, set) in batches.iter().flat_map(|batch| batch.sets.iter().map(|set| (&batch.id, set))) {
             tables.entry((&set.target.name, &set.target.uuid)).or_default().push((id, set));
         }
+        let mut outcome = Ok(());
         for ((name, uuid), sets) in tables {
-            self.commit_table(name, uuid, &sets)?;
+            if let Some(column) = self.commit_table(name, uuid, &sets)? {
+                outcome = Err(ConnectorError::Service {
+                    message: format!(
+                        "the column {column} of the Iceberg table \"{name}\" was dropped and added again, so the rows of \
+                         this commit have no value in it"
+                    ),
+                    remedy: "send those rows again; the sink writes the new column after a restart",
+                });
+            }
             for removed in sets.iter().filter_map(|(_, set)| set.removed.as_ref()) {
                 // The mark keeps every later try from reading it.
                 let _left_as_an_orphan = self.systems.of(&removed.path).delete(&removed.path);
             }
         }
-        Ok(())
+        outcome
     }
 
-    fn commit_table(&mut self, name: &str, uuid: &str, sets: &[(&BatchId, &ChangeSet)]) -> Result<(), ConnectorError> {
+    /// Returns a column that has been replaced since a running writer looked at the table.
+    fn commit_table(
+        &mut self,
+        name: &str,
+        uuid: &str,
+        sets: &[(&BatchId, &ChangeSet)],
+    ) -> Result<Option<String>, ConnectorError> {
         if self.live.len() > TABLES_MAX {
             self.live.clear();
         }
@@ -77,8 +92,9 @@ impl Tables {
                     newest = Some(*batch);
                 }
             }
-            let Some(batch) = newest else { return Ok(()) };
-            Commit { name, table: &table, systems, compression: *compression, sets: &due, batch }.run(catalog, live)
+            let Some(batch) = newest else { return Ok(None) };
+            Commit { name, table: &table, systems, compression: *compression, sets: &due, batch }.run(catalog, live)?;
+            Ok(due.last().filter(|set| !set.is_replayed).and_then(|set| replaced_column(&table, set.target.schema_id)))
         })
     }
 
@@ -96,6 +112,16 @@ impl Tables {
              snapshot. To have them, make the snapshot {snapshot} the current one, and restore the job again"
         ))
     }
+}
+
+/// Returns a column of an earlier schema whose id is gone, and whose name is not.
+fn replaced_column(table: &Table, schema_id: i64) -> Option<String> {
+    let fields = |id| table.schema(id).ok()?["fields"].as_array();
+    let current = fields(table.current_schema_id).filter(|_| schema_id != table.current_schema_id)?;
+    let replaced = fields(schema_id)?.iter().find(|old| {
+        current.iter().all(|new| new["id"] != old["id"]) && current.iter().any(|new| new["name"] == old["name"])
+    });
+    replaced.map(|field| field["name"].to_string())
 }
 
 struct Commit<'a> {

@@ -57,6 +57,9 @@ pub fn find_table(
             release_identifiers(&mut grown, wanted.key);
             release_dropped(&mut grown, schema);
         }
+        if !wanted.is_exact {
+            check_float_keys([current, &grown], wanted.key).map_err(wrong)?;
+        }
         if grown == *current {
             return Ok(table);
         }
@@ -79,6 +82,19 @@ pub fn find_table(
         catalog.update(name, &requirements, &updates)?;
         Err(Setback::Passing("its schema keeps changing".to_owned()))
     })
+}
+
+/// Refuses to widen a key that is a float: a stored 0.1 would not equal the next one. A source that describes its table
+/// converts its own rows in the same way.
+fn check_float_keys(schemas: [&Value; 2], key: &[String]) -> Result<(), String> {
+    let [old, new] = schemas.map(|schema| schema["fields"].as_array().into_iter().flatten());
+    let mut widened = old.zip(new).filter(|(old, new)| old["type"] == "float" && new["type"] == "double");
+    match widened.find(|(old, _)| key.iter().any(|name| old["name"] == **name)) {
+        Some((old, _)) => {
+            Err(format!("its key {} cannot become a double, which would not find the stored floats", old["name"]))
+        }
+        None => Ok(()),
+    }
 }
 
 /// Makes the identifier fields optional if the source has another key now. Its rows may lack them.

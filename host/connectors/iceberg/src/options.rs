@@ -104,7 +104,7 @@ impl Options {
     }
 
     /// Returns the table for the events of a source's table.
-    pub fn table_of(&self, Source { schema, table }: &Source<'_>) -> Result<String, String> {
+    pub fn table_of(&self, Source { schema, table, .. }: &Source<'_>) -> Result<String, String> {
         if let Some(table) = &self.table {
             return Ok(table.clone());
         }

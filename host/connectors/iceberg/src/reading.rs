@@ -1,5 +1,6 @@
 //! Reads the rows of a table, so that they can be compared with their source.
 
+use millrace_connector_api::change_events::tell_from_unavailable;
 use millrace_connector_api::{ConnectorError, EachRow};
 use millrace_connector_file::file_system::FileSystems;
 use millrace_formats::text::label;
@@ -38,7 +39,9 @@ pub fn read(
                     for (at, (field, label)) in fields.iter().zip(&labels).enumerate() {
                         json.push(if at == 0 { b'{' } else { b',' });
                         json.extend_from_slice(label);
+                        let start = json.len();
                         chunk.get(at, row).put_json(&field.of.kind, &mut json);
+                        tell_from_unavailable(&mut json, start);
                     }
                     json.push(b'}');
                     each(&json);

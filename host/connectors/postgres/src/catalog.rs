@@ -12,7 +12,11 @@ use crate::types::{Kind, Kinds};
 const TABLE: &str = "\
     SELECT c.oid, n.nspname, c.relname, c.relkind, c.relpersistence = 'p', c.relreplident, c.relhastriggers, \
         c.relhasrules OR c.relrowsecurity OR EXISTS (SELECT FROM pg_constraint k JOIN pg_depend d ON d.objid = k.oid \
-            AND d.classid = k.tableoid AND d.refclassid = 'pg_proc'::regclass WHERE k.conrelid = c.oid) \
+            AND d.classid = k.tableoid AND d.refclassid = 'pg_proc'::regclass WHERE k.conrelid = c.oid), \
+        (row_security_active(c.oid) OR c.relkind = 'r' AND c.relhassubclass AND (c.relhasrules \
+                OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgtype & 7 = 7))) \
+            AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgtype & 11 = 11) \
+            AND NOT EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = '4') \
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f') AND";
 
 const COLUMNS: &str = "\
@@ -113,6 +117,9 @@ pub struct Table {
     pub has_triggers: bool,
     /// Whether it has rules, row security, or a check that calls a function of the user's own. `COPY` would treat those differently.
     pub needs_insert: bool,
+    /// Whether a `DELETE` may miss a row: by row security, or since a trigger or a rule may move new rows to a table that
+    /// inherits from it. Not if its owner intercepts deletes in such a way.
+    pub may_miss_deletes: bool,
     pub columns: Vec<Column>,
     pub indexes: Vec<UniqueIndex>,
 }
@@ -198,6 +205,7 @@ impl Table {
             replica_identity: row.get(5)?,
             has_triggers: row.is(6),
             needs_insert: row.is(7),
+            may_miss_deletes: row.is(8),
             columns,
             indexes,
         })

@@ -10,7 +10,8 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 const SHOWN_CHARS_MAX: usize = 500;
 
 pub const PUBLICATION_TOO_YOUNG: &str = "the publication has to be older than the changes in the slot: name such a one in \
-                                         \"publication\"; or drop the slot, and run the job with a snapshot and without its savepoint";
+                                         \"publication\"; or drop the slot, and run the job with a snapshot and without its savepoint, \
+                                         as `millrace mirror --overwrite` does";
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

@@ -33,9 +33,10 @@ impl Member {
         Self { label: label(name), kind, declared, keeps_bounds: false }
     }
 
-    /// A list cannot say where its indexes begin. If that is not at 1, this writes the server's text of an untyped array.
+    /// A list cannot say where its indexes begin. If that is not at 1, this writes the server's text of an untyped
+    /// array, and an error for a typed one.
     pub fn keeping_bounds(self, keeps: bool) -> Self {
-        Self { keeps_bounds: keeps && self.declared.is_none() && matches!(self.kind, Kind::Array { .. }), ..self }
+        Self { keeps_bounds: keeps && matches!(self.kind, Kind::Array { .. }), ..self }
     }
 
     /// Begins the next member of the object that `out` ends in.
@@ -52,10 +53,12 @@ impl Member {
             Some(text) => {
                 let text = text.map_err(|_| Error::Protocol("a value is not UTF-8"))?;
                 let start = out.len();
-                if self.keeps_bounds && text.starts_with('[') {
-                    write_string(text, out);
-                } else {
-                    write_value(&self.kind, self.declared.as_ref(), text, out)?;
+                match (self.keeps_bounds && text.starts_with('['), &self.declared) {
+                    (true, None) => write_string(text, out),
+                    (true, Some(typed::Kind::Array(_))) => {
+                        out.extend_from_slice(br#"{"@error":"the indexes of an array do not begin at 1"}"#);
+                    }
+                    (_, declared) => write_value(&self.kind, declared.as_ref(), text, out)?,
                 }
                 tell_from_unavailable(out, start);
             }

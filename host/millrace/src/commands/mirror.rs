@@ -43,8 +43,8 @@ pub(crate) async fn run(options: Mirror) -> Result<()> {
     let is_own = known.is_none();
     let job = match known {
         Some(job) if options.overwrite || options.detached => bail!(
-            "this mirror runs already, as job {job}. To change it, run `millrace cancel --keep-checkpoints {job}`, and then \
-             this command again"
+            "this mirror runs already, as job {job}; without -d, this command shows its progress and failures. To change it, \
+             run `millrace cancel --keep-checkpoints {job}`, and then this command again"
         ),
         Some(job) => {
             progress.warn("This mirror runs already, with the tables and options that it was started with.");
@@ -120,6 +120,8 @@ async fn follow(client: &Client, job: &str, progress: &Progress, until_running: 
     let mut left_out = 0;
     // The number of checkpoints when the source was first seen to have described its tables.
     let mut described_at = None;
+    // The same for the end of the copy. Its rows show with the next checkpoint.
+    let mut copied_at = None;
     loop {
         let history = failures.ask(client, job).await?;
         let details = client.job(job).await?;
@@ -153,7 +155,8 @@ async fn follow(client: &Client, job: &str, progress: &Progress, until_running: 
             None => progress.set_step(job_line(&details)),
             Some(_) if until_running && is_accepted => return Ok(()),
             Some(0) => {
-                if std::mem::take(&mut was_copying) && !until_running {
+                let is_committed = checkpoints > *copied_at.get_or_insert(checkpoints);
+                if is_committed && std::mem::take(&mut was_copying) && !until_running {
                     progress.warn("All tables are copied. Following their changes.");
                 }
                 progress
@@ -161,6 +164,7 @@ async fn follow(client: &Client, job: &str, progress: &Progress, until_running: 
             }
             Some(tables) => {
                 was_copying = true;
+                copied_at = None;
                 let rows = grouped(estimate.max(copied));
                 let tables = plural(tables, "table", "tables");
                 progress.set_step(format!("copying: {} of about {rows} rows, {tables} to go", grouped(copied)));

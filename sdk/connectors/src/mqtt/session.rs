@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use millrace::Result;
 use millrace::custom::ConnectorContext;
+use millrace::{Level, Result};
 
 use super::packet::{self, Packet, Version, explain};
 use crate::broker::{ANSWER_TIMEOUT, Broker, MESSAGE_BYTES_MAX, Wire};
@@ -65,7 +65,13 @@ impl Session {
         let (context, pinged_ms) = (context.clone(), context.now_ms());
         let mut session =
             Self { wire, version, context, is_resumed: false, numbers: Vec::new(), pinged_ms, unanswered: 0 };
-        match session.answer()? {
+        let answer = session.answer();
+        if answer.is_err() && login.expiry_s.is_some() {
+            let warning = "the login got no answer, and may have begun a new session: if the broker had lost the old one, \
+                           the next attempt cannot notice the missing messages";
+            session.context.log(Level::Warn, warning);
+        }
+        match answer? {
             Packet::ConnAck { has_session, reason: 0, numbers } => {
                 Ok(Self { is_resumed: has_session, numbers, ..session })
             }

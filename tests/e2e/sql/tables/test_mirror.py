@@ -65,8 +65,11 @@ def test_the_first_mirror_of_the_manual(sql: Sql, postgres: Postgres) -> None:
     psql(shop, "BEGIN; ALTER TABLE orders ADD e int; UPDATE orders SET e = 4; ALTER TABLE orders RENAME e TO f; COMMIT")
     psql(shop, "BEGIN; ALTER TABLE stock ADD e int; UPDATE stock SET e = 4; ALTER TABLE stock DROP e, ADD e int; COMMIT")
     psql(shop, "INSERT INTO stock VALUES ('ale', 1, 2)")
+    psql(shop, "BEGIN; ALTER TABLE orders ALTER f TYPE oid; UPDATE orders SET f = 5; ALTER TABLE orders ALTER f TYPE int; COMMIT")
     both = "SELECT to_jsonb(o) -> 'f' FROM orders o; TABLE stock"
     until(lambda: psql(copy, both), psql(shop, both))
+    psql(copy, "ALTER TABLE stock ALTER amount TYPE numeric")
+    assert "equal" in run(BINARY, "mirror", "--from", shop, "--to", copy, "--table=stock", "--verify", "--wait=0s")
     psql(shop, "CREATE TABLE lists (a int[] PRIMARY KEY); INSERT INTO lists VALUES ('{7}'), ('[0:0]={7}')")
     until(lambda: psql(copy, "SELECT to_regclass('lists')"), ["lists"])
     psql(shop, "INSERT INTO lists VALUES ('[5:5]={7}')")
@@ -118,6 +121,7 @@ def test_pgbench_reaches_iceberg_through_a_kill_and_new_columns(
         psql(shop, "ALTER TABLE pgbench_accounts RENAME aid TO id; ALTER TABLE pgbench_tellers ADD long text")
         psql(shop, "UPDATE pgbench_tellers SET long = (SELECT string_agg(md5(n::text), '') FROM generate_series(1, 200) n)")
         psql(shop, "UPDATE pgbench_tellers SET note = note + 1")
+        psql(shop, "UPDATE pgbench_tellers SET long = '__debezium_unavailable_value' WHERE tid = 1")
         for name, columns in [("accounts", "id, abalance"), ("tellers", "tbalance, note, long"), ("history", "aid, delta, mark")]:
             expected = psql(shop, f"SELECT {columns} FROM pgbench_{name}")
             until(functools.partial(lines, lake, f"bench.pgbench_{name}", *columns.split(", ")), expected)

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use millrace_connector_api::change_events::{
     COPY_AGAIN, Change, Description, Event, Source, has_unavailable, without_kind,
 };
-use millrace_connector_api::{BadRecords, ConnectorError, Pending, SinkContext, now_ms};
+use millrace_connector_api::{BadRecords, ConnectorError, EventCheck, Pending, SinkContext, now_ms};
 use millrace_connector_file::file_system::{FileSystems, in_parallel};
-use millrace_connector_file::sink::{Committable, Segments, roll_back, unwritable};
+use millrace_connector_file::sink::{Committable, Segments, roll_back};
 use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::BatchView;
 
@@ -31,6 +31,7 @@ pub struct Writer {
     catalog: Catalog,
     systems: FileSystems,
     context: SinkContext,
+    events: EventCheck,
     tables: BTreeMap<String, TableWriter>,
     /// The tables in which this attempt has removed what earlier ones have left.
     cleaned: BTreeSet<String>,
@@ -72,6 +73,7 @@ impl Writer {
         let mut writer = Self {
             after: context.restored.as_ref().map_or(0, |restored| restored.checkpoint.0),
             spent: Pending::new(&options.catalog.url),
+            events: EventCheck::new(options.key.clone(), Arc::clone(&context.log)),
             is_due: !journals.is_empty(),
             options,
             catalog,
@@ -201,6 +203,9 @@ impl Writer {
                 Err(reason) => return refused(reason),
             },
         };
+        if let Some(Err(reason)) = event.as_ref().map(|event| self.events.check(event)) {
+            return refused(reason);
+        }
         let name = match self.options.table_of(event.as_ref().map_or(&Source::default(), |event| &event.source)) {
             Ok(name) => name,
             Err(reason) => return refused(reason),
@@ -213,7 +218,10 @@ impl Writer {
             self.load(&name, None, true)?;
         }
         let table = self.tables.get_mut(&name).ok_or(ConnectorError::Interrupted)?;
-        Ok(apply(table, change.as_ref(), record).map_err(|reason| unwritable(&table.layout, &reason)))
+        Ok(apply(table, change.as_ref(), record).map_err(|reason| ConnectorError::Service {
+            message: format!("a record cannot be written to the Iceberg table \"{name}\": {reason}"),
+            remedy: "make the records and the schema agree. Run a mirror with --exclude for this table until its value is corrected",
+        }))
     }
 
     /// Intervals begin at multiples of their length, so that all subtasks roll at the same barrier.

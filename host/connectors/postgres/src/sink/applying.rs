@@ -209,7 +209,8 @@ impl<'a> Prepared<'a> {
     /// Describes the changes that had to find a row, and have not.
     fn without_row(&self, changes: &[Change<'_>], changed: &[u64]) -> impl Iterator<Item = String> {
         let fault = |change: &Change<'_>| {
-            Some(self.describe(change, self.part.statements[change.statement].fault_without_row()?))
+            let statement = &self.part.statements[change.statement];
+            Some(self.describe(change, statement.fault_without_row(self.tables.get(&statement.table)?)?))
         };
         changes.iter().zip(changed).filter(|(_, rows)| **rows == 0).filter_map(move |(change, _)| fault(change))
     }

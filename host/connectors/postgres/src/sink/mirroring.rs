@@ -81,7 +81,7 @@ pub async fn follow(
             format!("{} has the key ({}), and its source ({})", table.name, key.join(", "), description.key.join(", "));
         return Err(Error::unusable(
             message,
-            "give it the same primary key; or drop it, and the sink creates it again",
+            "give both the same primary key, which is not deferrable; or drop the copy, and the sink creates it again",
         ));
     }
     if options.evolve {
@@ -108,10 +108,11 @@ pub async fn follow(
                     table.name,
                     shortened(&column.stored)
                 );
-                return Err(Error::unusable(
-                    message,
-                    "drop that column, and the sink adds it again; or alter its type",
-                ));
+                let remedy = match key.contains(&column.name) {
+                    true => "drop the copy of the table, and the sink creates it again; or alter that column's type",
+                    false => "drop that column, and the sink adds it again; or alter its type",
+                };
+                return Err(Error::unusable(message, remedy));
             }
         }
     }

@@ -1,5 +1,6 @@
 //! Reads the sink's records, and turns each into changes of rows.
 
+use millrace_connector_api::EventCheck;
 use millrace_connector_api::change_events::{Change, Description, Event, KIND};
 
 use super::options::RecordFormat;
@@ -28,7 +29,7 @@ pub struct Record<'a> {
 
 impl<'a> Record<'a> {
     /// Returns `None` for a record that changes no row: a tombstone, or a message.
-    pub fn parse(format: RecordFormat, payload: &'a [u8]) -> Result<Option<Self>> {
+    pub fn parse(format: RecordFormat, payload: &'a [u8], events: &mut EventCheck) -> Result<Option<Self>> {
         let bad = |reason: &str| {
             Error::unusable(format!("the record {} {reason}", shortened(&String::from_utf8_lossy(payload))), MISFIT)
         };
@@ -42,8 +43,10 @@ impl<'a> Record<'a> {
             };
             return Ok(Some(Self { table: None, operation, is_update: kind == Some(r#""+U""#) }));
         }
-        let event = Event::parse(payload).map_err(|reason| bad(&format!("is refused: {reason}")))?;
-        let Some(Event { source, change }) = event else { return Ok(None) };
+        let refused = |reason| bad(&format!("is refused: {reason}"));
+        let Some(event) = Event::parse(payload).map_err(refused)? else { return Ok(None) };
+        events.check(&event).map_err(refused)?;
+        let Event { source, change } = event;
         let row = |json: &'a str| serde_json::from_str(json).map_err(|_| bad("has a row that is not a JSON object"));
         let operation = match change {
             Change::Insert(after) => Operation::Insert(row(after)?),

@@ -120,7 +120,7 @@ impl Staging {
         Error::unusable(
             format!("a checkpoint has output of the writer {} in {}, but {fault}", self.writer, self.tables().0),
             "correct \"url\", or restore the sink's tables. To go on without that output, give the sink a new uid and run \
-             with --allow-non-restored-state",
+             with --allow-non-restored-state. `millrace mirror` needs --overwrite instead",
         )
     }
 

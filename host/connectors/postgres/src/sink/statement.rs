@@ -85,7 +85,7 @@ impl Action<usize> {
 
 impl Statement {
     /// Returns what is wrong if the statement changes no row.
-    pub fn fault_without_row(&self) -> Option<&'static str> {
+    pub fn fault_without_row(&self, table: &Table) -> Option<&'static str> {
         match &self.action {
             Action::Upsert { updated, fixed, .. } if !fixed.is_empty() && !updated.is_empty() => {
                 Some("it changes a column that is GENERATED ALWAYS AS IDENTITY, which has to be BY DEFAULT for that")
@@ -94,6 +94,9 @@ impl Statement {
                 Some("the row is missing or has another identity, and the record cannot create it")
             }
             Action::Delete { row: Match::Equal(_) } => Some("the table has no key, and no row has these values"),
+            Action::Delete { .. } | Action::DeleteAll if table.may_miss_deletes => Some(
+                "a row stays, since no policy lets the user delete it, or it is in a table that inherits from this one",
+            ),
             _ => None,
         }
     }
@@ -165,11 +168,24 @@ impl Statement {
                 let set = list(columns, ", ", |name, value| format!("{name} = {value}"));
                 format!("UPDATE {alone} SET {set} WHERE {}", condition(table, row, columns.len())?)
             }
+            Action::Delete { row: row @ Match::Key(_) } if table.may_miss_deletes => {
+                checked_delete(table, &condition(table, row, 0)?)
+            }
+            Action::DeleteAll if table.may_miss_deletes => checked_delete(table, "true"),
             Action::Delete { row } => format!("DELETE FROM {alone} WHERE {}", condition(table, row, 0)?),
             // TRUNCATE would lock readers out, and show those with an older snapshot an empty table.
             Action::DeleteAll => format!("DELETE FROM {alone}"),
         })
     }
+}
+
+/// Returns a statement that gives a row unless it has missed one.
+fn checked_delete(table: &Table, condition: &str) -> String {
+    let [own, all] = [table.alone(), table.name.quoted()].map(|name| format!("FROM {name} WHERE {condition}"));
+    format!(
+        "WITH millrace_deleted AS (DELETE {own} RETURNING 1) SELECT FROM millrace_deleted \
+         HAVING count(*) >= (SELECT count(*) {own}) AND (count(*) > 0 OR NOT EXISTS (SELECT {all}))"
+    )
 }
 
 fn update_or_insert(table: &Table, columns: &[String], key: &[String], updated: &[String]) -> Result<String> {

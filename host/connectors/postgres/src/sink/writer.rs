@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connector_api::{BadRecords, ConnectorError, Sink, SinkContext, TaskLog};
+use millrace_connector_api::{BadRecords, ConnectorError, EventCheck, Sink, SinkContext, TaskLog};
 use millrace_formats::typed::Chunk;
 use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::BatchView;
@@ -63,6 +63,7 @@ pub struct Writer {
     session: Session,
     kinds: Kinds,
     bad_records: BadRecords,
+    events: EventCheck,
     /// By the names in the records. The table of the options has an empty name.
     targets: HashMap<TableName, Target>,
     builder: PartBuilder,
@@ -81,6 +82,7 @@ impl Writer {
         let session = Session::new(options.database(), context.reach.clone());
         let restored = context.restored.as_ref().map(|restored| restored.committables.clone()).unwrap_or_default();
         let mut writer = Self {
+            events: EventCheck::new(options.key.0.clone(), Arc::clone(&context.log)),
             options,
             context,
             session,
@@ -175,7 +177,7 @@ impl Writer {
 
     /// Adds a record that has arrived at this time.
     async fn add(&mut self, payload: &[u8], arrived: Instant) -> Result<()> {
-        let record = match Record::parse(self.options.format, payload) {
+        let record = match Record::parse(self.options.format, payload, &mut self.events) {
             Ok(Some(Record { operation: Operation::Truncate, .. })) if !self.options.truncates => return Ok(()),
             Ok(Some(record)) => record,
             Ok(None) => return Ok(()),

@@ -26,6 +26,8 @@ use crate::error::{Error, Result};
 const GAP_REMEDY: &str = "run the job from its checkpoint with gaps = \"copy\", which empties the table's copy and fills it again; \
                           or with \"ignore\" if the copy is right as it is. In SQL, start a new job, or set 'scan.gaps' = 'ignore'";
 
+const OTHER_IDENTITY: &str = "it had another replica identity, which hides changes of its key";
+
 const CATALOG_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 pub struct Changes<'a> {
@@ -249,8 +251,13 @@ impl<'a> Changes<'a> {
                 status.received(end);
                 self.pass(end)?;
             }
-            Frame::Relation { oid, is_full, columns } => {
-                self.relations.describe(&mut self.session, oid, is_full, &columns).await?;
+            Frame::Relation { oid, identity, columns } => {
+                self.relations.describe(&mut self.session, oid, identity, &columns).await?;
+                if self.options.gaps == OnGap::Ignore
+                    && let Some(Relation { at, has_other_identity: true, .. }) = self.relations.get(oid)
+                {
+                    self.handle_gap(*at, OTHER_IDENTITY).await?;
+                }
             }
             Frame::Change(change) => {
                 let (transaction, count) = self.open.ok_or(Error::Protocol("a change has no transaction"))?;
@@ -312,15 +319,16 @@ impl<'a> Changes<'a> {
         if had == [true; 2] {
             return Ok(());
         }
-        if relation.has_other_identity && !is_insert && self.options.gaps == OnGap::Copy {
-            self.unfit = Some((relation.at, "it had another replica identity"));
+        if relation.has_other_identity && !is_insert && self.options.gaps != OnGap::Ignore {
+            self.unfit = Some((relation.at, OTHER_IDENTITY));
             return Ok(());
         }
         if self.options.describe && self.options.gaps == OnGap::Copy {
-            let now = self.tables[relation.at].columns.iter().map(|column| &column.name);
+            let now = self.tables[relation.at].columns.iter();
             let is_added = |name: &String| self.added.iter().any(|(at, added)| *at == relation.at && added == name);
             if !relation.names.iter().skip(now.len()).all(is_added)
-                || now.zip(&relation.names).any(|(now, then)| now != then)
+                || now.zip(&relation.names).any(|(now, then)| now.name != *then)
+                || relation.has_other_types
             {
                 self.unfit = Some((relation.at, "it had other columns for a while"));
             } else if self.options.typed && new.is_some_and(|new| new.contains(&Value::Unchanged)) {

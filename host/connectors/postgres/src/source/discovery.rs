@@ -89,7 +89,10 @@ pub async fn matching(connection: &mut Connection, options: &Options, publicatio
     let rows = connection.query(MATCHING, &parameters).await?;
     if rows.len() > TABLES_MAX {
         let message = format!("{} tables match \"include\", and a source reads at most {TABLES_MAX}", rows.len());
-        return Err(Error::unusable(message, "share them among several jobs"));
+        return Err(Error::unusable(
+            message,
+            "select fewer tables, or share them among several jobs with slots of their own",
+        ));
     }
     let found = rows.iter().map(|row| {
         let name = TableName { schema: row.get(1)?, table: row.get(2)? };

@@ -13,7 +13,7 @@ use crate::error::{Error, Result};
 /// What to do when changes are missing.
 pub const START_ANEW: &str = "take a new snapshot of the affected tables, as docs/connect/postgres.md describes. \
                               For all tables, empty what the job has written, and run it without its savepoint or with \
-                              a higher generation";
+                              a higher generation; `millrace mirror --overwrite` does both";
 
 const UNREADABLE: ConnectorError = ConnectorError::BadSplit { connector: "postgres" };
 

@@ -19,7 +19,8 @@ pub enum Frame<'a> {
     Relation {
         oid: u32,
         /// Whether its replica identity is `FULL`.
-        is_full: bool,
+        /// As in `pg_class.relreplident`.
+        identity: u8,
         columns: Vec<RelationColumn<'a>>,
     },
     Change(Change<'a>),
@@ -106,7 +107,8 @@ pub fn decode(mut rest: &[u8]) -> Result<Frame<'_>> {
 
 fn relation<'a>(rest: &mut &'a [u8]) -> Result<Frame<'a>> {
     let oid = rest.try_get_u32()?;
-    let (_schema, _table, is_full) = (take_text(rest)?, take_text(rest)?, rest.try_get_u8()? == b'f');
+    let _names = [take_text(rest)?, take_text(rest)?];
+    let identity = rest.try_get_u8()?;
     let mut columns = Vec::new();
     for _ in 0..rest.try_get_u16()? {
         let (flags, name) = (rest.try_get_u8()?, take_text(rest)?);
@@ -117,7 +119,7 @@ fn relation<'a>(rest: &mut &'a [u8]) -> Result<Frame<'a>> {
             identifies: flags & 1 != 0,
         });
     }
-    Ok(Frame::Relation { oid, is_full, columns })
+    Ok(Frame::Relation { oid, identity, columns })
 }
 
 fn row<'a>(rest: &mut &'a [u8], is_insert: bool) -> Result<Change<'a>> {

@@ -6,13 +6,17 @@ use millrace_connector_api::change_events::Description;
 
 use super::describing::Describer;
 use super::events::Events;
-use super::options::Options;
+use super::options::{OnGap, Options};
 use super::pgoutput::{RelationColumn, Tuple, Value};
 use super::source_table::{SourceTable, columns_hash};
+use crate::catalog::Column;
 use crate::client::Session;
 use crate::error::{Error, Result};
 use crate::to_json::Member;
 use crate::types::Kinds;
+
+/// The ids of `text` and `varchar`.
+const TEXT_TYPES: [u32; 2] = [25, 1043];
 
 pub struct Relation {
     /// The position in the lists of tables.
@@ -20,8 +24,10 @@ pub struct Relation {
     pub names: Vec<String>,
     /// The positions of the key's columns.
     pub key: Vec<usize>,
-    /// Whether the replica identity lacked one of those, so that a change of the key does not show.
+    /// Whether the replica identity lacked a column of the key, so that a change of the key does not show.
     pub has_other_identity: bool,
+    /// Whether a column had another type than the table has, other than another one for text.
+    pub has_other_types: bool,
     pub hash: u64,
     pub events: Events,
     pub description: Option<Description>,
@@ -64,10 +70,10 @@ impl<'a> Relations<'a> {
         &mut self,
         session: &mut Session,
         oid: u32,
-        is_full: bool,
+        identity: u8,
         columns: &[RelationColumn<'_>],
     ) -> Result<()> {
-        self.recent = [self.recent[1], Some(Described { oid, is_full })];
+        self.recent = [self.recent[1], Some(Described { oid, is_full: identity == b'f' })];
         let Some(at) = self.tables.iter().position(|table| table.table.oid == oid) else { return Ok(()) };
         let table = &self.tables[at];
         let declared: Vec<_> =
@@ -82,10 +88,23 @@ impl<'a> Relations<'a> {
         let names: Vec<String> = columns.iter().map(|column| column.name.to_owned()).collect();
         let added = table.added_columns(session, &names, self.options).await?;
         let key = table.key.iter().filter_map(|key| columns.iter().position(|column| column.name == key.name));
+        let is_retyped = |(now, then): (&Column, &RelationColumn<'_>)| {
+            now.type_oid != then.type_oid
+                && !(TEXT_TYPES.contains(&now.type_oid) && TEXT_TYPES.contains(&then.type_oid))
+        };
+        let lacks = |name: &String| columns.iter().any(|it| it.name == name && !it.identifies);
+        let has_other_identity = match self.options.gaps {
+            OnGap::Copy => columns.iter().any(|it| it.identifies) && table.key.iter().any(|it| lacks(&it.name)),
+            // Another primary key is a change of the schema, which the owner makes in the copy too.
+            OnGap::Fail | OnGap::Ignore => {
+                identity == b'i' && table.table.primary_key().into_iter().flatten().any(lacks)
+            }
+        };
         let relation = Relation {
             at,
             names,
-            has_other_identity: columns.iter().any(|it| it.identifies) && key.clone().any(|at| !columns[at].identifies),
+            has_other_identity,
+            has_other_types: table.columns.iter().zip(columns).any(is_retyped),
             key: key.collect(),
             hash: columns_hash(declared.into_iter()),
             description,

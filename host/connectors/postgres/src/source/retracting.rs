@@ -61,8 +61,8 @@ impl Retracting<'_> {
                     open = None;
                     status.received(lsn);
                 }
-                Frame::Relation { oid, is_full, columns } => {
-                    relations.describe(&mut self.session, oid, is_full, &columns).await?;
+                Frame::Relation { oid, identity, columns } => {
+                    relations.describe(&mut self.session, oid, identity, &columns).await?;
                 }
                 Frame::Change(change) => {
                     relations.take_partition(change.table_of_row());

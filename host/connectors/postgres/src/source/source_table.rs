@@ -93,9 +93,14 @@ impl SourceTable {
         sent: &[String],
         options: &Options,
     ) -> Result<Vec<(Member, Option<String>)>> {
-        const COLUMNS: &str = "SELECT attname, array_to_string(attmissingval, ''), \
-                               (atthasmissing OR NOT (atthasdef OR attnotnull))::int FROM pg_attribute \
-                               WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = ''";
+        // A default that was dropped shows in the partitions, or in that the last rewrite has touched the column.
+        const COLUMNS: &str = "\
+            SELECT attname, array_to_string(attmissingval, ''), (atthasmissing OR NOT (atthasdef OR attnotnull \
+                OR EXISTS (SELECT FROM pg_partition_tree(a.attrelid) JOIN pg_attribute p ON p.attrelid = relid \
+                    WHERE p.attname = a.attname AND p.atthasmissing) \
+                OR EXISTS (SELECT FROM pg_index JOIN pg_class c ON c.oid = indexrelid \
+                    WHERE indrelid = a.attrelid AND c.relfilenode NOT IN (0, c.oid) AND c.xmin = a.xmin)))::int \
+            FROM pg_attribute a WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped AND attgenerated = ''";
         let row_type = options.row_type_of(&self.table.name);
         let declared = row_type.into_iter().flat_map(RowType::fields);
         let mut added = Vec::new();

@@ -51,10 +51,16 @@ struct Reader {
     rows: Rows,
 }
 
+/// Spells a number or a truth value alike in a column that the copy has as text or as `numeric`.
+fn unquoted(json: &str) -> &str {
+    let text = json.trim_matches('"');
+    if text.parse::<f64>().is_ok() || text.parse::<bool>().is_ok() { text } else { json }
+}
+
 impl Reader {
     fn add(&mut self, json: &[u8]) {
         let members: BTreeMap<String, &RawValue> = serde_json::from_slice(json).unwrap_or_default();
-        let value = |name: &String| members.get(name).map_or("null", |value| value.get());
+        let value = |name: &String| members.get(name).map_or("null", |value| unquoted(value.get()));
         let Description { columns, key, .. } = &self.description;
         let names = columns.iter().map(|column| &column.name);
         let of_key: Vec<&String> = if key.is_empty() { names.clone().collect() } else { key.iter().collect() };
@@ -111,7 +117,8 @@ impl Sides {
         let mut tables = Vec::new();
         read_source(&self.source, |Event { source, change }| {
             let Change::Describe(description) = change else { return false };
-            let source = Source { schema: source.schema.into_owned().into(), table: source.table.into_owned().into() };
+            let source =
+                Source { db: None, schema: source.schema.into_owned().into(), table: source.table.into_owned().into() };
             tables.push(Table { source, description });
             true
         })

@@ -10,8 +10,11 @@ use crate::{lost_changes, maps, text};
 
 pub type Reader<'a> = millrace_formats::json::Reader<'a, Dialect>;
 
-/// What Debezium sends for a large value that an update has not changed: as text, as bytes, and in arrays.
-const PLACEHOLDERS: [&[u8]; 4] = [
+/// What Debezium sends for a large value that an update has not changed: as text, as bytes, in arrays and in maps.
+const PLACEHOLDERS: [&[u8]; 7] = [
+    b"[95.0,95.0,100.0,101.0,98.0,101.0,122.0,105.0,117.0,109.0,95.0,117.0,110.0,97.0,118.0,",
+    br#"{"__debezium_unavailable_value":"__debezium_unavailable_value"}"#,
+    br#""{\"__debezium_unavailable_value\":\"__debezium_unavailable_value\"}""#,
     b"[95,95,100,101,98,101,122,105,117,109,95,117,110,97,118,97,105,108,97,98,108,101,95,",
     b"\"__debezium_unavailable_value\"",
     b"\"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==\"",

@@ -36,6 +36,11 @@ fn events_that_would_give_wrong_results_are_refused() {
         (LENIENT, r#"{"op":"t"}"#, "truncated"),
         (LENIENT, r#"{"op":"d"}"#, "REPLICA IDENTITY FULL"),
         (LENIENT, r#"{"after":{"v":"__debezium_unavailable_value"},"op":"c"}"#, "has not sent"),
+        (
+            "",
+            r#"{"after":{"v":{"__debezium_unavailable_value":"__debezium_unavailable_value"}},"op":"c"}"#,
+            "has not sent",
+        ),
         ("", r#"{"key":1}"#, "not an event"),
         (
             UPSERT,

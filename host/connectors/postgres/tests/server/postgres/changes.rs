@@ -49,6 +49,10 @@ async fn changes_from_before_a_column_was_added_have_its_default() -> Result<()>
     reading.options["row-type"] = json!("k INT, r DOUBLE");
     reading.restore(&reading.offset.clone())?;
     assert!(error(reading.events(1).await).contains("lacks the column \"r\""));
+    psql.run("ALTER TABLE t ADD d int DEFAULT 1; ALTER TABLE t ALTER d DROP DEFAULT; VACUUM FULL t")?;
+    reading.options["row-type"] = json!("k INT, d INT");
+    reading.restore(&reading.offset.clone())?;
+    assert!(error(reading.events(1).await).contains("lacks the column \"d\""));
     Ok(())
 }
 
@@ -249,5 +253,13 @@ async fn a_snapshot_does_not_go_on_from_a_label_that_now_means_another_value() -
     reading.restore(&reading.offset.clone())?;
     psql.run("ALTER TYPE e RENAME VALUE 'a' TO 'old'; ALTER TYPE e RENAME VALUE 'c' TO 'a'")?;
     assert!(error(reading.events(1).await).contains("while its snapshot was interrupted"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_typed_array_does_not_lose_its_first_index() -> Result<()> {
+    let (server, _) = server(&[], "CREATE TABLE t (k int[] PRIMARY KEY); INSERT INTO t VALUES ('[0:0]={7}')")?;
+    let mut reading = Reading::start(on(&server, json!({ "tables": ["t"], "describe": true, "typed": true })))?;
+    assert!(reading.texts(2).await?[1].contains("do not begin at 1"));
     Ok(())
 }

@@ -283,7 +283,7 @@ async fn a_user_without_select_misses_no_gap() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_key_that_changed_under_another_replica_identity_is_copied_again() -> Result<()> {
+async fn a_key_that_changed_under_another_replica_identity_is_a_gap() -> Result<()> {
     let server = PostgresServer::start(&[])?;
     let ([mut from, mut to], mut mirror, names) = start(&server, 0, &[PLAIN], "exactly-once").await?;
     mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await?;
@@ -291,6 +291,11 @@ async fn a_key_that_changed_under_another_replica_identity_is_copied_again() -> 
         "BEGIN; ALTER TABLE t0 ALTER v SET NOT NULL, ADD UNIQUE (v); ALTER TABLE t0 REPLICA IDENTITY USING INDEX t0_v_key;
          UPDATE t0 SET k = 99 WHERE k = 1; DELETE FROM t0 WHERE k = 2; ALTER TABLE t0 REPLICA IDENTITY DEFAULT; COMMIT",
     )?;
+    mirror.reading.options["gaps"] = json!("fail");
+    mirror.fail().await?;
+    assert!(error(mirror.reading.events(1).await).contains("it had another replica identity"));
+    mirror.reading.options["gaps"] = json!("copy");
+    mirror.fail().await?;
     mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await
 }
 

@@ -1,6 +1,7 @@
 //! How the sink commits, and what it does with records that do not fit.
 
 use anyhow::Result;
+use millrace_connector_api::change_events::UNAVAILABLE;
 use millrace_formats::typed::Chunk;
 use millrace_types::{CheckpointId, SnapshotKind};
 use serde_json::{Value, json};
@@ -262,5 +263,44 @@ async fn a_key_is_refused_if_the_server_would_round_it() -> Result<()> {
         writing.commit([format!(r#"{{"k": {exact}}}"#)]).await?;
         assert!(error(writing.write([format!(r#"{{"k": {rounded}}}"#)]).await).contains("would round"), "{of}");
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_delete_that_misses_its_row_fails() -> Result<()> {
+    let create = "CREATE TABLE routed (k int PRIMARY KEY); CREATE TABLE child () INHERITS (routed);
+        CREATE FUNCTION route() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO child SELECT new.*; RETURN NULL; END';
+        CREATE TRIGGER route BEFORE INSERT ON routed FOR EACH ROW WHEN (new.k > 1) EXECUTE FUNCTION route();
+        CREATE TABLE guarded (k int PRIMARY KEY); ALTER TABLE guarded ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY open ON guarded USING (true); CREATE POLICY kept ON guarded AS RESTRICTIVE FOR DELETE USING (k = 1);
+        CREATE USER writer; GRANT ALL ON routed, child, guarded TO writer";
+    let (server, mut psql) = server(&[], create)?;
+    let url = server.url("postgres").replace("://test@", "://writer@");
+    let event = |op: &str, k: u32| json!({ "op": op, "before": { "k": k }, "after": { "k": k } });
+    for table in ["routed", "guarded"] {
+        let options = json!({ "url": url, "table": table, "format": "debezium-json", "guarantee": "at-least-once" });
+        let mut writing = Writing::open(&options, &[]).await?;
+        writing.write([event("t", 0), event("c", 1), event("c", 2), event("d", 1), event("d", 3)]).await?;
+        assert_eq!(psql.run(&format!("TABLE {table}"))?, "2");
+        for op in ["d", "t"] {
+            assert!(error(writing.write([event(op, 2)]).await).contains("a row stays"));
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn events_that_could_leave_wrong_rows_are_reported() -> Result<()> {
+    let (server, mut psql) = server(&[], "CREATE TABLE t (id int, mail text PRIMARY KEY, tags text)")?;
+    let mut writing = Writing::open(&on(&server, json!({ "format": "debezium-json", "key": "mail" })), &[]).await?;
+    let update = |db: &str, tags: &Value| json!({ "op": "u", "source": { "db": db, "table": "t" }, "after": { "id": 1, "mail": "a", "tags": tags } });
+    let map = json!({ UNAVAILABLE: UNAVAILABLE });
+    let unsent = [map.to_string().into(), map, UNAVAILABLE.bytes().map(f64::from).collect()];
+    writing.commit([update("us", &"kept".into())]).await?;
+    writing.commit(unsent.iter().map(|tags| update("eu", tags))).await?;
+    assert_eq!(psql.run("TABLE t")?, "1|a|kept");
+    assert_eq!(["no old row", "several databases"].map(|text| writing.log.text().matches(text).count()), [1, 1]);
+    let description = json!({ "op": "s", "source": { "table": "t" }, "key": ["id"], "columns": [] });
+    assert!(error(writing.write([description, update("us", &Value::Null)]).await).contains("is not its key"));
     Ok(())
 }
