@@ -59,7 +59,7 @@ impl Session {
                 self.send(outgoing::CLOSE_COMPLETE).await
             }
             Message::Flush => Ok(self.stream.flush().await?),
-            Message::Sync => Ok(()),
+            Message::Sync | Message::Copy => Ok(()),
             _ => Err(Fault::Fatal(violation("the client has logged in already"))),
         }
     }
@@ -91,6 +91,9 @@ impl Session {
             .into());
         }
         match answer.command {
+            _ if self.state.transaction.status == Status::Aborted && !answer.command.runs_when_aborted() => {
+                return Err(Error::aborted().into());
+            }
             Command::Select | Command::Show if !arguments.result_formats.fit(answer.columns.len()) => {
                 return Err(
                     violation(format!("Bind needs a format for each of {} columns", answer.columns.len())).into()

@@ -47,6 +47,8 @@ pub enum Message {
         rows_max: Option<u64>,
     },
     Close(Target, String),
+    /// What a client may still send for a `COPY` that was refused.
+    Copy,
     Flush,
     Sync,
     Terminate,
@@ -183,6 +185,7 @@ impl Message {
                 rows_max: u64::try_from(i32::from_be_bytes(fields.array()?)).ok().filter(|count| *count > 0),
             },
             Some(b'C') => Self::Close(fields.target()?, fields.text()?),
+            Some(b'd' | b'c' | b'f') => return Ok(Self::Copy),
             Some(b'H') => Self::Flush,
             Some(b'S') => Self::Sync,
             Some(b'X') => Self::Terminate,

@@ -131,6 +131,7 @@ impl Session {
         let State { transaction, user, database, .. } = &mut self.state;
         let request = Request {
             text: text.get(start..).unwrap_or_default().to_owned(),
+            is_whole: start == 0,
             parameter_types: types.to_vec(),
             arguments,
             settings: transaction.settings.effective.clone(),

@@ -1,6 +1,6 @@
 //! What the three parts that speak PostgreSQL say to each other (`docs/decisions/089-postgres-port.md`).
 //!
-//! The port keeps sessions, and posts a [`Request`] to the leader for each statement. The leader hands it to a new
+//! The port keeps sessions, and posts a [`Request`] to the leader for each statement. The leader hands it to an
 //! instance in the sandbox, and serves its [`TableCall`]s. Only that instance parses SQL.
 //!
 //! Port and leader may be of neighbouring releases, so new fields need defaults.
@@ -24,6 +24,8 @@ pub const REPLY_PORT: u32 = 1;
 pub struct Request {
     /// Only its first statement is answered.
     pub text: String,
+    /// Whether the text is a whole script. None of that runs if a later statement cannot be parsed.
+    pub is_whole: bool,
     /// Ids of types. 0 asks for one to be inferred.
     pub parameter_types: Vec<u32>,
     /// Without them, the statement is only described.
@@ -108,6 +110,12 @@ pub enum Command {
     Close(Option<String>),
     /// Has no effect here, and completes with this tag.
     Other(String),
+}
+
+impl Command {
+    pub fn runs_when_aborted(&self) -> bool {
+        matches!(self, Self::Commit | Self::Rollback | Self::RollbackTo(_) | Self::Empty)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

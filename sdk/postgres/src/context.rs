@@ -95,6 +95,11 @@ impl<'a> Context<'a> {
         objects
     }
 
+    pub fn has_relation(&self, id: i64) -> bool {
+        let is_index = self.ids().get(&(id - 1)).is_some_and(|table| !table.key.is_empty());
+        is_index || self.ids().contains_key(&id) || SYSTEM_RELATIONS.iter().any(|(known, _)| *known == id)
+    }
+
     pub fn id_of(&self, text: &str, of: Type) -> Result<i64> {
         if of == Type::Regtype {
             return Ok(Type::named(&type_name(text)?)?.0.id().into());

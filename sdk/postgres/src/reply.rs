@@ -6,7 +6,7 @@ use millrace_postgres_calls::{
 
 use crate::bind::binder::{Binder, Query};
 use crate::context::Context;
-use crate::error::{Result, TOO_LARGE, fail, unsupported};
+use crate::error::{Result, SYNTAX, TOO_LARGE, fail, unsupported};
 use crate::plan::{Expr, Plan};
 use crate::run::machine::{Machine, Storage};
 use crate::settings;
@@ -32,10 +32,8 @@ fn execute(request: &Request, tables: &[StoredTable], storage: &dyn Storage, row
     let context = &Context::new(request, tables, zone)?;
     let when_prepared = &Context::new(request, tables, request.prepared_in_zone.as_deref().unwrap_or(zone))?;
     let (statement, next) = first_statement(&request.text)?;
-    let may_end_transaction = matches!(
-        statement,
-        Statement::Command(Command::Commit | Command::Rollback | Command::RollbackTo(_) | Command::Empty)
-    );
+    check_syntax(&request.text, next.filter(|_| request.is_whole))?;
+    let may_end_transaction = matches!(&statement, Statement::Command(command) if command.runs_when_aborted());
     if request.is_aborted && !may_end_transaction {
         return Err(Error::aborted().into());
     }
@@ -76,6 +74,20 @@ fn execute(request: &Request, tables: &[StoredTable], storage: &dyn Storage, row
         binder.machine.run(&query.plan, &mut |machine| put_row(machine, &query, formats, rows).map(|()| true))?;
     }
     Ok(Answer { command, next, parameter_types: binder.parameter_types.into_iter().map(Type::id).collect(), columns })
+}
+
+/// Checks the statements from an offset on. One that is only refused fails in its turn.
+fn check_syntax(script: &str, mut next: Option<usize>) -> Result<()> {
+    while let Some(start) = next {
+        next = match first_statement(&script[start..]) {
+            Ok((_, following)) => following.map(|offset| start + offset),
+            Err(error) if error.code == SYNTAX => {
+                return Err(Error { offset: error.offset.map(|offset| start + offset), ..*error }.into());
+            }
+            Err(_) => None,
+        };
+    }
+    Ok(())
 }
 
 fn parameter_type(id: u32) -> Result<Type> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::context::{Context, SCHEMAS};
+use crate::context::Context;
 use crate::error::{MISMATCH, Result, fail, unsupported};
 use crate::functions::overload::Body;
 use crate::plan::{Aggregate, Callee, Expr, ExprKind, Operator, Plan, Slot, Slots, WindowCall};
@@ -23,6 +23,8 @@ pub struct Query {
 #[derive(Clone)]
 pub struct Table {
     pub name: String,
+    /// Missing unless it is a relation that goes by its own name.
+    pub schema: Option<String>,
     pub columns: Vec<Column>,
     /// The columns that decide all others.
     pub key: Vec<Expr>,
@@ -157,22 +159,26 @@ impl<'a> Binder<'a> {
         bound
     }
 
-    pub fn table(&self, name: &str) -> Result<&Table> {
-        let found = self.visible().flat_map(|names| &names.tables).find(|table| table.name == name);
-        found.map_or_else(|| fail("42P01", format!("missing FROM-clause entry for table \"{name}\"")), Ok)
+    pub fn table(&self, parts: &[String]) -> Result<&Table> {
+        let is_named = |table: &&Table| match parts {
+            [name] => table.name == *name,
+            [schema, name] => table.name == *name && table.schema.as_ref() == Some(schema),
+            _ => false,
+        };
+        let found = self.visible().flat_map(|names| &names.tables).find(is_named);
+        found.map_or_else(|| fail("42P01", format!("missing FROM-clause entry for table \"{}\"", parts.join("."))), Ok)
     }
 
     pub fn column(&mut self, parts: &[String]) -> Result<Expr> {
         let found = match parts {
             [name] => self.visible().find_map(|names| find_column(&names.columns, name).transpose()).transpose()?,
-            [schema, _, _] if SCHEMAS.iter().all(|(_, known)| known != schema) => None,
-            [table, name] | [_, table, name] => find_column(&self.table(table)?.columns, name)?,
-            _ => None,
+            [table @ .., name] => find_column(&self.table(table)?.columns, name)?,
+            [] => None,
         };
         if let Some(column) = found.cloned() {
             return Ok(self.used(column));
         }
-        if matches!(parts, [name] if self.table(name).is_ok()) {
+        if self.table(parts).is_ok() {
             return unsupported("a row as one value; name its columns");
         }
         let mut known = self.visible().flat_map(|names| &names.columns).map(|(name, _)| name);

@@ -88,6 +88,7 @@ impl<'a> Binder<'a> {
         let Some(body) = chosen.body else { return missing(name, &types) };
         let modifier = if name == "[]" { arguments[0].modifier } else { NO_MODIFIER };
         let result = match chosen.result {
+            Type::AnyArray if types.contains(&Type::Int2Vector) => return missing(name, &types),
             Type::AnyArray => types[0],
             Type::AnyElement => types[0].element().unwrap_or(chosen.result),
             result => result,

@@ -42,15 +42,19 @@ impl<'a> Binder<'a> {
             return Ok(self.test(kind, conditions));
         }
         match (name, operands) {
+            ("collate", [operand]) => match self.expr(operand)? {
+                text if text.of == Type::Unknown || text.of.category() == 'S' => Ok(text),
+                other => missing(name, &[other.of]),
+            },
             ("is null", [operand]) => {
                 let operand = self.expr(operand)?;
                 let null = Expr::constant(Value::Null, operand.of);
                 Ok(self.test(ExprKind::NotDistinct, vec![operand, null]))
             }
-            ("between", [value, low, high]) => {
-                let bounds = vec![self.written_binary(">=", value, low)?, self.written_binary("<=", value, high)?];
-                Ok(self.test(ExprKind::And, bounds))
-            }
+            ("between", [value, low, high]) => self.conditional(|binder| {
+                let bounds = vec![binder.written_binary(">=", value, low)?, binder.written_binary("<=", value, high)?];
+                Ok(binder.test(ExprKind::And, bounds))
+            }),
             ("in", [value, query @ ast::Expr { kind: Kind::Subquery(SubqueryKind::Scalar, _), .. }]) => {
                 self.quantified("=", false, value, query)
             }

@@ -18,9 +18,14 @@ pub fn renamed(mut query: Query, Alias { name, columns }: &Alias) -> Result<Quer
 
 impl<'a> Binder<'a> {
     pub fn relation(&mut self, relation: &'a Relation) -> Result<(Plan, Names)> {
+        let mut schema = None;
         let (query, name, alias) = match relation {
             Relation::Join { kind, sides, on, using } => return self.join(*kind, sides, on.as_ref(), using),
-            Relation::Table { at, name, alias } => (located(*at, self.named_relation(name))?, name.last(), alias),
+            Relation::Table { at, name, alias } => {
+                let (query, found_in) = located(*at, self.named_relation(name))?;
+                schema = found_in.filter(|_| alias.is_none());
+                (query, name.last(), alias)
+            }
             Relation::Query { query, alias, is_lateral } => {
                 let beside =
                     self.scopes.iter().rev().take_while(|scope| !is_lateral && matches!(scope, Scope::Lateral(_)));
@@ -29,7 +34,7 @@ impl<'a> Binder<'a> {
             Relation::Function { call, alias, has_ordinality } => {
                 let Kind::Call(function) = &call.kind else { return located(call.at, unsupported("this in FROM")) };
                 let query = match function.name.as_str() {
-                    name @ catalog::KEYWORDS => self.named_relation(&[name.to_owned()])?,
+                    name @ catalog::KEYWORDS => self.named_relation(&[name.to_owned()])?.0,
                     name => {
                         self.function_rows(call, alias.as_ref().map_or(name, |alias| &alias.name), *has_ordinality)?
                     }
@@ -45,10 +50,11 @@ impl<'a> Binder<'a> {
             query.columns.iter().filter(|(name, _)| key.contains(name)).map(|(_, column)| column.clone()).collect();
         let Query { plan, columns } = alias.iter().try_fold(query, renamed)?;
         let name = alias.as_ref().map(|alias| &alias.name).or(name).cloned().unwrap_or_default();
-        Ok((plan, Names { tables: vec![Table { name, columns: columns.clone(), key }], columns }))
+        Ok((plan, Names { tables: vec![Table { name, schema, columns: columns.clone(), key }], columns }))
     }
 
-    fn named_relation(&mut self, parts: &[String]) -> Result<Query> {
+    /// Also returns its schema, unless it is a table of `WITH`.
+    fn named_relation(&mut self, parts: &[String]) -> Result<(Query, Option<String>)> {
         let context = self.machine.context;
         let (schema, name) = match parts {
             [name] => (None, name),
@@ -60,17 +66,14 @@ impl<'a> Binder<'a> {
         if schema.is_none()
             && let Some(query) = self.common_table(name)?
         {
-            return Ok(query);
+            return Ok((query, None));
         }
-        if let Some(catalog::Relation { columns, rows }) =
-            catalog::relation(schema.unwrap_or("pg_catalog"), name, context)?
-        {
+        let system_schema = schema.unwrap_or("pg_catalog");
+        if let Some(catalog::Relation { columns, rows }) = catalog::relation(system_schema, name, context)? {
             let columns: Vec<_> =
                 columns.into_iter().map(|(name, of)| (name.to_owned(), self.new_column(of, NO_MODIFIER))).collect();
-            return Ok(Query {
-                plan: Plan::leaf(Operator::Rows(Expr::constant(rows, Type::AnyArray)), slots_of(&columns)),
-                columns,
-            });
+            let plan = Plan::leaf(Operator::Rows(Expr::constant(rows, Type::AnyArray)), slots_of(&columns));
+            return Ok((Query { plan, columns }, Some(system_schema.to_owned())));
         }
         let Some(table) =
             context.tables.iter().position(|it| it.name == *name && matches!(schema, None | Some("public")))
@@ -87,7 +90,7 @@ impl<'a> Binder<'a> {
         let columns: Vec<_> = fields.map(|(name, (of, modifier))| (name, self.new_column(of, modifier))).collect();
         let slots = slots_of(&columns);
         slots.iter().for_each(|slot| self.machine.is_used[*slot] = false);
-        Ok(Query { plan: Plan::leaf(Operator::Scan { table, row_type }, slots), columns })
+        Ok((Query { plan: Plan::leaf(Operator::Scan { table, row_type }, slots), columns }, Some("public".to_owned())))
     }
 
     fn function_rows(&mut self, call: &'a ast::Expr, name: &str, has_ordinality: bool) -> Result<Query> {

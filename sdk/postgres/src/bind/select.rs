@@ -38,7 +38,7 @@ fn name_of(expr: &ast::Expr) -> (&str, bool) {
         Kind::Call(call) => (&call.name, true),
         Kind::Cast(operand, to) => lasting(&**operand).unwrap_or((&to.name, false)),
         Kind::Case { otherwise, .. } => otherwise.as_deref().and_then(lasting).unwrap_or(("case", false)),
-        Kind::Operator(name, operands) if name == "[]" => name_of(&operands[0]),
+        Kind::Operator(name, operands) if name == "[]" || name == "collate" => name_of(&operands[0]),
         Kind::Array(_) | Kind::Subquery(SubqueryKind::Array, _) => ("array", true),
         Kind::Subquery(SubqueryKind::Exists, _) => ("exists", true),
         Kind::Subquery(SubqueryKind::Scalar, query) => (first_of(&query.body).unwrap_or(UNNAMED), true),

@@ -93,7 +93,9 @@ pub fn functions(name: &str) -> Vec<Overload> {
             of(&[Text, Int4], Text, |a, _| part(&a[0], 0, a[1].int() + if a[1].int() < 0 { length(&a[0]) } else { 0 }))
         }
         "right" => of(&[Text, Int4], Text, |a, _| {
-            part(&a[0], if a[1].int() < 0 { 0 } else { length(&a[0]) } - a[1].int(), i64::MAX)
+            // PostgreSQL lets the least integer overflow.
+            let negated = i64::from((a[1].int() as i32).wrapping_neg());
+            part(&a[0], if a[1].int() < 0 { 0 } else { length(&a[0]) } + negated, i64::MAX)
         }),
         "btrim" => trim(|a, _| Ok(a[0].text().trim_matches(trims(a)).into())),
         "ltrim" => trim(|a, _| Ok(a[0].text().trim_start_matches(trims(a)).into())),

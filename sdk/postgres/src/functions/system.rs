@@ -11,6 +11,9 @@ use crate::values::types::NO_MODIFIER;
 use crate::values::types::Type::{self, Array, Bool, Int4, Name, Oid, Regclass, Regnamespace, Regtype, Text, Void};
 use crate::values::value::Value;
 
+/// The id of that encoding.
+const UTF8: i64 = 6;
+
 fn setting(name: &Value, context: &Context<'_>) -> Result<Value> {
     Ok(context.request.settings.get(settings::name(name.text())?).into())
 }
@@ -85,10 +88,14 @@ pub fn functions(name: &str) -> Vec<Overload> {
         "pg_advisory_unlock_all" => of(&[], Void, |_, _| Ok("".into())),
         "pg_is_in_recovery" => of(&[], Bool, |_, _| Ok(false.into())),
         "pg_relation_is_publishable" => of(&[Regclass], Bool, |_, _| Ok(false.into())),
-        "pg_table_is_visible" | "pg_type_is_visible" | "pg_collation_is_visible" | "pg_function_is_visible" => {
+        "pg_table_is_visible" => of(&[Oid], Bool, |a, cx| Ok(cx.has_relation(a[0].int()).then_some(true).into())),
+        "pg_type_is_visible" | "pg_collation_is_visible" | "pg_function_is_visible" => {
             of(&[Oid], Bool, |_, _| Ok(true.into()))
         }
-        "pg_encoding_to_char" => of(&[Int4], Name, |_, _| Ok("UTF8".into())),
+        "pg_encoding_to_char" => of(&[Int4], Name, |a, _| match a[0].int() {
+            UTF8 => Ok("UTF8".into()),
+            _ => unsupported("other encodings"),
+        }),
         "format_type" => of(&[Oid, Int4], Text, |a, _| Ok(format_type(a).into())).taking_nulls(),
         "to_regclass" => of(&[Text], Regclass, |a, cx| Ok(cx.id_of(a[0].text(), Regclass).ok().into())),
         "to_regtype" => of(&[Text], Regtype, |a, cx| Ok(cx.id_of(a[0].text(), Regtype).ok().into())),

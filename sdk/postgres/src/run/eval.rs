@@ -23,6 +23,7 @@ impl Machine<'_> {
     pub fn eval(&mut self, expr: &Expr) -> Result<Value> {
         match &expr.kind {
             ExprKind::Column(slot) => Ok(self.slots[*slot].clone()),
+            ExprKind::Constant(Constant(value)) => Ok(value.clone()),
             _ => self.compute(expr),
         }
     }

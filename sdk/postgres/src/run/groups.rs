@@ -1,6 +1,6 @@
 //! `GROUP BY`. Groups come out in the order of their first rows.
 
-use std::collections::{HashMap, HashSet};
+use hashbrown::{HashMap, HashSet};
 
 use super::machine::{Consumer, Machine, sort};
 use crate::error::Result;

@@ -1,6 +1,6 @@
 //! Starts each operator, and has the simple ones.
 
-use std::collections::{HashMap, HashSet};
+use hashbrown::{HashMap, HashSet};
 
 use super::machine::{Consumer, Machine, sort};
 use crate::error::Result;

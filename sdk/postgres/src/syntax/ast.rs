@@ -89,7 +89,7 @@ pub enum Kind {
     /// Counts from 0.
     Parameter(usize),
     Name(Vec<String>),
-    Star(Option<String>),
+    Star(Option<Vec<String>>),
     /// A symbol, or words such as `and`, `is null` and `between`.
     Operator(String, Vec<Expr>),
     Quantified {

@@ -83,7 +83,7 @@ impl Parser {
         let mut parts = vec![if self.is(1, "(") { self.label()? } else { self.name()? }];
         while self.eat(".") {
             if self.eat("*") {
-                return Ok(Expr { at, kind: Kind::Star(parts.pop()) });
+                return Ok(Expr { at, kind: Kind::Star(Some(parts)) });
             }
             parts.push(self.label()?);
         }

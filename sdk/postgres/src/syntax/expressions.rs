@@ -91,7 +91,7 @@ impl Parser {
             Level::Collation => {
                 self.eat_any(&["collate pg_catalog .", "collate"]);
                 match self.label()?.as_str() {
-                    "default" => Ok(left),
+                    "default" => Ok(Expr::operator(at, "collate", vec![left])),
                     _ => located(at, unsupported("collations; text sorts by its code points")),
                 }
             }

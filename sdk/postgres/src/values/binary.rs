@@ -43,6 +43,7 @@ fn put_integer(out: &mut Vec<u8>, number: i64, width: i16) {
 pub fn read(mut bytes: &[u8], of: Type, context: &Context<'_>) -> Result<Value> {
     let rest = &mut bytes;
     let value = match of {
+        Type::Name if rest.len() > text::NAME_BYTES_MAX => return fail("42622", "identifier too long"),
         _ if of.category() == 'S' || of == Type::Json => return text::read(checked_text(rest)?, of, context),
         Type::Bool => (integer(rest, 1)? != 0).into(),
         Type::Bytea => std::mem::take(rest).to_vec().into(),
@@ -79,9 +80,9 @@ fn numeric(rest: &mut &[u8]) -> Result<Numeric> {
 }
 
 fn array(rest: &mut &[u8], element: Type, context: &Context<'_>) -> Result<Value> {
-    let [dimensions, _, id] = [integer(rest, 4)?, integer(rest, 4)?, integer(rest, 4)?];
+    let [dimensions, flags, id] = [integer(rest, 4)?, integer(rest, 4)?, integer(rest, 4)?];
     let [count, first] = if dimensions == 1 { [integer(rest, 4)?, integer(rest, 4)?] } else { [0, 1] };
-    if id != i64::from(element.id()) {
+    if id != i64::from(element.id()) || dimensions < 0 || count < 0 || !matches!(flags, 0 | 1) {
         return malformed();
     }
     if dimensions > 1 || first != 1 {

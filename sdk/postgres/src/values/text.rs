@@ -11,7 +11,7 @@ use super::value::Value;
 use crate::context::Context;
 use crate::error::{Result, fail, out_of_range, unsupported};
 
-const NAME_BYTES_MAX: usize = 63;
+pub const NAME_BYTES_MAX: usize = 63;
 
 /// Checks that a value is in the range of its type, and rounds a `real`.
 pub fn fitted(value: Value, of: Type) -> Result<Value> {

@@ -53,3 +53,9 @@ SELECT (VALUES (0.1::real IN (0.1, k))), 0.1::real IN (0.1, count(*)), 0.1::real
 SELECT 1 FROM notes WINDOW w AS (ORDER BY count(*))
 SELECT o.id, o.s, o.tags, count(*) FROM notes n LEFT JOIN orders o ON o.id = n.k GROUP BY o.id
 WITH RECURSIVE t AS (SELECT 'a' x UNION ALL SELECT 'b'::name) TABLE t
+SELECT (SELECT max(orders.id + public.orders.id) FROM notes orders) FROM orders
+SELECT public.o.id FROM orders o
+SELECT pg_catalog.orders.id FROM orders
+SELECT public.notes.* FROM notes
+SELECT reverse(x) AS x FROM (VALUES ('az'), ('ba')) t (x) ORDER BY x COLLATE "default" -- ordered
+SELECT right('abc', -2147483648), pg_table_is_visible(1), pg_table_is_visible('orders'::regclass)
