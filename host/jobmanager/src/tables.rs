@@ -7,6 +7,8 @@
 pub(crate) mod catalog;
 pub(crate) mod changes;
 pub(crate) mod directory;
+pub(crate) mod idle_instances;
+pub(crate) mod postgres_host;
 pub(crate) mod query;
 pub(crate) mod readers;
 pub(crate) mod service;

@@ -21,6 +21,11 @@ use serde::Serialize;
 /// Maximum number of characters of a path in the log. Anybody can send a request.
 const PATH_CHARS_MAX: usize = 4_096;
 
+/// Returns whether a post only reads, and so ends when its client goes away.
+pub(crate) fn is_query(path: &str) -> bool {
+    matches!(path.strip_prefix("/v1").unwrap_or(path), "/sql/query" | "/sql/postgres")
+}
+
 /// The audit log. Clones write to the same file.
 #[derive(Debug, Clone)]
 pub struct AuditLog(Arc<Mutex<Files>>);
@@ -142,8 +147,9 @@ impl AuditLog {
 impl Entry {
     /// Writes who made the request, and its result.
     pub(crate) async fn write(self, by: Option<Principal>, status: StatusCode, at: Timestamp) {
-        // Appends would soon push everything else out of the log.
-        if status.is_success() && self.method == Method::POST && self.path.starts_with("/streams/") {
+        // Appends and a dashboard's queries would soon push everything else out of the log.
+        let is_frequent = self.path.starts_with("/streams/") || is_query(&self.path);
+        if status.is_success() && self.method == Method::POST && is_frequent {
             return;
         }
         let written = tokio::task::spawn_blocking(move || {

@@ -39,7 +39,7 @@ use crate::origin::{OF_PAGES, Pages};
 use crate::postgres::RestClient;
 use crate::state::RestState;
 use crate::uploads::Uploads;
-use crate::{openapi, page, payload, routes, sql};
+use crate::{audit, openapi, page, payload, routes};
 
 /// Marks a request that another member has forwarded.
 const FORWARDED: HeaderName = HeaderName::from_static("x-millrace-forwarded");
@@ -160,7 +160,7 @@ impl Gate {
             return RestError::new(StatusCode::SERVICE_UNAVAILABLE, text.to_owned()).into_response();
         }
         let router = self.routes_of(dispatcher);
-        let reads = matches!(*request.method(), Method::GET | Method::HEAD) || sql::is_query(request.uri().path());
+        let reads = matches!(*request.method(), Method::GET | Method::HEAD) || audit::is_query(request.uri().path());
         let work = dispatcher.spawn(router.oneshot(request));
         let finished = if reads {
             tokio::select! {

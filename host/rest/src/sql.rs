@@ -22,11 +22,6 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
         .api_route("/sql/postgres", post(VIEWER, postgres, "Internal: answer a statement of the PostgreSQL port"))
 }
 
-/// Returns whether a post only reads, and so ends when its client goes away.
-pub(crate) fn is_query(path: &str) -> bool {
-    matches!(path.strip_prefix("/v1").unwrap_or(path), "/sql/query" | "/sql/postgres")
-}
-
 /// `POST /sql/check`.
 async fn check(
     State(state): State<RestState>,

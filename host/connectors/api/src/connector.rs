@@ -162,6 +162,14 @@ pub trait SourceConnector: Send + Sync {
         Err(ConnectorError::no_replay("only streams and Kafka topics can be read from their beginning by two jobs"))
     }
 
+    /// Returns the name of each input, as in a message, with an id that a later input of that name does not have.
+    ///
+    /// # Errors
+    /// If the service cannot be asked.
+    async fn input_ids(&self, _reach: &Reach) -> Result<Vec<(String, String)>, ConnectorError> {
+        Ok(Vec::new())
+    }
+
     /// Returns where the input ends now. Only for sources that pass [`check_replay`](Self::check_replay).
     ///
     /// # Errors

@@ -271,6 +271,15 @@ impl SourceConnector for KafkaSource {
         }
     }
 
+    async fn input_ids(&self, reach: &Reach) -> Result<Vec<(String, String)>, ConnectorError> {
+        let client = self.options.properties.connect(reach).await?;
+        let identified = |Topic { name, log, .. }| {
+            let name = format!("the topic \"{name}\" of the cluster {}", log.cluster?);
+            Some((name, u128::from_be_bytes(log.topic?).to_string()))
+        };
+        Ok(self.topics(&client).await?.into_iter().filter_map(identified).collect())
+    }
+
     async fn current_end(&self, reach: &Reach) -> Result<Vec<u8>, ConnectorError> {
         encode_ends(&self.offsets_at(Place::Latest, reach).await?)
     }

@@ -2,10 +2,10 @@
 //!
 //! Invariant: the changes of a script are one entry of the metadata log, which is written after all of them are checked.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_rest_api::{CatalogObject, ObjectKind, SqlRequest};
-use millrace_types::BundleId;
+use millrace_types::{BundleId, JobStatus};
 
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
@@ -172,6 +172,7 @@ impl TenantDispatcher {
                         is_due: true,
                         is_changing: false,
                         has_all_input: false,
+                        input_ids: BTreeMap::new(),
                         error: None,
                     };
                     self.materialize(&mut catalog, &listing, entry, version, held).await?;
@@ -210,6 +211,7 @@ impl TenantDispatcher {
             version = table.completed(version);
         }
         let plan = self.plan_version(&version).await?;
+        version.input_ids = self.input_ids(&plan.stream_graph).await?;
         let Some(mut table) = catalog.objects.remove(&entry.name).and_then(|object| object.materialized) else {
             let table = Materialized { current: version, next: None, is_held, is_suspended: false };
             catalog.objects.insert(entry.name.clone(), Object::materialized(entry, table));
@@ -228,19 +230,25 @@ impl TenantDispatcher {
             same.is_due |= (&same.options, same.parallelism) != (&version.options, version.parallelism);
             same.options = version.options;
             same.parallelism = version.parallelism;
-        } else if listing.checkpoint(&table.current.table).is_none() {
+        } else if !self.may_have_rows(&table.current)? {
             catalog.retire(std::mem::replace(&mut table.current, version), now);
         } else if table.is_suspended {
             let text = format!("the table \"{}\" is suspended: RESUME it before you change its query", entry.name);
             return Err(DispatcherError::Conflict(text));
         } else {
-            self.check_replay(&plan.stream_graph).await?;
+            self.check_replay(&plan.stream_graph, &table.current).await?;
             table.next = Some(version);
         }
         table.is_held = is_held;
         entry.stored = Some(table.current.query.columns.clone());
         catalog.objects.insert(entry.name.clone(), Object::materialized(entry, table));
         Ok(())
+    }
+
+    /// Returns whether a version has a checkpoint, or may complete one at any moment.
+    fn may_have_rows(&self, version: &TableVersion) -> Result<bool, DispatcherError> {
+        let job = self.table_job(&self.table_listing()?, &version.table);
+        Ok(job.checkpoint.is_some() || job.status == Some(JobStatus::Running) && job.error.is_none())
     }
 
     fn bundle_of_functions(&self, request: &SqlRequest) -> Result<String, DispatcherError> {

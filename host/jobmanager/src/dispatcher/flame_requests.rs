@@ -14,7 +14,9 @@ impl TenantDispatcher {
     /// # Errors
     /// If there is no such job or vertex.
     pub fn flame_graph(&self, job: JobId, vertex: VertexId) -> Result<FlameGraph, DispatcherError> {
-        let view = self.job(job)?.view;
+        let found = self.job(job)?;
+        let key = (job, found.record.submission.submitted_at, vertex);
+        let view = found.view;
         if view.graph.vertex_index(vertex).is_none() {
             return Err(DispatcherError::NotFound(format!("JobVertex {vertex} not found")));
         }
@@ -29,12 +31,12 @@ impl TenantDispatcher {
         if task_managers.is_empty() {
             return Ok(FlameGraph::Terminated);
         }
-        let (graph, begin) = self.services.monitoring.flame_graphs.look((job, vertex), &options);
+        let (graph, begin) = self.services.monitoring.flame_graphs.look(key, &options);
         if begin {
             let services = self.services.clone();
             self.services.runtime.spawn(async move {
                 let subtasks = sample(&services.gateways, options, &task_managers, job, vertex).await;
-                services.monitoring.flame_graphs.taken((job, vertex), subtasks);
+                services.monitoring.flame_graphs.taken(key, subtasks);
             });
         }
         Ok(graph)

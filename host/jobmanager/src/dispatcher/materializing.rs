@@ -107,12 +107,15 @@ impl TenantDispatcher {
         };
         let mut args = arguments(&request)?;
         args.push(catalog_argument(&version.query.entries)?);
+        let mut options = version.options.clone();
+        // Only the newest checkpoint is deleted with its table.
+        options.insert("execution.checkpointing.num-retained".to_owned(), "1".to_owned());
         Ok(Version {
             bundle: self.sql_bundle(version.query.functions.as_deref()).await?,
             content: None,
             args,
             parallelism: version.parallelism,
-            options: version.options.clone(),
+            options,
             generation: 0,
             start_from: None,
             allow_non_restored_state: false,
@@ -214,6 +217,8 @@ impl TenantDispatcher {
             }
             match self.delete_savepoint(folder).await {
                 Err(error) if error.is_passing() && !is_overdue => continue,
+                // The job that has started from it is still being cancelled.
+                Err(DispatcherError::Conflict(_)) if !catalog.retired.is_empty() && !is_overdue => continue,
                 // Another table has its rows there, or a job has started from it. `millrace savepoints list` shows it.
                 Err(error) => tracing::info!(tenant = %self.tenant, folder, %error, "the checkpoint of a table stays"),
                 Ok(()) => {}

@@ -67,7 +67,7 @@ impl TenantDispatcher {
         let context: Vec<_> = catalog.into_iter().chain(schemas_argument(&schemas)).collect();
         args.extend(context.clone());
         if work.reads_stored {
-            let rows = Some(self.query_tables(args, description.clone()).await?);
+            let rows = Some(self.query_tables(args, &entries, description.clone()).await?);
             return Ok(SqlStarted { description, jobid: None, warnings: Vec::new(), rows });
         }
         let request = &SqlRequest { functions, ..request.clone() };

@@ -17,7 +17,7 @@ use crate::checkpoints::checkpoint_files;
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
-use crate::tables::catalog::{Catalog, Materialized, TableCheckpoint};
+use crate::tables::catalog::{Catalog, Materialized, TableCheckpoint, TableVersion};
 use crate::tables::directory::Listing;
 use crate::tables::service::{Swap, Swaps};
 
@@ -48,8 +48,28 @@ fn of_source(node: &StreamNode) -> impl Fn(ConnectorError) -> Failure {
 }
 
 impl TenantDispatcher {
-    /// Checks that a new job of this graph gets all input from its beginning.
-    pub(super) async fn check_replay(&self, graph: &StreamGraph) -> Result<(), DispatcherError> {
+    pub(super) async fn input_ids(&self, graph: &StreamGraph) -> Result<BTreeMap<String, String>, DispatcherError> {
+        let reach = self.services.calls.reach_of(&self.tenant);
+        let mut ids = BTreeMap::new();
+        for (node, source) in endless_sources(graph) {
+            let found = source.input_ids(&reach).await.map_err(of_source(node));
+            ids.extend(found.map_err(|failure| reach.secrets.used.hide_in(failure))?);
+        }
+        Ok(ids)
+    }
+
+    /// Checks that a new job of this graph gets all input from its beginning, as the current version did.
+    pub(super) async fn check_replay(
+        &self,
+        graph: &StreamGraph,
+        current: &TableVersion,
+    ) -> Result<(), DispatcherError> {
+        for (name, id) in self.input_ids(graph).await? {
+            if current.input_ids.get(&name).is_some_and(|earlier| *earlier != id) {
+                let refusal = ConnectorError::no_replay(format!("{name} was deleted and created again"));
+                return Err(Failure::from(refusal).into());
+            }
+        }
         let reach = self.services.calls.reach_of(&self.tenant);
         for (node, source) in endless_sources(graph) {
             let checked = source.check_replay(&reach).await.map_err(of_source(node));
@@ -141,7 +161,7 @@ impl TenantDispatcher {
         };
         if !next.has_all_input {
             // Input may have expired while the job waited for slots.
-            match self.check_replay(graph).await {
+            match self.check_replay(graph, current).await {
                 Ok(()) => next.has_all_input = true,
                 Err(error) if error.is_passing() => return Err(error),
                 Err(error) => next.error = Some(error.to_string()),

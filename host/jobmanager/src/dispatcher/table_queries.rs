@@ -12,8 +12,9 @@ use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::sql_bundles::{NAME, sql_manifest};
 use crate::error::DispatcherError;
 use crate::planning::instance_quotas::InstanceQuotas;
+use crate::tables::catalog::Entry;
 use crate::tables::query::{Query, tables_of};
-use crate::tables::thread::{self, MEMORY_BYTES_MAX, Throttle};
+use crate::tables::thread::{self, MEMORY_BYTES_MAX};
 
 /// How long a query waits for others to end.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -23,6 +24,7 @@ impl TenantDispatcher {
     pub(super) async fn query_tables(
         &self,
         args: Vec<String>,
+        planned_with: &[Entry],
         description: SqlDescription,
     ) -> Result<Vec<String>, DispatcherError> {
         let services = &self.services;
@@ -38,6 +40,10 @@ impl TenantDispatcher {
         let chained = JobGraph::build(&graph, &context).map_err(|error| DispatcherError::Invalid(error.to_string()))?;
         let names = tables_of(&graph);
         let snapshots = self.snapshots(&names).await?;
+        for (name, snapshot) in names.iter().zip(&snapshots) {
+            let mut planned = planned_with.iter().filter(|entry| entry.name == *name).flat_map(|entry| &entry.stored);
+            planned.try_for_each(|columns| snapshot.check_columns(&columns.schema, &columns.key))?;
+        }
         let memory = [Quota::Memory, Quota::StateBytes].into_iter().filter_map(|quota| self.quota(quota));
         let query = Query {
             sandbox,
@@ -50,7 +56,7 @@ impl TenantDispatcher {
             chained,
             tables: names.into_iter().zip(snapshots).collect(),
         };
-        self.run_query(async move |throttle| query.run(throttle).await).await
+        self.run_query(async move || query.run().await).await
     }
 
     /// Returns the limits that an instance of a component would have in one of the tenant's jobs.
@@ -64,7 +70,7 @@ impl TenantDispatcher {
     /// Waits for a thread, and meters what the query takes of it.
     pub(super) async fn run_query<T: Send + 'static>(
         &self,
-        query: impl AsyncFnOnce(Throttle) -> Result<T, DispatcherError> + Send + 'static,
+        query: impl AsyncFnOnce() -> Result<T, DispatcherError> + Send + 'static,
     ) -> Result<T, DispatcherError> {
         let place = tokio::time::timeout(WAIT_MAX, Arc::clone(&self.services.tables.queries).acquire_owned()).await;
         let place = place.map_err(|_| DispatcherError::Unavailable("too many queries run: try again".to_owned()))?;

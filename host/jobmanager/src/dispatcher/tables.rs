@@ -67,6 +67,11 @@ impl TenantDispatcher {
             if job.status == JobStatus::Canceled && is_version(table) {
                 return Some("its job was cancelled; RESUME starts it".to_owned());
             }
+            let was_stopped = job.status == JobStatus::Finished
+                && job.checkpoints.last().is_some_and(|last| last.kind.is_savepoint());
+            if was_stopped && listing.catalog.should_run(table) {
+                return Some("its job was stopped; RESUME starts it".to_owned());
+            }
             let last = job.failure.as_ref()?;
             // The leader ends a job that keeps failing, and that failure hides the cause.
             let history = self.job_of(job).view.exceptions;
@@ -75,7 +80,7 @@ impl TenantDispatcher {
         })
     }
 
-    fn table_job(&self, listing: &Listing, table: &str) -> TableJob {
+    pub(super) fn table_job(&self, listing: &Listing, table: &str) -> TableJob {
         let job = listing.tables.get(table).and_then(|listed| listed.job.as_ref());
         let pointer = listing.checkpoint(table).map(|checkpoint| &checkpoint.pointer);
         let completed_at = pointer.map(|pointer| pointer.completed_at);
@@ -144,9 +149,9 @@ impl TenantDispatcher {
         loop {
             if let Ok(mut pinned) = self.pin(&[(name, Wanted::Current)])?
                 && let Some(pinned) = pinned.pop()
-                && (pinned.checkpoint.job, pinned.checkpoint.pointer.id) != (seen.job(), seen.checkpoint())
+                && !seen.is_of(&pinned.checkpoint)
             {
-                return self.services.tables.snapshots.open(name, pinned).await;
+                return self.services.tables.snapshots.open(&self.tenant, name, pinned).await;
             }
             if matches!(tokio::time::timeout(LOOK_AGAIN, states.changed()).await, Ok(None)) {
                 return Err(not_leading());
@@ -171,7 +176,7 @@ impl TenantDispatcher {
         };
         let mut snapshots = Vec::new();
         for ((name, _), pinned) in wanted.iter().zip(pinned) {
-            snapshots.push(self.services.tables.snapshots.open(name, pinned).await?);
+            snapshots.push(self.services.tables.snapshots.open(&self.tenant, name, pinned).await?);
         }
         Ok(snapshots)
     }

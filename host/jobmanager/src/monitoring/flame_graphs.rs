@@ -73,6 +73,9 @@ pub enum FlameGraph {
     },
 }
 
+/// With the time of the submission, since a job's id may be used again, also by another tenant.
+type Key = (JobId, Timestamp, VertexId);
+
 /// The samples of one vertex.
 struct Entry {
     asked: Instant,
@@ -82,15 +85,15 @@ struct Entry {
 
 /// The samples of all vertices; cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct FlameGraphs(Arc<Mutex<BTreeMap<(JobId, VertexId), Entry>>>);
+pub(crate) struct FlameGraphs(Arc<Mutex<BTreeMap<Key, Entry>>>);
 
 impl FlameGraphs {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<(JobId, VertexId), Entry>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Key, Entry>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the newest samples, and whether the caller has to take new ones.
-    pub(crate) fn look(&self, key: (JobId, VertexId), options: &FlameOptions) -> (FlameGraph, bool) {
+    pub(crate) fn look(&self, key: Key, options: &FlameOptions) -> (FlameGraph, bool) {
         let mut graphs = self.lock();
         let kept = Duration::from_millis(options.cleanup_ms);
         graphs.retain(|_, entry| entry.sampling || entry.asked.elapsed() < kept);
@@ -114,7 +117,7 @@ impl FlameGraphs {
         (graph, begin)
     }
 
-    pub(crate) fn taken(&self, key: (JobId, VertexId), subtasks: SubtaskSamples) {
+    pub(crate) fn taken(&self, key: Key, subtasks: SubtaskSamples) {
         if let Some(entry) = self.lock().get_mut(&key) {
             entry.sampling = false;
             entry.taken = Some((Instant::now(), clock::now(), Arc::new(subtasks)));
@@ -166,8 +169,8 @@ mod tests {
     const OPTIONS: FlameOptions =
         FlameOptions { enabled: true, samples: 1, delay_ms: 1, refresh_ms: 1_000, cleanup_ms: 5_000, depth_max: 9 };
 
-    fn key(vertex: u8) -> (JobId, VertexId) {
-        (JobId::from_bytes([1; 16]), VertexId::from_bytes([vertex; 16]))
+    fn key(vertex: u8) -> Key {
+        (JobId::from_bytes([1; 16]), Timestamp(0), VertexId::from_bytes([vertex; 16]))
     }
 
     fn is_ready(graph: &FlameGraph) -> bool {

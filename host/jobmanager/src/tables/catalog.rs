@@ -78,6 +78,9 @@ pub(crate) struct TableVersion {
     pub is_changing: bool,
     /// Whether its sources still had all their input when its job had begun.
     pub has_all_input: bool,
+    /// The ids that its streams and topics had when it was defined, by their names.
+    #[serde(default)]
+    pub input_ids: BTreeMap<String, String>,
     /// Why it was not started, or cannot take the place of the current version.
     pub error: Option<String>,
 }
@@ -196,6 +199,12 @@ impl Catalog {
         if checkpoint.is_disposable && self.discarded.iter().all(|known| known.folder != *folder) {
             self.discarded.push(Discarded { job: checkpoint.job, folder: folder.clone(), at: now });
         }
+    }
+
+    /// Returns whether a table is a version that is neither suspended nor between two jobs.
+    pub fn should_run(&self, table: &str) -> bool {
+        let active = self.objects.values().filter_map(|it| it.materialized.as_ref()).filter(|it| !it.is_suspended);
+        active.flat_map(Materialized::versions).any(|it| it.table == table && !it.is_due && !it.is_changing)
     }
 
     pub fn retire(&mut self, version: TableVersion, now: Timestamp) {

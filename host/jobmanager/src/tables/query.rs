@@ -25,7 +25,7 @@ use self::host::QueryHost;
 use self::result::QueryResult;
 use super::changes::TableChanges;
 use super::snapshot::TableSnapshot;
-use super::thread::{Throttle, too_much};
+use super::thread::too_much;
 use crate::error::DispatcherError;
 
 /// The options of the source `table`, which exists only here.
@@ -59,8 +59,8 @@ pub(crate) struct Query {
 
 impl Query {
     /// Returns the rows in their order, as JSON arrays.
-    pub(crate) async fn run(&self, throttle: Throttle) -> Result<Vec<String>, DispatcherError> {
-        Running::new(self, throttle).run().await
+    pub(crate) async fn run(&self) -> Result<Vec<String>, DispatcherError> {
+        Running::new(self).run().await
     }
 }
 
@@ -87,7 +87,6 @@ fn broken(what: &str) -> DispatcherError {
 
 struct Running<'a> {
     query: &'a Query,
-    throttle: Throttle,
     instances: Vec<OperatorInstance<QueryHost>>,
     /// The instance of each operator.
     places: BTreeMap<NodeId, usize>,
@@ -99,10 +98,9 @@ struct Running<'a> {
 }
 
 impl<'a> Running<'a> {
-    fn new(query: &'a Query, throttle: Throttle) -> Self {
+    fn new(query: &'a Query) -> Self {
         Self {
             query,
-            throttle,
             instances: Vec::new(),
             places: BTreeMap::new(),
             queues: BTreeMap::new(),
@@ -156,9 +154,9 @@ impl<'a> Running<'a> {
     }
 
     async fn read(&mut self, source: NodeId, connector: &NativeConnector) -> Result<(), DispatcherError> {
-        let mut batch = BatchBuilder::new(BatchFlags::default());
         let Some(SourceOptions { name, filter }) = table_source(connector) else {
             // `VALUES` needs one record, of any content.
+            let mut batch = BatchBuilder::new(BatchFlags::default());
             batch.push(None, None, b"0");
             self.route(source, 0, &batch.finish_view());
             return self.settle().await;
@@ -167,12 +165,7 @@ impl<'a> Running<'a> {
         let keys = filter.and_then(|filter| keys::wanted(table.table(), &filter));
         let mut rows = TableChanges::new(None, table.clone(), keys);
         while !self.result.is_complete() && rows.fill().await? {
-            while batch.byte_len() < BATCH_BYTES as usize
-                && let Some(change) = rows.pop()
-            {
-                batch.push(None, None, &change.after.unwrap_or_default());
-            }
-            self.route(source, 0, &batch.finish_view());
+            self.route(source, 0, &rows.next_batch().await?.finish_view());
             self.settle().await?;
         }
         Ok(())
@@ -182,10 +175,10 @@ impl<'a> Running<'a> {
         let place = *self.places.get(&node).ok_or_else(|| broken("an operator that is not open"))?;
         self.fire(place, node).await?;
         let outcome = self.instances[place].watermark(node, EventTime::MAX).await;
-        self.returned(place, outcome).await?;
+        self.returned(place, outcome)?;
         self.fire(place, node).await?;
         let outcome = self.instances[place].finish(node).await;
-        self.returned(place, outcome).await?;
+        self.returned(place, outcome)?;
         self.settle().await
     }
 
@@ -194,7 +187,7 @@ impl<'a> Running<'a> {
         self.settle().await?;
         while let Some(due) = self.instances[place].host_mut().due_timers(node) {
             let outcome = self.instances[place].timers(node, TimerClock::EventTime, EventTime::MAX, &due).await;
-            self.returned(place, outcome).await?;
+            self.returned(place, outcome)?;
             self.settle().await?;
         }
         Ok(())
@@ -209,7 +202,7 @@ impl<'a> Running<'a> {
             match self.places.get(&node).copied() {
                 Some(place) => {
                     let outcome = self.instances[place].process(node, port, batch.as_bytes()).await;
-                    self.returned(place, outcome).await?;
+                    self.returned(place, outcome)?;
                 }
                 None => batch.rows().try_for_each(|row| self.result.apply(row.payload))?,
             }
@@ -217,8 +210,8 @@ impl<'a> Running<'a> {
         Ok(())
     }
 
-    /// Takes the output of a call, and pauses if the query is ahead of its share of a processor.
-    async fn returned(&mut self, place: usize, outcome: Result<(), GuestError>) -> Result<(), DispatcherError> {
+    /// Takes the output of a call.
+    fn returned(&mut self, place: usize, outcome: Result<(), GuestError>) -> Result<(), DispatcherError> {
         let host = self.instances[place].host_mut();
         if host.is_full() {
             return Err(too_much(&format_bytes(self.query.memory_bytes_max)));
@@ -227,7 +220,6 @@ impl<'a> Running<'a> {
         for (node, port, batch) in host.take_output() {
             self.route(node, port, &batch);
         }
-        self.throttle.pause().await;
         Ok(())
     }
 

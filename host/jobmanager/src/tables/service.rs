@@ -12,6 +12,7 @@ use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::Instant;
 
 use super::directory::Directory;
+use super::idle_instances::IdleInstances;
 use super::readers::Readers;
 use super::snapshot::Snapshots;
 
@@ -25,6 +26,7 @@ pub(crate) struct Tables {
     pub queries: Arc<Semaphore>,
     /// The component that answers PostgreSQL's dialect.
     pub postgres: OnceCell<(Digest, Bytes)>,
+    pub idle_instances: IdleInstances,
     turns: Mutex<BTreeMap<TenantId, Arc<tokio::sync::Mutex<Swaps>>>>,
 }
 
@@ -52,6 +54,7 @@ impl Tables {
             snapshots: Snapshots::new(storage, runtime),
             queries: Arc::new(Semaphore::new(QUERIES_MAX)),
             postgres: OnceCell::new(),
+            idle_instances: IdleInstances::default(),
             turns: Mutex::default(),
         }
     }
@@ -65,6 +68,7 @@ impl Tables {
     pub(crate) fn sweep(&self, state: &MetadataState) {
         self.directory.sweep(state);
         self.snapshots.sweep();
+        self.idle_instances.sweep();
         let mut pins = self.readers.lock();
         pins.sweep(|tenant| state.knows_tenant(tenant));
         self.turns.lock().unwrap_or_else(PoisonError::into_inner).retain(|tenant, _| state.knows_tenant(tenant));

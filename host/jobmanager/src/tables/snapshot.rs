@@ -7,9 +7,10 @@ use std::time::Duration;
 use millrace_connector_api::table::{ROWS_STATE, Table};
 use millrace_state::{SegmentError, SegmentInput, StateFiles};
 use millrace_storage::StorageAccess;
-use millrace_types::{CheckpointId, JobId, Timestamp};
+use millrace_types::{CheckpointId, JobId, TenantId, Timestamp};
 use tokio::runtime::Handle;
 use tokio::sync::{OnceCell, Semaphore};
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::catalog::TableCheckpoint;
@@ -25,8 +26,18 @@ const IDLE_MAX: Duration = Duration::from_secs(2);
 const OPEN_TABLES_MAX: usize = 32;
 
 type Shared = Arc<OnceCell<Arc<Opened>>>;
-/// By job, checkpoint and uid, each with the time of its last reader.
-type OpenTables = BTreeMap<(JobId, CheckpointId, String), (Shared, Instant)>;
+/// Each with the time of its last reader.
+type OpenTables = BTreeMap<Key, (Shared, Instant)>;
+
+/// A table outlasts the record of its job, whose id any tenant may then use again.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    tenant: TenantId,
+    job: JobId,
+    submitted_at: Timestamp,
+    checkpoint: CheckpointId,
+    uid: String,
+}
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -64,11 +75,22 @@ impl Snapshots {
         self.lock().retain(|_, (_, used_at)| used_at.elapsed() < IDLE_MAX);
     }
 
-    pub(crate) async fn open(&self, name: &str, pinned: Pinned) -> Result<TableSnapshot, DispatcherError> {
+    pub(crate) async fn open(
+        &self,
+        tenant: &TenantId,
+        name: &str,
+        pinned: Pinned,
+    ) -> Result<TableSnapshot, DispatcherError> {
         let checkpoint = &pinned.checkpoint;
         let shared = {
             let mut open = self.lock();
-            let key = (checkpoint.job, checkpoint.pointer.id, checkpoint.uid.clone());
+            let key = Key {
+                tenant: tenant.clone(),
+                job: checkpoint.job,
+                submitted_at: checkpoint.submitted_at,
+                checkpoint: checkpoint.pointer.id,
+                uid: checkpoint.uid.clone(),
+            };
             let shared = open.remove(&key).map(|(shared, _)| shared).unwrap_or_default();
             if open.len() >= OPEN_TABLES_MAX {
                 let oldest = open.values().map(|(_, used_at)| *used_at).min();
@@ -93,7 +115,7 @@ impl Snapshots {
         let segments: Vec<_> = state.subtasks.values().flat_map(|subtask| subtask.keyed.clone()).collect();
         let max_parallelism = state.max_parallelism;
         let storage = self.storage.clone();
-        self.blocking(move || {
+        let reading = self.begin(move || {
             let store = storage.open_at(checkpoint.folder.as_deref().unwrap_or(&job_folder))?;
             let mut files = StoredFiles::new(&store);
             let mut inputs = Vec::new();
@@ -103,17 +125,27 @@ impl Snapshots {
             let files = StateFiles::open(inputs, max_parallelism, ROWS_STATE);
             let files = files.map_err(|error| unreadable(&table.name, &error))?;
             Ok(Arc::new(Opened { table, files, taken_at: checkpoint.triggered_at }))
-        })
-        .await
+        });
+        reading.await.finish().await
     }
 
-    async fn blocking<T: Send + 'static>(
+    /// Waits for a thread.
+    async fn begin<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T, DispatcherError> + Send + 'static,
-    ) -> Result<T, DispatcherError> {
+    ) -> Reading<T> {
         let thread = Arc::clone(&self.threads).acquire_owned().await;
         // The work goes on if the reader hangs up, so it is what holds the permit.
-        self.runtime.spawn_blocking(move || (work(), thread).0).await.map_err(|error| match error.is_cancelled() {
+        Reading(self.runtime.spawn_blocking(move || (work(), thread).0))
+    }
+}
+
+/// A read of files that another thread carries out.
+pub(super) struct Reading<T>(JoinHandle<Result<T, DispatcherError>>);
+
+impl<T> Reading<T> {
+    pub(super) async fn finish(self) -> Result<T, DispatcherError> {
+        self.0.await.map_err(|error| match error.is_cancelled() {
             true => DispatcherError::NotLeading("this JobManager is no longer the leader: read again".to_owned()),
             false => lost_task(&error),
         })?
@@ -127,6 +159,19 @@ fn unreadable(table: &str, reason: &dyn std::fmt::Display) -> DispatcherError {
 impl TableSnapshot {
     pub fn table(&self) -> &Table {
         &self.opened.table
+    }
+
+    /// Fails if a query was planned for other columns.
+    pub(crate) fn check_columns(&self, schema: &str, key: &[String]) -> Result<(), DispatcherError> {
+        let table = self.table();
+        if schema.parse().as_ref() == Ok(&*table.row_type) && table.key() == key {
+            return Ok(());
+        }
+        Err(DispatcherError::Unavailable(format!("the table \"{}\" has just changed: try again", table.name)))
+    }
+
+    pub(crate) fn is_of(&self, checkpoint: &TableCheckpoint) -> bool {
+        self.pinned.checkpoint.pointer == checkpoint.pointer
     }
 
     pub fn job(&self) -> JobId {
@@ -148,17 +193,17 @@ impl TableSnapshot {
     }
 
     /// Reads its files, and those of an earlier snapshot, on another thread.
-    pub(super) async fn read<T: Send + 'static>(
+    pub(super) async fn begin_reading<T: Send + 'static>(
         &self,
         earlier: Option<&Self>,
         read: impl FnOnce(&StateFiles, Option<&StateFiles>) -> Result<T, SegmentError> + Send + 'static,
-    ) -> Result<T, DispatcherError> {
+    ) -> Reading<T> {
         let own = Arc::clone(&self.opened);
         let earlier = earlier.map(|earlier| Arc::clone(&earlier.opened));
         let work = move || {
             read(&own.files, earlier.as_ref().map(|earlier| &earlier.files))
                 .map_err(|error| unreadable(&own.table.name, &error))
         };
-        self.snapshots.blocking(work).await
+        self.snapshots.begin(work).await
     }
 }

@@ -168,8 +168,8 @@ pub(crate) enum TenantAction {
     Suspend(NamedTenant),
     /// Accept the tokens of a suspended tenant again. Its jobs are not started.
     Resume(NamedTenant),
-    /// Remove a tenant with its tokens, secrets, quotas and grants; it must have no bundles and no running jobs. Its
-    /// files, streams, savepoints, checkpoints and usage stay.
+    /// Remove a tenant with its tokens, secrets, catalog, quotas and grants; it must have no bundles and no running jobs.
+    /// Its files, streams, savepoints, checkpoints and usage stay.
     Remove(NamedTenant),
     /// Cancel a tenant's jobs, remove it, and delete all its data except its usage. Also for a removed tenant.
     Purge(NamedTenant),

@@ -1,6 +1,7 @@
 """Clients get the same from the PostgreSQL port as from PostgreSQL with the same rows. MILLRACE_SEED is the first seed."""
 
 import asyncio
+import json
 import re
 import socket
 import struct
@@ -99,6 +100,8 @@ def test_random_queries(port: Port) -> None:
         "SELECT (SELECT * FROM (SELECT 1 AS a) t)",
         "SELECT '.' ~ '[--/]'",
         "SELECT 'a' ~ 'a++'",
+        "SELECT indkey || indkey FROM pg_index",
+        "SELECT generate_series(1, 3) BETWEEN 1 AND 2",
         "SELECT (indkey::int2[])[1] FROM pg_index",
         "SELECT (SELECT count(pg_typeof(k))) FROM notes",
         "SELECT (SELECT count((WITH c AS (SELECT k) SELECT 1))) FROM notes",
@@ -131,11 +134,21 @@ def test_transactions_settings_and_cursors(port: Port) -> None:
         | SET statement_timeout = 120000; SHOW statement_timeout | SET timezone = 'Asia/Baku' | DISCARD ALL | CLOSE c
         | BEGIN; DECLARE c CURSOR WITH HOLD FOR SELECT 1; ROLLBACK | FETCH c | SET search_path = pg_catalog, public; SELECT current_schema
         | BEGIN; SAVEPOINT a; DECLARE c CURSOR FOR SELECT 1; RELEASE a; SAVEPOINT b; DECLARE e CURSOR FOR SELECT 2; ROLLBACK TO b
-        | FETCH c | FETCH e"""
+        | FETCH c | FETCH e | ROLLBACK | SET timezone = 'Asia/Tokyo'; COMMIT; SELECT 1 +"""
     with connect(port.url()) as ours, connect(port.postgres) as theirs:
         for step in script.split("|"):
             assert not twins.difference(*(twins.answer(it, step, False) for it in (ours, theirs))), step
             assert len({(it.info.transaction_status, it.info.parameter_status("TimeZone")) for it in (ours, theirs)}) == 1, step
+
+
+@pytest.mark.parametrize(
+    ("of", "value"),
+    [("name", b"n" * 64), ("int[]", struct.pack(">5i", 1, 0, 23, -1, 1)), ("int[]", struct.pack(">3i", -1, 0, 23))],
+)
+def test_a_malformed_binary_parameter_is_refused(port: Port, of: str, value: bytes) -> None:
+    for url in (port.url(), port.postgres):
+        with connect(url) as connection:
+            assert connection.pgconn.exec_params(f"SELECT $1::{of}".encode(), [value], None, [1]).error_message
 
 
 def test_psycopg(port: Port) -> None:
@@ -225,7 +238,8 @@ def test_tokens_tenants_and_limits(port: Port) -> None:
         port.user.call(f"tokens/{token['id']}", method="DELETE")
         with pytest.raises(psycopg.OperationalError, match="token"):
             viewer.execute("SELECT 1")
-    assert any(token["id"] in line and "/sql/postgres" in line for line in (port.folder / "audit").read_text().splitlines())
+    audited = [line for line in (port.folder / "audit").read_text().splitlines() if "/sql/postgres" in line]
+    assert {json.loads(line)["status"] for line in audited if token["id"] in line} == {400}
     host, number = port.address.split(":")
     with socket.create_connection((host, int(number)), WAIT_S_MAX) as raw:
         raw.sendall(struct.pack(">I", 2**31))

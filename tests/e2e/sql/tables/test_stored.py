@@ -57,7 +57,8 @@ def test_the_manuals_first_table(sql: Sql) -> None:
 
 def test_a_table_answers_while_it_is_suspended_or_cancelled_and_then_goes_on(user: Tenant) -> None:
     user.post("orders", [{"amount": 7}])
-    user.run(f"CREATE MATERIALIZED TABLE sales {FRESH} AS {SALES}", parallelism=2)
+    retained = {"execution.checkpointing.num-retained": "3"}
+    user.run(f"CREATE MATERIALIZED TABLE sales {FRESH} AS {SALES}", parallelism=2, options=retained)
     until(lambda: user.rows("sales?keys=" + quote('[[null],["no"]]')), [{"item": None, "total": 7}])
     for total, status in [(2, "FINISHED"), (4, "CANCELED")]:
         until(lambda: user.rows("sales?key=tea"), [{"item": "tea", "total": total}])
@@ -75,12 +76,23 @@ def test_a_table_answers_while_it_is_suspended_or_cancelled_and_then_goes_on(use
     until(lambda: user.query("SELECT total FROM sales ORDER BY item DESC"), [[6], [7]])
     job = user.table("sales")["job"]["jobid"]
     user.call(f"jobs/{job}/stop", {"drain": True})
-    until(lambda: user.table("sales")["job"]["status"], "FINISHED")
+    until(lambda: user.table("sales")["job"]["error"], "its job was stopped; RESUME starts it")
     user.run("ALTER MATERIALIZED TABLE sales RESUME")
     until(lambda: "CREATE OR ALTER" in str(user.table("sales")["job"]["error"]))
     user.post("orders", [TEA])
     user.run(f"CREATE OR ALTER MATERIALIZED TABLE sales {FRESH} AS {SALES}")
     until(lambda: user.rows("sales?key=tea"), [{"item": "tea", "total": 8}])
+
+
+def test_a_table_that_is_dropped_while_it_resumes_leaves_no_savepoint(user: Tenant, folder: Path) -> None:
+    user.run(f"CREATE MATERIALIZED TABLE sales {FRESH} AS {SALES}")
+    user.rows("sales")
+    user.run("ALTER MATERIALIZED TABLE sales SUSPEND")
+    until(lambda: user.table("sales")["job"]["status"], "FINISHED")
+    user.run("ALTER MATERIALIZED TABLE sales RESUME")
+    until(lambda: user.table("sales")["job"]["status"] != "FINISHED")
+    user.run("DROP MATERIALIZED TABLE sales")
+    until(lambda: list(folder.rglob("_metadata")), [])
 
 
 def test_a_held_change_shows_its_differences_and_needs_all_input(user: Tenant) -> None:
@@ -103,6 +115,11 @@ def test_a_held_change_shows_its_differences_and_needs_all_input(user: Tenant) -
     assert next(rows for rows in follower if rows != old) == new
     user.run("ALTER TABLE orders SET ('scan.startup.mode' = 'latest-offset')")
     with pytest.raises(RefusalError, match="cannot be read again"):
+        user.run(f"ALTER MATERIALIZED TABLE sales AS {SALES}")
+    user.run("ALTER TABLE orders RESET ('scan.startup.mode')")
+    user.call("streams/orders", method="DELETE")
+    user.post("orders", [TEA])
+    with pytest.raises(RefusalError, match="deleted and created again"):
         user.run(f"ALTER MATERIALIZED TABLE sales AS {SALES}")
 
 
@@ -227,3 +244,19 @@ def test_tenants_roles_and_quotas_are_kept_apart(admin: Tenant, user: Tenant) ->
     with pytest.raises(RefusalError, match="needs more than"):
         viewer.query("SELECT REPEAT(item, 1000000) FROM sales")
     admin.call("tenants/acme/quotas", {"state-bytes": None}, "PATCH")
+
+
+def test_tenants_whose_jobs_had_one_id_read_their_own_rows(tmp_path: Path) -> None:
+    def fill(tenant: Tenant, name: str, value: int, job: str) -> None:
+        statement = table("t", "n INT", f"connector=table name={name}") + f"INSERT INTO t VALUES {value}"
+        tenant.call("sql/run", {"statement": statement, "jobid": job, "options": {"execution.checkpointing.interval": "1h"}})
+        until(lambda: tenant.rows(name), [{"n": value}])
+
+    reused = "1" * 32
+    with standalone(tmp_path, [*HOSTED, "-Djobstore.max-capacity=1"], {}) as address:
+        first, second = (Tenant(address, ADMIN).add_tenant(name) for name in ("first", "second"))
+        fill(first, "t", 1, reused)
+        fill(first, "other", 0, "2" * 32)
+        until(lambda: reused not in str(first.call("jobs")))
+        fill(second, "t", 2, reused)
+        assert [first.rows("t"), second.rows("t")] == [[{"n": 1}], [{"n": 2}]]

@@ -174,6 +174,11 @@ impl SourceConnector for StreamSource {
         }
     }
 
+    async fn input_ids(&self, reach: &Reach) -> Result<Vec<(String, String)>, ConnectorError> {
+        let stream = open(&reach.leader, &self.name).await?.stream;
+        Ok(vec![(format!("the stream \"{}\"", stream.name), stream.id.to_string())])
+    }
+
     async fn current_end(&self, reach: &Reach) -> Result<Vec<u8>, ConnectorError> {
         Ok(open(&reach.leader, &self.name).await?.next.to_le_bytes().into())
     }
