@@ -286,7 +286,8 @@ async fn persist(records: Records, spec: Arc<JobSpec>, write: WriteId, status: J
         at: clock::now(),
         failure: root_failure(&view),
     };
-    if let Err(error) = records.write(command).await {
+    let has_tables = view.graph.vertices.iter().any(|vertex| vertex.keeps_table());
+    if let Err(error) = records.end_job(command, has_tables).await {
         return Input::MetadataWriteFailed { write, reason: error.to_string() };
     }
     match archive::encode(&view) {

@@ -126,6 +126,7 @@ impl TenantDispatcher {
         let is_new = services.records.state().job(&self.tenant, job).is_none();
         if is_new {
             self.check_keeps_rows(&plan.stream_graph, from)?;
+            Box::pin(self.note_replaced_jobs(&plan.stream_graph)).await?;
         }
         let goes_on = start_from.as_ref().is_some_and(|start| start.from.location.starts_with(&format!("{folder}/")));
         if is_new && request.job.is_some() && !goes_on {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use millrace_graph::StreamGraph;
 use millrace_job_core::declared::{Stage, TIMEOUT_MS, Version};
 use millrace_metadata_core::{CatalogRecord, TenantChange};
 use millrace_rest_api::SqlRequest;
@@ -15,8 +16,8 @@ use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
 use crate::planning::planner::Plan;
 use crate::planning::sql::{TABLE_VARIABLE, arguments, catalog_argument};
-use crate::tables::catalog::{Catalog, Discarded, Object, TableVersion};
-use crate::tables::directory::Listing;
+use crate::tables::catalog::{Catalog, Discarded, Object, TableVersion, is_version};
+use crate::tables::directory::{Listing, table_of};
 use crate::tables::readers::READING_MAX;
 use crate::tables::service::Swaps;
 
@@ -30,6 +31,7 @@ impl Dispatcher {
         self.services.records.ledger.compared_at_last().await;
         loop {
             tokio::time::sleep(INTERVAL).await;
+            self.services.records.resume_expiry().await;
             let state = self.services.records.state();
             tables.sweep(&state);
             let mut tenants: Vec<_> = state.tenants().chain(state.added_tenants().map(|(tenant, _)| tenant)).collect();
@@ -97,6 +99,15 @@ impl TenantDispatcher {
         }
         catalog.dropped.retain(|name, _| listing.hidden.contains(name));
         self.write_catalog(&listing, &catalog).await
+    }
+
+    /// A job that soon has rows of its own would hide the one before it, whose files would then stay.
+    pub(super) async fn note_replaced_jobs(&self, next: &StreamGraph) -> Result<(), DispatcherError> {
+        if next.nodes.iter().filter_map(table_of).all(|table| is_version(&table.name)) {
+            return Ok(());
+        }
+        let _turn = self.services.tables.turn(&self.tenant).lock_owned().await;
+        self.note_ended_jobs().await
     }
 
     async fn job_version(&self, version: &TableVersion) -> Result<Version, DispatcherError> {

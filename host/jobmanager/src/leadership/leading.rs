@@ -209,7 +209,7 @@ async fn services(
         failed_records: FailedRecordStore::new(options.clone(), records.clone(), registry.clone(), files),
         runtime: runtime.clone(),
     };
-    let tables = Tables::new(options.storage.clone(), runtime.clone());
+    let tables = Tables::new(records.tables.clone(), options.storage.clone(), runtime.clone());
     let folders = FolderUsers::new(options.clone(), records.clone(), tables.directory.clone());
     let operations = Operations::default();
     let unready = UnreadyJobs::default();

@@ -129,6 +129,13 @@ impl Directory {
         Ok(Listing { catalog, revision, tables, hidden })
     }
 
+    /// Returns whether only the record of an ended job says where the rows of some table are.
+    pub(crate) fn needs_ended_job(&self, state: &MetadataState) -> bool {
+        state.tenants().filter_map(|tenant| self.list(state, tenant).ok()).any(|listing| {
+            listing.readable().any(|(name, it)| it.is_final && it.checkpoint.as_ref() != listing.catalog.kept.get(name))
+        })
+    }
+
     /// Returns the oldest first.
     fn jobs_with_tables(&self, state: &MetadataState, tenant: &TenantId) -> Vec<(Arc<JobRecord>, Arc<[TableSink]>)> {
         let mut decoded = self.lock();

@@ -47,9 +47,9 @@ pub(crate) struct Swap {
 }
 
 impl Tables {
-    pub(crate) fn new(storage: StorageAccess, runtime: Handle) -> Self {
+    pub(crate) fn new(directory: Directory, storage: StorageAccess, runtime: Handle) -> Self {
         Self {
-            directory: Directory::default(),
+            directory,
             readers: Readers::default(),
             snapshots: Snapshots::new(storage, runtime),
             queries: Arc::new(Semaphore::new(QUERIES_MAX)),

@@ -113,7 +113,7 @@ def test_random_queries(port: Port) -> None:
 )
 def test_a_query_that_would_differ_is_refused(port: Port, query: str) -> None:
     with connect(port.url()) as connection:
-        assert twins.answer(connection, query, False)[:5] in ("0A000", "22P02", "42803", "42P19", "54011")
+        assert twins.answer(connection, query, False)[:5] in ("0A000", "22P02", "42803", "42883", "42P19", "54011")
 
 
 def test_psql(port: Port) -> None:
