@@ -36,6 +36,8 @@ CHANGES_PER_S = 1_000
 ROUNDS = 3
 ROUND_S = 8
 PANELS = 20
+# The others look up a key.
+SCANNING_PANELS = 4
 REFRESH_S = 5
 REPORT_S = 60
 
@@ -78,14 +80,14 @@ class Twins:
             time.sleep(1)
 
     def rate(self, url: str, script: str, *flags: str) -> float:
-        (self.folder / "read.sql").write_text(f"{script};\n")
+        (self.folder / "read.sql").write_text(script)
         report = run("pgbench", "-n", "-Mprepared", f"-Drows={self.rows}", "-f", self.folder / "read.sql", *flags, url)
         return float(re.findall(r"tps = ([\d.]+)", report)[0])
 
 
 def speed(twins: Twins) -> None:
     for name, script, clients in [("look-ups", LOOK_UP, 4), ("GROUP BY", GROUP_BY, 1)]:
-        rates = [twins.rate(url, script, f"-c{clients}", f"-T{ROUND_S}") for url in [twins.port, twins.postgres] * ROUNDS]
+        rates = [twins.rate(url, f"{script};\n", f"-c{clients}", f"-T{ROUND_S}") for url in [twins.port, twins.postgres] * ROUNDS]
         ours, theirs = median(rates[::2]), median(rates[1::2])
         print(f"{name}: {ours:,.1f} a second, {ours / theirs:.3f} of PostgreSQL's {theirs:,.1f}", flush=True)
 
@@ -96,10 +98,11 @@ def panels(twins: Twins, process: int, minutes: int) -> None:
     def log_entries() -> int:
         return int(json.loads(twins.request("cluster/members"))["applied-index"])
 
+    dashboard = f"\\if :client_id < {SCANNING_PANELS}\n{GROUP_BY};\n\\else\n{LOOK_UP};\n\\endif\n"
     for minute in range(minutes + 1):
         entries, rate = log_entries(), 0.0
         if minute:
-            rate = twins.rate(twins.port, GROUP_BY, f"-c{PANELS}", f"-R{PANELS / REFRESH_S}", f"-T{REPORT_S}")
+            rate = twins.rate(twins.port, dashboard, f"-c{PANELS}", f"-R{PANELS / REFRESH_S}", f"-T{REPORT_S}")
         else:
             time.sleep(REPORT_S)
         memory = int(re.findall(r"VmRSS:\s+(\d+)", Path(f"/proc/{process}/status").read_text())[0]) // 1024

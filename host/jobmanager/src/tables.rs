@@ -11,6 +11,7 @@ pub(crate) mod idle_instances;
 pub(crate) mod postgres_host;
 pub(crate) mod query;
 pub(crate) mod readers;
+pub(crate) mod rows;
 pub(crate) mod service;
 pub(crate) mod snapshot;
 pub(crate) mod thread;

@@ -172,6 +172,7 @@ impl TenantDispatcher {
                         is_due: true,
                         is_changing: false,
                         has_all_input: false,
+                        ending: None,
                         input_ids: BTreeMap::new(),
                         error: None,
                     };

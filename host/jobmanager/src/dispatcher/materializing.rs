@@ -22,6 +22,7 @@ use crate::tables::readers::READING_MAX;
 use crate::tables::service::Swaps;
 
 const INTERVAL: Duration = Duration::from_millis(500);
+const ENDING_CHARS_MAX: usize = 300;
 const ANEW: &str = "In SQL, repeat the statement with CREATE OR ALTER to build a table anew whose job has ended";
 
 impl Dispatcher {
@@ -96,6 +97,10 @@ impl TenantDispatcher {
             if table.is_final {
                 catalog.kept.insert(name.clone(), checkpoint.clone());
             }
+        }
+        for version in catalog.objects.values_mut().flat_map(|it| &mut it.materialized).flat_map(|it| it.versions_mut())
+        {
+            version.ending = self.ending_of(&listing, &version.table).map(|why| format!("{why:.ENDING_CHARS_MAX$}"));
         }
         catalog.dropped.retain(|name, _| listing.hidden.contains(name));
         self.write_catalog(&listing, &catalog).await

@@ -62,22 +62,34 @@ impl TenantDispatcher {
 
     /// Returns why the job of a table was refused, or has failed for good.
     pub(super) fn failure_of(&self, listing: &Listing, table: &str) -> Option<String> {
-        listing.catalog.version(table).and_then(|version| version.error.clone()).or_else(|| {
-            let job = listing.tables.get(table)?.job.as_ref().filter(|job| job.status.is_terminal())?;
-            if job.status == JobStatus::Canceled && is_version(table) {
-                return Some("its job was cancelled; RESUME starts it".to_owned());
-            }
-            let was_stopped = job.status == JobStatus::Finished
-                && job.checkpoints.last().is_some_and(|last| last.kind.is_savepoint());
-            if was_stopped && listing.catalog.should_run(table) {
-                return Some("its job was stopped; RESUME starts it".to_owned());
-            }
-            let last = job.failure.as_ref()?;
-            // The leader ends a job that keeps failing, and that failure hides the cause.
-            let history = self.job_of(job).view.exceptions;
-            let mut failures = history.entries.iter().map(|entry| &entry.failure);
-            Some(failures.find(|it| it.kind != FailureKind::Checkpoint).unwrap_or(last).to_string())
-        })
+        listing
+            .catalog
+            .version(table)
+            .and_then(|version| version.error.clone())
+            .or_else(|| self.ending_of(listing, table))
+    }
+
+    /// Returns why the last job of a table has ended, unless it was meant to.
+    pub(super) fn ending_of(&self, listing: &Listing, table: &str) -> Option<String> {
+        let Some(job) = listing.tables.get(table).and_then(|listed| listed.job.as_ref()) else {
+            return listing.catalog.version(table).filter(|it| !it.is_due && !it.is_changing)?.ending.clone();
+        };
+        if !job.status.is_terminal() {
+            return None;
+        }
+        if job.status == JobStatus::Canceled && is_version(table) {
+            return Some("its job was cancelled; RESUME starts it".to_owned());
+        }
+        let was_stopped =
+            job.status == JobStatus::Finished && job.checkpoints.last().is_some_and(|last| last.kind.is_savepoint());
+        if was_stopped && listing.catalog.should_run(table) {
+            return Some("its job was stopped; RESUME starts it".to_owned());
+        }
+        let last = job.failure.as_ref()?;
+        // The leader ends a job that keeps failing, and that failure hides the cause.
+        let history = self.job_of(job).view.exceptions;
+        let mut failures = history.entries.iter().map(|entry| &entry.failure);
+        Some(failures.find(|it| it.kind != FailureKind::Checkpoint).unwrap_or(last).to_string())
     }
 
     pub(super) fn table_job(&self, listing: &Listing, table: &str) -> TableJob {

@@ -76,21 +76,22 @@ impl JobMaster {
                 });
             }
             Command::DeleteFiles { paths } => {
-                let readers_gone = store.readers.departure(spec.job);
+                let readers_gone = store.readers.departure(spec.job, self.newest_checkpoint());
                 let deletion = keep_trying(spec.job, self.inbox.clone(), move || {
                     delete_files(store.clone(), spec.clone(), paths.clone())
                 });
                 tokio::spawn(readers_gone.then(|()| deletion));
             }
             Command::DeleteCheckpoint { checkpoint, location } => {
-                let readers_gone = store.readers.departure(spec.job);
+                let readers_gone =
+                    store.readers.departure(spec.job, self.newest_checkpoint().filter(|id| *id != checkpoint));
                 let deletion = keep_trying(spec.job, self.inbox.clone(), move || {
                     delete(store.clone(), spec.clone(), checkpoint, location.clone())
                 });
                 self.deletions.spawn(readers_gone.then(|()| deletion));
             }
             Command::DeleteAllCheckpoints => {
-                let readers_gone = store.readers.departure(spec.job);
+                let readers_gone = store.readers.departure(spec.job, None);
                 tokio::spawn(
                     readers_gone.then(async move |()| delete_own(&store.options.storage, &records, &spec).await),
                 );
@@ -105,6 +106,10 @@ impl JobMaster {
                 debug_assert!(false, "{other:?} has nothing to do with checkpoints");
             }
         }
+    }
+
+    fn newest_checkpoint(&self) -> Option<CheckpointId> {
+        Some(self.records.state().job(&self.spec.tenant, self.spec.job)?.checkpoints.last()?.id)
     }
 
     /// Writes a description in the background, without blocking the outbox.

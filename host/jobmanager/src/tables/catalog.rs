@@ -83,6 +83,9 @@ pub(crate) struct TableVersion {
     pub input_ids: BTreeMap<String, String>,
     /// Why it was not started, or cannot take the place of the current version.
     pub error: Option<String>,
+    /// Why its last job has ended, unless it was meant to. This outlasts the record of that job.
+    #[serde(default)]
+    pub ending: Option<String>,
 }
 
 /// All that the rows of a version depend on.

@@ -1,19 +1,16 @@
 //! Reads the rows in which two snapshots of a table differ, page by page. Without an earlier one, those are all rows.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::ops::Range;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use millrace_connector_api::table::split_value;
 use millrace_state::{SegmentError, StateFiles};
-use millrace_types::BATCH_BYTES;
-use millrace_wire::{BatchBuilder, BatchFlags};
 
-use super::snapshot::{Reading, TableSnapshot};
+use super::snapshot::TableSnapshot;
 use crate::error::DispatcherError;
 
 /// A page has about this many bytes of rows.
-const PAGE_BYTES: usize = 512 * 1024;
+pub(super) const PAGE_BYTES: usize = 512 * 1024;
 
 /// A row that is added, removed, or replaced by one with the same key. Rows are JSON objects.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,40 +19,39 @@ pub struct RowChange {
     pub after: Option<Bytes>,
 }
 
-enum Position {
+pub(super) enum Position {
     Address(Vec<u8>),
     /// The entries that are still wanted.
     Keys(BTreeSet<Vec<u8>>),
+    End,
 }
 
-/// Where the old and the new row of a change are in its page. A missing row is empty.
-type Places = [Range<usize>; 2];
+impl Position {
+    pub(super) fn first(keys: Option<BTreeSet<Vec<u8>>>) -> Self {
+        keys.map_or(Self::Address(Vec::new()), Self::Keys)
+    }
+}
 
+/// Changes, each with how often it happens.
 #[derive(Default)]
 struct Page {
-    /// Each with how often it happens.
-    changes: VecDeque<(Places, i64)>,
-    rows: Vec<u8>,
+    changes: VecDeque<(RowChange, i64)>,
+    buffer: BytesMut,
+    bytes: usize,
     is_damaged: bool,
-    next: Option<Position>,
 }
 
 pub struct TableChanges {
     earlier: Option<TableSnapshot>,
     later: TableSnapshot,
-    /// Until the first page is read.
-    start: Option<Position>,
-    changes: VecDeque<(Places, i64)>,
-    rows: Bytes,
-    /// The next page is read while the current one is in use.
-    ahead: Option<Reading<Page>>,
+    position: Position,
+    page: Page,
 }
 
 impl TableChanges {
     /// With `keys`, reads only the entries of [those keys](millrace_connector_api::table::Table::entry_key).
     pub fn new(earlier: Option<TableSnapshot>, later: TableSnapshot, keys: Option<BTreeSet<Vec<u8>>>) -> Self {
-        let start = Some(keys.map_or(Position::Address(Vec::new()), Position::Keys));
-        Self { earlier, later, start, changes: VecDeque::new(), rows: Bytes::new(), ahead: None }
+        Self { earlier, later, position: Position::first(keys), page: Page::default() }
     }
 
     /// Returns the snapshot that the changes lead to.
@@ -65,61 +61,30 @@ impl TableChanges {
 
     /// Takes the next change of the current page.
     pub fn pop(&mut self) -> Option<RowChange> {
-        let [before, after] = self.pop_places()?.map(|place| (!place.is_empty()).then(|| self.rows.slice(place)));
-        Some(RowChange { before, after })
-    }
-
-    fn pop_places(&mut self) -> Option<Places> {
-        match self.changes.front_mut()? {
-            (places, times @ 2..) => {
+        match self.page.changes.front_mut()? {
+            (change, times @ 2..) => {
                 *times -= 1;
-                Some(places.clone())
+                Some(change.clone())
             }
-            _ => self.changes.pop_front().map(|(places, _)| places),
+            _ => self.page.changes.pop_front().map(|(change, _)| change),
         }
-    }
-
-    /// Takes the new rows of the next changes. The batch is empty after the last one.
-    pub(crate) async fn next_batch(&mut self) -> Result<BatchBuilder, DispatcherError> {
-        let mut batch = BatchBuilder::new(BatchFlags::default());
-        self.fill().await?;
-        while batch.byte_len() < BATCH_BYTES as usize
-            && let Some([_, after]) = self.pop_places()
-        {
-            batch.push(None, None, &self.rows[after]);
-        }
-        Ok(batch)
     }
 
     /// Reads pages until there is a change to [take](Self::pop). Returns false after the last one. After an error, or if
     /// the future is dropped, the reader is of no further use.
     pub async fn fill(&mut self) -> Result<bool, DispatcherError> {
-        if let Some(start) = self.start.take() {
-            self.begin_page(start).await;
-        }
-        while self.changes.is_empty()
-            && let Some(reading) = self.ahead.take()
-        {
-            let Page { changes, rows, is_damaged, next } = reading.finish().await?;
-            if is_damaged {
-                let name = &self.later.table().name;
-                return Err(DispatcherError::Internal(format!("a row of the table \"{name}\" is damaged")));
-            }
-            self.changes = changes;
-            self.rows = rows.into();
-            if let Some(next) = next {
-                self.begin_page(next).await;
+        while self.page.changes.is_empty() && !matches!(self.position, Position::End) {
+            let position = std::mem::replace(&mut self.position, Position::End);
+            let read = move |later: &StateFiles, earlier: Option<&StateFiles>| {
+                let mut page = Page::default();
+                page.read(position, later, earlier).map(|next| (next, page))
+            };
+            (self.position, self.page) = self.later.begin_reading(self.earlier.as_ref(), read).await.finish().await?;
+            if self.page.is_damaged {
+                return Err(self.later.damaged());
             }
         }
-        Ok(!self.changes.is_empty())
-    }
-
-    async fn begin_page(&mut self, from: Position) {
-        let read = move |later: &StateFiles, earlier: Option<&StateFiles>| {
-            let mut page = Page::default();
-            page.read(from, later, earlier).map(|next| Page { next, ..page })
-        };
-        self.ahead = Some(self.later.begin_reading(self.earlier.as_ref(), read).await);
+        Ok(!self.page.changes.is_empty())
     }
 }
 
@@ -129,23 +94,24 @@ impl Page {
         from: Position,
         later: &StateFiles,
         earlier: Option<&StateFiles>,
-    ) -> Result<Option<Position>, SegmentError> {
+    ) -> Result<Position, SegmentError> {
         let next = match (from, earlier) {
             (Position::Address(from), None) => later.scan(&from, PAGE_BYTES, |value| self.add(None, Some(value)))?,
             (Position::Address(from), Some(earlier)) => {
                 later.differences(earlier, &from, PAGE_BYTES, |old, new| self.add(old, new))?
             }
             (Position::Keys(mut keys), _) => {
-                while self.rows.len() < PAGE_BYTES
+                while self.bytes < PAGE_BYTES
                     && let Some(key) = keys.pop_first()
                 {
                     let old = earlier.map(|earlier| earlier.get(&key)).transpose()?.flatten();
                     self.add(old.as_deref(), later.get(&key)?.as_deref());
                 }
-                return Ok((!keys.is_empty()).then_some(Position::Keys(keys)));
+                return Ok(if keys.is_empty() { Position::End } else { Position::Keys(keys) });
             }
+            (Position::End, _) => None,
         };
-        Ok(next.map(Position::Address))
+        Ok(next.map_or(Position::End, Position::Address))
     }
 
     /// Adds what leads from one value of an entry to another.
@@ -157,20 +123,26 @@ impl Page {
         };
         let paired = removed.min(added);
         if before != after {
-            self.push(before, after, paired);
+            self.push(Some(before), Some(after), paired);
         }
-        self.push(before, &[], removed - paired);
-        self.push(&[], after, added - paired);
+        self.push(Some(before), None, removed - paired);
+        self.push(None, Some(after), added - paired);
     }
 
-    #[inline]
-    fn push(&mut self, before: &[u8], after: &[u8], times: i64) {
+    fn push(&mut self, before: Option<&[u8]>, after: Option<&[u8]>, times: i64) {
         if times > 0 {
-            let start = self.rows.len();
-            let middle = start + before.len();
-            self.rows.extend_from_slice(before);
-            self.rows.extend_from_slice(after);
-            self.changes.push_back(([start..middle, middle..self.rows.len()], times));
+            let change = RowChange { before: before.map(|row| self.copy(row)), after: after.map(|row| self.copy(row)) };
+            self.changes.push_back((change, times));
         }
+    }
+
+    /// Many rows share an allocation.
+    fn copy(&mut self, row: &[u8]) -> Bytes {
+        if self.buffer.capacity() < row.len() {
+            self.buffer = BytesMut::with_capacity(row.len().max(self.bytes));
+        }
+        self.bytes += row.len();
+        self.buffer.extend_from_slice(row);
+        self.buffer.split().freeze()
     }
 }

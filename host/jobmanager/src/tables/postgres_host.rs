@@ -10,7 +10,7 @@ use millrace_sandbox::{HostError, LogLevel, LogSource, OperatorHost};
 use millrace_types::{NodeId, TimerClock};
 use millrace_wire::BatchView;
 
-use super::changes::TableChanges;
+use super::rows::TableRows;
 use super::snapshot::TableSnapshot;
 use super::thread::too_much;
 use crate::clock;
@@ -28,7 +28,7 @@ pub(crate) struct PostgresHost {
     tables: Vec<StoredTable>,
     opener: Option<Opener>,
     snapshots: BTreeMap<usize, TableSnapshot>,
-    cursors: BTreeMap<u32, TableChanges>,
+    cursors: BTreeMap<u32, TableRows>,
     pub reply: Vec<u8>,
     /// Why the host has ended the call.
     pub failure: Option<DispatcherError>,
@@ -71,7 +71,8 @@ impl PostgresHost {
                     snapshot.table().entry_key(&key.iter().map(|text| Some(text.as_str())).collect::<Vec<_>>()).ok()
                 };
                 let keys = keys.and_then(|keys| keys.iter().map(entry_key).collect());
-                self.cursors.insert(cursor, TableChanges::new(None, snapshot.clone(), keys));
+                let rows = TableRows::begin(snapshot.clone(), keys).await;
+                self.cursors.insert(cursor, rows);
                 if self.cursors.len() > CURSORS_MAX { Err(too_much(&format!("{CURSORS_MAX} scans"))) } else { Ok(()) }
             }
         }
@@ -79,7 +80,7 @@ impl PostgresHost {
 
     async fn page(&mut self, cursor: u32) -> Result<Vec<u8>, DispatcherError> {
         let rows = self.cursors.get_mut(&cursor).ok_or_else(|| broken("it has no such cursor"))?;
-        Ok(rows.next_batch().await?.finish().into())
+        rows.next_batch().await
     }
 }
 

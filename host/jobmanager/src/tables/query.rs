@@ -154,9 +154,9 @@ impl<'a> Running<'a> {
     }
 
     async fn read(&mut self, source: NodeId, connector: &NativeConnector) -> Result<(), DispatcherError> {
+        let mut batch = BatchBuilder::new(BatchFlags::default());
         let Some(SourceOptions { name, filter }) = table_source(connector) else {
             // `VALUES` needs one record, of any content.
-            let mut batch = BatchBuilder::new(BatchFlags::default());
             batch.push(None, None, b"0");
             self.route(source, 0, &batch.finish_view());
             return self.settle().await;
@@ -165,7 +165,12 @@ impl<'a> Running<'a> {
         let keys = filter.and_then(|filter| keys::wanted(table.table(), &filter));
         let mut rows = TableChanges::new(None, table.clone(), keys);
         while !self.result.is_complete() && rows.fill().await? {
-            self.route(source, 0, &rows.next_batch().await?.finish_view());
+            while batch.byte_len() < BATCH_BYTES as usize
+                && let Some(change) = rows.pop()
+            {
+                batch.push(None, None, &change.after.unwrap_or_default());
+            }
+            self.route(source, 0, &batch.finish_view());
             self.settle().await?;
         }
         Ok(())

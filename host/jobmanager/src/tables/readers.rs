@@ -1,13 +1,13 @@
 //! Keeps the files of a checkpoint for its readers.
 //!
 //! A reader pins a job while it looks up that job's newest checkpoint. A deletion begins after the pointer has moved on,
-//! and waits for the pins that exist then. Later readers cannot know its files, so they never hold it up.
+//! and waits for the pins of the older checkpoints. Readers of the newest need none of its files, so they never hold it up.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use millrace_types::{JobId, TenantId};
+use millrace_types::{CheckpointId, JobId, TenantId};
 use tokio::sync::watch;
 
 use super::catalog::TableCheckpoint;
@@ -21,8 +21,8 @@ pub(crate) struct Readers(Arc<Mutex<Pins>>);
 
 #[derive(Default)]
 pub(crate) struct Pins {
-    /// For each job, the pins between two deletions share a channel. The newest comes last.
-    channels: BTreeMap<JobId, Vec<watch::Sender<()>>>,
+    /// The pins of a checkpoint share a channel.
+    channels: BTreeMap<JobId, BTreeMap<CheckpointId, watch::Sender<()>>>,
     /// The tables that stay at a checkpoint, while the version that replaces them catches up with it.
     frozen: BTreeMap<(TenantId, String), Pinned>,
 }
@@ -40,11 +40,8 @@ impl Pins {
         if let Some(frozen) = self.frozen.get(&(tenant.clone(), table.to_owned())) {
             return frozen.clone();
         }
-        let channels = self.channels.entry(newest.job).or_default();
-        let open = channels.pop().unwrap_or_default();
-        let pinned = Pinned { checkpoint: newest.clone(), _pin: open.subscribe() };
-        channels.push(open);
-        pinned
+        let channel = self.channels.entry(newest.job).or_default().entry(newest.pointer.id).or_default();
+        Pinned { checkpoint: newest.clone(), _pin: channel.subscribe() }
     }
 
     /// As [`Self::pin`], and later readers get the same checkpoint until the table is thawed.
@@ -58,13 +55,14 @@ impl Pins {
     }
 
     pub(crate) fn has_readers(&self, job: JobId) -> bool {
-        self.channels.get(&job).is_some_and(|channels| channels.iter().any(|channel| !channel.is_closed()))
+        self.channels.get(&job).is_some_and(|channels| channels.values().any(|channel| !channel.is_closed()))
     }
 
     /// Forgets removed tenants, and the jobs without readers.
     pub(crate) fn sweep(&mut self, exists: impl Fn(&TenantId) -> bool) {
         self.frozen.retain(|(tenant, _), _| exists(tenant));
-        self.channels.retain(|_, channels| channels.iter().any(|channel| !channel.is_closed()));
+        self.channels.values_mut().for_each(|channels| channels.retain(|_, channel| !channel.is_closed()));
+        self.channels.retain(|_, channels| !channels.is_empty());
     }
 }
 
@@ -73,16 +71,12 @@ impl Readers {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns a future that ends when those who read a job's tables now are done.
-    pub(crate) fn departure(&self, job: JobId) -> impl Future<Output = ()> + use<> {
-        let mut earlier = Vec::new();
-        if let Some(channels) = self.lock().channels.get_mut(&job) {
-            channels.retain(|channel| !channel.is_closed());
-            earlier.clone_from(channels);
-            channels.push(watch::Sender::default());
-        }
+    /// Returns a future that ends when those who read a job's tables now are done, except with the checkpoint that stays.
+    pub(crate) fn departure(&self, job: JobId, staying: Option<CheckpointId>) -> impl Future<Output = ()> + use<> {
+        let mut earlier = self.lock().channels.get(&job).cloned().unwrap_or_default();
+        earlier.retain(|id, _| Some(*id) != staying);
         async move {
-            let closed = futures::future::join_all(earlier.iter().map(watch::Sender::closed));
+            let closed = futures::future::join_all(earlier.values().map(watch::Sender::closed));
             let _ = tokio::time::timeout(READING_MAX, closed).await;
         }
     }
@@ -91,7 +85,7 @@ impl Readers {
 #[cfg(test)]
 mod tests {
     use millrace_metadata_core::CheckpointPointer;
-    use millrace_types::{CheckpointId, SnapshotKind, Timestamp};
+    use millrace_types::{SnapshotKind, Timestamp};
     use tokio::time::Instant;
 
     use super::*;
@@ -124,8 +118,8 @@ mod tests {
         let readers = Readers::default();
         let pin = |id| readers.lock().pin(&TenantId::default_tenant(), "t", &checkpoint(id));
         let slow = pin(1);
-        drop(readers.departure(JOB));
-        let second = readers.departure(JOB);
+        let _follower = pin(2);
+        let second = readers.departure(JOB, Some(CheckpointId(2)));
         let _later = pin(3);
         let began = Instant::now();
         let leave = async {
@@ -134,7 +128,7 @@ mod tests {
         };
         let (waited, ()) = tokio::join!(async { (second.await, began.elapsed()).1 }, leave);
         assert_eq!(waited, READING_MAX / 2);
-        readers.departure(JOB).await;
+        readers.departure(JOB, None).await;
         assert_eq!(began.elapsed(), READING_MAX / 2 + READING_MAX, "a reader that never leaves is given up");
     }
 }

@@ -170,6 +170,10 @@ impl TableSnapshot {
         Err(DispatcherError::Unavailable(format!("the table \"{}\" has just changed: try again", table.name)))
     }
 
+    pub(super) fn damaged(&self) -> DispatcherError {
+        DispatcherError::Internal(format!("a row of the table \"{}\" is damaged", self.table().name))
+    }
+
     pub(crate) fn is_of(&self, checkpoint: &TableCheckpoint) -> bool {
         self.pinned.checkpoint.pointer == checkpoint.pointer
     }

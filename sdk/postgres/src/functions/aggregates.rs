@@ -113,13 +113,23 @@ pub struct Accumulator {
 
 impl Accumulator {
     /// `second` is the other argument, or null.
+    #[inline(always)]
     pub fn add(&mut self, function: Function, result: Type, value: &Value, second: &Value) -> Result<()> {
         if value.is_null() && function != Function::Array {
             return Ok(());
         }
         self.count += 1;
+        match (function, value) {
+            (Function::Count, _) => {}
+            (Function::Sum | Function::Mean, Value::Int(number)) => self.integer_sum += i128::from(*number),
+            _ => return self.add_other(function, result, value, second),
+        }
+        Ok(())
+    }
+
+    #[inline(never)]
+    fn add_other(&mut self, function: Function, result: Type, value: &Value, second: &Value) -> Result<()> {
         match (function, &mut self.value, value) {
-            (Function::Sum | Function::Mean, _, Value::Int(number)) => self.integer_sum += i128::from(*number),
             (Function::Sum | Function::Mean | Function::Min | Function::Max, Value::Null, _) => {
                 self.value = value.clone()
             }

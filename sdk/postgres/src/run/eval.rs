@@ -19,12 +19,21 @@ impl Machine<'_> {
         self.each(conditions, |machine, condition| Ok(matches!(machine.eval(condition)?, Value::Bool(true))))
     }
 
+    /// Returns the value of a column or a constant without a copy.
+    #[inline(always)]
+    pub fn borrowed<'v>(&'v self, expr: &'v Expr) -> Option<&'v Value> {
+        match &expr.kind {
+            ExprKind::Column(slot) => Some(&self.slots[*slot]),
+            ExprKind::Constant(Constant(value)) => Some(value),
+            _ => None,
+        }
+    }
+
     #[inline]
     pub fn eval(&mut self, expr: &Expr) -> Result<Value> {
-        match &expr.kind {
-            ExprKind::Column(slot) => Ok(self.slots[*slot].clone()),
-            ExprKind::Constant(Constant(value)) => Ok(value.clone()),
-            _ => self.compute(expr),
+        match self.borrowed(expr) {
+            Some(value) => Ok(value.clone()),
+            None => self.compute(expr),
         }
     }
 

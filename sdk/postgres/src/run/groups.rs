@@ -47,8 +47,55 @@ impl Aggregate {
     }
 }
 
+/// The number of each key's group.
+#[derive(Default)]
+struct Numbers {
+    /// Keys of one integer, date or time, which hash and compare several times as fast as rows.
+    integers: HashMap<i64, usize>,
+    rows: HashMap<Row, usize>,
+    key: Row,
+}
+
+impl Numbers {
+    /// Returns that of the row in the slots. A new key gets `next`.
+    #[inline(always)]
+    fn find(&mut self, machine: &mut Machine<'_>, keys: &[Expr], next: usize) -> Result<usize> {
+        let integer = match keys {
+            [] => return Ok(0),
+            [only] if let Some(Value::Int(key)) = machine.borrowed(only) => *key,
+            _ => return self.find_row(machine, keys, next),
+        };
+        Ok(*self.integers.entry(integer).or_insert(next))
+    }
+
+    #[inline(never)]
+    fn find_row(&mut self, machine: &mut Machine<'_>, keys: &[Expr], next: usize) -> Result<usize> {
+        self.key.clear();
+        for expr in keys {
+            self.key.push(machine.eval(expr)?);
+        }
+        Ok(self.rows.get(&self.key).copied().unwrap_or_else(|| {
+            self.rows.insert(self.key.clone(), next);
+            next
+        }))
+    }
+}
+
 impl<'a> Machine<'a> {
+    #[inline(always)]
     fn accumulate(&mut self, call: &Aggregate, state: &mut State) -> Result<()> {
+        if let State::Running(accumulator) = state
+            && call.filter.is_none()
+            && let [only] = call.arguments.as_slice()
+            && let Some(value) = self.borrowed(only)
+        {
+            return accumulator.add(call.function, call.result, value, &Value::Null);
+        }
+        self.accumulate_computed(call, state)
+    }
+
+    #[inline(never)]
+    fn accumulate_computed(&mut self, call: &Aggregate, state: &mut State) -> Result<()> {
         let exprs = call.order.iter().map(|key| &key.expr).chain(&call.arguments);
         match (state, call.arguments.as_slice()) {
             _ if !self.all_hold(call.filter.as_slice())? => {}
@@ -70,18 +117,12 @@ impl<'a> Machine<'a> {
         let slots = self.used_outputs(&plan.inputs[0]);
         let new_group = |first: Row| (first, calls.iter().map(State::new).collect::<Vec<_>>());
         let mut groups = Vec::from_iter(keys.is_empty().then(|| new_group(Row::new())));
-        let mut numbers = HashMap::new();
-        let mut key = vec![Value::Null; keys.len()];
+        let mut numbers = Numbers::default();
         self.run(&plan.inputs[0], &mut |machine| {
-            for (value, expr) in key.iter_mut().zip(keys) {
-                *value = machine.eval(expr)?;
-            }
-            let known = if keys.is_empty() { Some(0) } else { numbers.get(&key).copied() };
-            let number = known.unwrap_or_else(|| {
-                numbers.insert(key.clone(), groups.len());
+            let number = numbers.find(machine, keys, groups.len())?;
+            if number == groups.len() {
                 groups.push(new_group(machine.save(&slots).collect()));
-                groups.len() - 1
-            });
+            }
             calls.iter().zip(&mut groups[number].1).try_for_each(|(call, state)| machine.accumulate(call, state))?;
             Ok(true)
         })?;

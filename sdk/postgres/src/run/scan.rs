@@ -41,6 +41,34 @@ fn take_value<'j>(rest: &mut &'j [u8]) -> Result<&'j [u8]> {
     damaged()
 }
 
+/// Returns a number of at most seven digits without a sign, and its length. It has no loop, since the sandbox
+/// checks the time in each turn.
+#[inline(always)]
+fn short_integer(row: &[u8], start: usize) -> Option<(i64, usize)> {
+    const EACH: u64 = u64::MAX / 255;
+    let from = start.min(row.len().checked_sub(8)?);
+    let word = u64::from_le_bytes(*row[from..].first_chunk()?).checked_shr(8 * (start - from) as u32)?;
+    let digits = word ^ (EACH * u64::from(b'0'));
+    let length = (digits & (EACH * 0xf0)).trailing_zeros() / 8;
+    if !(1..8).contains(&length) {
+        return None;
+    }
+    // Joins neighbours to pairs, those to fours, and those to the number.
+    let ones = digits << (64 - 8 * length);
+    let pairs = (ones * 10 + (ones >> 8)) & 0x00ff_00ff_00ff_00ff;
+    let fours = (pairs * 100 + (pairs >> 16)) & 0x0000_ffff_0000_ffff;
+    Some((i64::from((fours * 10_000 + (fours >> 32)) as u32), length as usize))
+}
+
+struct Field {
+    /// The length of its label, and of the comma or brace before that.
+    skipped: usize,
+    of: Type,
+    is_integer: bool,
+    /// Missing unless the statement uses it.
+    slot: Option<Slot>,
+}
+
 /// Returns the only values of a column that can meet a condition.
 fn allowed_values(condition: &Expr, slot: Slot) -> Option<Vec<Value>> {
     let is_column = |expr: &Expr| match (&expr.kind, expr.operands.as_slice()) {
@@ -72,15 +100,25 @@ impl<'a> Machine<'a> {
         let keys = self.keys(&self.context.tables[*table].key, row_type, &plan.slots, conditions);
         self.storage.call(&TableCall::Read { cursor, table: *table, keys });
         let fields = row_type.fields().iter().zip(&plan.slots);
-        let mut fields: Vec<_> = fields
-            .map(|(it, slot)| (it.label.len(), self.is_used[*slot].then(|| (*slot, Type::of_stored(&it.of.kind).0))))
-            .collect();
-        while fields.pop_if(|(_, target)| target.is_none()).is_some() {}
+        let fields = fields.map(|(field, slot)| {
+            let of = Type::of_stored(&field.of.kind).0;
+            Field {
+                skipped: 1 + field.label.len(),
+                of,
+                is_integer: of.is_integer(),
+                slot: self.is_used[*slot].then_some(*slot),
+            }
+        });
+        let mut fields: Vec<_> = fields.collect();
+        while fields.pop_if(|field| field.slot.is_none()).is_some() {}
         let mut outcome = Ok(true);
         let storage = self.storage;
-        storage.rows(cursor, &mut |json| {
-            outcome = self.decode_row(json, &fields).and_then(|()| consumer(self));
-            matches!(outcome, Ok(true))
+        storage.rows(cursor, &mut |json| match self.decode_row(json, &fields).and_then(|()| consumer(self)) {
+            Ok(true) => true,
+            last => {
+                outcome = last;
+                false
+            }
         });
         outcome
     }
@@ -108,13 +146,25 @@ impl<'a> Machine<'a> {
         })
     }
 
-    /// Each field has the length of its label, and its slot if it is used.
-    fn decode_row(&mut self, mut json: &[u8], fields: &[(usize, Option<(Slot, Type)>)]) -> Result<()> {
-        for (label, target) in fields {
-            json = json.get(1 + label..).unwrap_or_default();
-            let value = take_value(&mut json)?;
-            if let Some((slot, of)) = target {
-                self.slots[*slot] = self.decode(value, *of)?;
+    fn decode_row(&mut self, json: &[u8], fields: &[Field]) -> Result<()> {
+        let mut at = 0;
+        for field in fields {
+            at += field.skipped;
+            if field.is_integer
+                && let Some((number, length)) = short_integer(json, at)
+            {
+                at += length;
+                match field.slot.map(|slot| &mut self.slots[slot]) {
+                    Some(Value::Int(held)) => *held = number,
+                    Some(other) => *other = number.into(),
+                    None => {}
+                }
+                continue;
+            }
+            let value = take_value(&mut json.get(at..).unwrap_or_default())?;
+            at += value.len();
+            if let Some(slot) = field.slot {
+                self.slots[slot] = self.decode(value, field.of)?;
             }
         }
         Ok(())

@@ -2,9 +2,11 @@
 
 import asyncio
 import json
+import random
 import re
 import socket
 import struct
+from collections import Counter
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -18,7 +20,7 @@ import pytest
 import random_selects
 import sqlalchemy
 import twins
-from clients import BINARY, Postgres, standalone
+from clients import BINARY, Postgres, standalone, table
 from services import IS_LONG, ROOT, SEED, WAIT_S_MAX, free_address, run, until
 from stored import ADMIN, HOSTED, Tenant
 
@@ -114,6 +116,19 @@ def test_random_queries(port: Port) -> None:
 def test_a_query_that_would_differ_is_refused(port: Port, query: str) -> None:
     with connect(port.url()) as connection:
         assert twins.answer(connection, query, False)[:5] in ("0A000", "22P02", "42803", "42883", "42P19", "54011")
+
+
+def test_integers_of_each_length_and_equal_rows_beyond_a_page(port: Port) -> None:
+    owner = port.admin.add_tenant("pages")
+    rng = random.Random(SEED)
+    numbers = [None, 0, *(sign * rng.randrange(10**digits, 10 ** (digits + 1)) for digits in range(18) for sign in (1, -1))]
+    rows = [(rng.choice(numbers), rng.choice(numbers)) for _ in range(300)] + [(1, 2)] * 300
+    owner.post("pairs", [{"a": a, "b": b} for a, b in rows])
+    pairs = table("pairs", "a BIGINT, b BIGINT", "connector=stream stream=pairs format=json")
+    owner.run(f"{pairs} CREATE MATERIALIZED TABLE t AS SELECT a, REPEAT('x', 5000) AS filling, b FROM pairs")
+    with connect(port.url(owner.token)) as connection:
+        until(lambda: Counter(connection.execute("SELECT a, b FROM t")), Counter(rows))
+    owner.run("DROP MATERIALIZED TABLE t")
 
 
 def test_psql(port: Port) -> None:

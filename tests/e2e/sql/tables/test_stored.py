@@ -246,7 +246,7 @@ def test_tenants_roles_and_quotas_are_kept_apart(admin: Tenant, user: Tenant) ->
     admin.call("tenants/acme/quotas", {"state-bytes": None}, "PATCH")
 
 
-def test_tenants_whose_jobs_had_one_id_read_their_own_rows(tmp_path: Path) -> None:
+def test_tables_keep_their_own_rows_and_errors_when_their_jobs_are_forgotten(tmp_path: Path) -> None:
     def fill(tenant: Tenant, name: str, value: int, job: str) -> None:
         statement = table("t", "n INT", f"connector=table name={name}") + f"INSERT INTO t VALUES {value}"
         tenant.call("sql/run", {"statement": statement, "jobid": job, "options": {"execution.checkpointing.interval": "1h"}})
@@ -255,8 +255,14 @@ def test_tenants_whose_jobs_had_one_id_read_their_own_rows(tmp_path: Path) -> No
     reused = "1" * 32
     with standalone(tmp_path, [*HOSTED, "-Djobstore.max-capacity=1"], {}) as address:
         first, second = (Tenant(address, ADMIN).add_tenant(name) for name in ("first", "second"))
+        first.run(f"{ORDERS} CREATE MATERIALIZED TABLE sales {FRESH} AS {SALES}")
+        first.rows("sales")
+        first.call(f"jobs/{first.table('sales')['job']['jobid']}", method="PATCH")
+        until(lambda: first.table("sales")["job"]["status"], "CANCELED")
         fill(first, "t", 1, reused)
         fill(first, "other", 0, "2" * 32)
         until(lambda: reused not in str(first.call("jobs")))
+        assert first.table("sales")["job"]["jobid"] is None
+        assert "RESUME" in first.table("sales")["job"]["error"]
         fill(second, "t", 2, reused)
         assert [first.rows("t"), second.rows("t")] == [[{"n": 1}], [{"n": 2}]]
