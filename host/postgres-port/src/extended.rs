@@ -59,7 +59,7 @@ impl Session {
                 self.send(outgoing::CLOSE_COMPLETE).await
             }
             Message::Flush => Ok(self.stream.flush().await?),
-            Message::Sync | Message::Copy => Ok(()),
+            Message::Sync | Message::CopyEnd => Ok(()),
             _ => Err(Fault::Fatal(violation("the client has logged in already"))),
         }
     }

@@ -48,7 +48,7 @@ pub enum Message {
     },
     Close(Target, String),
     /// What a client may still send for a `COPY` that was refused.
-    Copy,
+    CopyEnd,
     Flush,
     Sync,
     Terminate,
@@ -185,7 +185,8 @@ impl Message {
                 rows_max: u64::try_from(i32::from_be_bytes(fields.array()?)).ok().filter(|count| *count > 0),
             },
             Some(b'C') => Self::Close(fields.target()?, fields.text()?),
-            Some(b'd' | b'c' | b'f') => return Ok(Self::Copy),
+            Some(b'c') => Self::CopyEnd,
+            Some(b'f') => fields.text().map(|_| Self::CopyEnd)?,
             Some(b'H') => Self::Flush,
             Some(b'S') => Self::Sync,
             Some(b'X') => Self::Terminate,
