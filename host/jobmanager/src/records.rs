@@ -8,23 +8,18 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use millrace_metadata::{MetadataError, MetadataHandle, StateWatch};
 use millrace_metadata_core::{Applied, Command, JobRetention, MetadataState, Rejection, Response, TenantChange};
 use millrace_storage::BlobStore;
 use millrace_types::{BlobKey, LeaderEpoch, TenantId};
 use tokio::sync::{OwnedMutexGuard, RwLock};
-use tokio::time::Instant;
 
 use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::registry::JobRegistry;
 use crate::leadership::ledger::progress::LedgerProgress;
 use crate::tables::directory::Directory;
-
-/// How long ended jobs outlast their retention, because a catalog has yet to note the tables of one.
-const EXPIRY_DELAY_MAX: Duration = Duration::from_secs(600);
 
 /// How often an upload tries to begin while its blobs are marked for deletion.
 const UPLOAD_ATTEMPTS_MAX: u32 = 4;
@@ -39,7 +34,6 @@ pub(crate) struct Records {
     blobs: BlobStore,
     jobs: JobRegistry,
     retention: JobRetention,
-    expiry_delayed_since: Arc<Mutex<Option<Instant>>>,
     /// Shared while jobs expire, and exclusive while a job with tables ends.
     expiry: Arc<RwLock<()>>,
     /// The locks of the tenants whose blobs are being deleted, or whose uploads begin.
@@ -64,7 +58,6 @@ impl Records {
             jobs,
             retention,
             tables: Directory::default(),
-            expiry_delayed_since: Arc::default(),
             expiry: Arc::default(),
             turns: Arc::default(),
         }
@@ -131,26 +124,12 @@ impl Records {
         self.write(command).await
     }
 
-    pub(crate) async fn resume_expiry(&self) {
-        if self.expiry_delayed_since.lock().unwrap_or_else(PoisonError::into_inner).is_some() {
-            self.expire_jobs().await;
-        }
-    }
-
-    fn delays_expiry(&self) -> bool {
-        let is_needed = self.tables.needs_ended_job(&self.state());
-        let mut since = self.expiry_delayed_since.lock().unwrap_or_else(PoisonError::into_inner);
-        *since = Some(since.unwrap_or_else(Instant::now)).filter(|at| is_needed && at.elapsed() < EXPIRY_DELAY_MAX);
-        since.is_some()
-    }
-
-    /// Deletes ended jobs beyond the retention, unless a table would lose its rows.
+    /// Deletes ended jobs beyond the retention, except those whose tables a catalog has yet to note.
     pub(crate) async fn expire_jobs(&self) {
         let _expiring = self.expiry.read().await;
-        if self.delays_expiry() {
-            return;
-        }
-        if let Err(error) = self.write(Command::ExpireJobs { now: clock::now(), retention: self.retention }).await {
+        let needed = self.tables.needed_jobs(&self.state());
+        let command = Command::ExpireJobs { now: clock::now(), retention: self.retention, needed };
+        if let Err(error) = self.write(command).await {
             tracing::warn!(%error, "old jobs could not be expired");
         }
     }

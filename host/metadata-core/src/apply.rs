@@ -68,7 +68,7 @@ impl MetadataState {
                 self.set_job_status(&tenant, job, status, at, failure)
             }
             Command::ArchiveJob { tenant, job, details } => self.archive_job(&tenant, job, &details),
-            Command::ExpireJobs { now, retention } => Ok(self.expire_jobs(now, retention)),
+            Command::ExpireJobs { now, retention, needed } => Ok(self.expire_jobs(now, retention, &needed)),
             Command::BlobsDeleted { blobs } => Ok(self.blobs_deleted(&blobs)),
             Command::RecordAttempts { tenant, job, attempts } => self.record_attempts(&tenant, job, attempts),
             Command::RecordRequirements { tenant, job, requirements } => {

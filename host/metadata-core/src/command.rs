@@ -84,6 +84,10 @@ pub enum Command {
         /// The time by the proposer's clock.
         now: Timestamp,
         retention: JobRetention,
+        /// These stay, and from now on count as the last to have ended, so that the limits of the history spare them too.
+        /// Only from `ProtocolVersion::TABLES` on.
+        #[serde(default, with = "millrace_types::named::only")]
+        needed: BTreeSet<JobId>,
     },
     /// Confirms the deletion of blobs that nothing needs.
     BlobsDeleted {

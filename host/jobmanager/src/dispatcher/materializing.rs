@@ -32,7 +32,6 @@ impl Dispatcher {
         self.services.records.ledger.compared_at_last().await;
         loop {
             tokio::time::sleep(INTERVAL).await;
-            self.services.records.resume_expiry().await;
             let state = self.services.records.state();
             tables.sweep(&state);
             let mut tenants: Vec<_> = state.tenants().chain(state.added_tenants().map(|(tenant, _)| tenant)).collect();

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use millrace_connector_api::table::Table;
 use millrace_graph::{NodeKind, StreamGraph, StreamNode};
 use millrace_metadata_core::{JobRecord, MetadataState};
-use millrace_types::{Digest, JobStatus, TenantId};
+use millrace_types::{Digest, JobId, JobStatus, TenantId};
 
 use super::catalog::{Catalog, Columns, TableCheckpoint, is_version};
 use crate::error::DispatcherError;
@@ -129,11 +129,25 @@ impl Directory {
         Ok(Listing { catalog, revision, tables, hidden })
     }
 
-    /// Returns whether only the record of an ended job says where the rows of some table are.
-    pub(crate) fn needs_ended_job(&self, state: &MetadataState) -> bool {
-        state.tenants().filter_map(|tenant| self.list(state, tenant).ok()).any(|listing| {
-            listing.readable().any(|(name, it)| it.is_final && it.checkpoint.as_ref() != listing.catalog.kept.get(name))
-        })
+    /// Returns the ended jobs whose records alone say where the rows of some table are, or how its change has ended.
+    pub(crate) fn needed_jobs(&self, state: &MetadataState) -> BTreeSet<JobId> {
+        let mut needed = BTreeSet::new();
+        for tenant in state.tenants() {
+            if let Ok(listing) = self.list(state, tenant) {
+                let retired = listing.tables.iter().filter(|(name, _)| listing.catalog.retired.contains(*name));
+                let ended = listing.readable().chain(retired).filter(|(_, table)| table.is_final);
+                let unnoted =
+                    ended.filter(|(name, table)| table.checkpoint.as_ref() != listing.catalog.kept.get(*name));
+                needed.extend(unnoted.filter_map(|(_, table)| Some(table.checkpoint.as_ref()?.job)));
+                let is_changing = |name: &str| listing.catalog.version(name).is_some_and(|it| it.is_changing);
+                let tried = listing.tables.iter().filter(|(name, _)| is_changing(name)).flat_map(|(_, it)| &it.job);
+                needed.extend(tried.filter(|job| job.status.is_terminal()).map(|job| job.submission.id));
+            } else {
+                let jobs = self.jobs_with_tables(state, tenant).into_iter().map(|(job, _)| job);
+                needed.extend(jobs.filter(|job| job.status.is_terminal()).map(|job| job.submission.id));
+            }
+        }
+        needed
     }
 
     /// Returns the oldest first.

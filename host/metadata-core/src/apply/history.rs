@@ -1,5 +1,6 @@
 //! Ended jobs: how many are kept, and for how long.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use millrace_types::{JobId, TenantId, Timestamp};
@@ -16,6 +17,11 @@ impl TenantState {
         self.history.insert(self.next_ended, job);
         self.next_ended += 1;
         self.history_bytes += bytes;
+    }
+
+    fn move_to_end(&mut self, jobs: &BTreeSet<JobId>) {
+        let moved: Vec<_> = self.history.extract_if(.., |_, job| jobs.contains(job)).collect();
+        moved.into_iter().for_each(|(_, job)| self.remember(job, 0));
     }
 
     /// Removes the jobs that ended first until the history is within its limits.
@@ -55,7 +61,7 @@ impl TenantState {
 }
 
 impl MetadataState {
-    pub(super) fn expire_jobs(&mut self, now: Timestamp, retention: JobRetention) -> Applied {
+    pub(super) fn expire_jobs(&mut self, now: Timestamp, retention: JobRetention, needed: &BTreeSet<JobId>) -> Applied {
         let mut expired = Vec::new();
         let has_clocks = self.spares_jobs();
         for (id, tenant) in &mut self.tenants {
@@ -65,13 +71,15 @@ impl MetadataState {
                 retention.expiration_ms,
             );
             let beyond = tenant.beyond(until, retention);
-            if !beyond.is_empty() {
+            if !beyond.is_empty() || tenant.history.values().any(|job| needed.contains(job)) {
                 let tenant = Arc::make_mut(tenant);
+                // Their new positions are not among those beyond the retention.
+                tenant.move_to_end(needed);
                 expired
                     .extend(beyond.into_iter().filter_map(|ended| tenant.forget(ended)).map(|job| (id.clone(), job)));
             }
         }
-        if expired.is_empty() {
+        if expired.is_empty() && needed.is_empty() {
             return Applied::nothing();
         }
         self.forget_empty_tenants();

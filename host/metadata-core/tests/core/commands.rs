@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::support::{
-    add_bundle, blob, bundle, complete_upgrade, done, job_id, set_checkpoints, set_status, submission, tenant,
+    add_bundle, blob, bundle, complete_upgrade, done, job_id, set_checkpoints, set_status, status_command, submission,
+    tenant,
 };
 use bytes::Bytes;
 use millrace_metadata_core::limits::{TAKEOVER_REASON_BYTES_MAX, VERTICES_PER_JOB_MAX};
@@ -317,7 +318,7 @@ fn old_jobs_expire_by_age_and_by_number() {
     let mut expire = |now, capacity_per_tenant, expiration_ms| {
         let retention = JobRetention { capacity_per_tenant, expiration_ms };
         let Applied { expired, changed, .. } =
-            state.apply(Command::ExpireJobs { now: Timestamp(now), retention }).unwrap();
+            state.apply(Command::ExpireJobs { now: Timestamp(now), retention, needed: [].into() }).unwrap();
         assert_eq!(changed, !expired.is_empty());
         expired.into_iter().map(|(_, job)| job).collect::<Vec<_>>()
     };
@@ -326,6 +327,24 @@ fn old_jobs_expire_by_age_and_by_number() {
     assert_eq!(expire(150, 1, 100), vec![job_id(1)], "the one that ended first of those that are left");
     assert_eq!(expire(1_000_000, 0, 0), vec![job_id(3)], "an unfinished job stays");
     assert_eq!(state.jobs(&tenant).count(), 1);
+}
+
+#[test]
+fn a_needed_job_outlasts_a_full_history() {
+    let mut state = MetadataState::default();
+    let tenant = tenant(0);
+    add_bundle(&mut state, &tenant, 1, &[]);
+    let retention = JobRetention { capacity_per_tenant: u32::MAX, expiration_ms: 100 };
+    let expire = |now, needed| Command::ExpireJobs { now: Timestamp(now), retention, needed };
+    for job in 0..=limits::HISTORY_JOBS_PER_TENANT_MAX as u32 {
+        let add = Command::AddJob { tenant: tenant.clone(), job: Box::new(submission(job, 1)) };
+        for command in [add, status_command(&tenant, job, JobStatus::Finished, 0), expire(0, [job_id(0)].into())] {
+            assert!(state.apply(command).is_ok());
+        }
+    }
+    assert!(state.job(&tenant, job_id(1)).is_none());
+    done(&mut state, expire(100, [job_id(0)].into()));
+    assert_eq!(done(&mut state, expire(100, [].into())).expired, [(tenant, job_id(0))]);
 }
 
 #[test]

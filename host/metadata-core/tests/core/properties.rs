@@ -23,7 +23,7 @@ enum Step {
     Checkpoint { tenant: u8, job: u32, add: Option<u64>, retained: BTreeSet<u64>, stale: bool },
     Upgrade { tenant: u8, job: u32, checkpoint: u64, bundle: u32 },
     Archive { tenant: u8, job: u32, bytes: usize },
-    Expire { now: u64, capacity: u32 },
+    Expire { now: u64, capacity: u32, needed: u32 },
     DeleteOne { which: usize },
     NewLeader,
     ReserveIds { count: u32 },
@@ -48,7 +48,7 @@ fn step() -> impl Strategy<Value = Step> {
         2 => (tenant.clone(), job.clone(), 1u64..6, bundle)
             .prop_map(|(tenant, job, checkpoint, bundle)| Step::Upgrade { tenant, job, checkpoint, bundle }),
         1 => (tenant, job, 0usize..50).prop_map(|(tenant, job, bytes)| Step::Archive { tenant, job, bytes }),
-        1 => (0u64..200, 0u32..3).prop_map(|(now, capacity)| Step::Expire { now, capacity }),
+        1 => (0u64..200, 0u32..3, 0u32..6).prop_map(|(now, capacity, needed)| Step::Expire { now, capacity, needed }),
         3 => any::<usize>().prop_map(|which| Step::DeleteOne { which }),
         1 => Just(Step::NewLeader),
         1 => (0u32..4).prop_map(|count| Step::ReserveIds { count }),
@@ -146,9 +146,15 @@ impl World {
                 let details = Bytes::from(vec![1; bytes]);
                 self.apply(Command::ArchiveJob { tenant: tenant(number), job: job_id(job), details });
             }
-            Step::Expire { now, capacity: capacity_per_tenant } => {
+            Step::Expire { now, capacity: capacity_per_tenant, needed } => {
                 let retention = JobRetention { capacity_per_tenant, expiration_ms: 60 };
-                self.apply(Command::ExpireJobs { now: Timestamp(now), retention });
+                let needed = job_id(needed);
+                let owner = self.state.owner_of(needed).cloned();
+                let ended =
+                    owner.iter().filter_map(|owner| self.state.job(owner, needed)).filter(|it| it.status.is_terminal());
+                let ended = ended.map(|job| job.submission.id).collect();
+                self.apply(Command::ExpireJobs { now: Timestamp(now), retention, needed: ended });
+                assert_eq!(self.state.owner_of(needed), owner.as_ref(), "a needed job stays");
             }
             Step::DeleteOne { which } => self.delete_one(which),
             Step::NewLeader => {

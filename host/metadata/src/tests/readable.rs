@@ -182,7 +182,7 @@ fn story(wild: &Wild) -> Vec<Command> {
         Command::RemoveBundle { tenant: tenant(), bundle: bundle.id },
         status(JobStatus::Finished, None),
         Command::ArchiveJob { tenant: tenant(), job, details: wild.bytes() },
-        Command::ExpireJobs { now: Timestamp(0), retention: JobRetention::default() },
+        Command::ExpireJobs { now: Timestamp(0), retention: JobRetention::default(), needed: [].into() },
     ]
 }
 

@@ -1,5 +1,6 @@
 """The catalog and stored tables, as the tenants of one cluster use them."""
 
+import itertools
 import json
 import random
 import re
@@ -251,6 +252,7 @@ def test_tables_keep_their_own_rows_and_errors_when_their_jobs_are_forgotten(tmp
         statement = table("t", "n INT", f"connector=table name={name}") + f"INSERT INTO t VALUES {value}"
         tenant.call("sql/run", {"statement": statement, "jobid": job, "options": {"execution.checkpointing.interval": "1h"}})
         until(lambda: tenant.rows(name), [{"n": value}])
+        until(lambda: tenant.table(name)["job"]["status"], "FINISHED")
 
     reused = "1" * 32
     with standalone(tmp_path, [*HOSTED, "-Djobstore.max-capacity=1"], {}) as address:
@@ -260,9 +262,14 @@ def test_tables_keep_their_own_rows_and_errors_when_their_jobs_are_forgotten(tmp
         first.call(f"jobs/{first.table('sales')['job']['jobid']}", method="PATCH")
         until(lambda: first.table("sales")["job"]["status"], "CANCELED")
         fill(first, "t", 1, reused)
-        fill(first, "other", 0, "2" * 32)
-        until(lambda: reused not in str(first.call("jobs")))
-        assert first.table("sales")["job"]["jobid"] is None
+        numbers = itertools.count()
+
+        def jobs_after_another_has_ended() -> list[str | None]:
+            number = next(numbers)
+            fill(first, f"other{number}", 0, f"2{number:031}")
+            return [first.table(name)["job"]["jobid"] for name in ("sales", "t")]
+
+        until(jobs_after_another_has_ended, [None, None])
         assert "RESUME" in first.table("sales")["job"]["error"]
         fill(second, "t", 2, reused)
         assert [first.rows("t"), second.rows("t")] == [[{"n": 1}], [{"n": 2}]]
