@@ -52,6 +52,18 @@ def test_files_of_changes_are_read_in_order(sql: Sql) -> None:
     assert sql.rows(table("t", "id INT PRIMARY KEY NOT ENFORCED, n INT", options) + "SELECT * FROM t") == [[0, 59998], [1, 59999]]
 
 
+def test_changes_are_read_as_a_sink_wrote_them(sql: Sql) -> None:
+    columns, files = "id INT PRIMARY KEY NOT ENFORCED, n BIGINT", "connector=filesystem path=out format=debezium-json"
+    (sql.folder / "in").write_text("1\n" * 25)
+    sql.run(
+        table("t", "id INT", "connector=filesystem path=in format=csv")
+        + table("o", columns, f"{files} sink.rolling-policy.file-size=1b")
+        + "INSERT INTO o SELECT id, ROW_NUMBER() OVER (ORDER BY PROCTIME()) FROM t"
+    )
+    assert len(list(sql.folder.glob("out/part*"))) > 10
+    assert sql.rows(table("o", columns, f"{files} changelog-mode=upsert") + "SELECT * FROM o") == [[1, 25]]
+
+
 def test_a_monitored_file_grows(sql: Sql) -> None:
     (sql.folder / "log").write_text("1\n")
     sql.start(

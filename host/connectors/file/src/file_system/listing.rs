@@ -1,7 +1,7 @@
 //! Finds the files of a source by its paths.
 //!
 //! Invariants:
-//! - The order is always the same: paths as given, and the files of a folder or glob sorted.
+//! - The order is always the same: paths as given, and the files of a folder or glob by name, or as a sink wrote them.
 //! - Folders and wildcards skip hidden files and names that begin with `_`, as in Flink: they are unfinished or not
 //!   data. A path or pattern that spells them out finds them.
 //! - A symbolic link that leaves the roots is an error, since skipping it would lose data silently.
@@ -13,6 +13,7 @@ use std::path::{Component, Path, PathBuf};
 use globset::{GlobBuilder, GlobMatcher};
 use millrace_connector_api::{ConnectorError, FileRoots};
 
+use super::sink_order::sorted_as_written;
 use super::stamp::FoundFile;
 
 /// Maximum number of files and folders visited for one source.
@@ -83,6 +84,8 @@ pub fn list_files(paths: &[String], roots: &FileRoots, need: Need) -> Result<Vec
             listing.add(found, Path::new(path), 0)?;
             listing.some_since(before, || format!("the folder \"{path}\" has no files to read"))?;
         }
+        let found = listing.files.split_off(before);
+        listing.files.extend(sorted_as_written(found, |file| &file.path, |file| file.stamp.modified_ns));
     }
     Ok(listing.files)
 }

@@ -19,6 +19,7 @@ use super::listing::{Need, is_glob};
 use super::s3_client::{Client, RESPONSE_BYTES_MAX, Refusal, Request, escaped_key};
 use super::s3_options::{S3_SCHEME, S3Options};
 use super::s3_pattern::Pattern;
+use super::sink_order::sorted_as_written;
 
 /// Size of each part of an upload but the last, in bytes. S3 wants at least 5 MiB, and some servers want equal parts.
 const PART_BYTES: usize = 8 * 1024 * 1024;
@@ -244,7 +245,8 @@ impl FileSystem for S3 {
             }
             _ => files.sort_by(|a, b| a.path.cmp(&b.path)),
         }
-        Ok(files)
+        // In S3, a sink names the time of its job.
+        Ok(sorted_as_written(files, |file| file.path.as_ref(), |_| 0))
     }
 
     fn open(&self, file: &Found) -> Result<Arc<dyn Input>, ConnectorError> {

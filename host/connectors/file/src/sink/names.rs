@@ -7,6 +7,7 @@ use millrace_connector_api::SinkContext;
 use millrace_types::JobId;
 
 use super::layout::Layout;
+use crate::file_system::sink_order::RESTORED;
 
 /// The folder of journals and staged files. Readers skip names that begin with `_`.
 const WORK_FOLDER: &str = "_millrace";
@@ -26,9 +27,6 @@ const FENCE: &str = ".fence";
 
 /// Releases up to 0.3 gave an open file this ending, and the number of its attempt.
 const IN_PROGRESS: &str = ".inprogress.";
-
-/// Follows the job's id in the name of a file that another job has published.
-const RESTORED: &str = "restored-";
 
 /// Returns what tells a sink in one run of a job from all others. Users may give several runs the same id.
 pub fn run_of(context: &SinkContext) -> String {
@@ -198,4 +196,45 @@ fn split_ending(name: &str) -> Option<(&str, &str)> {
     let Some(hidden) = name.strip_prefix('.') else { return Some((name, "")) };
     let staged = [PENDING, PREPARED].into_iter().find_map(|ending| hidden.strip_suffix(ending)).map(str::len);
     staged.or_else(|| hidden.rfind(IN_PROGRESS)).map(|end| hidden.split_at(end))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::file_system::sink_order::sorted_as_written;
+
+    proptest! {
+        #[test]
+        fn a_source_sorts_files_as_they_were_written(
+            runs in prop::collection::vec((any::<(u128, bool)>(), prop::collection::vec(0..20, 1..60)), 1..4),
+            suffix in prop::sample::select(vec!["", ".json.gz", "-eu.csv", "-2024.csv"]),
+        ) {
+            let mut written = vec![("out/a-10".to_owned(), 9), ("out/a-2".to_owned(), 1)];
+            for (began_ms, ((job, mut is_plain), steps)) in (1_700_000_000_000_i128..).zip(runs) {
+                let (mut subtask, mut attempt, mut after, mut count) = (0, 0, 0, 0);
+                for step in steps {
+                    match step {
+                        0..3 => (attempt, subtask, count) = (attempt + 1, count % 3, 0),
+                        3..7 => after += 1,
+                        // An upgrade changes the sink's options.
+                        7 => (is_plain, after, count) = (!is_plain, after + 1, 0),
+                        _ => count += 1,
+                    }
+                    let run = if is_plain { format!("{job:032x}-3") } else { format!("{job:032x}-{began_ms:x}-3") };
+                    let (work_folder, stem, suffix) = (String::new(), format!("my-part-{run}-"), suffix.to_owned());
+                    let names = Names { work_folder, run, stem, suffix, is_plain, subtask, parallelism: 3, attempt };
+                    let path = format!("out/{}", names.part(after, count));
+                    written.push((if step == 8 { restored_path(&path) } else { path }, began_ms * 1_000_000 + 1));
+                }
+            }
+            let foreign = ("out/my-part-8.json".to_owned(), 0);
+            let mut listed = Vec::from_iter(written.iter().chain([&foreign]).cloned());
+            listed.sort();
+            let mut sorted = sorted_as_written(listed, |(path, _)| path.as_ref(), |(_, modified_ns)| *modified_ns);
+            sorted.retain(|file| *file != foreign);
+            prop_assert_eq!(sorted, written);
+        }
+    }
 }

@@ -1,6 +1,6 @@
 //! Commits files, and cleans up after earlier attempts.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use millrace_types::{CrashPoint, CrashPoints};
 use super::committable::Committable;
 use super::journal::Segments;
 use super::layout::{Layout, Publication};
-use super::names::{Leftover, Names, prepared, restored_path};
+use super::names::{Leftover, Names, name_of, prepared, restored_path};
 use crate::file_system::s3_options::S3_SCHEME;
 use crate::file_system::{FileSystems, Staged, in_parallel};
 
@@ -68,11 +68,16 @@ pub fn commit(
     };
     let hidden = |fences: &[String], file: &Staged| fences.iter().find_map(|it| names.behind_fence(it, &file.path));
     let before = fences()?;
-    in_parallel(files().collect::<Vec<_>>().into_iter(), |file| {
-        if hidden(&before, file).is_none() && publish(file, names, committer, systems)? {
-            crash_points.pass(CrashPoint::Renamed);
-        } else {
-            missing.lock().unwrap_or_else(PoisonError::into_inner).push(file.path.clone());
+    // A source that monitors a folder must not find a later file first.
+    let mut folders = BTreeMap::<_, Vec<_>>::new();
+    files().for_each(|file| folders.entry(file.path.strip_suffix(name_of(&file.path))).or_default().push(file));
+    in_parallel(folders.into_values(), |files| {
+        for file in files {
+            if hidden(&before, file).is_none() && publish(file, names, committer, systems)? {
+                crash_points.pass(CrashPoint::Renamed);
+            } else {
+                missing.lock().unwrap_or_else(PoisonError::into_inner).push(file.path.clone());
+            }
         }
         Ok(())
     })?;
