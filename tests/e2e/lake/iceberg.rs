@@ -20,7 +20,7 @@ use super::upserts;
 const ROLLING: SnapshotKind = SnapshotKind::Upgrade;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rows_are_appended_to_tables_and_changed() -> Result<()> {
+async fn rows_are_appended_to_tables() -> Result<()> {
     let lake = &mut Lake::start()?;
     every_type_and_partition_is_read_back(lake).await.context("types")?;
     each_row_appears_once(lake).await.context("exactly once")?;
@@ -29,8 +29,12 @@ async fn rows_are_appended_to_tables_and_changed() -> Result<()> {
     others_may_change_the_table(lake).await.context("other writers")?;
     journaled_rows_reach_no_other_column(lake).await.context("renamed columns")?;
     an_unknown_outcome_is_looked_up(lake).await.context("unknown outcomes")?;
-    what_cannot_be_known_is_an_error(lake).await.context("errors")?;
-    upserts::changes_are_applied(lake).await.context("changes")
+    what_cannot_be_known_is_an_error(lake).await.context("errors")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rows_of_tables_are_changed() -> Result<()> {
+    upserts::changes_are_applied(&mut Lake::start()?).await
 }
 
 fn job(lake: &Lake, table: &str) -> Job {
