@@ -32,7 +32,8 @@ format = \"json\"  # the source's: raw, json or fields
 
 Millrace checks options when the application is submitted, and also whether services can be reached. Files and folders have to be
 in a folder that the cluster allows (`--file-root DIR`). Graphs never contain passwords and keys. An option refers to a secret by
-name, `{ secret = \"kafka-password\" }`, and each machine of the cluster provides it: as a file of that name in the folder
+name, `{ secret = \"kafka-password\" }`, which [`millrace secret set`](../start/hosted.md#secrets) stores. For the tenant
+`default`, each machine may provide it instead: as a file of that name in the folder
 `secrets.dir`, the way Kubernetes mounts secrets, or as the environment variable `MILLRACE_SECRET_KAFKA_PASSWORD`.
 [kafka-access.md](kafka-access.md) explains passwords, certificates and proxies for Kafka and HTTP.
 

@@ -93,7 +93,9 @@ def measure(flink: Flink | None, millrace: Millrace | None, queries: list[Query]
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("queries", nargs="*", metavar="QUERY", help="q0 to q22; by default all")
-    parser.add_argument("--part", action="append", choices=[*PARTS, "large"], help="by default all, unless a query is named")
+    parser.add_argument(
+        "--part", action="append", choices=[*PARTS, "large"], help="by default all but large, unless a query is named"
+    )
     parser.add_argument("--rounds", type=int, default=ROUNDS)
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--check", action="store_true", help="compare the final rows of a short run instead")

@@ -26,7 +26,7 @@ pub(crate) struct Login {
     -D security.ssl.internal.enabled=true -D security.ssl.internal.keystore=certs/internal
   millrace login production -m https://jm-1.example:8081 --certificate-authority certs/rest/ca.crt
 
-Run again, it renews the certificates under the same authorities and names; --host adds a name. To drop names,
+Run again, it renews the certificates under the same authorities and names; --host adds a name. To drop names, \
 delete rest/tls.crt first. Processes reload certificates without a restart.")]
 pub(crate) struct Certs {
     /// The output folder. Copy its subfolders `rest` and `internal` to each machine. Do not copy `authorities`, which

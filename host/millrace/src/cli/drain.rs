@@ -9,7 +9,7 @@ use super::ClusterArgs;
   millrace cluster drain worker-3            move its tasks, and wait until it is empty
   millrace cluster drain worker-3 --undo     let it take tasks again
 
-Each job moves once it has other slots, at a barrier: no record is replayed and no restart is counted. The TaskManager
+Each job moves once it has other slots, at a barrier: no record is replayed and no restart is counted. The TaskManager \
 stays registered and empty until it is stopped.")]
 pub(crate) struct Drain {
     /// The id of each TaskManager, or the beginning of it, such as its host's or pod's name.

@@ -13,7 +13,7 @@ use super::ClusterArgs;
       --source 'password=${secret:shop}' --sink 'catalog.token=${secret:catalog}' --sink s3.region=eu-west-1
   millrace mirror --from postgres://cdc@db/shop --to kafka://broker:9092/shop --table 'sales.*'
 
-The same command goes on where it has stopped. `millrace connectors` lists the options of --source and --sink.
+The same command goes on where it has stopped. `millrace connectors` lists the options of --source and --sink. \
 --verify and --remove connect from this machine, and take a secret NAME from the variable MILLRACE_SECRET_NAME.")]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub(crate) struct Mirror {

@@ -13,7 +13,7 @@ use super::{ClusterArgs, StateArgs};
   millrace run -p 4 -d target/bundles/flights.mrb -- --input flights.csv --output delays
   millrace run wordcount.mrb --upload book.txt --download counts -- --input book.txt --output counts
 
-Values of arguments named input, output, path, dir or file that are paths of this machine are made absolute before
+Values of arguments named input, output, path, dir or file that are paths of this machine are made absolute before \
 they are sent; so is every value that begins with ./ or ../")]
 pub(crate) struct Run {
     /// The bundle, or a single Wasm component.

@@ -9,9 +9,9 @@ use super::ClusterArgs;
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace upgrade 5d1c0c3b target/bundles/wordcount.mrb
 
-The code is replaced at a barrier, without a restart, if the new graph differs in code and names alone; else the job is
-stopped with a savepoint and the new bundle resumes from it. If that reaches no checkpoint, the old code goes on as a
-new job. Code whose operators or types do not fit the stored state is refused, and the job continues.
+The code is replaced at a barrier, without a restart, if the new graph differs in code and names alone; else the job is \
+stopped with a savepoint and the new bundle resumes from it. If that reaches no checkpoint, the old code goes on as a \
+new job. Code whose operators or types do not fit the stored state is refused, and the job continues. \
 Arguments and options of the running job are reused, unless they are overridden.")]
 pub(crate) struct Upgrade {
     /// The job's id, or its first characters if these are unique.

@@ -50,6 +50,7 @@ pub(crate) async fn run(options: Cancel) -> Result<()> {
         }
         println_stdout(&format!("`millrace run -s {location} BUNDLE` goes on from its last checkpoint."));
         println_stdout("If the job is declared in a file, `millrace apply` does that instead.");
+        println_stdout("If it fills a materialized table, `ALTER MATERIALIZED TABLE … RESUME` does.");
         println_stdout(&format!("`millrace savepoints remove {id}` deletes that."));
     }
     Ok(())

@@ -40,7 +40,7 @@ pub enum SinkCompression {
 }
 
 /// Writes part files into a folder. Readers see a part file when it is complete. If the job takes checkpoints, that is
-/// after the next checkpoint, so that each record appears exactly once.
+/// after the checkpoint that follows its last row, so that each record appears exactly once.
 ///
 /// [object-storage.md](object-storage.md) is about S3, the formats of typed rows, partitions and rolling.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]

@@ -72,9 +72,9 @@ pub enum LostFiles {
 /// UTF-16 and CSV with `multiline` are read by one subtask each.
 ///
 /// Other programs may append to a followed file while the job reads it. The job does not read what they append, except for the
-/// rest of an unfinished last line. If a file is replaced, shortened or changed in another way, the job fails.
+/// rest of an unfinished last line. If a file is replaced, shortened or changed in another way, `lost-files` applies.
 ///
-/// With `monitor-interval` the job does not end: it also reads new files, and what is appended to known ones. Logs may
+/// With `monitor-interval` the job does not end: it also reads new files, and what is appended to followed ones. Logs may
 /// be rotated by renaming or by copying, and be compressed. [files.md](files.md) says what the job does for each thing
 /// that can happen to a file.
 ///
