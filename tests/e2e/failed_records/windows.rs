@@ -129,7 +129,9 @@ async fn all_follow_the_model(hosted: &Hosted, bundle: &Path, is_released: bool)
     let first = std::env::var("MILLRACE_SEED").map_or(Ok(0), |seed| seed.parse())?;
     let user = hosted.tenant("windows").await?;
     let mut faults = Vec::new();
-    for seed in first..first + if is_acceptance() { 4 } else { 1 } {
+    // Of two seeds, one has a bad first record. A search takes dozens of instances, which this bundle of 0.3 starts much faster.
+    let long_seeds = if is_released { 4 } else { 2 };
+    for seed in first..first + if is_acceptance() { long_seeds } else { 1 } {
         for (kind, function, outcomes) in (0..count).filter(is_run).map(|at| CASES[at]) {
             let case = (kind, function, outcomes[usize::from(is_released)]);
             let result = follows_the_model(&user, bundle, case, seed).await;

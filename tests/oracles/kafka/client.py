@@ -29,6 +29,7 @@ from confluent_kafka.cimpl import NewPartitions, NewTopic
 PATIENCE_S = 120
 POLL_S = 0.05
 SETTLE_S = 20
+MANY_PARTITIONS = 100
 
 SETTINGS: dict[str, Any] = {"bootstrap.servers": sys.argv[1], "log_level": 0, "reconnect.backoff.max.ms": 200}
 admin = AdminClient(SETTINGS)
@@ -53,9 +54,16 @@ def partition_count(topic: str) -> int:
     return len(found.partitions) if found else 0
 
 
+def is_served(partition: TopicPartition) -> bool:
+    return admin.list_offsets({partition: OffsetSpec.latest()})[partition].exception(PATIENCE_S) is None
+
+
 def create(topic: str, partitions: int = 1, config: Mapping[str, str] | None = None) -> None:
     done(admin.create_topics([NewTopic(topic, partitions, 1, config=dict(config or {}))]))
     until(lambda: partition_count(topic) == partitions)
+    # The broker lists the partitions before it has made their logs, and makes no other topic meanwhile.
+    if partitions >= MANY_PARTITIONS:
+        until(lambda: all(is_served(TopicPartition(topic, number)) for number in range(0, partitions, 10)))
 
 
 def grow(topic: str, count: int) -> None:

@@ -1,6 +1,7 @@
 //! A group of members under faults and changes.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_metadata_core::{Command, MetadataState};
@@ -15,6 +16,17 @@ async fn propose_all(handle: &MetadataHandle, commands: &[Command]) -> MetadataS
         handle.propose(command.clone()).await.unwrap();
     }
     (*handle.state()).clone()
+}
+
+/// A leader refuses a read if the others take longer than a heartbeat to confirm it, as they may on a busy machine.
+async fn read(leader: &MetadataHandle) -> Arc<MetadataState> {
+    for _ in 0..100 {
+        match leader.read().await {
+            Err(MetadataError::NotLeader { leader: None }) => tokio::time::sleep(Duration::from_millis(50)).await,
+            answer => return answer.unwrap(),
+        }
+    }
+    panic!("the leader refuses every read");
 }
 
 async fn wait_for_state(handle: &MetadataHandle, expected: &MetadataState) {
@@ -39,7 +51,7 @@ async fn members_agree_and_followers_name_the_leader() {
         assert_eq!(handle.leadership().current(), Leadership::Follower { leader, addresses: addresses(leader) });
         assert!(matches!(handle.read().await, Err(MetadataError::NotLeader { .. })));
     }
-    assert_eq!(*handle.read().await.unwrap(), state);
+    assert_eq!(*read(&handle).await, state);
     until(|| handle.status().members.iter().all(|member| member.lag == Some(0) && member.reachable == Some(true)))
         .await;
     let roles: Vec<MemberRole> = handle.status().members.iter().map(|member| member.role).collect();
@@ -116,7 +128,7 @@ async fn a_group_is_there_again_after_all_its_members_have_crashed() {
         cluster.restart(member);
     }
     let (_, handle, _) = cluster.leader().await;
-    assert_eq!(*handle.read().await.unwrap(), state);
+    assert_eq!(*read(&handle).await, state);
     assert_eq!(handle.begin_epoch().await.unwrap(), LeaderEpoch(state.epoch().0 + 1));
 }
 
@@ -145,7 +157,7 @@ async fn a_group_of_one_grows_to_three_and_loses_nothing() {
     cluster.stop(1);
     drop(handle);
     let (leader, handle, _) = cluster.leader().await;
-    assert_eq!(*handle.read().await.unwrap(), state);
+    assert_eq!(*read(&handle).await, state);
     assert_eq!(lone.status().members.len(), 3);
     // One of three members is dead. It is removed, and another one is added.
     handle.remove_member(1).await.unwrap();
@@ -156,7 +168,7 @@ async fn a_group_of_one_grows_to_three_and_loses_nothing() {
     drop((handle, lone));
     cluster.stop(leader);
     let (_, handle, _) = cluster.leader().await;
-    assert_eq!(*handle.read().await.unwrap(), state, "the new one votes");
+    assert_eq!(*read(&handle).await, state, "the new one votes");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -207,7 +219,7 @@ async fn a_leader_that_is_removed_hands_over() {
     handle.remove_member(old).await.unwrap();
     let (new, new_handle, _) = cluster.leader_among(&others(old)).await;
     assert_ne!(new, old);
-    assert_eq!(*new_handle.read().await.unwrap(), state);
+    assert_eq!(*read(&new_handle).await, state);
     until(|| !matches!(handle.leadership().current(), Leadership::Leader { .. })).await;
     let missing = new_handle.remove_member(old).await.unwrap_err();
     assert!(missing.to_string().contains("there is no member"), "{missing}");
@@ -226,7 +238,7 @@ async fn a_failed_disk_ends_its_member_and_no_other() {
     assert!(!lease.is_valid(), "it does not act any more");
     assert!(handle.read().await.is_err(), "nor answer");
     let (_, handle, _) = cluster.leader_among(&others(old)).await;
-    let seen = handle.read().await.unwrap();
+    let seen = read(&handle).await;
     let mut next = state.clone();
     let _ = next.apply(Command::BeginEpoch).unwrap();
     assert!([&state, &next].contains(&&*seen));
