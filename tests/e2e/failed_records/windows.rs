@@ -129,9 +129,7 @@ async fn all_follow_the_model(hosted: &Hosted, bundle: &Path, is_released: bool)
     let first = std::env::var("MILLRACE_SEED").map_or(Ok(0), |seed| seed.parse())?;
     let user = hosted.tenant("windows").await?;
     let mut faults = Vec::new();
-    // Of two seeds, one has a bad first record. A search takes dozens of instances, which this bundle of 0.3 starts much faster.
-    let long_seeds = if is_released { 4 } else { 2 };
-    for seed in first..first + if is_acceptance() { long_seeds } else { 1 } {
+    for seed in first..first + if is_acceptance() { 4 } else { 1 } {
         for (kind, function, outcomes) in (0..count).filter(is_run).map(|at| CASES[at]) {
             let case = (kind, function, outcomes[usize::from(is_released)]);
             let result = follows_the_model(&user, bundle, case, seed).await;
@@ -176,6 +174,9 @@ async fn a_record_that_needs_state_is_not_skipped_for_a_fault_of_that(hosted: &H
 async fn a_job_is_as_if_its_bad_records_had_never_come_or_fails() -> Result<()> {
     let hosted = Hosted::start(&[])?;
     let project = Project::new(hosted.folder.path(), "javascript", "windows")?;
+    // A search fails in dozens of instances, and each would decode the source map for a position that no case looks at.
+    let manifest = project.folder.join("millrace.toml");
+    std::fs::write(&manifest, std::fs::read_to_string(&manifest)?.replace(r#", "target/app.js.map""#, ""))?;
     let source = std::fs::read_to_string(repository::root().join("tests/fixtures/poison/windows.js"))?;
     let build = |source: String| std::fs::write(project.folder.join("app.js"), source).map(|()| project.build());
     let (bundle, renamed) = (hosted.folder.path().join("windows.mrb"), source.replace("\"Balance\"", "\"Account\""));
