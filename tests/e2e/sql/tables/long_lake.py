@@ -21,6 +21,8 @@ import servers
 
 WAREHOUSE = f"s3://{servers.WAREHOUSE}"
 COMPACTION_TRIES_MAX = 6
+# What Spark says if the sink has meanwhile deleted a row of a rewritten file, or dropped a manifest without live files.
+CONFLICTS = ["found new position delete for replaced data file", "could not be found in the latest snapshot"]
 # Each procedure's arguments, and the count in its result that shows that it has done something.
 PROCEDURES = {
     "rewrite_position_delete_files": (", options => map('rewrite-all', 'true')", "rewritten_delete_files_count"),
@@ -103,7 +105,7 @@ def call(spark: Any, procedure: str, name: str) -> int | None:
     try:
         files = int(spark.sql(f"CALL lake.system.{procedure}(table => '{name}'{arguments})").first()[count])
     except Py4JJavaError as error:
-        if "found new position delete for replaced data file" not in str(error):
+        if not any(conflict in str(error) for conflict in CONFLICTS):
             raise
         files = None
     print(f"{procedure} of {name}: {'conflict' if files is None else files}")
