@@ -18,6 +18,9 @@ export CARGO_PROFILE_DEV_INCREMENTAL := env("CARGO_PROFILE_DEV_INCREMENTAL", "fa
 # Most tests wait for processes much of the time.
 export NEXTEST_TEST_THREADS := env("NEXTEST_TEST_THREADS", shell("echo $(($1 * 2))", num_cpus()))
 
+# Unoptimised, proptest's default generator takes up to four fifths of a test's time.
+export PROPTEST_RNG_ALGORITHM := env("PROPTEST_RNG_ALGORITHM", "xs")
+
 # Selecting the binary's package gives dependencies the same features as in `just build`, so they are not compiled again.
 beside_binary := "--release --locked --package millrace-cli"
 

@@ -63,7 +63,7 @@ async fn the_command_line_of_flink_steers_jobs() -> Result<()> {
     let path = |name: &str| folder.path().join(name).to_string_lossy().into_owned();
     let output = path("rows");
     let savepoints = path("savepoints");
-    let args = vec!["--query", "wc", "--events", "100000000", "--rate", "2000", "--output", &output];
+    let args = vec!["--query", "wc", "--events", "100000000", "--rate", "50", "--output", &output];
     let bundle = repository::bundle("nexmark")?;
     let run = |from| Run { args: args.clone(), parallelism: 2, from, ..Run::default() };
     let job = cluster.run(&bundle, run(None)).await?;
@@ -132,7 +132,7 @@ async fn the_command_line_of_flink_shows_the_jobs_of_its_token() -> Result<()> {
     let acme = acting_for(Some("acme"))?;
     for (client, tenant) in [(acting_for(None)?, "default"), (acme.clone(), "acme")] {
         let output = folder.path().join(tenant).to_string_lossy().into_owned();
-        let args = vec!["--query", "wc", "--events", "100000000", "--rate", "2000", "--output", &output];
+        let args = vec!["--query", "wc", "--events", "100000000", "--rate", "50", "--output", &output];
         let options = vec![("pipeline.name", tenant)];
         let bundle = client.upload(&repository::bundle("nexmark")?).await?;
         client.run(&bundle, &Run { args, parallelism: 1, options, ..Run::default() }.request()).await?;

@@ -7,6 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use millrace_tests::checkpoints;
 use millrace_tests::cluster::{Cluster, Run};
+use millrace_tests::process::PATIENCE;
 use millrace_tests::{python, repository};
 use millrace_types::JobStatus;
 use serde_json::{Value, json};
@@ -61,7 +62,7 @@ impl Found {
 async fn run(cluster: &Cluster, folder: &Path, name: &str, events: &str) -> Result<String> {
     let output = folder.join(name);
     let output = output.to_str().context("a path")?;
-    let args = vec!["--query", "wc", "--events", events, "--rate", "2000", "--output", output];
+    let args = vec!["--query", "wc", "--events", events, "--rate", "50", "--output", output];
     let options = vec![("execution.checkpointing.interval", "500ms")];
     cluster.run(&repository::bundle("nexmark")?, Run { args, parallelism: 1, options, ..Run::default() }).await
 }
@@ -77,6 +78,8 @@ fn test(folder: &Path, address: &str, configuration: &Value) -> Result<String> {
         .args(["--max-examples", EXAMPLES_MAX, "--phases", "coverage,fuzzing", "--generation-database", "none"])
         // The speed of generating requests only depends on this machine.
         .args(["--continue-on-failure", "--no-color", "--suppress-health-check=too_slow"])
+        // The first request for SQL waits until its module is compiled.
+        .args(["--request-timeout", &PATIENCE.as_secs().to_string()])
         .current_dir(folder)
         .env("PYTHONPATH", python::packages()?)
         .env("PYTHONDONTWRITEBYTECODE", "1")
