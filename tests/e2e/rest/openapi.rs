@@ -96,7 +96,7 @@ async fn no_request_that_the_description_allows_or_forbids_is_answered_by_a_faul
     let cluster = Cluster::start(folder.path(), &["--slots", "4", "--file-root", root])?;
     let running = run(&cluster, folder.path(), "running", "100000000").await?;
     let victim = run(&cluster, folder.path(), "victim", "100000000").await?;
-    let finished = run(&cluster, folder.path(), "finished", "1000").await?;
+    let finished = run(&cluster, folder.path(), "finished", "25").await?;
     cluster.wait_finished(&finished).await?;
     cluster.wait_running(&victim).await?;
     let vertices: Vec<String> =
