@@ -14,7 +14,7 @@ use toolchain::{TARGET, Toolchain, Workspace};
 const INHERITED: [&str; 6] =
     ["CARGO_ENCODED_RUSTFLAGS", "RUSTFLAGS", "RUSTC", "RUSTC_WRAPPER", "RUSTC_WORKSPACE_WRAPPER", "CARGO_BUILD_TARGET"];
 
-/// Set this variable to skip the modules for a faster build. The binary then lacks SQL, the connectors that run as guest
+/// The demo sets this variable to skip the modules. The binary then lacks SQL, the connectors that run as guest
 /// code, and the languages other than Rust.
 const WITHOUT_CORE: &str = "MILLRACE_WITHOUT_CORE";
 
@@ -84,18 +84,19 @@ fn main() -> Result<()> {
     }
     let folder = PathBuf::from(std::env::var("OUT_DIR").context("cargo names no folder")?);
     println!("cargo::rerun-if-env-changed={WITHOUT_CORE}");
+    let skips_modules = std::env::var_os(WITHOUT_CORE).is_some();
     for project in PROJECTS {
-        let built = std::env::var_os(WITHOUT_CORE).is_none().then(|| build(&project)).transpose();
-        // Everything else works without these modules, and what needs one reports that it is missing.
-        let built = built.unwrap_or_else(|error| {
-            println!("cargo::warning=this binary lacks sdk/{}: {error:#}", project.folder);
-            None
-        });
-        for (name, file) in project.modules {
-            match &built {
-                Some(output) => drop(std::fs::copy(output.join(file), folder.join(name))?),
-                None => std::fs::write(folder.join(name), [])?,
+        if skips_modules {
+            for (name, _) in project.modules {
+                std::fs::write(folder.join(name), [])?;
             }
+            continue;
+        }
+
+        let output = build(&project)
+            .with_context(|| format!("cannot compile the built-in Wasm modules in sdk/{}", project.folder))?;
+        for (name, file) in project.modules {
+            std::fs::copy(output.join(file), folder.join(name)).with_context(|| format!("cannot embed {file}"))?;
         }
     }
     Ok(())
