@@ -43,15 +43,15 @@ def there_and_back(rolling: Rolling) -> None:
 
 
 def upgrade(rolling: Rolling) -> None:
-    """Replaces the JobManagers, and then the TaskManagers. The cluster's version rises."""
+    """Replaces the JobManagers, and then the TaskManagers. The cluster then speaks the newest protocol version."""
 
-    def version() -> int:
-        return int(rolling.cluster.admin.get("/cluster/members")["cluster-version"])
+    def speaks_newest() -> bool:
+        group = rolling.cluster.admin.get("/cluster/members")
+        return bool(group["cluster-version"] == group["newest-version"])
 
-    released = version()
     with rolling.undisturbed():
         rolling.replace(rolling.cluster.machines, CURRENT)
-        suite.until("the next version", lambda: version() == released + 1)
+        suite.until("the newest version", speaks_newest)
 
 
 def end(rolling: Rolling) -> None:

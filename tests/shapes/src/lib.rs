@@ -14,8 +14,11 @@ use serde::de::DeserializeOwned;
 
 use crate::tracer::trace;
 
-/// With this variable set, a compatible change is written to the file of the newest version.
+/// With this variable set, a compatible change is written to the file of the unreleased version, if there is one.
 const RECORD: &str = "MILLRACE_RECORD_SHAPES";
+
+/// The newest protocol version of a published release. Its shapes are frozen, as are those of all older versions.
+const NEWEST_RELEASED: u32 = 15;
 
 type Lines = BTreeSet<String>;
 
@@ -44,14 +47,14 @@ impl Shapes {
             let path = file_of(protocol, version);
             let recorded: Lines = match std::fs::read_to_string(&path) {
                 Ok(text) => text.lines().map(str::to_owned).collect(),
-                Err(_) if version == max.0 => Lines::new(),
+                Err(_) if version > NEWEST_RELEASED => Lines::new(),
                 Err(error) => return Err(format!("{}: {error}", path.display())),
             };
             let faults = self.faults(&recorded, version < max.0)?;
             if !faults.is_empty() {
                 return Err(format!("a process of protocol version {version} would fail:\n{}", faults.join("\n")));
             }
-            if version == max.0 && recorded != lines {
+            if version > NEWEST_RELEASED && recorded != lines {
                 record(&path, &lines)?;
             }
         }
