@@ -1,6 +1,7 @@
 //! The processes of a cluster: how they start, talk, fail and are replaced.
 
 mod application_mode;
+mod compile_cache;
 mod draining;
 pub(crate) mod group;
 mod kubernetes;

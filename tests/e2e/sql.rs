@@ -2,7 +2,6 @@
 
 mod cases;
 mod command;
-mod compile_cache;
 mod projects;
 mod queries;
 mod rest;

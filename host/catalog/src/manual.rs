@@ -37,7 +37,7 @@ name, `{ secret = \"kafka-password\" }`, which [`millrace secret set`](../start/
 `secrets.dir`, the way Kubernetes mounts secrets, or as the environment variable `MILLRACE_SECRET_KAFKA_PASSWORD`.
 [kafka-access.md](kafka-access.md) explains passwords, certificates and proxies for Kafka and HTTP.
 
-<!-- Generated from the types of the options by `MILLRACE_WRITE_DOCS=1 cargo test -p millrace-catalog manual`. -->
+<!-- Generated from the types of the options by `millrace connectors`. -->
 ";
 
 /// Returns the manual of all connectors, in Markdown.
@@ -73,29 +73,4 @@ fn row(option: &OptionDescription) -> String {
     let described = choices.iter().filter(|choice| !choice.description.is_empty());
     let described = described.map(|choice| format!("<br>`{}`: {}", choice.value, choice.description));
     format!("| `{name}` | {value} | {default} | {description}{} |\n", described.collect::<String>())
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-    use super::*;
-
-    const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/connect/connectors.md");
-
-    /// If set, the test writes the page instead of comparing it.
-    const WRITE: &str = "MILLRACE_WRITE_DOCS";
-
-    #[test]
-    fn the_page_of_the_connectors_is_that_of_the_code() {
-        let page = manual();
-        assert!(!page.contains("|  |\n"), "an option needs a doc comment");
-        if std::env::var_os(WRITE).is_some() {
-            std::fs::write(PAGE, &page).unwrap();
-        }
-        let written = std::fs::read_to_string(PAGE).unwrap_or_default();
-        assert!(
-            written == page,
-            "docs/connect/connectors.md is out of date: `{WRITE}=1 cargo test -p millrace-catalog manual` writes it"
-        );
-    }
 }

@@ -142,7 +142,7 @@ pub(crate) enum Command {
     /// cannot affect its own process.
     #[command(name = "compile-component", hide = true)]
     CompileComponent {
-        /// A private folder with code that was compiled earlier.
+        /// Ignored. A running process of release 0.4 passes this flag after an upgrade has replaced its binary.
         #[arg(long)]
         cache: Option<PathBuf>,
     },

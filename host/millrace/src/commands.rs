@@ -72,7 +72,10 @@ fn client(cluster: &ClusterArgs) -> Result<Client> {
 /// Uploads a bundle, and waits while the cluster compiles any new components.
 async fn upload(client: &Client, bundle: &Path, progress: &Progress) -> Result<String> {
     progress.set_step(format!("uploading {} and compiling its new components", bundle.display()));
-    Ok(client.upload(bundle).await?)
+
+    let explain =
+        || progress.note("Waiting for the cluster to receive and compile the bundle. It caches the compiled code.");
+    Ok(crate::progress::explain_if_slow(client.upload(bundle), explain).await?)
 }
 
 /// Polls an operation until its result is available.

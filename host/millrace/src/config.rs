@@ -30,6 +30,7 @@ pub(crate) use native::{DRIVER, KUBERNETES_DRIVER, PROCESS_DIR, PROCESS_DRIVER, 
 // A glob import, so that a new option needs no line here.
 pub(crate) use options::*;
 use renamed::{former_first, former_name, present_name};
+pub(crate) use sandbox::{COMPILE_CACHE, COMPILE_PREPARE};
 pub(crate) use security::{CHOSEN_LENGTH_MIN, is_loopback};
 
 /// The effective options.

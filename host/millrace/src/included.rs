@@ -8,7 +8,10 @@ use millrace_types::Digest;
 use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};
 use wit_parser::Resolve;
 
-/// Empty if it was not built.
+/// A component with its digest, or the reason why this binary lacks it.
+pub(crate) type Component = Result<(Digest, Bytes), String>;
+
+/// The modules are empty in the demo's binary.
 const MODULE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/connectors.wasm"));
 const POSTGRES_MODULE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/postgres.wasm"));
 const SQL_MODULE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/sql.wasm"));
@@ -22,8 +25,8 @@ const SQL_WIT: &str = "package millrace:sql; world sql { import millrace:app/fil
 const SQL_RUNTIME: &str = "MILLRACE_SQL_RUNTIME";
 
 /// Returns the connectors that run as guest code and their digest, or why there are none.
-pub(crate) fn connectors() -> Result<(Digest, Bytes), String> {
-    static COMPONENT: LazyLock<Result<(Digest, Bytes), String>> = LazyLock::new(|| {
+pub(crate) fn connectors() -> Component {
+    static COMPONENT: LazyLock<Component> = LazyLock::new(|| {
         if MODULE.is_empty() {
             return Err(lacks("the connectors webhook, mqtt and nats"));
         }
@@ -33,20 +36,23 @@ pub(crate) fn connectors() -> Result<(Digest, Bytes), String> {
 }
 
 /// Returns the component that answers PostgreSQL's dialect and its digest, or why there is none.
-pub(crate) fn postgres() -> Result<(Digest, Bytes), String> {
-    if POSTGRES_MODULE.is_empty() { Err(lacks("PostgreSQL's dialect")) } else { component(POSTGRES_MODULE) }
+pub(crate) fn postgres() -> Component {
+    static COMPONENT: LazyLock<Component> = LazyLock::new(|| {
+        if POSTGRES_MODULE.is_empty() {
+            return Err(lacks("the PostgreSQL port"));
+        }
+        component(POSTGRES_MODULE)
+    });
+    COMPONENT.clone()
 }
 
-fn lacks(what: &str) -> String {
-    format!(
-        "this binary was built without {what}: build Millrace where `rustup target add wasm32-unknown-unknown` has been \
-         run, and without MILLRACE_WITHOUT_CORE"
-    )
+pub(crate) fn lacks(what: &str) -> String {
+    format!("this binary was built for the demo, without {what}: run `just install` to get a complete binary")
 }
 
 /// Returns the SQL runtime and its digest, or why there is none.
-pub(crate) fn sql() -> Result<(Digest, Bytes), String> {
-    static COMPONENT: LazyLock<Result<(Digest, Bytes), String>> = LazyLock::new(|| {
+pub(crate) fn sql() -> Component {
+    static COMPONENT: LazyLock<Component> = LazyLock::new(|| {
         if let Some(path) = std::env::var_os(SQL_RUNTIME) {
             let unreadable = |error| format!("{SQL_RUNTIME}: cannot read {}: {error}", path.display());
             return with_files(std::fs::read(&path).map_err(unreadable)?);
@@ -59,7 +65,7 @@ pub(crate) fn sql() -> Result<(Digest, Bytes), String> {
     COMPONENT.clone()
 }
 
-fn with_files(mut module: Vec<u8>) -> Result<(Digest, Bytes), String> {
+fn with_files(mut module: Vec<u8>) -> Component {
     let mut describe = || {
         let mut resolve = Resolve::default();
         resolve.push_str("millrace.wit", CONTRACT_WIT)?;
@@ -70,7 +76,7 @@ fn with_files(mut module: Vec<u8>) -> Result<(Digest, Bytes), String> {
     component(&module)
 }
 
-fn component(module: &[u8]) -> Result<(Digest, Bytes), String> {
+fn component(module: &[u8]) -> Component {
     let component = ComponentEncoder::default().module(module).and_then(|mut encoder| encoder.encode());
     component.map(|bytes| (digest_of(&bytes), bytes.into())).map_err(|error| format!("{error:#}"))
 }

@@ -4,6 +4,7 @@ mod cli;
 mod clusters;
 mod commands;
 mod config;
+mod connectors;
 mod included;
 mod paths;
 mod progress;
@@ -16,6 +17,8 @@ use std::process::ExitCode;
 use crate::cli::Command;
 
 fn main() -> ExitCode {
+    connectors::register();
+
     let outcome = match cli::parse().command {
         Command::Standalone(options) => roles::standalone::run(&options),
         Command::JobManager(options) => roles::jobmanager::run(&options),
@@ -59,7 +62,7 @@ fn main() -> ExitCode {
             Ok(())
         }
         Command::Man(options) => commands::manual::man(&options),
-        Command::CompileComponent { cache } => return millrace_sandbox::compile_child_with_cache(cache),
+        Command::CompileComponent { .. } => return millrace_sandbox::compile_child_main(),
         Command::TestHarness => commands::harness::run(),
     };
     match outcome {

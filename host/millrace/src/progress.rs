@@ -13,8 +13,14 @@ use crate::text;
 /// Interval between updates of the line.
 const TICK: Duration = Duration::from_millis(100);
 
+/// How long a command waits for a compilation before it tells the user why.
+const EXPLAIN_WAIT_AFTER: Duration = Duration::from_secs(2);
+
 /// A line that shows the current step.
-pub(crate) struct Progress(ProgressBar);
+pub(crate) struct Progress {
+    bar: ProgressBar,
+    is_quiet: bool,
+}
 
 impl Progress {
     /// Creates a progress line; `hidden` suppresses it.
@@ -23,12 +29,12 @@ impl Progress {
         let bar = ProgressBar::with_draw_target(None, target);
         bar.set_style(ProgressStyle::default_spinner());
         bar.enable_steady_tick(TICK);
-        Self(bar)
+        Self { bar, is_quiet: hidden }
     }
 
     /// Sets the current step.
     pub(crate) fn set_step(&self, text: impl Into<String>) {
-        self.0.set_message(text::one_line(&text.into()).into_owned());
+        self.bar.set_message(text::one_line(&text.into()).into_owned());
     }
 
     /// Begins a transfer as the current step, and returns the function that shows its bytes so far. `before` bytes of
@@ -39,7 +45,7 @@ impl Progress {
         before: u64,
         total: Option<u64>,
     ) -> impl Fn(u64) + Send + Sync + Clone + use<> {
-        let (bar, step) = (self.0.clone(), text::one_line(step).into_owned());
+        let (bar, step) = (self.bar.clone(), text::one_line(step).into_owned());
         let total = total.map(|total| format!(" of {}", format_bytes(total))).unwrap_or_default();
         let show = move |bytes: u64| {
             bar.set_message(format!("{step} · {}{total}", format_bytes(before.saturating_add(bytes))));
@@ -50,25 +56,43 @@ impl Progress {
 
     /// Prints a line of output above the progress line.
     pub(crate) fn output(&self, line: &str) {
-        self.0.suspend(|| println_stdout(line));
+        self.bar.suspend(|| println_stdout(line));
     }
 
     /// Prints a record above the progress line. Without a terminal it is written unchanged.
     pub(crate) fn record(&self, record: &str) {
         let mut output = std::io::stdout();
         let shown = if output.is_terminal() { text::one_line(record) } else { record.into() };
-        let _ = self.0.suspend(|| writeln!(output, "{shown}"));
+        let _ = self.bar.suspend(|| writeln!(output, "{shown}"));
     }
 
     /// Prints a warning to standard error, above the progress line.
     pub(crate) fn warn(&self, text: &str) {
-        self.0.suspend(|| eprintln!("{}", text::lines(text)));
+        self.bar.suspend(|| eprintln!("{}", text::lines(text)));
+    }
+
+    /// Prints a note to standard error, even without a terminal, unless progress is suppressed.
+    pub(crate) fn note(&self, text: &str) {
+        if !self.is_quiet {
+            self.warn(text);
+        }
     }
 
     /// Removes the progress line.
     pub(crate) fn done(&self) {
-        self.0.finish_and_clear();
+        self.bar.finish_and_clear();
     }
+}
+
+/// Awaits work that may have to compile WebAssembly, and calls `explain` if it takes long.
+pub(crate) async fn explain_if_slow<T>(work: impl Future<Output = T>, explain: impl FnOnce()) -> T {
+    let mut work = Box::pin(work);
+    if let Ok(result) = tokio::time::timeout(EXPLAIN_WAIT_AFTER, &mut work).await {
+        return result;
+    }
+
+    explain();
+    work.await
 }
 
 /// Prints text to standard output as a single line, with control characters escaped. A closed pipe is not an error: the
@@ -93,7 +117,7 @@ pub(crate) fn plural(count: u64, one: &str, many: &str) -> String {
 
 /// Formats a job's state as one line: `RUNNING · 2 of 2 tasks run, 0 finished · 1,204,331 records, 68.2 MiB exchanged`.
 pub(crate) fn job_line(job: &JobDetails) -> String {
-    use millrace_types::ExecutionState::{Finished, Running};
+    use millrace_types::ExecutionState::{Finished, Initializing, Running};
     let count = |state| job.vertices.iter().filter_map(|vertex| vertex.tasks.get(&state)).sum::<u32>();
     let total: u32 = job.vertices.iter().map(|vertex| vertex.parallelism).sum();
     let records: u64 = job.vertices.iter().map(|vertex| vertex.metrics.write_records).sum();
@@ -101,6 +125,9 @@ pub(crate) fn job_line(job: &JobDetails) -> String {
     let mut line = format!("{} · {} of {total} tasks run, {} finished", job.state, count(Running), count(Finished));
     if records > 0 {
         line.push_str(&format!(" · {} records, {} exchanged", grouped(records), format_bytes(bytes)));
+    }
+    if count(Initializing) > 0 {
+        line.push_str(" · compiling code or restoring state");
     }
     if let Some(waiting) = &job.waiting_for {
         line.push_str(&format!(" · {waiting}"));
@@ -149,6 +176,15 @@ pub(crate) fn ago(at_ms: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_long_wait_is_explained() {
+        for (wait, expected) in [(EXPLAIN_WAIT_AFTER / 2, false), (EXPLAIN_WAIT_AFTER * 2, true)] {
+            let mut is_explained = false;
+            explain_if_slow(tokio::time::sleep(wait), || is_explained = true).await;
+            assert_eq!(is_explained, expected);
+        }
+    }
 
     #[test]
     fn numbers_and_spans_read_well() {

@@ -10,6 +10,7 @@ mod members;
 mod native;
 mod own_key;
 mod reserved;
+mod sandbox;
 mod setup;
 pub(crate) mod standalone;
 pub(crate) mod taskmanager;

@@ -43,7 +43,7 @@ pub(crate) async fn build(
 ) -> Result<StreamGraph, GuestError> {
     let context = program::BuildContext { args: input.args.to_vec(), parallelism: input.parallelism };
     let started = guest.begin("build", None)?;
-    let outcome = started.run(Box::pin(program.call_build(&mut guest.store, &context))).await;
+    let outcome = started.run_boxed(Box::pin(program.call_build(&mut guest.store, &context))).await;
     let built = guest.end(outcome)?;
     graph::from_guest(built, limits).map_err(|message| guest.reject(GuestErrorKind::TooMuch, message))
 }
@@ -82,7 +82,7 @@ pub(crate) async fn describe(
         return Err(guest.reject(GuestErrorKind::Contract, "the component exports no description".to_owned()));
     };
     let started = guest.begin("describe", None)?;
-    let outcome = started.run(Box::pin(description.call_describe(&mut guest.store, args))).await;
+    let outcome = started.run_boxed(Box::pin(description.call_describe(&mut guest.store, args))).await;
     let text = guest.end(outcome)?;
     if text.len() > limits.text_bytes_max {
         let message = format!("the description has {} bytes, limit {}", text.len(), limits.text_bytes_max);
@@ -100,7 +100,7 @@ pub(crate) async fn splits(
     limits: &BuilderLimits,
 ) -> Result<Vec<Bytes>, GuestError> {
     let started = guest.begin("splits", Some(node))?;
-    let outcome = started.run(Box::pin(program.call_splits(&mut guest.store, node.0, parallelism))).await;
+    let outcome = started.run_boxed(Box::pin(program.call_splits(&mut guest.store, node.0, parallelism))).await;
     let splits = guest.end(outcome)?;
     let bytes: usize = splits.iter().map(Vec::len).sum();
     if splits.len() > limits.splits_max || bytes > limits.split_bytes_max {

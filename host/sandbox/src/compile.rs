@@ -3,16 +3,20 @@
 //! Invariants:
 //! - A runaway compiler takes down only its child process, whose processor time, address space, running time and output
 //!   are limited.
-//! - This process loads only files that its own children wrote. It lists them in memory, and keeps them in its own
-//!   directory, which only its user can enter. Nothing outlives the process, unless the child is given a cache (`kept.rs`).
+//! - This process loads only files that a compile child wrote: a new one from its private directory, or a verified entry
+//!   of the disk cache.
 
 mod cache;
 mod child;
+mod compilation;
 mod directory;
-mod kept;
+mod disk_cache;
+mod loader;
 mod parent;
 mod request;
 mod rewrite;
 
-pub(crate) use cache::{CompileUrgency, Compiler};
-pub use child::{compile_child_main, compile_child_with_cache};
+pub(crate) use cache::Compiler;
+pub use child::compile_child_main;
+pub use compilation::CompileUrgency;
+pub use disk_cache::CACHE_SUBDIRECTORY;

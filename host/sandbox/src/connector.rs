@@ -44,7 +44,7 @@ pub struct ConnectorInstance {
 macro_rules! call {
     ($this:ident, $name:literal, $function:ident $(, $argument:expr)*) => {{
         let started = $this.guest.begin($name, None)?;
-        let outcome = started.run(Box::pin($this.exports.$function(&mut $this.guest.store $(, $argument)*))).await;
+        let outcome = started.run_boxed(Box::pin($this.exports.$function(&mut $this.guest.store $(, $argument)*))).await;
         $this.guest.end(outcome)
     }};
 }

@@ -80,10 +80,23 @@ pub(crate) fn run_engine(instances_max: u32) -> wasmtime::Result<Engine> {
 }
 
 /// Returns an id of the engine's configuration. Code that was compiled for another configuration does not load.
-pub(crate) fn compatibility(engine: &Engine) -> String {
+fn compatibility(engine: &Engine) -> String {
     let mut hasher = DefaultHasher::new();
     engine.precompile_compatibility_hash().hash(&mut hasher);
     format!("{:016x}", hasher.finish())
+}
+
+/// Returns an id of everything that machine code depends on: Wasmtime's version and settings, the CPU's features, and
+/// this build of Millrace. The program's file stands for the validator and the rewriter, which have no version.
+pub(crate) fn compiler_id(engine: &Engine) -> std::io::Result<String> {
+    let program = std::fs::metadata(std::env::current_exe()?)?;
+
+    let mut hasher = DefaultHasher::new();
+    compatibility(engine).hash(&mut hasher);
+    env!("CARGO_PKG_VERSION").hash(&mut hasher);
+    program.len().hash(&mut hasher);
+    program.modified()?.hash(&mut hasher);
+    Ok(format!("{:016x}", hasher.finish()))
 }
 
 #[cfg(test)]

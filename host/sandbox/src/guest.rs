@@ -6,7 +6,7 @@
 //! - When a call ends for any reason, all lines that the guest has written are in the log.
 
 use std::future::{Future, poll_fn};
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,6 +55,15 @@ pub(crate) struct Started {
 }
 
 impl Started {
+    /// Like [`Self::run`], for calls that can afford an allocation. Erasing the type of Wasmtime's future shortens the
+    /// build: otherwise rustc proves again that the future is `Send` for every caller, in every crate above this one.
+    pub(crate) async fn run_boxed<R>(
+        self,
+        call: Pin<Box<dyn Future<Output = R> + Send + '_>>,
+    ) -> Result<R, BlockedTooLong> {
+        self.run(call).await
+    }
+
     /// Runs the call. Yields first if the earlier calls have used up a slice.
     pub(crate) async fn run<R>(self, call: impl Future<Output = R>) -> Result<R, BlockedTooLong> {
         let slice = self.ticker.slice();
@@ -100,7 +109,7 @@ impl Guest {
         };
         let started = guest.begin("instantiate", None)?;
         let instance = component.linked().instance.instantiate_async(&mut guest.store);
-        let outcome = started.run(Box::pin(instance)).await;
+        let outcome = started.run_boxed(Box::pin(instance)).await;
         let instance = guest.end(outcome.map(|instance| instance.map(Ok)))?;
         Ok((guest, instance))
     }

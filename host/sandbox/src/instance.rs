@@ -154,7 +154,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
             opened.limit_caches(&caches, &spec.limits, context.state_cache_bytes).await?;
         }
         let started = opened.guest.begin("open", None)?;
-        let outcome = started.run(Box::pin(opened.operator.call_open(&mut opened.guest.store, &context))).await;
+        let outcome = started.run_boxed(Box::pin(opened.operator.call_open(&mut opened.guest.store, &context))).await;
         let descriptors = opened.end(outcome)?;
         opened.states = opened.accept_states(descriptors)?;
         Ok(opened)

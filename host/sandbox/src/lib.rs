@@ -73,7 +73,7 @@ mod trap;
 mod turns;
 mod validate;
 
-pub use compile::{compile_child_main, compile_child_with_cache};
+pub use compile::{CACHE_SUBDIRECTORY, CompileUrgency, compile_child_main};
 pub use component::CompiledComponent;
 pub use connector::{ConnectorContext, ConnectorInstance, ConnectorRole, ConnectorSpec};
 pub use connector_host::{ConnectorHost, Network, Transport};

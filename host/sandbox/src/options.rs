@@ -93,7 +93,9 @@ impl Default for BuilderLimits {
 /// The options of a sandbox.
 #[derive(Debug, Clone)]
 pub struct SandboxOptions {
-    /// The parent of the sandbox's private directory for compiled code.
+    /// The parent of the private directory into which compile children write.
+    pub scratch_dir: PathBuf,
+    /// Where compiled code is kept across restarts. Several processes of one user may share this directory.
     pub cache_dir: PathBuf,
     pub compiler: CompilerCommand,
     pub inspect: InspectLimits,
@@ -112,6 +114,9 @@ pub struct SandboxOptions {
     /// Total time that a call may be blocked in WASI functions: operators should not sleep, but some languages'
     /// runtimes poll.
     pub blocked_time_max: Duration,
+    /// Whether all tenants share the machine code of the included components. If so, the program must compile these at
+    /// startup with [`crate::Sandbox::share`].
+    pub shares_included: bool,
     /// Returns the component with the connectors that the program includes, and its digest.
     pub included_connectors: fn() -> Result<(millrace_types::Digest, bytes::Bytes), String>,
     /// Returns the component that runs SQL, and its digest.
@@ -123,8 +128,10 @@ pub struct SandboxOptions {
 impl SandboxOptions {
     /// Creates the default options with a cache in `cache_dir` and this compiler.
     pub fn new(cache_dir: impl Into<PathBuf>, compiler: CompilerCommand) -> Self {
+        let cache_dir = cache_dir.into();
         Self {
-            cache_dir: cache_dir.into(),
+            scratch_dir: cache_dir.clone(),
+            cache_dir,
             compiler,
             inspect: InspectLimits::default(),
             compile: CompileLimits::default(),
@@ -134,6 +141,7 @@ impl SandboxOptions {
             processors: std::thread::available_parallelism().map_or(1, usize::from),
             slice: Duration::from_millis(1),
             blocked_time_max: Duration::from_secs(10),
+            shares_included: false,
             included_connectors: || Err("this program includes no connectors that run as guest code".to_owned()),
             included_postgres: || Err("this program lacks PostgreSQL's dialect".to_owned()),
             included_sql: || Err("this program includes no SQL runtime".to_owned()),

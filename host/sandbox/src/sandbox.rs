@@ -82,9 +82,18 @@ impl Sandbox {
 
     /// Lets all tenants share the machine code of a component without files. The caller has to run the returned future
     /// at once: it compiles the component, so that no tenant can tell whether another one has used it.
-    pub fn share(&self, bytes: Bytes) -> impl Future<Output = Result<(), ComponentError>> + use<> {
-        let (this, digest) = (self.clone(), self.0.compiler.share(&bytes));
-        async move { this.compile(&TenantId::default_tenant(), &digest, bytes).await.map(drop) }
+    pub fn share(
+        &self,
+        bytes: Bytes,
+        urgency: CompileUrgency,
+    ) -> impl Future<Output = Result<(), ComponentError>> + use<> {
+        let mut digest = [0; 32];
+        digest.copy_from_slice(ring::digest::digest(&ring::digest::SHA256, &bytes).as_ref());
+        let digest = Digest::from_bytes(digest);
+
+        let compiler = Arc::clone(&self.0.compiler);
+        compiler.share(digest);
+        async move { compiler.load_shared(digest, &bytes, urgency).await.map(drop) }
     }
 
     /// Returns a component if it is compiled.
@@ -204,7 +213,7 @@ impl Sandbox {
     /// # Errors
     /// Why the program has none.
     pub fn included_connectors(&self) -> Result<(Digest, Bytes), String> {
-        (self.0.options.included_connectors)()
+        self.included(self.0.options.included_connectors)
     }
 
     /// Returns the component that runs SQL, and its digest.
@@ -212,7 +221,7 @@ impl Sandbox {
     /// # Errors
     /// Why the program has none.
     pub fn included_sql(&self) -> Result<(Digest, Bytes), String> {
-        (self.0.options.included_sql)()
+        self.included(self.0.options.included_sql)
     }
 
     /// Returns the component that answers PostgreSQL's dialect, and its digest.
@@ -220,7 +229,16 @@ impl Sandbox {
     /// # Errors
     /// Why the program has none.
     pub fn included_postgres(&self) -> Result<(Digest, Bytes), String> {
-        (self.0.options.included_postgres)()
+        self.included(self.0.options.included_postgres)
+    }
+
+    fn included(&self, component: fn() -> Result<(Digest, Bytes), String>) -> Result<(Digest, Bytes), String> {
+        let (digest, bytes) = component()?;
+        // A tenant may ask before the startup has reached this component. It should not compile a copy of its own.
+        if self.0.options.shares_included {
+            self.0.compiler.share(digest);
+        }
+        Ok((digest, bytes))
     }
 
     /// Returns the counts of guests' failures so far.

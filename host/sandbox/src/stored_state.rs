@@ -60,7 +60,7 @@ macro_rules! call {
     };
     ($self:ident, $name:literal, $node:expr, $function:ident($($argument:expr),*)) => {{
         let started = $self.guest.begin($name, $node)?;
-        let outcome = started.run(Box::pin($self.exports.$function(&mut $self.guest.store, $($argument),*))).await;
+        let outcome = started.run_boxed(Box::pin($self.exports.$function(&mut $self.guest.store, $($argument),*))).await;
         $self.guest.end(outcome)
     }};
 }
@@ -69,7 +69,7 @@ macro_rules! call {
 impl StoredState<'_> {
     pub async fn role_of(&mut self, uid: &str) -> Result<Role, GuestError> {
         let started = self.guest.begin("role-of", None)?;
-        let outcome = started.run(Box::pin(self.exports.call_role_of(&mut self.guest.store, uid))).await;
+        let outcome = started.run_boxed(Box::pin(self.exports.call_role_of(&mut self.guest.store, uid))).await;
         self.guest.end(outcome.map(|role| role.map(Ok)))
     }
 

@@ -27,8 +27,14 @@ pub fn graph(bytes: &[u8]) {
 /// Parses and checks options as those of every connector. This includes patterns of files and templates of URLs.
 /// Checks contact no service, and these connectors may reach no file.
 pub fn connector_options(bytes: &[u8]) {
-    static NAMES: LazyLock<BTreeSet<String>> =
-        LazyLock::new(|| connectors().iter().map(|connector| connector.name.to_string()).collect());
+    static NAMES: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
+        millrace_catalog::register(&[
+            millrace_connector_iceberg::CONNECTORS,
+            millrace_connector_kafka::CONNECTORS,
+            millrace_connector_postgres::CONNECTORS,
+        ]);
+        connectors().iter().map(|connector| connector.name.to_string()).collect()
+    });
     let Ok(options) = std::str::from_utf8(bytes) else { return };
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().build() else { return };
     let reach = Reach { endpoints: Endpoints::unrestricted(), ..Reach::none() };

@@ -19,6 +19,8 @@ pub const POLL: Duration = Duration::from_millis(20);
 
 /// The variable by which the processes of all tests share compiled code. A test of compiling sets it to nothing.
 pub const COMPILE_WRAPPER: &str = "MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER";
+/// The variable that decides whether a process compiles the built-in runtimes at startup.
+pub const PREPARE_RUNTIMES: &str = "MILLRACE_TASKMANAGER_SANDBOX_COMPILE_PREPARE_RUNTIMES";
 
 /// Runs `millrace` with these arguments to its end. Returns whether it succeeded, and its output.
 pub fn run_to_end(arguments: &[&str]) -> Result<(bool, String)> {
@@ -89,6 +91,8 @@ impl Process {
         command
             .args(arguments)
             .env(COMPILE_WRAPPER, repository::root().join("tests/support/compile-once"))
+            // Most tests never use the built-in runtimes, and some count compilations.
+            .env(PREPARE_RUNTIMES, "false")
             .envs(environment.iter().cloned())
             .stdin(Stdio::null())
             .stdout(File::create(&output)?)

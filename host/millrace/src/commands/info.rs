@@ -13,7 +13,7 @@ use millrace_types::{JobId, SandboxLimits, TenantId, format_bytes};
 use crate::cli::Info;
 use crate::commands::{offline, print_json};
 use crate::paths::absolute_arguments;
-use crate::progress::{plural, println_stdout};
+use crate::progress::{explain_if_slow, plural, println_stdout};
 
 pub(crate) async fn run(options: Info) -> Result<()> {
     let bundle = offline::bundle(&options.bundle)?;
@@ -22,7 +22,14 @@ pub(crate) async fn run(options: Info) -> Result<()> {
     let args = absolute_arguments(&options.args, &std::env::current_dir()?);
     let tenant = TenantId::default_tenant();
     let builder = match bundle.manifest.builder().and_then(|name| bundle.components.get(name)) {
-        Some(component) => Some(sandbox.compile(&tenant, &component.digest, component.bytes.clone()).await?),
+        Some(component) => {
+            let explain = || {
+                if !options.json {
+                    eprintln!("Compiling the bundle. Later commands reuse the compiled code.");
+                }
+            };
+            Some(explain_if_slow(sandbox.compile(&tenant, &component.digest, component.bytes.clone()), explain).await?)
+        }
         None => None,
     };
     let components = bundle.components.iter().map(|(name, component)| (name.clone(), component.digest)).collect();

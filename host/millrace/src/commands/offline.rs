@@ -23,8 +23,11 @@ pub(super) fn sandbox() -> Result<(TempDir, Sandbox)> {
 pub(super) fn options() -> Result<(TempDir, SandboxOptions)> {
     let cache = tempfile::tempdir().context("cannot create a temporary folder")?;
     let program = std::env::current_exe().context("cannot determine the path of this program")?;
-    let mut compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
-    compiler.args.extend(crate::paths::cache("compiled").map(|folder| format!("--cache={}", folder.display())));
-    let options = SandboxOptions::new(cache.path(), compiler);
+    let compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
+
+    let mut options = SandboxOptions::new(cache.path(), compiler);
+    if let Some(user_cache) = crate::paths::cache("compiled") {
+        options.cache_dir = user_cache;
+    }
     Ok((cache, options))
 }

@@ -11,6 +11,7 @@ use millrace_client::{Client, ClientOptions};
 use millrace_storage::Capabilities;
 
 use super::build;
+use crate::config::{COMPILE_CACHE, COMPILE_PREPARE};
 
 /// Slots cost little, and an application may give its operators a higher parallelism than the run's.
 const SLOTS_MIN: u32 = 16;
@@ -31,13 +32,10 @@ impl OwnCluster {
         own.grant(wanted, origins).await
     }
 
-    /// Starts a cluster that reuses compiled code, and that survives Ctrl-C but not this thread.
+    /// Starts a cluster that survives Ctrl-C but not this thread.
     pub(super) async fn start_for_sql(slots: u32, wanted: Capabilities, origins: &[String]) -> Result<Self> {
         let own = Self::spawn(slots, |command| {
             command.process_group(0).arg("--end-with").arg(std::process::id().to_string());
-            if let Some(folder) = crate::paths::cache("compiled") {
-                command.arg("-D").arg(format!("taskmanager.sandbox.compile.cache={}", folder.display()));
-            }
         })?;
         own.grant(wanted, origins).await
     }
@@ -59,6 +57,13 @@ impl OwnCluster {
         command
             .arg("-D")
             .arg(format!("execution.checkpointing.savepoint-dir={}", data.path().join("savepoints").display()));
+
+        // The cluster is short-lived, so it compiles only what it runs, and keeps that code for the user's next command.
+        command.arg("-D").arg(format!("{COMPILE_PREPARE}=false"));
+        if let Some(user_cache) = crate::paths::cache("compiled") {
+            command.arg("-D").arg(format!("{COMPILE_CACHE}={}", user_cache.display()));
+        }
+
         adapt(&mut command);
         let process = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         let mut own = Self { process, address: String::new(), _data: data };

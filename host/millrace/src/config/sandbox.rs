@@ -14,11 +14,16 @@ const COMPILE_TIMEOUT: &str = "taskmanager.sandbox.compile.timeout";
 const COMPILE_MEMORY: &str = "taskmanager.sandbox.compile.memory";
 const COMPILE_OUTPUT: &str = "taskmanager.sandbox.compile.output";
 const COMPILE_WRAPPER: &str = "taskmanager.sandbox.compile.wrapper";
-const COMPILE_CACHE: &str = "taskmanager.sandbox.compile.cache";
+const COMPILE_CACHE_SIZE: &str = "taskmanager.sandbox.compile.cache-size";
+pub(crate) const COMPILE_PREPARE: &str = "taskmanager.sandbox.compile.prepare-runtimes";
+pub(crate) const COMPILE_CACHE: &str = "taskmanager.sandbox.compile.cache";
 const CALL_DEADLINE: &str = "taskmanager.sandbox.call-deadline";
 const SHARED_RUNTIMES: &str = "taskmanager.sandbox.shared-runtimes";
 
-pub(super) const OPTIONS: [OptionSpec; 8] = [
+/// The sandbox's part of a data directory.
+const COMPILED: &str = "compiled";
+
+pub(super) const OPTIONS: [OptionSpec; 10] = [
     option(INSTANCES, Kind::Count, "1000", "how many instances may exist at once; each reserves address space"),
     option(COMPILE_CPU, Kind::Duration, "5 min", "CPU time limit for compiling one component"),
     option(COMPILE_TIMEOUT, Kind::Duration, "10 min", "wall-clock time limit for compiling one component"),
@@ -34,9 +39,26 @@ pub(super) const OPTIONS: [OptionSpec; 8] = [
         COMPILE_CACHE,
         Kind::Text,
         "",
-        "private folder that keeps compiled code for later processes; for one user only",
+        "directory that keeps compiled code across restarts; empty means `compiled` in the data directory",
     ),
-    option(SHARED_RUNTIMES, Kind::Text, "", "folder of runtimes that are compiled at the start, once for all tenants"),
+    option(
+        COMPILE_CACHE_SIZE,
+        Kind::Memory,
+        "2 gb",
+        "maximum size of the compile cache on disk; 0 turns the cache off",
+    ),
+    option(
+        COMPILE_PREPARE,
+        Kind::Flag,
+        "true",
+        "compile the built-in SQL and connector runtimes in the background at startup, once for all tenants",
+    ),
+    option(
+        SHARED_RUNTIMES,
+        Kind::Text,
+        "",
+        "directory of language runtimes to compile at startup, once for all tenants",
+    ),
 ];
 
 impl Configuration {
@@ -44,16 +66,16 @@ impl Configuration {
     pub(crate) fn sandbox(&self, data_dir: &Path) -> Result<SandboxOptions> {
         let program = std::env::current_exe().context("cannot determine the path of this program")?;
         let mut compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
-        let cache = self.text(COMPILE_CACHE);
-        if !cache.is_empty() {
-            compiler.args.push(format!("--cache={}", std::path::absolute(cache)?.display()));
-        }
         let wrapper = self.text(COMPILE_WRAPPER);
         if !wrapper.is_empty() {
             let wrapped = std::mem::replace(&mut compiler.program, wrapper.into());
             compiler.args.insert(0, wrapped.to_str().context("the path of this program is not UTF-8")?.to_owned());
         }
-        let mut options = SandboxOptions::new(data_dir.join("compiled"), compiler);
+
+        let mut options = SandboxOptions::new(data_dir.join(COMPILED), compiler);
+        options.cache_dir = self.compile_cache(data_dir)?;
+        options.cache.file_bytes_max = self.bytes(COMPILE_CACHE_SIZE)?;
+        options.shares_included = self.flag(COMPILE_PREPARE)?.unwrap_or(true);
         options.included_connectors = crate::included::connectors;
         options.included_postgres = crate::included::postgres;
         options.included_sql = crate::included::sql;
@@ -69,6 +91,14 @@ impl Configuration {
             ..options.compile
         };
         Ok(options)
+    }
+
+    /// Returns the directory that keeps compiled code across restarts.
+    pub(crate) fn compile_cache(&self, data_dir: &Path) -> Result<PathBuf> {
+        match self.text(COMPILE_CACHE) {
+            "" => Ok(data_dir.join(COMPILED)),
+            stated => std::path::absolute(stated).context(COMPILE_CACHE),
+        }
     }
 
     /// Returns the components whose machine code all tenants share.
@@ -99,6 +129,7 @@ mod tests {
         let defaults = SandboxOptions::new("/d", compiler);
         let read = load(&[]);
         assert_eq!((read.compile, read.instances_max), (defaults.compile, defaults.instances_max));
+        assert_eq!(read.cache, defaults.cache);
         let read = load(&["taskmanager.sandbox.compile.cpu=10 min", "taskmanager.sandbox.max-instances=7"]);
         assert_eq!((read.compile.cpu_seconds_max, read.instances_max), (600, 7));
     }

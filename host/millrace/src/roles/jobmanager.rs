@@ -18,7 +18,7 @@ use millrace_types::{CrashPoint, CrashPoints};
 use crate::cli::{self, JobManagerArgs};
 use crate::config::{self, Configuration};
 use crate::progress::println_stdout;
-use crate::roles::{block_on, folder, machine, members, native, own_key, setup, stop_signal, tokens};
+use crate::roles::{block_on, folder, machine, members, native, own_key, sandbox, setup, stop_signal, tokens};
 
 pub(crate) fn run(options: &cli::JobManager) -> Result<()> {
     let plan = Plan::with(&options.common, |configuration| join_group(configuration, options))?;
@@ -148,7 +148,7 @@ impl Core {
         of_metadata.is_first_run = members::note_run(configuration, &storage, &of_metadata).await?;
         let (metadata, handle) = MetadataService::open(&of_metadata)?;
         let blobs = setup::blobs(configuration, data_dir, &storage).await?;
-        let sandbox = setup::sandbox(configuration, data_dir)?;
+        let sandbox = sandbox::of_job_manager(configuration, data_dir)?;
         let mut options = setup::job_manager_options(configuration, data_dir, storage, reach)?;
         options.secret_keys = own_key::secret_keys(configuration, data_dir, start.is_standalone)?;
         options.restore_marker = Some(millrace_metadata::restore_marker(&of_metadata.path));

@@ -112,10 +112,16 @@ pub(crate) fn driver(
         }
         _ => {
             let folder = process_folder(configuration, data_dir)?;
+
+            // These TaskManagers get a new data directory at each start, so they use the JobManager's compile cache.
+            let mut inherited = configuration.clone();
+            let cache = configuration.compile_cache(data_dir)?;
+            inherited.set(config::COMPILE_CACHE, cache.to_string_lossy().into_owned(), "the JobManager")?;
+
             let processes = ProcessOptions {
                 program: std::env::current_exe().context("cannot determine the path of this program")?,
                 arguments,
-                configuration: configuration.to_toml(&NOT_INHERITED),
+                configuration: inherited.to_toml(&NOT_INHERITED),
                 folder: folder.clone(),
                 end_with_this_process: configuration.flag(config::PROCESS_ENDS)?.unwrap_or_default(),
             };

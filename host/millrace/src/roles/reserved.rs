@@ -68,6 +68,8 @@ pub(crate) fn exclude(configuration: &Configuration, roots: &FileRoots) -> Resul
         let is_shared = path.is_dir() && roots.may_have_files_in(&path);
         reserved.push(Reserved { is_shared, ..Reserved::whole(path) });
     }
+    let compile_cache = configuration.compile_cache(&path_of(&data_dir))?;
+    reserved.push(Reserved::whole(compile_cache.join(millrace_sandbox::CACHE_SUBDIRECTORY)));
     for file in configuration.audit_log()?.iter().flat_map(AuditLog::files) {
         reserved.push(Reserved::whole(local(&file)?));
     }
@@ -118,6 +120,7 @@ mod tests {
         check(&["execution.checkpointing.dir=@/state"], "default", &["out"], &["state", "state/acme"]);
         check(&["execution.checkpointing.dir=@"], "acme", &["acme/out"], &[&format!("acme/{job}/shared")]);
         check(&["execution.checkpointing.savepoint-dir=@/saved"], "saved", &[], &["saved/acme"]);
+        check(&["taskmanager.sandbox.compile.cache=@"], "default", &["out"], &["machine-code/acme/a.cwasm"]);
         let private = ["secrets.dir=@/secrets", "security.ssl.internal.keystore=@/keys", "security.audit.file=@/audit"];
         check(&private, "default", &["out"], &["secrets/acme/password", "keys/tls.key", "audit"]);
     }

@@ -7,7 +7,6 @@ use anyhow::{Context, Error, Result, bail};
 use millrace_connector_api::{Endpoints, FileRoots, Reach, Secrets};
 use millrace_jobmanager::{JobManagerOptions, inline_bytes, state_backend};
 use millrace_rest::RestOptions;
-use millrace_sandbox::Sandbox;
 use millrace_storage::{
     BlobStore, BundleLimits, LocalCopies, S3Options, S3Roots, StorageAccess, StorageLocation, digest_of,
 };
@@ -56,21 +55,6 @@ pub(crate) fn data_dir(configuration: &mut Configuration, flag: Option<&Path>) -
         configuration.set(config::DATA_DIR, folder.to_string_lossy().into_owned(), "--data-dir")?;
     }
     std::path::absolute(configuration.text(config::DATA_DIR)).context(config::DATA_DIR)
-}
-
-/// Returns the sandbox of a process, with compiled code below `data_dir`.
-pub(crate) fn sandbox(configuration: &Configuration, data_dir: &Path) -> Result<Sandbox> {
-    let sandbox = Sandbox::new(configuration.sandbox(data_dir)?)?;
-    for path in configuration.shared_runtimes()? {
-        let runtime = std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
-        let compiling = sandbox.share(runtime.into());
-        tokio::spawn(async move {
-            if let Err(error) = compiling.await {
-                tracing::warn!(path = %path.display(), %error, "a shared runtime cannot be compiled");
-            }
-        });
-    }
-    Ok(sandbox)
 }
 
 pub(crate) fn rest_options(configuration: &Configuration) -> Result<RestOptions> {

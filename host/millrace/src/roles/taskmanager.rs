@@ -12,7 +12,7 @@ use crate::cli;
 use crate::config::{self, Configuration};
 use crate::progress::{plural, println_stdout};
 use crate::roles::folder::{self, OwnFolder};
-use crate::roles::{block_on, machine, setup};
+use crate::roles::{block_on, machine, sandbox, setup};
 use crate::versions::VERSIONS;
 
 /// Time limit of one attempt to connect to the JobManager.
@@ -55,7 +55,7 @@ pub(crate) fn run(options: &cli::TaskManager) -> Result<()> {
     block_on(async move {
         let stop = stop_request()?;
         setup::announce_crash(options.crash_at);
-        let sandbox = setup::sandbox(&configuration, &own.path)?;
+        let sandbox = sandbox::of_task_manager(&configuration, &own.path)?;
         let slots = task_manager.slots;
         let announce = move |id: &TaskManagerId| {
             println_stdout(&format!(

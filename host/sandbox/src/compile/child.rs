@@ -2,19 +2,21 @@
 
 use std::fs::File;
 use std::io::{Read, Write};
-use std::path::{Path, PathBuf};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 
 use rustix::process::{Resource, Rlimit, nice, setrlimit};
 
-use super::kept::Kept;
 use super::request::{Request, VARIABLE};
 use super::rewrite::rewrite;
 use crate::engine::compile_engine;
 use crate::inspect::{InspectLimits, inspect_component};
 
-/// The stack of the thread that compiles: deeply nested code makes the compiler recurse deeply.
+/// The stack of each thread that compiles: deeply nested code makes the compiler recurse deeply.
 const STACK_BYTES: usize = 64 * 1024 * 1024;
+
+/// Address space that the limit must offer for each thread. A thread's stack and allocator arena reserve an eighth of it.
+const ADDRESS_SPACE_PER_THREAD_BYTES: u64 = 1024 * 1024 * 1024;
 
 /// The entry point of the hidden subcommand. Call it first thing in a dedicated process. It compiles the component on
 /// standard input as the environment specifies, and returns the exit code.
@@ -22,21 +24,7 @@ const STACK_BYTES: usize = 64 * 1024 * 1024;
 /// It sets resource limits for the whole process, so do not call it in a process with other work.
 #[must_use]
 pub fn compile_child_main() -> ExitCode {
-    compile_child_with_cache(None)
-}
-
-/// As [`compile_child_main`], but reuses the code in a private folder, and adds to it.
-#[must_use]
-pub fn compile_child_with_cache(cache: Option<PathBuf>) -> ExitCode {
-    let thread = std::thread::Builder::new().name("compile".to_owned());
-    let result = match request().and_then(|request| limit(&request).map(|()| request)) {
-        Ok(request) => match thread.stack_size(STACK_BYTES).spawn(move || compile(&request, cache.as_deref())) {
-            Ok(thread) => thread.join().unwrap_or_else(|_| Err("the compiler panicked".to_owned())),
-            Err(error) => Err(format!("cannot start a thread: {error}")),
-        },
-        Err(message) => Err(message),
-    };
-    match result {
+    match run() {
         Ok(()) => ExitCode::SUCCESS,
         Err(message) => {
             // The parent reads this; if it is gone, nobody needs the message.
@@ -44,6 +32,25 @@ pub fn compile_child_with_cache(cache: Option<PathBuf>) -> ExitCode {
             ExitCode::from(super::parent::REFUSED_EXIT_CODE)
         }
     }
+}
+
+fn run() -> Result<(), String> {
+    let request = request()?;
+    // The limits count all threads together, and threads inherit the priority only if they start after this call.
+    limit(&request)?;
+
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let threads_max =
+        usize::try_from(request.address_space_bytes_max / ADDRESS_SPACE_PER_THREAD_BYTES).unwrap_or(cores);
+    let pool = rayon_core::ThreadPoolBuilder::new()
+        .num_threads(threads_max.clamp(1, cores))
+        .stack_size(STACK_BYTES)
+        .build()
+        .map_err(|error| format!("cannot start a thread: {error}"))?;
+
+    // Wasmtime spreads a component's functions over the pool in which it is called.
+    let compiled = catch_unwind(AssertUnwindSafe(|| pool.install(|| compile(&request))));
+    compiled.unwrap_or_else(|_| Err("the compiler panicked".to_owned()))
 }
 
 fn request() -> Result<Request, String> {
@@ -70,26 +77,18 @@ fn limit(request: &Request) -> Result<(), String> {
     Ok(())
 }
 
-fn compile(request: &Request, cache: Option<&Path>) -> Result<(), String> {
+fn compile(request: &Request) -> Result<(), String> {
     let mut component = Vec::new();
     let mut input = std::io::stdin().lock().take(request.component_bytes_max.saturating_add(1));
     input.read_to_end(&mut component).map_err(|error| format!("the component cannot be read: {error}"))?;
     let limits = InspectLimits { component_bytes_max: request.component_bytes_max };
     inspect_component(&component, &limits).map_err(|error| error.to_string())?;
+
     let engine = compile_engine().map_err(|error| format!("cannot create the Wasm engine: {error:#}"))?;
-    let deliver =
-        |artifact: &[u8]| write(request, artifact).map_err(|error| format!("{}: {error}", request.output.display()));
-    let kept = cache.and_then(|folder| Kept::of(folder, &engine, &component));
-    if let Some(artifact) = kept.as_ref().and_then(Kept::read) {
-        return deliver(&artifact);
-    }
     let component = rewrite(&component).map_err(|error| format!("it cannot be made interruptible: {error}"))?;
     let artifact = engine.precompile_component(&component).map_err(|error| format!("{error:#}"))?;
-    if let Some(kept) = kept {
-        // Without the entry, the next process compiles again.
-        let _ = kept.write(&artifact);
-    }
-    deliver(&artifact)
+
+    write(request, &artifact).map_err(|error| format!("{}: {error}", request.output.display()))
 }
 
 /// Writes the file under another name first, so that the parent never sees a partial one.

@@ -1,7 +1,7 @@
-//! The private cache directory of this process.
+//! The private directory into which the compile children of this process write.
 //!
 //! Each process creates its own directory and locks a file in it. At startup, it removes the directories of processes
-//! that have ended. It never reads their contents, since it cannot trust code that another process wrote.
+//! that have ended.
 
 use std::fs::{DirBuilder, File, Permissions};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
@@ -22,15 +22,15 @@ pub(super) struct PrivateDirectory {
 }
 
 impl PrivateDirectory {
-    pub(super) fn new(cache_dir: &Path) -> std::io::Result<Self> {
-        std::fs::create_dir_all(cache_dir)?;
+    pub(super) fn new(parent: &Path) -> std::io::Result<Self> {
+        std::fs::create_dir_all(parent)?;
         // Holds this lock until the function returns. Otherwise another process could see the new directory before its
         // file is locked, and remove it as abandoned.
-        let all = File::create(cache_dir.join(LOCK))?;
+        let all = File::create(parent.join(LOCK))?;
         flock(&all, FlockOperation::LockExclusive)?;
-        remove_abandoned(cache_dir);
+        remove_abandoned(parent);
         let private = Permissions::from_mode(0o700);
-        let directory = tempfile::Builder::new().prefix(PREFIX).permissions(private).tempdir_in(cache_dir)?;
+        let directory = tempfile::Builder::new().prefix(PREFIX).permissions(private).tempdir_in(parent)?;
         let lock = File::create(directory.path().join(LOCK))?;
         flock(&lock, FlockOperation::NonBlockingLockExclusive)?;
         Ok(Self { directory, _lock: lock })
@@ -47,8 +47,8 @@ impl PrivateDirectory {
 }
 
 /// Removes the directories of processes that no longer hold their lock.
-fn remove_abandoned(cache_dir: &Path) {
-    let Ok(entries) = std::fs::read_dir(cache_dir) else { return };
+fn remove_abandoned(parent: &Path) {
+    let Ok(entries) = std::fs::read_dir(parent) else { return };
     for path in entries.flatten().map(|entry| entry.path()) {
         let ours = path.file_name().and_then(|name| name.to_str()).is_some_and(|name| name.starts_with(PREFIX));
         let Ok(lock) = File::open(path.join(LOCK)) else { continue };
@@ -56,7 +56,7 @@ fn remove_abandoned(cache_dir: &Path) {
             && flock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok()
             && let Err(error) = std::fs::remove_dir_all(&path)
         {
-            tracing::warn!(path = %path.display(), %error, "an abandoned compile cache cannot be removed");
+            tracing::warn!(path = %path.display(), %error, "cannot delete the compiler output of an ended process");
         }
     }
 }

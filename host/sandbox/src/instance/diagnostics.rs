@@ -30,7 +30,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
     ) -> Result<(), GuestError> {
         let bytes = cache_bytes(limits, usual_bytes);
         let started = self.guest.begin("set-limit", None)?;
-        let outcome = started.run(Box::pin(caches.call_set_limit(&mut self.guest.store, bytes))).await;
+        let outcome = started.run_boxed(Box::pin(caches.call_set_limit(&mut self.guest.store, bytes))).await;
         self.end(outcome.map(|done| done.map(Ok)))
     }
 
@@ -42,7 +42,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
         let Some(failures) = self.failures.as_ref().filter(|_| care != self.care) else { return Ok(()) };
         self.care = care;
         let started = self.guest.begin("set-care", None)?;
-        let outcome = started.run(Box::pin(failures.call_set_care(&mut self.guest.store, care))).await;
+        let outcome = started.run_boxed(Box::pin(failures.call_set_care(&mut self.guest.store, care))).await;
         self.end(outcome.map(|done| done.map(Ok)))
     }
 
@@ -58,7 +58,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
         };
         let started = self.guest.begin("complete-rows", Some(node))?;
         let outcome =
-            started.run(Box::pin(failures.call_complete_rows(&mut self.guest.store, node.0, port, batch))).await;
+            started.run_boxed(Box::pin(failures.call_complete_rows(&mut self.guest.store, node.0, port, batch))).await;
         self.end(outcome)
     }
 
@@ -70,7 +70,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
         self.guest.revive();
         let Ok(started) = self.guest.begin("last-cause", None) else { return false };
         // Without `end`, the instance stays discarded.
-        let cause = started.run(Box::pin(failures.call_last_cause(&mut self.guest.store))).await;
+        let cause = started.run_boxed(Box::pin(failures.call_last_cause(&mut self.guest.store))).await;
         matches!(cause, Ok(Ok(failures::Cause::RowTooLong)))
     }
 

@@ -4,7 +4,9 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_sandbox::{CompilerCommand, ComponentError, InspectLimits, SandboxOptions, add_files, inspect_component};
+use millrace_sandbox::{
+    CompileUrgency, CompilerCommand, ComponentError, InspectLimits, SandboxOptions, add_files, inspect_component,
+};
 use millrace_types::{Digest, Failure, FailureKind, TenantId};
 
 use crate::support::{assert_works, compiler, digest, fixture};
@@ -196,7 +198,7 @@ async fn what_was_given_up_puts_nothing_out() {
 async fn tenants_share_only_the_code_that_the_process_offers_to_all() {
     let fixture = fixture(|options| options.cache.file_bytes_max = 1);
     let (offered, private) = (Guest::application().component(), Guest::operators().component());
-    fixture.sandbox.share(offered.clone().into()).await.unwrap();
+    fixture.sandbox.share(offered.clone().into(), CompileUrgency::Awaited).await.unwrap();
     for (name, compilations) in [("ann", 2), ("bob", 3)] {
         let tenant = TenantId::new(name).unwrap();
         let mut with_files = offered.clone();
@@ -207,4 +209,30 @@ async fn tenants_share_only_the_code_that_the_process_offers_to_all() {
         }
         assert_eq!(fixture.sandbox.compilations(), compilations);
     }
+}
+
+#[tokio::test]
+async fn a_restarted_sandbox_reuses_only_shared_code_and_the_tenants_own() {
+    let shared = Guest::operators().component();
+    let private = Guest::application().component();
+    let first = fixture(|_| {});
+    first.sandbox.share(shared.clone().into(), CompileUrgency::Ahead).await.unwrap();
+    assert_works(&first).await;
+    first.try_compile(&private).await.unwrap();
+
+    let restarted = fixture(|options| options.cache_dir = first.directory.path().to_owned());
+    let other = TenantId::new("other").unwrap();
+    assert_works(&restarted).await;
+    restarted.try_compile(&private).await.unwrap();
+    restarted.sandbox.compile(&other, &digest(&shared), shared.into()).await.unwrap();
+    assert_eq!(restarted.sandbox.compilations(), 0);
+
+    restarted.sandbox.compile(&other, &digest(&private), private.into()).await.unwrap();
+    assert_eq!(restarted.sandbox.compilations(), 1);
+}
+
+#[tokio::test]
+async fn a_sandbox_works_without_a_usable_cache_directory() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    assert_works(&fixture(|options| options.cache_dir = file.path().to_owned())).await;
 }

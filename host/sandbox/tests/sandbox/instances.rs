@@ -173,9 +173,7 @@ async fn a_component_is_compiled_once_and_kept_within_bounds() {
     let (first, second) = tokio::join!(fixture.try_compile(&bytes), fixture.try_compile(&bytes));
     assert_eq!(first.unwrap().digest(), second.unwrap().digest());
     let files = |tenant: &str| {
-        let entries = std::fs::read_dir(fixture.directory.path()).unwrap().map(|entry| entry.unwrap().path());
-        let mut processes = entries.filter(|path| path.is_dir());
-        let tenant = processes.next().unwrap().join(tenant);
+        let tenant = fixture.directory.path().join(millrace_sandbox::CACHE_SUBDIRECTORY).join(tenant);
         std::fs::read_dir(tenant).map_or(0, Iterator::count)
     };
     assert_eq!(files("default"), 1);

@@ -14,8 +14,7 @@ use wasmparser::{Parser, Payload};
 use wit_component::{ComponentEncoder, DecodedWasm, StringEncoding, embed_component_metadata};
 use wit_parser::Resolve;
 
-/// The compiled modules of `sdk/core` and `sdk/services`; empty if they were not built, for example because no toolchain
-/// was found.
+/// The compiled modules of `sdk/core` and `sdk/services`; empty in the demo's binary.
 const CORE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/core.wasm"));
 const SERVICES: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/services.wasm"));
 const WORLDS: &str = "package millrace:core;
@@ -127,11 +126,7 @@ fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     if !world.exports.keys().any(|key| resolve.name_world_key(key).starts_with(FUNCTIONS)) {
         return Ok(component);
     }
-    ensure!(
-        !CORE.is_empty() && !SERVICES.is_empty(),
-        "this binary was built without the bridge for other languages: build Millrace where `rustup target add \
-         wasm32-unknown-unknown` has been run, and without MILLRACE_WITHOUT_CORE"
-    );
+    ensure!(!CORE.is_empty() && !SERVICES.is_empty(), crate::included::lacks("support for languages other than Rust"));
     let folder = tempfile::tempdir()?;
     let core = folder.path().join("core.wasm");
     let functions = folder.path().join("functions.wasm");

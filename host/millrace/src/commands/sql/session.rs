@@ -1,7 +1,5 @@
 //! Sends statements to the cluster, each with the declarations before it.
 
-use std::time::Duration;
-
 use anyhow::{Context, Result, bail, ensure};
 use millrace_client::api::{SqlDescription, SqlOutcome, SqlRequest, SqlStarted};
 use millrace_client::{Client, ClientError, fresh_id};
@@ -11,14 +9,11 @@ use tokio::signal::ctrl_c;
 use super::{query, view};
 use crate::commands::print_json;
 use crate::commands::run::{follow, report};
-use crate::progress::{Progress, println_stdout};
+use crate::progress::{Progress, explain_if_slow, println_stdout};
 use crate::text;
 
 /// How often an interrupted query is run again.
 const RERUNS_MAX: u32 = 5;
-
-/// How long planning may take before the user is told why.
-const EXPLAINED_AFTER: Duration = Duration::from_secs(1);
 
 /// The accumulators in which SQL counts dropped rows.
 const DROPPED: [&str; 4] = ["numLateRecordsDropped", "numDeletesDropped", "numRecordsSkipped", "numNullRowsDropped"];
@@ -105,15 +100,15 @@ impl Session {
 
     /// Plans a script. This is what may take long, and it can be given up without leaving a job behind.
     async fn describe(&self, request: &SqlRequest) -> Result<SqlDescription> {
-        let explain = async {
-            tokio::time::sleep(EXPLAINED_AFTER).await;
-            let progress = Progress::new(self.json);
-            progress.set_step("planning; a cluster compiles the SQL runtime for its first statement");
-            std::future::pending().await
+        let explain = || {
+            if !self.json {
+                eprintln!(
+                    "Waiting for the query plan. A new cluster first compiles the SQL runtime, and then caches it."
+                );
+            }
         };
         let description = tokio::select! {
-            description = self.client.check_sql(request) => description,
-            never = explain => never,
+            description = explain_if_slow(self.client.check_sql(request), explain) => description,
             _ = ctrl_c() => bail!(Cancelled),
         };
         if description.as_ref().is_err_and(|error| error.is_status(404)) {
