@@ -52,6 +52,11 @@ pub(crate) struct Services {
     pub(crate) runtime: Handle,
 }
 
+millrace_types::prove_once!(Services {
+    options, records, bundles, planner, folders, gateways, resources, registry, unready, operations, launcher,
+    monitoring, calls, alerts, tables, purging, began_at, runtime
+}: Send + Sync);
+
 /// The sources of metrics, flame graphs and usage.
 pub(crate) struct Monitoring {
     pub(crate) figures: FigureStore,

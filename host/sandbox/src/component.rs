@@ -35,6 +35,10 @@ pub(crate) struct Linked {
     pub(crate) stored_state: Option<stored_state::GuestIndices>,
 }
 
+millrace_types::prove_once!(Linked {
+    tenant, info, instance, program, operator, caches, description, failures, stored_state
+}: Send + Sync);
+
 impl CompiledComponent {
     /// Resolves the component's imports and exports once for all its instances.
     pub(crate) fn link(

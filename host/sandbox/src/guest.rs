@@ -46,6 +46,8 @@ pub(crate) struct Guest {
     alive: bool,
 }
 
+millrace_types::prove_once!(Guest { store, ticker, deadline, blocked_time_max, faults, member, alive }: Send);
+
 /// A call that is ready to run.
 pub(crate) struct Started {
     ticker: Arc<Ticker>,

@@ -19,3 +19,5 @@ pub(crate) struct Shared {
     pub shares: Arc<Shares>,
     pub compiler: Arc<Compiler>,
 }
+
+millrace_types::prove_once!(Shared { engine, ticker, options, faults, shares, compiler }: Send + Sync);

@@ -27,6 +27,7 @@ mod status;
 mod stream;
 mod suggestion;
 mod takeover;
+mod thread_safety;
 mod time;
 mod timer;
 mod usage;
