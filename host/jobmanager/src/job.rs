@@ -5,6 +5,7 @@ pub(crate) mod autoscaling;
 pub(crate) mod declaration_store;
 pub(crate) mod failed_record_options;
 pub(crate) mod failed_record_store;
+pub(crate) mod interface;
 pub(crate) mod job_spec;
 pub(crate) mod operations;
 pub(crate) mod registry;

@@ -213,7 +213,7 @@ pub(crate) async fn exceptions(
     let history = &job.view.exceptions;
     let all = history.entries.iter().filter(|_| !asks_for_labels);
     let truncated = history.truncated || all.clone().count() > max;
-    let entries = all.take(max).map(|entry| exception(&tenant, entry)).collect();
+    let entries = all.take(max).map(|entry| exception(&tenant, &job, entry)).collect();
     Ok(Json(JobExceptions { exception_history: ExceptionHistory { entries, truncated } }))
 }
 
@@ -228,10 +228,10 @@ pub(crate) struct ExceptionsQuery {
     failure_label_filter: Option<String>,
 }
 
-fn exception(tenant: &TenantDispatcher, entry: &Exception) -> ExceptionEntry {
+fn exception(tenant: &TenantDispatcher, job: &JobInfo, entry: &Exception) -> ExceptionEntry {
     ExceptionEntry {
         exception_name: entry.failure.kind.code().to_owned(),
-        stacktrace: tenant.explained_failure(entry).to_string(),
+        stacktrace: tenant.explained_failure(job, entry).to_string(),
         timestamp: millis(entry.at),
         first_timestamp: millis(entry.first_at()),
         occurrences: u64::from(entry.repeats.count) + 1,
@@ -239,7 +239,7 @@ fn exception(tenant: &TenantDispatcher, entry: &Exception) -> ExceptionEntry {
         task_name: entry.execution_name(),
         endpoint: entry.task_manager.as_ref().map(ToString::to_string),
         task_manager_id: entry.task_manager.as_ref().map(ToString::to_string),
-        concurrent_exceptions: entry.concurrent.iter().map(|entry| exception(tenant, entry)).collect(),
+        concurrent_exceptions: entry.concurrent.iter().map(|entry| exception(tenant, job, entry)).collect(),
     }
 }
 

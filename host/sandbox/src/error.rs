@@ -241,8 +241,29 @@ impl From<GuestError> for Failure {
         let mut failure = Failure::new(kind, format!("`{}`: {}", error.call, error.message));
         failure.operator = error.operator;
         failure.remedy = remedy.map(str::to_owned);
-        failure.with_backtrace(error.backtrace)
+
+        // Users cannot act on the frames of Millrace's own code, nor on a remedy that refers to those frames.
+        let is_user_code = !error.backtrace.iter().any(|frame| is_included_frame(frame));
+        if is_user_code {
+            failure.with_backtrace(error.backtrace)
+        } else if kind == FailureKind::Trap {
+            failure.with_remedy(INCLUDED_CODE_REMEDY)
+        } else {
+            failure
+        }
     }
+}
+
+/// The crate names of the modules that Millrace includes: the SQL runtime, the connectors and the PostgreSQL query engine.
+/// A digest would not identify them, because the bundle of a SQL project has the runtime of the release that built it.
+const INCLUDED_MODULES: [&str; 3] = ["millrace_sql", "connectors_module", "postgres_module"];
+
+const INCLUDED_CODE_REMEDY: &str =
+    "Millrace's own code failed. Unless the error points to a problem in your query or data, report it as a bug";
+
+/// Returns whether a frame, `CRATE.wasm!FUNCTION` or `CRATE-HASH.wasm!FUNCTION`, belongs to an included module.
+fn is_included_frame(frame: &str) -> bool {
+    frame.split_once(['.', '-']).is_some_and(|(module, _)| INCLUDED_MODULES.contains(&module))
 }
 
 /// Why the host stops a guest during a call.
@@ -261,4 +282,37 @@ pub(crate) enum Stop {
     NotWhileFlushing { function: &'static str },
     #[error("`{function}`: {error}")]
     Host { function: &'static str, error: HostError },
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failure_at(kind: GuestErrorKind, frame: &str) -> Failure {
+        let backtrace = vec!["wit-component:shim!emit".to_owned(), frame.to_owned()];
+        GuestError { kind, call: "process", node: None, operator: None, message: "boom".to_owned(), backtrace }.into()
+    }
+
+    #[test]
+    fn a_failure_in_user_code_keeps_its_stack() {
+        for frame in ["shop.wasm!shop::checkout", "millrace_sql_functions.wasm!score", "checkout"] {
+            assert_eq!(failure_at(GuestErrorKind::Panic, frame).backtrace.len(), 2, "{frame}");
+        }
+    }
+
+    #[test]
+    fn a_failure_in_included_code_has_no_stack() {
+        for frame in ["millrace_sql.wasm!decode", "connectors_module-0123456789abcdef.wasm!poll"] {
+            let failure = failure_at(GuestErrorKind::Panic, frame);
+            assert!(failure.backtrace.is_empty(), "{failure}");
+            assert_eq!(failure.remedy.as_deref(), Some(INCLUDED_CODE_REMEDY));
+        }
+    }
+
+    #[test]
+    fn a_limit_in_included_code_still_names_its_option() {
+        let failure = failure_at(GuestErrorKind::Memory, "millrace_sql.wasm!grow");
+        assert!(failure.backtrace.is_empty(), "{failure}");
+        assert!(failure.to_string().contains("taskmanager.sandbox.memory"), "{failure}");
+    }
 }

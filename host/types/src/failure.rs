@@ -1,6 +1,6 @@
 //! Why a task, a job or a request failed, in the form that application developers read.
 
-use std::fmt;
+mod display;
 
 use serde::{Deserialize, Serialize};
 
@@ -130,24 +130,6 @@ impl Failure {
         frames.truncate(Self::BACKTRACE_FRAMES_MAX);
         self.backtrace = frames;
         self
-    }
-}
-
-impl fmt::Display for Failure {
-    /// Writes the cause in one line, the stack, and the remedy, like Flink's exceptions.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: ", self.kind.code())?;
-        if let Some(operator) = &self.operator {
-            write!(f, "operator \"{operator}\": ")?;
-        }
-        write!(f, "{}", self.message)?;
-        for frame in &self.backtrace {
-            write!(f, "\n\tat {frame}")?;
-        }
-        if let Some(remedy) = &self.remedy {
-            write!(f, "\nWhat to do: {remedy}")?;
-        }
-        Ok(())
     }
 }
 

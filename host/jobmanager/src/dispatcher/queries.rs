@@ -10,6 +10,7 @@ use millrace_types::{FailureKind, JobId, JobStatus, SnapshotKind};
 
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
+use crate::job::interface::Interface;
 use crate::job::results::ResultRows;
 use crate::planning::sql::idle_timeout;
 
@@ -53,7 +54,10 @@ impl TenantDispatcher {
         if info.record.status == JobStatus::Failed {
             return match &info.record.failure {
                 Some(failure) if failure.kind == FailureKind::TaskManagerLost => interrupted(&failure.message),
-                Some(failure) => Err(DispatcherError::Invalid(format!("job {job} failed: {failure}"))),
+                Some(failure) => {
+                    let failure = Interface::Sql.adapt(failure);
+                    Err(DispatcherError::Invalid(format!("job {job} failed: {failure}")))
+                }
                 None => Err(DispatcherError::Invalid(format!("job {job} failed"))),
             };
         }

@@ -12,6 +12,7 @@ use millrace_types::{FailureKind, JobStatus, ProtocolVersion, suggestion};
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
+use crate::job::interface::Interface;
 use crate::job::run_settings::DECLARATION;
 use crate::tables::catalog::{Columns, Object, TableVersion, is_version};
 use crate::tables::directory::{Listing, table_of};
@@ -89,7 +90,8 @@ impl TenantDispatcher {
         // The leader ends a job that keeps failing, and that failure hides the cause.
         let history = self.job_of(job).view.exceptions;
         let mut failures = history.entries.iter().map(|entry| &entry.failure);
-        Some(failures.find(|it| it.kind != FailureKind::Checkpoint).unwrap_or(last).to_string())
+        let cause = failures.find(|it| it.kind != FailureKind::Checkpoint).unwrap_or(last);
+        Some(Interface::of(&job.submission).adapt(cause).to_string())
     }
 
     pub(super) fn table_job(&self, listing: &Listing, table: &str) -> TableJob {
@@ -97,13 +99,14 @@ impl TenantDispatcher {
         let pointer = listing.checkpoint(table).map(|checkpoint| &checkpoint.pointer);
         let completed_at = pointer.map(|pointer| pointer.completed_at);
         let live = job.filter(|job| !job.status.is_terminal()).map(|job| self.job_of(job).view);
+        let interface = job.map_or(Interface::Bundle, |job| Interface::of(&job.submission));
         let trouble = live.as_ref().and_then(|view| {
             let recent = view.exceptions.entries.first().filter(|entry| Some(entry.at) > completed_at);
             view.waiting
                 .as_ref()
                 .filter(|it| it.slots_have < it.slots_needed)
                 .map(|it| format!("its job {it}"))
-                .or(recent.map(|entry| entry.failure.to_string()))
+                .or(recent.map(|entry| interface.adapt(&entry.failure).to_string()))
         });
         TableJob {
             jobid: job.map(|job| job.submission.id.to_string()),

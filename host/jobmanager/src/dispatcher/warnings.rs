@@ -9,6 +9,7 @@ use millrace_types::{JobId, NodeId, SnapshotKind};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
+use crate::job::interface::Interface;
 use crate::job::run_settings::RunSettings;
 
 impl TenantDispatcher {
@@ -46,7 +47,9 @@ impl TenantDispatcher {
                 asked.name, self.tenant
             )
         }));
-        Ok(warnings)
+
+        let interface = Interface::of(submission);
+        Ok(warnings.iter().map(|warning| interface.translate(warning)).collect())
     }
 }
 

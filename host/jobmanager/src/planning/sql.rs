@@ -17,6 +17,9 @@ use crate::tables::catalog::{Columns, Entry};
 /// Maximum size of a script with its declarations. It leaves room for the other arguments of a run.
 pub const SCRIPT_BYTES_MAX: usize = 200 * 1024;
 
+/// The prefix of the argument that carries the script.
+pub(crate) const STATEMENT_ARGUMENT: &str = "--sql.statement=";
+
 /// Marks the job of a query. Being an argument, it is recorded, and so a new leader knows it too.
 const IDLE_TIMEOUT: &str = "--sql.idle-timeout-ms=";
 pub(crate) const TABLE_VARIABLE: &str = "millrace-table";
@@ -94,7 +97,7 @@ pub(crate) fn arguments(request: &SqlRequest) -> Result<Vec<String>, DispatcherE
             "the script has {bytes} bytes, but the limit is {SCRIPT_BYTES_MAX}: read long lists of values from a table"
         )));
     }
-    let mut args = vec![format!("--sql.statement={}", request.statement)];
+    let mut args = vec![format!("{STATEMENT_ARGUMENT}{}", request.statement)];
     for (name, value) in [("name", &request.name), ("declarations", &request.declarations), ("folder", &request.folder)]
     {
         args.extend(value.iter().map(|value| format!("--sql.{name}={value}")));

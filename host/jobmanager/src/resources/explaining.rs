@@ -3,7 +3,9 @@
 use millrace_job_core::{ExceptionEntry, JobView};
 use millrace_types::{Failure, FailureKind};
 
+use crate::JobInfo;
 use crate::dispatcher::TenantDispatcher;
+use crate::job::interface::Interface;
 
 impl TenantDispatcher {
     /// Returns why a job that lacks slots gets no new TaskManager, if the driver knows.
@@ -12,9 +14,9 @@ impl TenantDispatcher {
         self.services.resources.notes.obstacle()
     }
 
-    /// Returns the failure of an exception. If it is the loss of a TaskManager, adds why that has ended.
-    pub fn explained_failure(&self, entry: &ExceptionEntry) -> Failure {
-        let mut failure = entry.failure.clone();
+    /// Returns an exception's failure, with a remedy for the job's interface. For a lost TaskManager, adds why it ended.
+    pub fn explained_failure(&self, job: &JobInfo, entry: &ExceptionEntry) -> Failure {
+        let mut failure = Interface::of(&job.record.submission).adapt(&entry.failure);
         let lost = entry.task_manager.as_ref().filter(|_| failure.kind == FailureKind::TaskManagerLost);
         if let Some(reason) = lost.and_then(|id| self.services.resources.notes.end_of(id)) {
             failure.message = format!("{}; {reason}", failure.message);

@@ -42,14 +42,14 @@ pub(crate) async fn list(options: Failed) -> Result<()> {
 
 fn show(record: &FailedRecord) {
     let FailedRecord { id, operator, uid, code, error, .. } = record;
-    let outcome = if record.skipped { "skipped by" } else { "has failed" };
+    let outcome = if record.skipped { "skipped by" } else { "failed in" };
     println_stdout(&format!("{id}  {}  {outcome} \"{operator}\" (uid {uid})", ago(record.failed_at)));
     let parts = [
+        ("error", Some(format!("{code}: {error}"))),
         ("record", Some(record.content.readable())),
         ("key", record.key.clone()),
-        ("made from", record.input.as_ref().map(|input| input.readable())),
+        ("input", record.input.as_ref().map(|input| input.readable())),
         ("read from", record.origin.clone()),
-        ("error", Some(format!("{code}: {error}"))),
     ];
     for (mut label, text) in parts {
         for line in text.iter().flat_map(|text| text.lines()) {

@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn each_is_told_once_while_the_job_goes_on() {
+    fn each_failure_is_shown_once_while_the_job_keeps_running() {
         let mut failures = Failures::default();
         assert!(failures.new_failures(history(&["no column nmae"]), JobStatus::Failing).is_empty());
         assert_eq!(failures.new_failures(history(&["no column nmae"]), JobStatus::Restarting), ["no column nmae"]);

@@ -147,7 +147,7 @@ impl Reporter {
         let _ = tokio::time::timeout(FAILING_TIMEOUT, self.send(&mut record, false, capture)).await;
         Err(match refusal {
             Some(limit) => {
-                let message = format!("{}. The last error: {}", limit.message, failure.message);
+                let message = format!("{}\nThe last error: {}", limit.message, failure.message);
                 Failure { kind: limit.kind, remedy: limit.remedy, message, ..failure }
             }
             None => failure,
@@ -221,8 +221,8 @@ fn showing(failure: &Failure, record: &FailedRecord, is_to_blame: bool) -> Failu
     let mut failure = failure.clone();
     let parts = [
         ("The record", Some(record.content.readable())),
-        ("Its key", record.key.clone()),
-        ("Made from", record.input.as_ref().map(|input| input.readable())),
+        ("Key", record.key.clone()),
+        ("Derived from", record.input.as_ref().map(|input| input.readable())),
         ("Read from", record.origin.clone()),
     ];
     for (label, text) in parts.iter().filter_map(|(label, text)| Some((label, text.as_ref()?))) {
@@ -230,15 +230,12 @@ fn showing(failure: &Failure, record: &FailedRecord, is_to_blame: bool) -> Failu
         failure.message = format!("{}\n{label}: {text:.SHOWN_CHARS_MAX$}{cut}", failure.message.trim_end());
     }
     let own = failure.remedy.take().map(|remedy| remedy + ". ").unwrap_or_default();
-    let skipping = match is_to_blame {
-        true => "with -D execution.failed-records=skip a job goes on without such records",
-        false => {
-            "it is never skipped, since it fails only together with the state that earlier records have left: \
-             `millrace state` shows that"
-        }
+    let skipping = if is_to_blame {
+        "To skip such records, run the job with -D execution.failed-records=skip"
+    } else {
+        "This record is never skipped, because it fails only with the state that earlier records left. Inspect that \
+         state with `millrace state`"
     };
-    failure.with_remedy(format!(
-        "{own}`millrace capture {}` saves the record and its state for a test; {skipping}",
-        record.job
-    ))
+    let job = &record.job;
+    failure.with_remedy(format!("{own}{skipping}. To save the record for a test, run `millrace capture {job}`"))
 }

@@ -1,12 +1,11 @@
 /** A job's failures, newest first, each with the guest's backtrace, its location and concurrent failures. */
-import { useState } from "react";
 import type { ExceptionEntry, JobExceptions } from "../../api/types";
 import { formatAgo, formatDateTime } from "../../format/times";
 import { Link } from "../../router";
+import { FailureText } from "../../ui/FailureText";
 import { Panel } from "../../ui/parts";
 import { Notice, Shown } from "../../ui/states";
 import { useNow } from "../../ui/useNow";
-import { backtraceOf } from "./backtrace";
 
 interface ExceptionsTabProps {
   exceptions: { data: JobExceptions | undefined; error: Error | null; refetch: () => unknown };
@@ -20,7 +19,7 @@ export function ExceptionsTab({ exceptions }: ExceptionsTabProps) {
         if (newest === undefined) return <Panel title="Exceptions"><Notice title="Nothing has failed">Failures of tasks and of the job appear here, with the guest's backtrace.</Notice></Panel>;
         return (
           <div className="stack">
-            <Panel title="Latest failure" testid="root-exception"><Entry entry={newest} open /></Panel>
+            <Panel title="Latest failure" testid="root-exception"><Entry entry={newest} /></Panel>
             {older.length > 0 && (
               <Panel title="Earlier failures" flush aside={truncated && <span className="dim small">older ones were dropped</span>}>
                 <ol className="exceptions">
@@ -35,10 +34,8 @@ export function ExceptionsTab({ exceptions }: ExceptionsTabProps) {
   );
 }
 
-function Entry({ entry, open = false }: { entry: ExceptionEntry; open?: boolean }) {
+function Entry({ entry }: { entry: ExceptionEntry }) {
   const now = useNow();
-  const [shown, setShown] = useState(open);
-  const { message, frames, advice } = backtraceOf(entry);
   const concurrent = entry.concurrentExceptions ?? [];
   return (
     <article className="exception">
@@ -50,20 +47,7 @@ function Entry({ entry, open = false }: { entry: ExceptionEntry; open?: boolean 
         {entry.taskManagerId != null && <Link to={["taskmanager", entry.taskManagerId]} className="small">{entry.taskManagerId}</Link>}
       </div>
       {entry.taskName != null && <p className="dim wrap-anywhere">{entry.taskName}</p>}
-      <p className="wrap-anywhere message">{message}</p>
-      {advice !== null && <p className="advice"><strong>What to do:</strong> {advice}</p>}
-      {frames.length > 0 && (
-        <>
-          <button type="button" className="plainbutton small" aria-expanded={shown} onClick={() => setShown(!shown)}>
-            {shown ? "Hide the backtrace" : `Show the backtrace (${frames.length} frames)`}
-          </button>
-          {shown && (
-            <ol className="backtrace" aria-label="Backtrace, innermost frame first" data-testid="backtrace">
-              {frames.map((frame, at) => <li key={at}>{frame.place !== null && <span className="dim">{frame.place} </span>}{frame.name}</li>)}
-            </ol>
-          )}
-        </>
-      )}
+      <FailureText text={entry.stacktrace} shownCode={entry.exceptionName} />
       {concurrent.length > 0 && (
         <div className="concurrent">
           <h3>At the same time</h3>

@@ -3,6 +3,7 @@ import { useJob } from "../../api/queries";
 import { formatCount } from "../../format/numbers";
 import { POLL_MS } from "../../live/useStreams";
 import { Link } from "../../router";
+import { FailureText } from "../../ui/FailureText";
 import { Panel, StateBadge } from "../../ui/parts";
 import { Notice } from "../../ui/states";
 import { ResultChart } from "./ResultChart";
@@ -43,7 +44,7 @@ export function Results({ run }: { run: Run }) {
 
 function Outcome({ run }: { run: Run }) {
   const { state, description, job, rows, dropped = 0 } = run;
-  if (state === "failed") return <p className="partline refusal sqlmessage" role="alert">{run.failure}</p>;
+  if (state === "failed") return <div className="partline refusal" role="alert"><FailureText text={run.failure ?? ""} /></div>;
   if (state === "planning") return <Notice title="Planning" busy>The first statement takes longer, since the cluster compiles the SQL runtime.</Notice>;
   if (description?.outcome === "declared") return <Notice title="The declarations are valid">They are not stored. Add a SELECT or an INSERT after them.</Notice>;
   if (description?.outcome === "catalog" && state === "finished") return <Notice title="The catalog has changed"><Link to={["tables"]}>All tables</Link></Notice>;

@@ -9,6 +9,7 @@ import { formatBytes, formatCount } from "../../format/numbers";
 import { href, Link, navigate } from "../../router";
 import { ActionButton } from "../../ui/ActionButton";
 import { Copyable } from "../../ui/Copyable";
+import { FailureText } from "../../ui/FailureText";
 import { FormDialog } from "../../ui/FormDialog";
 import { KeyValues, Panel, Stat } from "../../ui/parts";
 import { Notice, Shown } from "../../ui/states";
@@ -94,7 +95,7 @@ function Stored({ table: { name, columns, key, job, change, suspended } }: { tab
   const failure = job.error ?? change?.job.error;
   return (
     <>
-      {failure && <p className="banner tone-bad wrap-anywhere" role="alert">{failure}</p>}
+      {failure && <div className="banner tone-bad" role="alert"><FailureText text={failure} /></div>}
       <dl className="stats">
         <Stat label="Job"><FillingJob job={job} suspended={suspended} /></Stat>
         {change && <Stat label="Changed query" note={change.held ? "Waits for your swap" : "Catching up"}><FillingJob job={change.job} /></Stat>}
