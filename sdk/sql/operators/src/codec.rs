@@ -26,7 +26,7 @@ pub(crate) const PARTIAL: u8 = 3;
 
 #[cold]
 pub(crate) fn damaged() -> Error {
-    Error::msg("a row of the state or of a checkpoint is damaged; restore the job from an earlier savepoint")
+    Error::msg("a row in the job's state or checkpoint is damaged; restore the job from an earlier savepoint")
 }
 
 #[inline]

@@ -53,7 +53,12 @@ impl Messages {
     /// Returns the rows before and after the change.
     #[inline]
     pub(crate) fn response(&mut self, payload: &[u8]) -> Result<[Option<Answered<'_>>; 2]> {
-        let wrong = || Error::msg("a function has to answer with its request's context, and one result for each call");
+        let wrong = || {
+            Error::msg(
+                "a user-defined function sent a malformed response: expected the request's context and one result for \
+             each call",
+            )
+        };
         self.results.clear();
         self.context.clear();
         let base64 = self.codec.response(payload, &mut self.results)?;

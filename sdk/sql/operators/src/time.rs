@@ -40,9 +40,10 @@ impl Time {
 pub(crate) fn millis(time: &Value) -> Result<i64> {
     match time {
         Value::Timestamp(millis, _) => Ok(*millis),
-        _ => {
-            Err(Error::msg("a row's event time is NULL; put the WATERMARK on a column that is computed with COALESCE"))
-        }
+        _ => Err(Error::msg(
+            "a row's event time is NULL; define the WATERMARK on a computed column that replaces NULL with \
+                 COALESCE",
+        )),
     }
 }
 

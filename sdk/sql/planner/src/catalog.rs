@@ -98,7 +98,10 @@ impl Catalog {
         for layer in self.layers().filter(|layer| layer.has(ObjectKind::Table, &name.text)) {
             layer.named.borrow_mut().insert(name.text.clone());
             if let Some(why) = layer.broken.get(&name.text) {
-                return name.at.fail(format!("'{}' does not work any more, so replace or DROP it: {why}", name.text));
+                return name.at.fail(format!(
+                    "the catalog entry '{}' is no longer valid, so replace or DROP it: {why}",
+                    name.text
+                ));
             }
             if let Some(object) = layer.objects.get(&name.text) {
                 return Ok(object);
@@ -111,7 +114,7 @@ impl Catalog {
     pub fn table(&self, name: &Name) -> Result<&TableDefinition> {
         match self.object(name)? {
             Object::Table(table) => Ok(table),
-            Object::View(_) => name.at.fail(format!("'{}' is a view; name a table here", name.text)),
+            Object::View(_) => name.at.fail(format!("'{}' is a view, but this statement needs a table", name.text)),
         }
     }
 

@@ -92,8 +92,10 @@ pub(crate) fn unknown<'a>(kind: &str, name: &str, known: impl IntoIterator<Item 
     let advice = match suggestion(name, known.iter().copied()) {
         Some(meant) => format!("did you mean '{meant}'?"),
         None if known.is_empty() => "none is declared here".to_owned(),
-        None if known.len() > NAMES_LISTED_MAX => format!("there are {}, …", known[..NAMES_LISTED_MAX].join(", ")),
-        None => format!("there are {}", known.join(", ")),
+        None if known.len() > NAMES_LISTED_MAX => {
+            format!("expected one of {}, …", known[..NAMES_LISTED_MAX].join(", "))
+        }
+        None => format!("expected one of {}", known.join(", ")),
     };
     format!("there is no {kind} '{name}'; {advice}")
 }

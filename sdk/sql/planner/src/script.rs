@@ -92,7 +92,8 @@ fn plan_statements(
     inference: &mut Inference<'_>,
 ) -> Result<Script> {
     if files.iter().map(|file| file.text.len()).sum::<usize>() > TEXT_BYTES_MAX {
-        return Position::default().fail("the script is larger than 1 MiB; read its data from a table");
+        return Position::default()
+            .fail("the script is larger than 1 MiB; move inline data into a file, and read it as a table");
     }
     let mut catalog = Catalog { folder: options.folder.clone(), ..Catalog::default() };
     let mut session = Session::default();
@@ -170,7 +171,7 @@ fn is_lasting(at: Position, statement: &Statement, is_temporary: bool, catalog: 
     let is_change = matches!(statement, Statement::AlterTable { .. } | Statement::Drop { .. });
     match (&catalog.lasting, kind) {
         (None, ObjectKind::MaterializedTable) => {
-            at.fail("a materialized table outlasts the script, so begin with USE CATALOG millrace")
+            at.fail("a materialized table needs the persistent catalog; run USE CATALOG millrace first")
         }
         (lasting, _) => Ok(lasting.is_some() && !is_temporary && !(is_change && catalog.has(kind, &name.text))),
     }

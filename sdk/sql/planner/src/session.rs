@@ -67,7 +67,7 @@ pub(crate) struct Session {
 
 fn cache_bytes(size: &str) -> std::result::Result<usize, String> {
     let bytes = size_bytes(size).filter(|bytes| *bytes <= CACHE_BYTES_MAX).map(|bytes| bytes as usize);
-    bytes.ok_or_else(|| format!("set '{CACHE}' to a size of at most 2 gb, such as '64 mb'"))
+    bytes.ok_or_else(|| format!("the cache size must be at most 2 gb, as in SET '{CACHE}' = '64 mb'"))
 }
 
 fn is_own(key: &str) -> bool {
@@ -81,7 +81,7 @@ impl Session {
         let choice = |default: &str, other: &str| match value.unwrap_or(default) {
             given if given.eq_ignore_ascii_case(default) => Ok(false),
             given if given.eq_ignore_ascii_case(other) => Ok(true),
-            _ => key.at.fail(format!("set '{}' to '{default}' or '{other}'", key.text)),
+            _ => key.at.fail(format!("the option '{}' must be '{default}' or '{other}'", key.text)),
         };
         match key.text.as_str() {
             ZONE => {
@@ -101,7 +101,12 @@ impl Session {
                 }
             }
             MODE if value.is_none_or(|mode| mode.eq_ignore_ascii_case("streaming")) => {}
-            MODE => return key.at.fail("the only mode is 'streaming'; a query on bounded tables ends by itself"),
+            MODE => {
+                return key.at.fail(
+                    "the only supported runtime mode is 'streaming'; remove this SET, since a query on bounded tables \
+                 finishes without it",
+                );
+            }
             other if !is_own(other) || IGNORED.iter().any(|start| other.starts_with(start)) => {}
             other => {
                 return key.at.fail(unknown("option", other, [ZONE, TTL, CACHE, IDLE_TIMEOUT, DUPLICATES, NOT_NULL]));

@@ -78,8 +78,8 @@ impl Input {
         }
         if let Some((key, value)) = script.job_options.iter().find(|(key, _)| self.is_project && key != JOB_NAME) {
             let message = format!(
-                "a bundle cannot set the options of its run: remove this SET, and pass -D '{key}={value}' to `millrace \
-                 run`, or put the option into the file for `millrace apply`"
+                "a bundle cannot set job options; remove this SET, and pass -D '{key}={value}' to `millrace run`, or \
+                 put the option into the file for `millrace apply`"
             );
             return Err(error_at(&self.files, key, message));
         }

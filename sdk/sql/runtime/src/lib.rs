@@ -31,7 +31,7 @@ pub fn build(env: &Environment, args: &Args, files: Vec<(String, Vec<u8>)>) -> R
     let kind = match script.outcome {
         Outcome::Query { .. } => "SELECT",
         Outcome::Insert => "INSERT",
-        _ => return Err(Error::msg("the script makes no job: end it with INSERT INTO or SELECT")),
+        _ => return Err(Error::msg("the script starts no job; end it with INSERT INTO or SELECT")),
     };
     let stated = script.job_options.iter().rfind(|(key, _)| key == JOB_NAME).map(|(_, name)| name.clone());
     script.build(env)?;

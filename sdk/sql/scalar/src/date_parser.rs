@@ -41,7 +41,7 @@ impl DateParser {
         let unreadable = if pattern.is_simple { "YwWGu" } else { "YwWGQeV" };
         if let Some(letter) = pattern.letters().find(|letter| unreadable.contains(*letter)) {
             return Err(format!(
-                "the letter {letter} of a date pattern can only format; a date is read with yyyy, MM and dd"
+                "the date pattern letter {letter} is supported only for formatting; parse dates with yyyy, MM and dd"
             ));
         }
         Ok(Self(pattern))
@@ -63,7 +63,7 @@ impl DateParser {
                 Piece::Literal(letter) if text.starts_with(*letter) => text = &text[letter.len_utf8()..],
                 _ if self.field(at, &mut text, &mut fields).is_some() => {}
                 Piece::Field(letter, _) if self.names_zones(*letter) && begins_with_abbreviation(text) => {
-                    return Err("of the names of zones, only UTC and GMT can be read; write an offset".into());
+                    return Err("the only time zone names that can be parsed are UTC and GMT; use an offset".into());
                 }
                 _ => {
                     let Some(earlier) = before_optional.pop() else { return Ok(None) };

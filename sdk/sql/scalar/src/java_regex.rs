@@ -174,7 +174,7 @@ impl<'a> Translator<'a> {
                     self.flags.retain(|known| known != flag);
                     self.flags.extend(turns_on.then_some(flag));
                 }
-                flag => return Err(format!("the flag {flag:?} is not supported; there are i, m, s, u and x")),
+                flag => return Err(format!("the flag {flag:?} is not supported; use i, m, s, u or x")),
             }
         };
         self.put(&[if self.has('i') { "(?i" } else { "(?-i" }, end]);

@@ -38,7 +38,7 @@ impl JsonPath {
         let steps = path.strip_prefix('$').map_or_else(|| steps(&format!(".{path}")), steps);
         let steps = steps.filter(|steps| !is_length || steps.iter().all(Step::is_definite)).ok_or_else(|| {
             let known = ".name, ['name'], [0], [0,1], [0:2], [*], ..name, and the .length() of one value";
-            format!("cannot use the JSON path '{}'; after $ it may have {known}", excerpt(text))
+            format!("cannot use the JSON path '{}'; the supported steps after $ are {known}", excerpt(text))
         })?;
         Ok(Self { is_lax, is_length, steps })
     }

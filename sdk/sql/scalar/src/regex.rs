@@ -57,7 +57,7 @@ impl Regex {
         let groups = translation.groups.len() + translation.final_breaks.len();
         if groups > 1 + GROUPS_MAX {
             return Err(refusal(&format!(
-                "it has more than {GROUPS_MAX} groups and $ signs; write (?:...) for a group that is not read"
+                "it has more than {GROUPS_MAX} groups and $ signs; use non-capturing groups, (?:...), where possible"
             )));
         }
         let config = meta::Config::new().nfa_size_limit(Some(PROGRAM_BYTES_MAX)).hybrid_cache_capacity(CACHE_BYTES_MAX);

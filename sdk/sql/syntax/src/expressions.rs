@@ -220,7 +220,9 @@ impl Parser {
     fn interval_unit(&mut self) -> Result<&'static str> {
         let mut units = ["YEAR", "QUARTER", "MONTH", "WEEK", "DAY", "HOUR", "MINUTE", "SECOND"].into_iter();
         let Some(unit) = units.find(|unit| self.eat(unit) || self.eat(&format!("{unit}S"))) else {
-            return self.expected("a unit from SECOND to YEAR, as in INTERVAL '0.5' SECOND");
+            return self.expected(
+                "a unit from SECOND to YEAR after the quotes, as in INTERVAL '5' MINUTE or INTERVAL '0.5' SECOND",
+            );
         };
         if self.sees("(") {
             self.enclosed(Self::count)?;
@@ -257,7 +259,7 @@ impl Parser {
             _ if self.sees(")") => Vec::new(),
             _ => self.list(Self::expr)?,
         };
-        self.refuse("ORDER BY", "an aggregate takes its rows as they arrive; sort its result with ARRAY_SORT")?;
+        self.refuse("ORDER BY", "an aggregate processes rows in arrival order, so sort its result with ARRAY_SORT")?;
         let treatments = ["IGNORE NULLS", "RESPECT NULLS"];
         let inside = self.eat_any(&treatments);
         self.expect(")")?;
@@ -266,7 +268,10 @@ impl Parser {
             return name.at.fail("only ARRAY_AGG takes IGNORE NULLS or RESPECT NULLS; leave it out");
         }
         call.ignores_nulls = treatment == Some("IGNORE NULLS");
-        self.refuse("WITHIN GROUP", "an aggregate takes its rows as they arrive")?;
+        self.refuse(
+            "WITHIN GROUP",
+            "use PERCENTILE(value, fraction) for a percentile, or ARRAY_SORT(ARRAY_AGG(value)) for a sorted list",
+        )?;
         call.filter = self.clause("FILTER ( WHERE", Self::expr)?;
         if call.filter.is_some() {
             self.expect(")")?;
@@ -300,7 +305,7 @@ impl Parser {
             distance
         };
         if has_end && !self.eat("AND CURRENT ROW") {
-            return self.at().fail("a frame over a stream has to end with AND CURRENT ROW");
+            return self.at().fail("the frame of an OVER window must end with AND CURRENT ROW");
         }
         Ok(Frame { is_rows, preceding })
     }

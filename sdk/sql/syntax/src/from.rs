@@ -114,7 +114,9 @@ impl Parser {
             match self.parameter(&names, next)? {
                 0 if data.is_none() => data = Some(self.window_data()?),
                 position if position == 0 || exprs[position].is_some() => {
-                    return self.at().fail(format!("{function} has its {} already; remove one", names[position]));
+                    return self
+                        .at()
+                        .fail(format!("{function} got the argument {} twice; remove one", names[position]));
                 }
                 1 => {
                     self.expect("DESCRIPTOR (")?;
@@ -130,7 +132,7 @@ impl Parser {
         let missing = (1..names.len()).find(|at| exprs[*at].is_none() && names[*at] != "OFFSET");
         let (Some((input, partition)), None) = (data, missing) else {
             return at.fail(format!(
-                "{function} lacks its {}; it takes {}",
+                "{function} is missing the argument {}; it takes {}",
                 names[missing.unwrap_or(0)],
                 names.join(", ")
             ));

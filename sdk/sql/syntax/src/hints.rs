@@ -32,8 +32,11 @@ impl Parser {
     }
 
     fn other_hint(&mut self) -> Result<()> {
-        self.refuse("OPTIONS", "a table takes this hint once, after its name")?;
-        self.refuse("STATE_TTL", "SET 'table.exec.state.ttl', which holds for all operators of a statement")?;
+        self.refuse("OPTIONS", "write this hint only once per table, directly after the table's name")?;
+        self.refuse(
+            "STATE_TTL",
+            "use a statement such as SET 'table.exec.state.ttl' = '1 h', which applies to all operators of a query",
+        )?;
         let name = self.name()?;
         let is_lookup = name.text.eq_ignore_ascii_case("LOOKUP");
         if !self.eat("(") {
@@ -49,7 +52,9 @@ impl Parser {
             }
             let word = self.take();
             if is_lookup && word.text == "retry-predicate" {
-                return word.at.fail("a look-up that finds no row is not repeated; join by event time instead");
+                return word.at.fail(
+                    "retrying a lookup that finds no row is not supported; use an event-time temporal join instead",
+                );
             }
         }
         Ok(())

@@ -58,25 +58,30 @@ pub(crate) fn scan(from: Position, text: &str, tokens: &mut Vec<Token>) -> Resul
             rest = rest.trim_start_matches(|letter| letter != '\n' && letter != '\r');
             continue;
         } else if let Some(comment) = rest.strip_prefix("/*") {
-            rest = comment.split_once("*/").ok_or_else(|| at.error("this comment does not end; close it with */"))?.1;
+            rest = comment.split_once("*/").ok_or_else(|| at.error("unterminated comment; close it with */"))?.1;
             continue;
         } else if first == '\'' || first == '`' {
             let content = unquote(&mut rest, first);
             let end = text.len() - rest.len();
-            let text = content.ok_or_else(|| at.error(format!("this quote does not end; close it with {first}")))?;
+            let text = content.ok_or_else(|| at.error(format!("unterminated quote; close it with {first}")))?;
             tokens.push(Token { kind: if first == '`' { Kind::QuotedName } else { Kind::String }, text, at, end });
             continue;
         } else if ["U&'", "u&'"].iter().any(|start| rest.starts_with(start)) {
             rest = &rest[2..];
             let content = unquote(&mut rest, '\'').and_then(|text| unescape(&text));
             let end = text.len() - rest.len();
-            let text = content.ok_or_else(|| at.error("write a Unicode string as U&'\\00e9', with four digits"))?;
+            let text = content.ok_or_else(|| {
+                at.error("invalid Unicode string; write each escape with four hexadecimal digits, as in U&'\\00e9'")
+            })?;
             tokens.push(Token { kind: Kind::String, text, at, end });
             continue;
         } else if rest.strip_prefix('.').unwrap_or(rest).starts_with(|letter: char| letter.is_ascii_digit()) {
             let length = number_length(rest);
             if rest[length..].starts_with(is_of_word) {
-                return at.fail("a number runs into a name; put a blank between them, or the name in `backticks`");
+                return at.fail(
+                    "a number is directly followed by a name; separate them with a space, or put a name that begins \
+                     with a digit in `backticks`",
+                );
             }
             (Kind::Number, length)
         } else if is_of_word(first) {

@@ -14,14 +14,15 @@ impl Parser {
             let mut parts = TableDefinition::empty(name.clone());
             if parser.eat("(") {
                 if !parser.primary_key(&mut parts, None)? {
-                    return parser
-                        .at()
-                        .fail("the columns come from the query; write only (PRIMARY KEY (…) NOT ENFORCED)");
+                    return parser.at().fail(
+                        "a materialized table takes its columns from its query; declare only (PRIMARY KEY (…) \
+                             NOT ENFORCED)",
+                    );
                 }
                 parser.expect(")")?;
             }
             parser.clause("COMMENT", Self::string)?;
-            parser.refuse("PARTITIONED BY", "the cluster stores the rows by their key")?;
+            parser.refuse("PARTITIONED BY", "remove it, since a materialized table is stored by its key")?;
             let is_held = parser.clause("WITH", Self::is_held)?.unwrap_or(false);
             let freshness_ms = parser.clause("FRESHNESS =", Self::freshness_ms)?;
             parser.refuse("REFRESH_MODE = FULL", "the table is always refreshed continuously")?;
@@ -51,7 +52,9 @@ impl Parser {
         self.options()?.iter().try_fold(false, |_, (key, value)| match (key.text.as_str(), value.as_str()) {
             ("swap", "manual") => Ok(true),
             ("swap", "automatic") => Ok(false),
-            _ => key.at.fail("the only option is 'swap', which is 'automatic' or 'manual'"),
+            _ => {
+                key.at.fail("the only option of a materialized table is 'swap', which must be 'automatic' or 'manual'")
+            }
         })
     }
 
@@ -63,7 +66,7 @@ impl Parser {
         let ms = amount.text.trim().parse::<f64>().map(|amount| amount * *unit_ms as f64);
         match ms.ok().filter(|ms| (FRESHNESS_MS_MIN..=f64::from(u32::MAX)).contains(ms)) {
             Some(ms) => Ok(ms.round() as u64),
-            None => amount.at.fail("give a freshness from 0.1 seconds to 49 days"),
+            None => amount.at.fail("FRESHNESS must be from 0.1 seconds to 49 days"),
         }
     }
 }

@@ -118,7 +118,7 @@ impl Parser {
     pub fn expected<T>(&self, what: &str) -> Result<T> {
         let token = self.peek(0);
         if token.kind == Kind::End {
-            return token.at.fail(format!("expected {what}, but the text ends"));
+            return token.at.fail(format!("expected {what}, but reached the end of the input"));
         }
         // A misspelled keyword passes for an alias, so the error comes one token later.
         let words = self.tokens[self.next.saturating_sub(1)..=self.next].iter();
@@ -141,7 +141,7 @@ impl Parser {
             Ok(self.take())
         } else if self.peek(0).kind == Kind::Word {
             let word = self.take();
-            word.at.fail(format!("expected a name, but {0} is a keyword; as a name, write it `{0}`", word.text))
+            word.at.fail(format!("expected a name, but {0} is a keyword; to use it as a name, write `{0}`", word.text))
         } else {
             self.expected("a name")
         }
@@ -152,7 +152,9 @@ impl Parser {
         let mut name = self.name()?;
         while self.eat(".") {
             if !DEFAULT_PATH.contains(&name.text.as_str()) {
-                return name.at.fail(format!("a name has no catalog or database; leave out '{}.'", name.text));
+                return name
+                    .at
+                    .fail(format!("names cannot be qualified with a catalog or database; remove '{}.'", name.text));
             }
             name = self.name()?;
         }
@@ -203,7 +205,7 @@ impl Parser {
         if self.nesting > NESTING_MAX {
             return self
                 .at()
-                .fail(format!("the statement has more than {NESTING_MAX} levels; move a part into a view"));
+                .fail(format!("the statement is nested more than {NESTING_MAX} levels deep; move a part into a view"));
         }
         Ok(())
     }

@@ -51,7 +51,11 @@ impl Parser {
 
     fn term(&mut self) -> Result<Term> {
         for symbol in ["(", "|", "^", "$"] {
-            self.refuse(symbol, "a pattern is a sequence of variables with quantifiers; put alternatives into DEFINE")?;
+            self.refuse(
+                symbol,
+                "PATTERN supports only a sequence of variables with quantifiers; express alternatives with OR in \
+                 DEFINE",
+            )?;
         }
         let variable = self.name()?;
         let (min, max) = match self.eat_any(&["*", "+", "?", "{"]) {

@@ -43,7 +43,7 @@ impl Parser {
     pub fn query(&mut self) -> Result<Query> {
         self.nested(|parser| {
             let at = parser.at();
-            parser.refuse("WITH RECURSIVE", "a job's graph has no cycles")?;
+            parser.refuse("WITH RECURSIVE", "a streaming job cannot contain cycles")?;
             let with = parser.list_clause("WITH", |parser| {
                 let name = parser.name()?;
                 let columns = parser.column_names()?;

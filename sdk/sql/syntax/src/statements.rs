@@ -40,7 +40,7 @@ fn substitute(token: &mut Token, variables: &[(String, String)]) {
 impl Parser {
     fn statement(&mut self) -> Result<Statement> {
         for word in ["UPDATE", "DELETE", "MERGE", "TRUNCATE"] {
-            self.refuse(word, "INSERT INTO a table with a primary key replaces its rows")?;
+            self.refuse(word, "to replace rows, INSERT INTO a table that has a primary key")?;
         }
         if self.eat("ALTER TABLE") {
             return self.alter_table();
@@ -52,16 +52,21 @@ impl Parser {
             let name = self.object_name()?;
             return match (verb, DEFAULT_PATH.contains(&name.text.as_str())) {
                 ("USE", true) => Ok(Statement::NoEffect),
-                ("USE", false) => name.at.fail("there are no other databases; USE CATALOG millrace keeps declarations"),
+                ("USE", false) => name
+                    .at
+                    .fail("the only database is default_database; to persist definitions, run USE CATALOG millrace"),
                 (_, true) => Ok(Statement::UseCatalog { is_lasting: false }),
                 _ if name.text == "millrace" => Ok(Statement::UseCatalog { is_lasting: true }),
-                _ => name.at.fail("there are no other catalogs than default_catalog and millrace, which lasts"),
+                _ => name.at.fail("unknown catalog; use default_catalog (temporary) or millrace (persistent)"),
             };
         }
         for words in ["CREATE CATALOG", "CREATE DATABASE"] {
-            self.refuse(words, "USE CATALOG millrace keeps what you declare with CREATE TABLE")?;
+            self.refuse(words, "to persist table definitions, run USE CATALOG millrace before CREATE TABLE")?;
         }
-        self.refuse("ALTER", "only a table can be altered; write CREATE OR REPLACE")?;
+        self.refuse(
+            "ALTER",
+            "use ALTER TABLE or ALTER MATERIALIZED TABLE, or CREATE OR REPLACE for a view or function",
+        )?;
         Ok(match self.eat_any(&["CREATE", "DROP", "SET", "RESET", "EXPLAIN", "SHOW", "DESCRIBE", "DESC"]) {
             None => self.job()?,
             Some("CREATE") => self.create()?,
@@ -173,9 +178,10 @@ impl Parser {
 
     fn function_definition(&mut self, name: Name) -> Result<Function> {
         if !self.sees("(") {
-            return self
-                .at()
-                .fail("a function declares its types: CREATE FUNCTION f(s STRING) RETURNS INT AS 'component.f'");
+            return self.at().fail(
+                "a function must declare its argument and result types, as in CREATE FUNCTION f(s STRING) \
+                     RETURNS INT AS 'component.f'",
+            );
         }
         let arguments = self.enclosed(|parser| {
             if parser.peek(1).kind == Kind::Word {

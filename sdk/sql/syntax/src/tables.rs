@@ -15,7 +15,7 @@ impl Parser {
         let name = self.object_name()?;
         let verb = self.expect_any(&["ADD", "MODIFY", "DROP", "RENAME", "SET", "RESET"])?;
         for words in ["PARTITION (", "IF EXISTS PARTITION", "IF NOT EXISTS PARTITION"] {
-            self.refuse(words, "a table's partitions are the folders that exist")?;
+            self.refuse(words, "partitions are discovered from the table's directories")?;
         }
         let change = match verb {
             "ADD" | "MODIFY" if self.eat("DISTRIBUTION") => self.distribution().map(|()| Alteration::Distribution)?,
@@ -105,7 +105,7 @@ impl Parser {
         if self.eat("WATERMARK FOR") {
             let column = self.name()?;
             if table.watermark.is_some() {
-                return column.at.fail("a table has one watermark; remove the other");
+                return column.at.fail("a table can have only one WATERMARK; remove one of them");
             }
             self.expect("AS")?;
             let (value, text) = self.written(Self::expr)?;
@@ -152,7 +152,9 @@ impl Parser {
         }
         self.expect("PRIMARY KEY")?;
         if !table.primary_key.is_empty() {
-            return at.fail("a table has one primary key; list its columns as in PRIMARY KEY (a, b) NOT ENFORCED");
+            return at.fail(
+                "a table can have only one primary key; for a composite key, write PRIMARY KEY (a, b) NOT ENFORCED",
+            );
         }
         table.primary_key = column.map_or_else(|| self.enclosed(Self::name), |column| Ok(vec![column.clone()]))?;
         self.expect("NOT ENFORCED")?;

@@ -83,12 +83,16 @@ impl Parser {
                 }
                 Type::Row(fields.into())
             }
-            name @ ("ARRAY" | "MULTISET" | "MAP") => match (name, &self.angled(Self::inner_type)?[..]) {
-                ("ARRAY", [element]) => Type::Array(element.clone().into()),
-                ("MULTISET", [element]) => Type::Multiset(element.clone().into()),
-                ("MAP", [key, value]) => Type::Map(key.clone().into(), value.clone().into()),
-                _ => return word.at.fail("write ARRAY<element>, MULTISET<element> or MAP<key, value>"),
-            },
+            name @ ("ARRAY" | "MULTISET" | "MAP") => {
+                match (name, &self.angled(Self::inner_type)?[..]) {
+                    ("ARRAY", [element]) => Type::Array(element.clone().into()),
+                    ("MULTISET", [element]) => Type::Multiset(element.clone().into()),
+                    ("MAP", [key, value]) => Type::Map(key.clone().into(), value.clone().into()),
+                    _ => return word.at.fail(
+                        "wrong number of type parameters; write ARRAY<element>, MULTISET<element> or MAP<key, value>",
+                    ),
+                }
+            }
             other => {
                 let meant = if other == "TEXT" { Some("STRING") } else { suggestion(other, NAMES.split(' ')) };
                 let advice = meant.map_or(format!("use one of {NAMES}"), |meant| format!("did you mean {meant}?"));
@@ -126,6 +130,12 @@ impl Parser {
     fn count_in(&mut self, range: RangeInclusive<u32>) -> Result<u32> {
         let at = self.at();
         let count = u32::try_from(self.count()?).ok().filter(|count| range.contains(count));
-        count.ok_or_else(|| at.error(format!("give a number from {} to {}", range.start(), range.end())))
+        count.ok_or_else(|| {
+            at.error(format!(
+                "the length, precision or scale must be a number from {} to {}",
+                range.start(),
+                range.end()
+            ))
+        })
     }
 }

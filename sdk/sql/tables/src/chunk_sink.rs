@@ -51,7 +51,7 @@ struct ChunkEncoder {
 impl ChunkEncoder {
     fn push(&mut self, row: Row<'_>, is_delete: bool) -> Result<(), String> {
         if is_delete && !self.takes_deletes {
-            return Err("it takes only inserts".to_owned());
+            return Err("the table takes only inserts".to_owned());
         }
         let mut columns = self.chunk.rows.children.iter_mut();
         if let Some(line) = &mut self.line

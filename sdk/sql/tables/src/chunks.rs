@@ -64,7 +64,7 @@ impl ChunkDecoder {
                 return Ok(None);
             }
             let at = self.declared.position(&field.name).filter(|at| self.declared.fields()[*at].of == field.of);
-            let at = at.ok_or_else(|| "it is not declared with this type".to_owned());
+            let at = at.ok_or_else(|| "the column's type in the input differs from its declared type".to_owned());
             check_times(column, &field.of.kind)
                 .and(at)
                 .map(Some)

@@ -177,9 +177,13 @@ impl Csv {
             _ => text::write(value, ty, self.dialect, out),
         }
         match (value, &out[start..]) {
-            (Value::List(values), []) if !values.is_empty() => Err("readers would take it for an empty one".to_owned()),
+            (Value::List(values), []) if !values.is_empty() => {
+                Err("the array or row would be read back as an empty one".to_owned())
+            }
             (_, text @ [_, ..]) if text == null && !value.is_null() => {
-                Err("readers would take it for null; choose another 'csv.null-literal'".to_owned())
+                Err("the value would be read back as NULL; choose another 'csv.null-literal' in the table's WITH \
+                     options"
+                    .to_owned())
             }
             _ => Ok(()),
         }
@@ -225,13 +229,20 @@ impl Csv {
                 }
             }
             None if is_comment => {
-                return Err("it would begin a comment, and quotes are disabled; set 'csv.escape-character'");
+                return Err(
+                    "the value would begin a comment, and quotes are disabled; add 'csv.escape-character' to the \
+                     table's WITH options",
+                );
             }
             None if has_break => {
-                return Err("it has a line end, but this table is read by lines; set 'csv.escape-character'");
+                return Err("the value contains a line break, but this table is read line by line; add \
+                     'csv.escape-character' to the table's WITH options");
             }
             None if is_unquoted && out[start..].contains(&self.delimiter) => {
-                return Err("it contains the delimiter, and quotes are disabled; set 'csv.escape-character'");
+                return Err(
+                    "the value contains the delimiter, and quotes are disabled; add 'csv.escape-character' to the \
+                     table's WITH options",
+                );
             }
             _ => {}
         }

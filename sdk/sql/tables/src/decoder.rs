@@ -25,7 +25,8 @@ const NULL_PARTITION: &str = "__HIVE_DEFAULT_PARTITION__";
 pub fn source(table: &Table, endpoint: Endpoint, is_bounded: bool, layout: Layout) -> Result<Source, TableError> {
     let is_upsert = endpoint.mode == ChangelogMode::Upsert;
     if is_upsert && table.primary_key.is_empty() {
-        let message = "changes with metadata columns or 'changelog-mode' = 'upsert' need PRIMARY KEY (…) NOT ENFORCED";
+        let message =
+            "a changelog table with metadata columns or 'changelog-mode' = 'upsert' needs PRIMARY KEY (…) NOT ENFORCED";
         return Err(TableError::at("changelog-mode", message));
     }
     let is_unchecked = matches!(layout.payload.codec, Codec::Debezium(Debezium { has_old_rows: false, .. }));

@@ -64,7 +64,7 @@ impl Encoder for RecordEncoder {
         for (row, is_delete) in [(deleted, true), (after, false)] {
             let Some(row) = row else { continue };
             record(&self.table, out, |out| match &self.layout.envelope {
-                _ if is_delete && self.mode == ChangelogMode::Append => Err("it takes only inserts".to_owned()),
+                _ if is_delete && self.mode == ChangelogMode::Append => Err("the table takes only inserts".to_owned()),
                 Envelope::None => self.value.write(row, is_delete, out),
                 Envelope::Json(name) => {
                     self.line.clear();

@@ -35,7 +35,9 @@ pub fn function(component: &str, name: &str, arguments: &[Type], result: &Type, 
 pub fn check_function_type(ty: &Type) -> Result<(), String> {
     match (ty, maps::entry_types(ty)) {
         (_, Some((key, _))) if text::is_nested(key) || matches!(key, Type::Binary(_) | Type::Varbinary(_)) => {
-            Err(format!("a function cannot take or return keys of the type {key}; use an array of rows"))
+            Err(format!(
+                "a user-defined function cannot take or return a map with keys of the type {key}; use an array of rows"
+            ))
         }
         (_, Some((_, value))) => check_function_type(value),
         (Type::Array(element), _) => check_function_type(element),
@@ -88,7 +90,10 @@ impl RemoteCodec for Codec {
 
     fn response<'a>(&self, payload: &'a [u8], results: &mut Vec<Value>) -> Result<Cow<'a, str>> {
         self.read(payload, results).map_err(|reason| {
-            Error::msg(format_args!("the result of the function '{}' does not fit its RETURNS: {reason}", self.name))
+            Error::msg(format_args!(
+                "the result of the function '{}' does not fit its RETURNS type: {reason}",
+                self.name
+            ))
         })
     }
 }

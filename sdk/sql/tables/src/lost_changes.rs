@@ -1,12 +1,13 @@
 //! The errors of events that are well-formed, but lack a part of their change. `ignore-parse-errors` does not cover them: every
 //! later result would be wrong.
 
-pub const NO_OLD_ROW: &str = "the event has no old row in \"before\"; give the database's table REPLICA IDENTITY FULL, or \
-                              declare a primary key and set 'changelog-mode' = 'upsert'";
-pub const TRUNCATED: &str = "the table was truncated, and a query cannot take back rows that it is not told; start from a \
-                             new snapshot, or keep those rows with 'debezium.skipped.operations' = 't'";
-pub const UNSENT_VALUE: &str = "the database has not sent this large value, since the update did not change it; run \
-                                ALTER TABLE … REPLICA IDENTITY FULL, and start from a new snapshot";
+pub const NO_OLD_ROW: &str = "the change event has no old row in \"before\"; set REPLICA IDENTITY FULL on the \
+    source table, or declare a primary key and add 'changelog-mode' = 'upsert' to the WITH options";
+pub const TRUNCATED: &str = "the table was truncated in the source database, and the query cannot retract the \
+    removed rows; restart from a new snapshot, or ignore TRUNCATE by adding 'debezium.skipped.operations' = 't' to \
+    the WITH options";
+pub const UNSENT_VALUE: &str = "the database has not sent this large value, because it is a TOAST value that the \
+    update did not change; run ALTER TABLE … REPLICA IDENTITY FULL in PostgreSQL, and restart from a new snapshot";
 
 /// A reason may begin with the names of fields.
 pub fn is_one(reason: &str) -> bool {

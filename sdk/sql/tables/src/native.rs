@@ -147,8 +147,8 @@ fn secret<'a>(options: &Options<'a>, key: &str) -> Result<Option<&'a str>, Table
         Some(text) if !(text.starts_with("${secret:") && text.ends_with('}')) => Err(TableError::at(
             key,
             format!(
-                "the option '{key}' has to name a secret: write '${{secret:NAME}}', and store it with \
-                 `millrace secret set NAME` or in the cluster's variable MILLRACE_SECRET_NAME"
+                "the option '{key}' has to name a secret: write '${{secret:NAME}}', and store the value with \
+                 `millrace secret set NAME` or in the cluster's environment variable MILLRACE_SECRET_NAME"
             ),
         )),
         text => Ok(text),

@@ -65,7 +65,7 @@ impl<'a> Options<'a> {
     }
 
     pub fn number<T: FromStr>(&self, key: &str) -> Result<Option<T>, TableError> {
-        self.parsed(key, "a number within its range", |text| text.trim().parse().ok())
+        self.parsed(key, "a number in the option's valid range", |text| text.trim().parse().ok())
     }
 
     pub fn flag(&self, key: &str) -> Result<Option<bool>, TableError> {

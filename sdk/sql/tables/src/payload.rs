@@ -138,12 +138,17 @@ impl Payload {
         let fields = fields_at(table, &positions);
         let (holds, rule): (fn(&Type) -> bool, _) = match codec {
             Codec::Raw(_) if fields.len() != 1 => {
-                let message = format!("the format 'raw' has one column, not {}; use 'json' or 'csv'", fields.len());
+                let message =
+                    format!("the format 'raw' needs exactly one column, not {}; use 'json' or 'csv'", fields.len());
                 return Err(TableError::at("format", message));
             }
-            Codec::Raw(_) => (Raw::holds, "the format 'raw' has strings, bytes, booleans, integers and floats"),
-            Codec::Csv(_) | Codec::Fields(_) => (Csv::holds, "CSV has no maps, and only one level of arrays and rows"),
-            Codec::Json(_) | Codec::Debezium(_) => (has_plain_keys, "the keys of a stored map cannot be nested"),
+            Codec::Raw(_) => {
+                (Raw::holds, "the format 'raw' supports only strings, bytes, booleans, integers and floats")
+            }
+            Codec::Csv(_) | Codec::Fields(_) => {
+                (Csv::holds, "CSV supports no maps, and only one level of arrays and rows")
+            }
+            Codec::Json(_) | Codec::Debezium(_) => (has_plain_keys, "JSON does not support maps with nested keys"),
         };
         match fields.iter().find(|field| !holds(&field.ty)) {
             Some(Field { name, ty }) => Err(TableError::at(name, format!("the column `{name}` is {ty}, but {rule}"))),

@@ -30,7 +30,7 @@ impl Raw {
         };
         if bytes.len() != width {
             return Err(format!(
-                "it has {} bytes, but a raw {ty} has {width}; digits are the format 'csv'",
+                "the value has {} bytes, but a raw {ty} has {width}; for numbers written as text, use 'format' = 'csv'",
                 bytes.len()
             ));
         }

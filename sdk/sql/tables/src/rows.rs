@@ -143,7 +143,9 @@ impl Rows {
             }
             (None, Some(inner), _) => self.read_event(payload, debezium, inner, false),
             (None, None, _) => {
-                Err("it has no \"op\", so it is not an event of Debezium; rows are the format 'json'".to_owned())
+                Err("it has no \"op\" field, so it is not a Debezium change event; for plain rows, use 'format' = \
+                     'json'"
+                    .to_owned())
             }
         }
     }
@@ -215,10 +217,11 @@ impl Rows {
         self.after[position] = utf8(bytes).and_then(|text| csv.parse(text, &field.ty)).map_err(|reason| {
             let is_header = bytes.trim_ascii().eq_ignore_ascii_case(field.name.as_bytes());
             let hint = match is_header {
-                true => "; for a file with a header, set 'csv.header' = 'true'",
+                true => "; if the file has a header, add 'csv.header' = 'true' to the table's WITH options",
                 false if bytes.iter().any(u8::is_ascii_digit) => "",
                 false => {
-                    "; 'csv.null-literal' makes this text null, and 'csv.ignore-parse-errors' any that does not fit"
+                    "; in the table's WITH options, set 'csv.null-literal' to read this text as NULL, or \
+                     'csv.ignore-parse-errors' = 'true' to read all invalid values as NULL"
                 }
             };
             format!("`{}`: {reason}{hint}", field.name)

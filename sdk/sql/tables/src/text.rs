@@ -30,18 +30,22 @@ pub fn misfit(text: &str, ty: &Type) -> String {
         }
         Type::Time(4..) => return format!("{} is not a valid TIME{}", shown(text), times::TOO_FINE),
         Type::Date => {
-            ", such as '2026-01-31'; for another spelling, declare it as STRING, and add a column such as d AS TO_DATE(text, 'dd.MM.yyyy')"
+            ", such as '2026-01-31'; for another format, declare the column as STRING, and add a computed column \
+             such as d AS TO_DATE(text, 'dd.MM.yyyy')"
         }
         Type::Boolean => "; true, t, yes, y, 1 and on are true, and their opposites false",
         _ if ty.is_numeric()
             && text.contains([',', ' ', '\u{a0}', '\u{202f}'])
             && text.contains(|letter: char| letter.is_ascii_digit()) =>
         {
-            "; for a decimal comma, thousands or a unit, declare it as STRING, and add a column such as n AS CAST(REPLACE(text, ',', '') AS DOUBLE) for 1,234.5, or CAST(TRANSLATE(text, ',.', '.') AS DOUBLE) for 1.234,5"
+            "; for a decimal comma, thousands separators or a unit, declare the column as STRING, and add a computed \
+             column such as n AS CAST(REPLACE(text, ',', '') AS DOUBLE) for 1,234.5, or CAST(TRANSLATE(text, ',.', \
+             '.') AS DOUBLE) for 1.234,5"
         }
         Type::TimestampLtz(_) => ", such as '2026-01-31 08:00:00Z'; a time without a zone is a TIMESTAMP",
         Type::Timestamp(_) => {
-            ", such as '2026-01-31 08:00:00'; for another spelling, declare it as STRING, and add a column such as t AS TO_TIMESTAMP(text, 'dd.MM.yyyy HH:mm')"
+            ", such as '2026-01-31 08:00:00'; for another format, declare the column as STRING, and add a computed \
+             column such as t AS TO_TIMESTAMP(text, 'dd.MM.yyyy HH:mm')"
         }
         _ => "",
     };

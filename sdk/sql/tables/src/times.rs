@@ -7,7 +7,7 @@ use sql_scalar::{Field, Type, Value};
 pub const MILLISECOND_NS: u32 = 1_000_000;
 
 pub const TOO_FINE: &str =
-    "; SQL's times have only milliseconds: declare TIME(3) to drop further digits, or STRING to keep them";
+    "; TIME values have only milliseconds: declare TIME(3) to drop further digits, or STRING to keep them";
 
 pub fn is_temporal(ty: &Type) -> bool {
     ty.is_timestamp() || matches!(ty, Type::Date | Type::Time(_))

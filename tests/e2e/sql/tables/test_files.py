@@ -120,7 +120,7 @@ def test_a_line_of_delimiters_may_be_a_header_or_a_sinks_row(sql: Sql) -> None:
     (sql.folder / "part-1").write_text(",\n1,2\n,\n")
     declared = table("t", "a INT, b INT", "connector=filesystem path=part-1 format=csv csv.ignore-first-line=true")
     assert sql.rows(declared + "SELECT * FROM t") == [[1, 2], [None, None]]
-    with pytest.raises(RuntimeError, match="no lines above its header"):
+    with pytest.raises(RuntimeError, match="applies only to reading"):
         sql.run(declared + "INSERT INTO t /*+ OPTIONS('csv.skip-lines' = '1') */ VALUES (1, 2)")
 
 

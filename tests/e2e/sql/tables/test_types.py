@@ -191,7 +191,7 @@ def test_a_result_has_all_digits_of_its_floats(sql: Sql) -> None:
     ("kind", "value"), [("INT", "-1"), ("ARRAY<INT>", "ARRAY[CAST(NULL AS INT)]"), ("ARRAY<STRING>", "ARRAY['']")]
 )
 def test_csv_writes_no_value_that_reads_as_another(sql: Sql, kind: str, value: str) -> None:
-    with pytest.raises(RuntimeError, match="readers would take it"):
+    with pytest.raises(RuntimeError, match="would be read back as"):
         sql.run(table("o", f"v {kind}", files("out", "csv") + "csv.null-literal=-1") + f"INSERT INTO o VALUES ({value})")
 
 

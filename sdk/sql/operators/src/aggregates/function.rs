@@ -69,7 +69,7 @@ fn keep(state: &mut [Value], value: &Value) -> Result<()> {
     let length = kept(state).len();
     if length == ELEMENTS_MAX {
         return Err(Error::msg(format_args!(
-            "an aggregate has to keep over {ELEMENTS_MAX} values of one group; use smaller groups"
+            "an aggregate would have to store over {ELEMENTS_MAX} values for one group; use smaller groups"
         )));
     }
     if length == list(&state[1]).len() {

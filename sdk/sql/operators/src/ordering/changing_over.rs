@@ -197,7 +197,8 @@ impl ChangingOver {
         let rows: usize = segments.iter().map(|segment| segment.rows).sum();
         if rows > ROWS_MAX {
             return Err(Error::msg(format_args!(
-                "a partition of OVER has more than {ROWS_MAX} rows; use smaller partitions, or order inserts by a time attribute"
+                "an OVER partition has more than {ROWS_MAX} rows; use smaller partitions, or order an append-only \
+                 input by a time attribute"
             )));
         }
         // Deletes can leave many segments with few rows. They are made anew then.

@@ -174,7 +174,8 @@ impl Matcher {
             let resume = int(&run[RESUME]);
             if resume <= int(&run[START]) {
                 return Err(Error::msg(
-                    "AFTER MATCH SKIP TO leads to a match's first row or to no row; use SKIP TO NEXT ROW",
+                    "AFTER MATCH SKIP TO points to the match's first row, or to a variable that matched no row; use \
+                     SKIP TO NEXT ROW",
                 ));
             }
             context.output.push(Change::insert(&[codec::to_row(key)?, self.values(run)].concat()))?;
@@ -214,7 +215,8 @@ impl InOrder for Matcher {
         self.emit(key, &mut next, context)?;
         if next.len() > RUNS_MAX {
             return Err(Error::msg(format_args!(
-                "a key has over {RUNS_MAX} partial matches; add WITHIN, or DEFINE the first variable"
+                "a MATCH_RECOGNIZE partition has over {RUNS_MAX} partial matches; add WITHIN, or DEFINE a condition \
+                 for the first variable"
             )));
         }
         if let Some(within_ms) = self.pattern.within_ms

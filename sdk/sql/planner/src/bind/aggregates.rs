@@ -70,7 +70,9 @@ fn compose(
         ("LISTAGG", _) => return Err("LISTAGG takes a string and a separator; CAST the value to STRING".to_owned()),
         ("JSON_ARRAYAGG" | "JSON_OBJECTAGG", [part]) => {
             if exprs::arguments(part).len() != if name == "JSON_ARRAYAGG" { 2 } else { 3 } {
-                return Err(format!("{name} takes one value of each row; put several into JSON_ARRAY or JSON_OBJECT"));
+                return Err(format!(
+                    "{name} takes one value per row; combine several values with JSON_ARRAY or JSON_OBJECT"
+                ));
             }
             call("JSON OF PARTS", vec![of(Function::Array, part, Type::Array(Type::STRING.into()))])?
         }
@@ -85,7 +87,10 @@ fn compose(
             )?
         }
         ("PERCENTILE", _) => {
-            return Err("call it as PERCENTILE(number, fraction or array of fractions[, integer frequency])".to_owned());
+            return Err(
+                "invalid arguments; call it as PERCENTILE(number, fraction or array of fractions[, integer frequency])"
+                    .to_owned(),
+            );
         }
         (_, [value]) if !value.ty.is_numeric() => {
             return Err(format!("{name} takes a number, not {}; add a CAST", value.ty));
@@ -113,7 +118,7 @@ fn compose(
                 &mean_type(&value.ty),
             )?
         }
-        _ => return Err(format!("{name} gets {} arguments; give it one", arguments.len())),
+        _ => return Err(format!("{name} takes one argument, but got {}", arguments.len())),
     })
 }
 

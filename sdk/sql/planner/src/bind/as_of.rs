@@ -20,7 +20,9 @@ struct Peeled {
 
 fn inline_all(at: Position, exprs: &[Expr], columns: &[Expr]) -> Result<Vec<Expr>> {
     let inlined = exprs.iter().map(|expr| inline(expr, columns)).collect::<Option<_>>();
-    inlined.ok_or_else(|| at.error("the expressions of this view are too large; join with its table"))
+    inlined.ok_or_else(|| {
+        at.error("the expressions of this view are too large to inline; join with its underlying table instead")
+    })
 }
 
 impl Peeled {
@@ -74,18 +76,20 @@ pub(super) fn join_as_of(
     let mode = match (left.role_of(time), time.as_column()) {
         (Role::ProcessingTime, _) if matches!(right.base.op, Op::Scan(_)) => JoinMode::Lookup,
         (Role::ProcessingTime, _) => {
-            return at.fail("only a table can be looked up; join this view without FOR SYSTEM_TIME");
+            return at.fail("a lookup join needs a table on its right side; join this view without FOR SYSTEM_TIME");
         }
         (Role::EventTime, Some(column)) => {
             let Some((key, version)) = right.versions()? else {
                 return at.fail(
-                    "the right side has no versions; give its table a PRIMARY KEY and a WATERMARK, or use PROCTIME()",
+                    "the right side of this temporal join is not a versioned table; give it a PRIMARY KEY and a \
+                     WATERMARK, or use PROCTIME() for a lookup join",
                 );
             };
             let other = right.base.column(version).ty;
             if std::mem::discriminant(&time.ty) != std::mem::discriminant(&other) {
                 return at.fail(format!(
-                    "the event times have the types {} and {other}; declare both with one type",
+                    "the event time columns of this temporal join have different types, {} and {other}; declare both \
+                     with the same type",
                     time.ty
                 ));
             }
@@ -103,8 +107,10 @@ pub(super) fn join_as_of(
     let is_compared = |part: &Expr| keys.iter().any(|key| key.sides[1] == *part);
     let has_whole_key = !matches!(&mode, JoinMode::Temporal { key, .. } if !key.iter().all(is_compared));
     let Some(key) = keys.iter().find(|key| !key.matches_nulls && has_whole_key) else {
-        return at
-            .fail("ON has to compare the right side's whole key with =, each column with a value of its own type");
+        return at.fail(
+            "the ON clause of a temporal join must compare every primary key column of the right side with a \
+                 value of the same type, using =",
+        );
     };
     let has_match = test("IS NOT NULL", &[&shifted(&key.sides[1])]);
     let padded = |expr: Expr| match expr.as_column() {

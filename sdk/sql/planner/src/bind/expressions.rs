@@ -12,11 +12,11 @@ use crate::plan::{Order, Subquery, SubqueryKind};
 
 /// The placeholders, with what to say where they are not allowed.
 const PLACEHOLDERS: [(&str, &str); 5] = [
-    (AGGREGATE, "an aggregate is not allowed here; use HAVING, or compute it in a query of its own"),
-    (GROUPING, "GROUPING is allowed only after GROUP BY, in SELECT and HAVING"),
+    (AGGREGATE, "an aggregate is not allowed here; use HAVING, or compute it in a subquery"),
+    (GROUPING, "GROUPING is allowed only in the SELECT and HAVING clauses of a query with GROUP BY"),
     (GROUP_WINDOW, "this function needs a GROUP BY with the same window, such as GROUP BY TUMBLE(time, size)"),
-    (OVER, "a function with OVER is not allowed here; use QUALIFY, or compute it in a query of its own"),
-    (SUBQUERY, "a subquery is not allowed here; move it to WHERE, or compute it in a query of its own"),
+    (OVER, "a function with OVER is not allowed here; use QUALIFY, or compute it in a subquery"),
+    (SUBQUERY, "a subquery is not allowed here; move it to WHERE, or compute it in a view"),
 ];
 
 pub(super) fn allow_only(at: Position, expr: &Expr, allowed: &[&str]) -> Result<()> {
@@ -38,7 +38,7 @@ pub(super) fn assign(at: Position, value: Expr, to: &Type, target: &str) -> Resu
     }
     if !is_assignable(&value.ty, to) {
         return at.fail(format!(
-            "{target} has the type {to}, but gets {}; check the order of the values, or add a CAST",
+            "{target} has the type {to}, but the value has the type {}; check the order of the values, or add a CAST",
             value.ty
         ));
     }
@@ -48,7 +48,8 @@ pub(super) fn assign(at: Position, value: Expr, to: &Type, target: &str) -> Resu
 fn check_size(at: Position, size: usize) -> Result<()> {
     if size > exprs::SIZE_MAX {
         return at.fail(format!(
-            "the expression has over {} terms when it is implicit; join with a table instead",
+            "the expression is too large: it expands to more than {} terms; simplify it, or move its values into a \
+             table and join with that table",
             exprs::SIZE_MAX
         ));
     }
@@ -65,7 +66,10 @@ fn scalar_call(at: Position, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
             check_size(at, exprs::size(subject).saturating_mul(branches.len() / 2))?;
             let is_random = ["RAND", "RAND_INTEGER", "UUID"].iter().any(|name| exprs::calls(subject, name));
             if is_random && branches.len() > 2 {
-                return at.fail("each WHEN would draw another random value; select it in a subquery first");
+                return at.fail(
+                    "the CASE operand is non-deterministic and would be evaluated again for each WHEN; select it in \
+                     a subquery first",
+                );
             }
             let mut searched = Vec::new();
             for branch in branches.chunks_exact(2) {
@@ -109,7 +113,7 @@ impl Binder<'_> {
         let at = expr.at;
         let bound = match &expr.kind {
             ExprKind::Path(path) => self.resolve(scope, at, path),
-            ExprKind::Star(_) => at.fail("* stands only in SELECT and COUNT(*); name a column here"),
+            ExprKind::Star(_) => at.fail("* is allowed only in the SELECT list and in COUNT(*); name a column here"),
             ExprKind::Literal(literal) => Ok(literal.clone()),
             ExprKind::Field(row, name) => field(name.at, &self.expr(scope, row)?, &name.text),
             ExprKind::Cast { value, to, is_try } => {
@@ -196,7 +200,7 @@ impl Binder<'_> {
         if arguments.len() != function.arguments.len() {
             let types: Vec<String> = function.arguments.iter().map(Type::to_string).collect();
             return at.fail(format!(
-                "{name} gets {} arguments; call it as {name}({})",
+                "{name} was called with {} arguments; call it as {name}({})",
                 arguments.len(),
                 types.join(", ")
             ));

@@ -43,7 +43,7 @@ impl Binder<'_> {
         if hint.is_empty() {
             Ok(view.clone())
         } else {
-            name.at.fail("a view has no options; give the hint to its table")
+            name.at.fail("the OPTIONS hint cannot be applied to a view; put it on the underlying table")
         }
     }
 
@@ -66,7 +66,7 @@ impl Binder<'_> {
         let at = relation.at;
         let (rel, scope) = match &*relation.kind {
             RelationKind::Named { as_of: Some(time), .. } => {
-                return time.at.fail("put the table with FOR SYSTEM_TIME AS OF after a JOIN");
+                return time.at.fail("FOR SYSTEM_TIME AS OF is allowed only on the right side of a JOIN");
             }
             RelationKind::Named { name, options, .. } => scoped(self.named(name, options)?, Some(&name.text)),
             RelationKind::Query(query) | RelationKind::Lateral(query) => scoped(self.query(query)?, None),
@@ -81,8 +81,11 @@ impl Binder<'_> {
             RelationKind::Window { function, input, partition, time, intervals } => {
                 let (input, mut scope) = self.relation(input)?;
                 if let Some(named) = scope.0.iter().find(|named| windows::COLUMNS.contains(&named.name.as_str())) {
-                    return at
-                        .fail(format!("the input has a column {} already; rename it or leave it out", named.name));
+                    return at.fail(format!(
+                        "the window function adds a column {}, but its input already has one; rename or omit the \
+                             input's column",
+                        named.name
+                    ));
                 }
                 let column = self.restricted(&scope, time, &[])?;
                 let window = windows::window(at, function, &column, &self.plain_exprs(&scope, intervals)?)?;
@@ -123,7 +126,8 @@ impl Binder<'_> {
         let width = left.width();
         let shifted = |scope: Scope| scope.map(&|expr| renumber(expr, &|column| column + width));
         let allowed: &[&str] = if kind == JoinKind::Inner { &[SUBQUERY] } else { &[] };
-        let one_sided = || at.fail("the right side depends on the left one; use JOIN or LEFT JOIN");
+        let one_sided =
+            || at.fail("this join type does not allow its right side to refer to its left side; use JOIN or LEFT JOIN");
         if let Some((collection, names)) = self.collection(&scope, right)? {
             let unnest = |outer| make(at, Op::Unnest { collection: collection.clone(), outer }, vec![left.clone()]);
             let inner = unnest(None)?;
@@ -219,7 +223,7 @@ impl Binder<'_> {
         if let Some(table) =
             right.0.iter().filter_map(|named| named.table.as_deref()).find(|table| left.has_table(table))
         {
-            return at.fail(format!("two tables have the name '{table}'; give one another with AS"));
+            return at.fail(format!("two tables have the name '{table}'; give one of them an alias with AS"));
         }
         let mut scope = Scope([&left.0[..], &right.0].concat());
         let shared = match constraint {

@@ -30,7 +30,7 @@ impl Groups {
         let bits = arguments.iter().try_fold(0, |bits: i64, argument| {
             match self.keys.iter().position(|key| key == argument) {
                 Some(key) => Ok(bits << 1 | i64::from(!set.contains(&key))),
-                None => at.fail("give GROUPING only keys of GROUP BY"),
+                None => at.fail("the arguments of GROUPING must appear in GROUP BY"),
             }
         });
         bits.map(int)
@@ -45,7 +45,9 @@ impl Binder<'_> {
             for key in set {
                 match &key.kind {
                     ExprKind::Literal(number) if number.ty.is_integer() => {
-                        return key.at.fail("GROUP BY takes no positions; repeat the expression");
+                        return key.at.fail(
+                            "GROUP BY does not support column positions; repeat the expression from the SELECT list",
+                        );
                     }
                     ExprKind::Path(path)
                         if scope.find(key.at, path)?.is_none()
@@ -171,7 +173,7 @@ fn with_constant_keys(expr: &Expr, keys: &[Expr], grouped: &Rel) -> Expr {
 /// Repeats each row for each set, with the set's keys, its values of `GROUPING` and its number.
 fn expand_sets(at: Position, rel: Rel, groups: &Groups, groupings: &[Expr]) -> Result<Rel> {
     if groups.sets.is_empty() {
-        return at.fail("GROUPING SETS is empty; the set of all rows is ()");
+        return at.fail("GROUPING SETS is empty; to aggregate over all rows, write GROUPING SETS (())");
     }
     let mut rows = Vec::new();
     for (set, number) in groups.sets.iter().zip(0..) {

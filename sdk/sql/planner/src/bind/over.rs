@@ -88,7 +88,7 @@ impl<'b> Binder<'b> {
         match name {
             _ if is_aggregate => self.aggregate(scope, at, call, &EARLIER, make),
             _ if call.is_distinct || call.filter.is_some() => {
-                at.fail(format!("{name} takes no DISTINCT or FILTER; leave it out"))
+                at.fail(format!("{name} does not support DISTINCT or FILTER; remove the clause"))
             }
             "ROW_NUMBER" if call.arguments.is_empty() => {
                 Ok(windowed(self, frame, None, vec![truth(true); 2], Type::BigInt))
@@ -100,7 +100,7 @@ impl<'b> Binder<'b> {
                 let buckets =
                     call.arguments.first().map_or(Ok(1), |count| distance(count.at, &self.expr(scope, count)?))?;
                 if buckets == 0 {
-                    return at.fail("give NTILE at least one bucket");
+                    return at.fail("NTILE needs at least one bucket");
                 }
                 Ok(placement(name, &order, buckets as i64, &mut |frame, function, value| {
                     windowed(
@@ -115,7 +115,9 @@ impl<'b> Binder<'b> {
             _ if OVER_ONLY.contains(&name) => {
                 at.fail(format!("{name} cannot take {} arguments; see docs/sql/queries.md", call.arguments.len()))
             }
-            _ => at.fail(format!("{name} takes no OVER; use an aggregate or one of {}", OVER_ONLY.join(", "))),
+            _ => {
+                at.fail(format!("{name} cannot be used with OVER; use an aggregate or one of {}", OVER_ONLY.join(", ")))
+            }
         }
     }
 

@@ -22,7 +22,7 @@ fn check_terms(terms: &[ast::Term]) -> Result<()> {
     check_unique("variable", terms.iter().map(|term| &term.variable))?;
     let last = &terms[terms.len() - 1];
     if terms.iter().all(|term| term.min == 0) {
-        return last.variable.at.fail("the pattern could match no rows at all; require at least one");
+        return last.variable.at.fail("the PATTERN allows an empty match; make at least one variable required");
     }
     if !last.is_reluctant && last.max.is_none_or(|max| max > last.min.max(1)) {
         return last
@@ -50,7 +50,7 @@ impl Binder<'_> {
                 })
             }
             ("PREV" | "NEXT", _) => {
-                at.fail(format!("{name} is not supported; LAST(column, 1) is the match's previous row"))
+                at.fail(format!("{name} is not supported; use LAST(column, 1) to read the previous row of the match"))
             }
             _ => return None,
         })
@@ -63,7 +63,8 @@ impl Binder<'_> {
                 let Aggregate { function, is_distinct } = self.aggregates[number];
                 if is_distinct || calls(value, AGGREGATE) || function == Function::Array && *filter != truth(true) {
                     return at.fail(
-                        "a pattern takes no DISTINCT, no nested aggregate and no filtered array; compute it after the match",
+                        "MATCH_RECOGNIZE does not support DISTINCT aggregates, nested aggregates or filtered array \
+                         aggregates; compute the value in an outer query",
                     );
                 }
                 (function, case(filter.clone(), value.clone(), null(&value.ty)))
@@ -85,7 +86,10 @@ impl Binder<'_> {
             qualified.map(|(_, column)| column[0].clone())
         });
         if terms.len() > 1 {
-            return at.fail("an aggregate, FIRST or LAST takes the columns of one variable; split it");
+            return at.fail(
+                "the argument of an aggregate, FIRST or LAST can refer to only one pattern variable; use a separate \
+                 call for each variable",
+            );
         }
         let reference = Reference { term: terms.pop().flatten(), function, argument, ty: expr.ty.clone() };
         Ok(Expr::column(intern(references, reference), expr.ty.clone()))
@@ -104,7 +108,8 @@ impl Binder<'_> {
         let order = self.order(columns, &clause.order, &[])?;
         if input.is_updating || order[0].is_descending {
             return at.fail(
-                "a pattern needs rows that never change, in ascending order of time; match before you aggregate",
+                "MATCH_RECOGNIZE needs an append-only input, ordered by an ascending time attribute; check its ORDER \
+                 BY, and apply it before any aggregation",
             );
         }
         if time_order(&input, &order).is_none() {
@@ -145,7 +150,9 @@ impl Binder<'_> {
         let mut exprs = Vec::new();
         for (key, bound) in clause.partition.iter().zip(&partition) {
             let ExprKind::Path(path) = &key.kind else {
-                return key.at.fail("give a column here; compute it in a view");
+                return key.at.fail(
+                    "PARTITION BY in MATCH_RECOGNIZE accepts only column names; compute the expression in a view",
+                );
             };
             names.push(path[path.len() - 1].clone());
             exprs.push(Expr::column(exprs.len(), bound.ty.clone()));
@@ -160,8 +167,10 @@ impl Binder<'_> {
         let mut inner =
             terms.iter().map(|term| &term.condition).chain(references.iter().map(|reference| &reference.argument));
         if inner.any(|expr| calls(expr, USER_CALL)) {
-            return at
-                .fail("DEFINE and a pattern's aggregates cannot call a user's function; compute it in a view before");
+            return at.fail(
+                "DEFINE and the aggregates of MATCH_RECOGNIZE cannot call a user-defined function; call it in a \
+                     view, and match on that view",
+            );
         }
         let skip = match &clause.skip {
             ast::Skip::PastLastRow => Skip::PastLastRow,
@@ -170,7 +179,10 @@ impl Binder<'_> {
             ast::Skip::ToLast(name) => Skip::ToLast(term_of(name)?),
         };
         if skip == Skip::ToFirst(0) || skip == Skip::ToLast(0) && terms[0].max == 1 {
-            return at.fail("AFTER MATCH SKIP leads to the match's first row; use SKIP TO NEXT ROW");
+            return at.fail(
+                "AFTER MATCH SKIP points to the match's first row, which would repeat the match forever; use SKIP TO \
+                 NEXT ROW",
+            );
         }
         let within_ms =
             clause.within.as_ref().map(|within| interval_ms(within.at, &self.expr(columns, within)?, 1)).transpose()?;

@@ -65,7 +65,10 @@ impl Binder<'_> {
             rel = filter(rel, conditions)?;
         } else if is_outermost && !order.is_empty() {
             if !order.iter().all(|key| can_clients_sort(&key.expr.ty)) {
-                return at.fail("the client cannot sort by intervals or nested values; add a LIMIT");
+                return at.fail(
+                    "ORDER BY without LIMIT is applied by the client, which cannot sort intervals or nested values; \
+                     add a LIMIT",
+                );
             }
             selected = rel.all_columns();
             unsorted = Some(at);
@@ -126,14 +129,21 @@ fn can_clients_sort(ty: &Type) -> bool {
 fn with_common_types(at: Position, mut rows: Vec<Vec<Expr>>) -> Result<Vec<Vec<Expr>>> {
     let width = rows[0].len();
     if let Some(other) = rows.iter().find(|row| row.len() != width || row.is_empty()) {
-        return at.fail(format!("the parts have {width} and {} columns; give all the same columns", other.len()));
+        return at.fail(format!(
+            "cannot combine rows with {width} and {} columns; use the same number of columns in each",
+            other.len()
+        ));
     }
     for column in 0..width {
         let mut types: Vec<Type> = rows.iter().map(|row| row[column].ty.clone()).collect();
         types.dedup();
         let Some(ty) = common_type(&types) else {
             let types: Vec<String> = types.iter().take(8).map(Type::to_string).collect();
-            return at.fail(format!("column {} has the types {}; CAST them to one", column + 1, types.join(" and ")));
+            return at.fail(format!(
+                "column {} has the incompatible types {}; CAST them to a common type",
+                column + 1,
+                types.join(" and ")
+            ));
         };
         for row in &mut rows {
             row[column] = at.locate(cast(row[column].clone(), &ty))?;

@@ -80,7 +80,7 @@ pub(super) fn renamed(names: Vec<String>, given: &[Name]) -> Result<Vec<String>>
     check_unique("column", given)?;
     if given.len() != names.len() {
         return first.at.fail(format!(
-            "this list has {} names; give one for each of {}",
+            "the column list has {} names, but needs one for each of {}",
             given.len(),
             names.join(", ")
         ));
@@ -145,7 +145,10 @@ impl Scope {
             }
         }
         if path.last().is_some_and(|name| name == ROWTIME) && (path.len() == 1 || self.has_table(&path[0])) {
-            return at.fail("for $rowtime, declare a column as in ts TIMESTAMP_LTZ(3) METADATA FROM 'timestamp'");
+            return at.fail(
+                "this table has no $rowtime column; declare a column such as ts TIMESTAMP_LTZ(3) METADATA FROM \
+                 'timestamp'",
+            );
         }
         if path.len() > 1 && self.has_table(&path[0]) {
             let names = self.columns(Some(&path[0])).map(|named| named.name.as_str());

@@ -64,7 +64,7 @@ impl Binder<'_> {
             order.iter().map(|key| self.sort_column([&with_aliases, &scope], &key.expr, names.len(), &mut exprs));
         let keys = keys.collect::<Result<_>>()?;
         if let Some((at, _)) = exprs.get(names.len()).filter(|_| select.is_distinct) {
-            return at.fail("with DISTINCT, ORDER BY takes only selected columns; select this one");
+            return at.fail("with SELECT DISTINCT, an ORDER BY expression must appear in the SELECT list");
         }
         let always = || Ok((select.at, truth(true)));
         exprs.push(select.qualify.as_ref().map_or_else(always, |condition| {
@@ -114,7 +114,7 @@ impl Binder<'_> {
             return Ok(columns.map(|named| (named.name.clone(), named.expr.clone())).collect());
         }
         let row = self.resolve(scope, at, path)?;
-        let Type::Row(fields) = &row.ty else { return at.fail("only a table or a ROW takes .*; leave it out") };
+        let Type::Row(fields) = &row.ty else { return at.fail(".* can follow only a table or a ROW; remove it") };
         Ok(fields
             .iter()
             .enumerate()
@@ -138,7 +138,7 @@ impl Binder<'_> {
             return if is_valid {
                 Ok(position as usize - 1)
             } else {
-                key.at.fail(format!("give a position from 1 to {selected}"))
+                key.at.fail(format!("the column position is out of range; use a position from 1 to {selected}"))
             };
         }
         if let ExprKind::Path(path) = &key.kind

@@ -35,7 +35,10 @@ impl Binder<'_> {
         let mut exprs = exprs.collect::<Result<Vec<_>>>()?;
         let watermark = self.watermark(definition, &names, &mut exprs, stored.0.len())?;
         if mode == ChangelogMode::Retract && watermark.as_ref().is_some_and(|watermark| has_volatile(&watermark.time)) {
-            return at.fail("the event time of rows that change cannot come from the clock; use a column of the row");
+            return at.fail(
+                "the event time of a changelog table must be deterministic, so it cannot use the current time; use a \
+                 column of the row",
+            );
         }
         let key = table.table.primary_key.clone();
         let mut rel = make(at, Op::Scan(Rc::new(Scan { table, mode, is_unchecked, watermark })), Vec::new())?;
@@ -63,9 +66,10 @@ impl Binder<'_> {
         };
         let time = exprs[position].clone();
         if !matches!(time.ty, Type::Timestamp(0..=3) | Type::TimestampLtz(0..=3)) {
-            return column
-                .at
-                .fail(format!("an event time cannot be {}; declare it as TIMESTAMP(3) or TIMESTAMP_LTZ(3)", time.ty));
+            return column.at.fail(format!(
+                "an event time column cannot have the type {}; declare it as TIMESTAMP(3) or TIMESTAMP_LTZ(3)",
+                time.ty
+            ));
         }
         if calls(&time, "PROCTIME") {
             return column.at.fail("processing time has no watermark; remove the WATERMARK");
@@ -78,7 +82,9 @@ impl Binder<'_> {
                 .fail(format!("the watermark has to be a {}, such as {} - INTERVAL '5' SECOND", time.ty, column.text));
         }
         if calls(&time, USER_CALL) || calls(&bound, USER_CALL) {
-            return column.at.fail("an event time and its watermark cannot call a user's function; use built-in ones");
+            return column.at.fail(
+                "an event time column and its WATERMARK cannot call a user-defined function; use built-in functions",
+            );
         }
         Ok(Some(Watermark { name: column.text.clone(), time, value: bound }))
     }
@@ -117,7 +123,8 @@ impl Binder<'_> {
         )?;
         let Bound { rel, names: selected, unsorted, .. } = self.outermost_query(&insert.query)?;
         if let Some(at) = unsorted {
-            return at.fail("a stream can be sorted only by ascending time; remove ORDER BY, or add LIMIT");
+            return at
+                .fail("a stream can be sorted only by an ascending time attribute; remove ORDER BY, or add LIMIT");
         }
         let mut names: Vec<&str> = table.table.columns.iter().map(|column| column.name.as_str()).collect();
         check_unique("column", &insert.columns)?;
@@ -131,7 +138,7 @@ impl Binder<'_> {
         names.retain(|name| statics.iter().all(|(position, _)| table.table.columns[*position].name != *name));
         if names.len() != selected.len() {
             return at.fail(format!(
-                "the query has the columns ({}); select one for each of ({})",
+                "the query returns the columns ({}), but the INSERT needs one value for each of ({})",
                 selected.join(", "),
                 names.join(", ")
             ));

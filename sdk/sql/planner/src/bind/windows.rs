@@ -20,8 +20,8 @@ pub(super) const COLUMNS: [&str; 3] = ["window_start", "window_end", "window_tim
 pub(super) fn interval_ms(at: Position, expr: &Expr, least: i64) -> Result<i64> {
     match constant(expr).filter(|_| expr.ty == Type::DayTimeInterval) {
         Some(ms) if (least..=INTERVAL_MS_MAX).contains(&ms) => Ok(ms),
-        Some(_) => at.fail("give a positive interval of at most 1,000 years"),
-        None => at.fail("give a constant interval in seconds, minutes, hours or days, such as INTERVAL '5' MINUTE"),
+        Some(_) => at.fail("the interval must be positive and at most 1,000 years"),
+        None => at.fail("expected a constant interval in seconds, minutes, hours or days, such as INTERVAL '5' MINUTE"),
     }
 }
 
@@ -29,7 +29,7 @@ pub(super) fn interval_ms(at: Position, expr: &Expr, least: i64) -> Result<i64> 
 pub(super) fn distance(at: Position, expr: &Expr) -> Result<usize> {
     let rows = constant(expr).filter(|rows| expr.ty.is_integer() && (0..=DISTANCE_ROWS_MAX).contains(rows));
     rows.map(|rows| rows as usize)
-        .ok_or_else(|| at.error(format!("give a constant number of rows from 0 to {DISTANCE_ROWS_MAX}")))
+        .ok_or_else(|| at.error(format!("expected a constant number of rows from 0 to {DISTANCE_ROWS_MAX}")))
 }
 
 pub(super) fn window(at: Position, function: &str, time: &Expr, intervals: &[Expr]) -> Result<Window> {
@@ -39,8 +39,10 @@ pub(super) fn window(at: Position, function: &str, time: &Expr, intervals: &[Exp
         ("TUMBLE", [size] | [size, _]) => (size, size, intervals.get(1)),
         ("HOP" | "CUMULATE", [step, size] | [step, size, _]) => (step, size, intervals.get(2)),
         _ => {
-            return at
-                .fail("after the time, give TUMBLE a size, HOP and CUMULATE a step and a size, and SESSION a gap");
+            return at.fail(
+                "wrong number of window arguments; after the time attribute, TUMBLE takes a size, HOP and \
+                     CUMULATE take a step and a size, and SESSION takes a gap",
+            );
         }
     };
     let windows = Windows {
@@ -53,7 +55,7 @@ pub(super) fn window(at: Position, function: &str, time: &Expr, intervals: &[Exp
         return at.fail("the window's step is larger than its size; give the step first");
     }
     if windows.is_cumulative && windows.size % windows.step != 0 {
-        return at.fail("give CUMULATE a size that is a multiple of its step");
+        return at.fail("the size of a CUMULATE window must be a multiple of its step");
     }
     if windows.size / windows.step > OVERLAP_MAX {
         return at.fail(format!("each row would be in over {OVERLAP_MAX} windows; use a larger step"));
@@ -63,8 +65,8 @@ pub(super) fn window(at: Position, function: &str, time: &Expr, intervals: &[Exp
 
 pub(super) fn not_a_time<T>(at: Position) -> Result<T> {
     at.fail(
-        "this is not a time attribute; use a column with a WATERMARK, a window_time or PROCTIME(). A calculation, an aggregate \
-         or a join without bounds in time makes a plain timestamp of it",
+        "this is not a time attribute; use a column with a WATERMARK, a window_time or PROCTIME(). A time attribute \
+         becomes an ordinary timestamp after a calculation, an aggregation or a join without time bounds",
     )
 }
 
@@ -78,14 +80,19 @@ pub(super) fn assign_windows(
 ) -> Result<Rel> {
     match input.role_of(time) {
         Role::ProcessingTime if input.is_updating => {
-            return at.fail("a delete cannot find its row's window in processing time; use a column with a WATERMARK");
+            return at.fail(
+                "processing-time windows need an append-only input, but this input has updates or deletes; use a \
+                 column with a WATERMARK",
+            );
         }
         Role::EventTime | Role::ProcessingTime => {}
         _ => return not_a_time(at),
     }
     match window.assigner {
         Assigner::Session(_) if input.is_updating => {
-            return at.fail("sessions need rows that never change; use TUMBLE or HOP");
+            return at.fail(
+                "session windows need an append-only input, but this input has updates or deletes; use TUMBLE or HOP",
+            );
         }
         Assigner::Aligned(_) if !partition.is_empty() => {
             return at.fail("only SESSION takes PARTITION BY; use GROUP BY");

@@ -154,10 +154,14 @@ impl Graph {
         let Some(stored) = &self.stored_input else { return Ok(()) };
         let is_remote = |planned: &Planned| matches!(planned.code, Code::Responses(_));
         let refusal = match &self.other_input {
-            _ if !is_query => "a job cannot read it; put its query into a view, and use that in both places".to_owned(),
-            Some(other) => format!("a query cannot also read '{other}'; materialize that, too"),
+            _ if !is_query => {
+                "a job cannot read it as a source; define the table's query as a view, and use that view in both jobs"
+                    .to_owned()
+            }
+            Some(other) => format!("a query on it cannot also read '{other}'; materialize that table too"),
             None if self.nodes.iter().any(is_remote) => {
-                "a query on it can neither look up rows nor call your functions; do that in a materialized table"
+                "a query on it cannot use lookup joins or user-defined functions; use them in a materialized table \
+                 instead"
                     .to_owned()
             }
             None => return Ok(()),

@@ -40,7 +40,8 @@ impl Lowering<'_> {
         }
         if keys.is_empty() {
             return rel.at.fail(
-                "a look-up compares a stored column of its table with =; CAST the other side to that column's type",
+                "a lookup join needs an equality condition on a physical column of the lookup table; if the types \
+                 differ, CAST the other side to that column's type",
             );
         }
         let stored = left.width()..left.width() + table.columns.len();

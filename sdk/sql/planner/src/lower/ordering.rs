@@ -41,7 +41,9 @@ impl Sorted {
         let partition = partition.iter().map(|key| intern(&mut exprs, key.clone())).collect();
         let arrival = order.iter().position(|key| input.role_of(&key.expr) == Role::ProcessingTime);
         if arrival.is_some() && input.is_updating {
-            return rel.at.fail("rows that change have no order in processing time; order by a column of the row");
+            return rel.at.fail(
+                "an input with updates or deletes cannot be ordered by processing time; order by a column of the row",
+            );
         }
         let newest_first = arrival.is_some_and(|position| order[position].is_descending);
         order = &order[..arrival.unwrap_or(order.len())];
@@ -139,7 +141,7 @@ impl Lowering<'_> {
                 }),
             )
         } else if last > ROWS_MAX as i64 {
-            return rel.at.fail(format!("top-N keeps at most {ROWS_MAX} rows of a partition; ask for fewer"));
+            return rel.at.fail(format!("top-N keeps at most {ROWS_MAX} rows per partition; lower the limit"));
         } else if is_top_one {
             ("TopOne", Rc::new(move |states| Ok(Box::new(TopOne::new(states, &ranks)))))
         } else {
@@ -196,7 +198,8 @@ impl Lowering<'_> {
         let needs_time = !frame.is_rows && frame.preceding.is_some() || calls.iter().any(|call| call.is_distinct);
         if sorted.newest_first || sorted.time.is_none() && needs_time {
             return rel.at.fail(
-                "this OVER needs rows that never change, ordered by an ascending time attribute; change its ORDER BY",
+                "this OVER window needs an append-only input, ordered by an ascending time attribute; change its \
+                 ORDER BY",
             );
         }
         let changes = changes_of(&flow);

@@ -19,7 +19,8 @@ pub(super) fn check_pure(at: Position, condition: &Expr) -> Result<()> {
         return Ok(());
     }
     at.fail(
-        "this join's condition cannot use a user's function, a clock or a random number; compute it in a view before",
+        "this join's condition cannot use a user-defined function, the current time or a random number; compute the \
+         value in a view, and join that view",
     )
 }
 

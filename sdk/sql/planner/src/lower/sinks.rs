@@ -73,8 +73,9 @@ impl Lowering<'_> {
         self.remember_rows(&table, &sink, &flow);
         if let Some(at) = flow.updates.filter(|_| sink.endpoint.mode == ChangelogMode::Append) {
             return at.fail(format!(
-                "this updates or deletes rows, but the table '{}' takes only inserts; use windows or bounds in time, or write to \
-                 'upsert-kafka', 'jdbc' or 'iceberg' with a PRIMARY KEY, or in the format 'debezium-json'",
+                "the query produces updates or deletes, but the table '{}' takes only inserts; make the query \
+                 append-only with windows or time bounds, write to 'upsert-kafka', 'jdbc' or 'iceberg' with a \
+                 PRIMARY KEY, or use 'format' = 'debezium-json'",
                 table.table.name
             ));
         }
@@ -122,9 +123,9 @@ impl Lowering<'_> {
             flow.tails.iter().for_each(|tail| self.graph.unbatch_before(tail.node));
             self.graph.warnings.extend((replay == Replay::Unknown).then(|| {
                 format!(
-                    "the table '{}' is written at least once, and the rows that this query has for a moment depend \
-                     on the order of its input: after a failure, one of them may never be deleted. Where the connector \
-                     has it, set 'sink.delivery-guarantee' = 'exactly-once'",
+                    "the table '{}' may keep a stale row after a failure: it is written at least once, and this \
+                     query's intermediate results depend on the order of its input. If the connector supports it, \
+                     add 'sink.delivery-guarantee' = 'exactly-once' to the table's WITH options",
                     table.name
                 )
             }));

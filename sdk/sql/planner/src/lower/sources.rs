@@ -77,7 +77,8 @@ impl Lowering<'_> {
             scan.table.locate(sql_tables::source(table, settings))?;
         if is_lookup && (!is_bounded || scan.mode != ChangelogMode::Append) {
             return at.fail(
-                "this table cannot be looked up, since it changes; join it by event time, or without FOR SYSTEM_TIME",
+                "this table cannot be looked up, because it is unbounded or a changelog; use an event-time temporal \
+                 join, or join without FOR SYSTEM_TIME",
             );
         }
         self.graph.has_endless_source |= !is_bounded;
@@ -103,7 +104,8 @@ impl Lowering<'_> {
         self.graph.slot_readers.extend(sharing.map(reader));
         if !self.graph.share_source(source) {
             return at.fail(
-                "tables with one 'slot.name' must be different tables of the database, and agree in their other options",
+                "tables that share a 'slot.name' must read different tables of the database, and their other options \
+                 must be equal",
             );
         }
         // A change of unused columns still prolongs the life of its row.

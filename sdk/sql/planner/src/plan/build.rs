@@ -26,7 +26,8 @@ pub(crate) fn make(at: Position, op: Op, inputs: Vec<Rel>) -> Result<Rel> {
     let depth = 1 + inputs.iter().map(|input| input.depth).max().unwrap_or(0);
     if size > SIZE_MAX || depth > DEPTH_MAX {
         return at.fail(format!(
-            "with its views implicit, the query has over {SIZE_MAX} terms or {DEPTH_MAX} levels; split it into several jobs"
+            "the query is too large: with its views expanded, it has more than {SIZE_MAX} terms or {DEPTH_MAX} \
+             levels of nesting; split it into several jobs"
         ));
     }
     let is_correlated = exprs.iter().any(|expr| calls(expr, OUTER)) || inputs.iter().any(|input| input.is_correlated);

@@ -173,6 +173,7 @@ impl Subquery {
         let value = self.rel.column(0);
         let call =
             |function, argument, ty| AggregateCall { function, argument, filter: truth(true), is_distinct: false, ty };
+        // This text is part of the plan, from which uids are hashed. Rewording it would orphan saved state.
         let message =
             string_literal("a subquery that is used as a value has more than one row; add an aggregate or LIMIT 1");
         let failure = Expr::call("$FAIL", vec![message], value.ty.clone());

@@ -81,8 +81,15 @@ impl ResolvedTable {
         let idle_timeout_ms = take("scan.watermark.idle-timeout").map(duration).transpose()?;
         let alignment = take("scan.watermark.alignment.group").map(|(key, group)| {
             let drift = take("scan.watermark.alignment.max-drift");
-            let max_drift_ms =
-                drift.map_or_else(|| key.at.fail("also set 'scan.watermark.alignment.max-drift'"), duration)?;
+            let max_drift_ms = drift.map_or_else(
+                || {
+                    key.at.fail(
+                        "watermark alignment needs a maximum drift; add 'scan.watermark.alignment.max-drift' to the \
+                     table's WITH options",
+                    )
+                },
+                duration,
+            )?;
             let interval = take("scan.watermark.alignment.update-interval");
             Ok(WatermarkAlignment {
                 group,
@@ -149,7 +156,8 @@ fn resolve_value(key: &Name, value: &mut String, folder: Option<&str>) -> Result
     let mut variables = value.split("${").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0));
     if let Some(name) = variables.find(|name| !name.starts_with("secret:")) {
         return key.at.fail(format!(
-            "the variable '{name}' has no value; give --var {name}=VALUE, or to a bundle -- --{name} VALUE"
+            "the variable '{name}' has no value; pass --var {name}=VALUE to `millrace sql`, or -- --{name} VALUE to \
+             `millrace run`"
         ));
     }
     if let Some(folder) = folder.filter(|_| is_relative_path(key, value)) {

@@ -126,12 +126,12 @@ impl Catalog {
         for WrittenView { view, tables, implicit } in self.views.clone() {
             let Some(Object::View(old)) = self.objects.get(&view.name.text) else { continue };
             if reads(&old.rel, declared_at) {
-                let broken = format!("this would break the view '{}', so DROP that first", view.name.text);
+                let broken = format!("this would break the view '{}', so DROP that view first", view.name.text);
                 let mut binder = Binder::new(self);
                 binder.earlier_columns = Some(&tables);
                 let bound = binder.view(&view).map_err(refused(broken.clone()))?;
                 if binder.implicit != implicit {
-                    return name.at.fail(format!("{broken}: it uses that column"));
+                    return name.at.fail(format!("{broken}: the view uses the changed column"));
                 }
                 self.objects.insert(view.name.text, Object::View(bound));
             }

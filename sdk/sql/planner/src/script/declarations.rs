@@ -94,7 +94,9 @@ impl Catalog {
         let Some((component, offered)) =
             target.text.split_once('.').filter(|(component, offered)| !component.is_empty() && !offered.is_empty())
         else {
-            return target.at.fail("name a component of the bundle and its function, as in 'functions.count_words'");
+            return target.at.fail(
+                "expected the function's implementation as 'COMPONENT.FUNCTION', such as 'functions.count_words'",
+            );
         };
         let is_table = matches!(returns, Returns::Table(_));
         let result = match returns {

@@ -28,7 +28,9 @@ pub(super) struct Inference<'a> {
 fn add_columns(table: &mut TableDefinition, columns: &str) -> Result<()> {
     let at = table.name.at;
     let parsed = only_statement(at.file, &format!("CREATE TABLE t ({columns})"));
-    let parsed = parsed.map_err(|error| at.error(format!("SQL lacks a type of its input: {}", error.message)))?;
+    let parsed = parsed.map_err(|error| {
+        at.error(format!("the inferred schema has a type that SQL does not support: {}", error.message))
+    })?;
     let Statement::CreateTable { table: mut found, .. } = parsed else { return at.fail(NO_COLUMNS) };
     found.columns.retain(|(name, _)| !table.column_texts.contains_key(&name.text));
     for (Name { text, .. }, kind) in found.columns {
@@ -50,7 +52,7 @@ fn source_of(table: &TableDefinition, folder: Option<&str>) -> Result<NativeConn
     let resolved = ResolvedTable::new(&opened, &Vec::new(), folder, false)?;
     let source = resolved.locate(sql_tables::source(&resolved.table, &Settings::default()));
     let failed = |error: sql_syntax::Error| {
-        table.name.at.error(format!("{NO_COLUMNS}. Its input cannot be asked: {}", error.message))
+        table.name.at.error(format!("{NO_COLUMNS}. The schema cannot be inferred: {}", error.message))
     };
     Ok(source.map_err(failed)?.endpoint.connector)
 }

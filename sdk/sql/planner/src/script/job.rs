@@ -24,7 +24,10 @@ impl Job {
             (Statement::Inserts(inserts), None | Some(Outcome::Insert)) => {
                 if self.targets.iter().any(|target| target.session.settings.zone_name() != session.settings.zone_name())
                 {
-                    return at.fail("a job has one time zone; SET it before the first INSERT");
+                    return at.fail(
+                        "all statements of a job must use one time zone; SET 'table.local-time-zone' before the \
+                         first INSERT",
+                    );
                 }
                 for insert in inserts {
                     let (table, rel) = Binder::new(catalog).insert(insert)?;

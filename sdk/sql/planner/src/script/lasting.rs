@@ -38,7 +38,7 @@ fn reading(name: &str, StoredColumns { schema, key }: &StoredColumns) -> String 
 pub(super) fn only_statement(file: usize, text: &str) -> Result<Statement> {
     match parse(file, text, &[])?.pop() {
         Some(Located { statement, .. }) => Ok(statement),
-        None => Position { file, offset: 0 }.fail("its statement is empty"),
+        None => Position { file, offset: 0 }.fail("the catalog entry's statement is empty"),
     }
 }
 
@@ -116,7 +116,7 @@ impl Lasting {
             Statement::CreateFunction { function, written, .. } => {
                 catalog.create_function(function, &written, OnConflict::Replace)?;
             }
-            _ => return Position { file: *file, offset: 0 }.fail("its statement declares nothing"),
+            _ => return Position { file: *file, offset: 0 }.fail("the catalog entry's statement is not a declaration"),
         }
         if entry.stored.is_some() && !entry.statement.is_empty() {
             catalog.statements.insert(name.to_owned(), entry.statement.clone());
@@ -141,7 +141,7 @@ impl Lasting {
     /// Adds or replaces an entry, and returns it with all that it uses.
     pub fn define(&mut self, kind: ObjectKind, name: &Name, entry: Entry, session: &mut Catalog) -> Result<Entry> {
         if name.text.ends_with("()") {
-            return name.at.fail("only the entries of functions end in (); choose another name");
+            return name.at.fail("names that end in () are reserved for functions in the catalog; choose another name");
         }
         passwords::check(name.at, &entry.statement)?;
         self.note_lookups(session);
@@ -150,10 +150,13 @@ impl Lasting {
         let earlier = self.entry(&key).is_some().then(|| self.faults(&catalog));
         catalog.forget(kind, &name.text);
         self.insert(entry);
-        let refused =
-            |error: sql_syntax::Error| name.at.error(format!("the catalog cannot keep this: {}", error.message));
+        let refused = |error: sql_syntax::Error| {
+            name.at.error(format!("this definition cannot be saved in the catalog: {}", error.message))
+        };
         self.load(&key, &mut catalog).map_err(refused)?;
-        let Some((entry, _)) = self.entries.get_mut(&key) else { return name.at.fail("the entry is lost") };
+        let Some((entry, _)) = self.entries.get_mut(&key) else {
+            return name.at.fail("a bug in the SQL planner, please report it: the new catalog entry is missing");
+        };
         entry.uses.extend(catalog.named.take());
         let entry = entry.clone();
         let is_hidden = |used: &&String| match used.strip_suffix("()") {
@@ -187,7 +190,11 @@ impl Lasting {
         let users = self.entries.values().filter(|(entry, _)| entry.uses.contains(&key));
         let users: Vec<_> = users.map(|(entry, _)| format!("'{}'", entry.name)).collect();
         if !users.is_empty() {
-            return name.at.fail(format!("'{}' is used by {}; DROP what uses it first", name.text, users.join(", ")));
+            return name.at.fail(format!(
+                "'{}' is used by {}; DROP the dependent objects first",
+                name.text,
+                users.join(", ")
+            ));
         }
         self.entries.remove(&key);
         session.lasting.iter_mut().for_each(|catalog| catalog.forget(kind, &name.text));

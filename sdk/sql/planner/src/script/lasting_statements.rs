@@ -43,7 +43,10 @@ impl LastingStatement<'_> {
         let name = self.name.clone();
         let key = entry_name(self.kind, &name.text);
         if self.catalog.has(self.kind, &name.text) {
-            return name.at.fail(format!("a temporary '{}' would hide this one; DROP it first", name.text));
+            return name.at.fail(format!(
+                "a temporary '{}' would hide this catalog entry; DROP the temporary object first",
+                name.text
+            ));
         }
         match statement {
             Statement::CreateTable { table, on_conflict, query, has_data } if self.takes_effect(on_conflict)? => {
@@ -75,7 +78,10 @@ impl LastingStatement<'_> {
                 MaterializedChange::Query(query) => {
                     let old = self.lasting.entry(&key).map(|entry| only_statement(name.at.file, &entry.statement));
                     let Some(Ok(Statement::CreateMaterialized { mut table, .. })) = old else {
-                        return name.at.fail("its definition cannot be read; write CREATE OR ALTER MATERIALIZED TABLE");
+                        return name.at.fail(
+                            "the materialized table's saved definition cannot be read; replace it with CREATE OR \
+                             ALTER MATERIALIZED TABLE",
+                        );
                     };
                     table.primary_key.iter_mut().for_each(|column| column.at = name.at);
                     table.name = name;
@@ -106,9 +112,10 @@ impl LastingStatement<'_> {
         let is_materialized = self.kind == ObjectKind::MaterializedTable;
         match is_stored {
             Some(_) if is_materialized => self.exists("DROP", false),
-            Some(true) => {
-                self.name.at.fail(format!("the cluster stores the rows of '{}'; DROP it first", self.name.text))
-            }
+            Some(true) => self
+                .name
+                .at
+                .fail(format!("'{}' is a stored table and cannot be replaced; DROP it first", self.name.text)),
             _ => Ok(true),
         }
     }
@@ -128,7 +135,9 @@ impl LastingStatement<'_> {
     fn alter_table(&mut self, change: Alteration) -> Result<()> {
         let name = self.name.clone();
         if self.lasting.entry(&name.text).is_some_and(|entry| entry.stored.is_some()) {
-            return name.at.fail("the job that fills this table decides its columns; change that job");
+            return name
+                .at
+                .fail("a stored table cannot be altered; change the job that writes it, which defines its columns");
         }
         let new_name = if let Alteration::Rename(new) = &change { new.clone() } else { name.clone() };
         let lasting = self.catalog.lasting.as_deref().unwrap_or(self.catalog);

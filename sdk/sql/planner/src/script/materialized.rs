@@ -33,7 +33,8 @@ fn check_name(name: &Name) -> Result<()> {
         return Ok(());
     }
     name.at.fail(format!(
-        "name a materialized table with up to {NAME_BYTES_MAX} ASCII letters, digits, _ and -; begin with a letter or _"
+        "the name of a materialized table must have at most {NAME_BYTES_MAX} ASCII letters, digits, _ and -, and \
+         begin with a letter or _"
     ))
 }
 
@@ -65,7 +66,9 @@ fn plan(table: &MaterializedTable, catalog: &mut Catalog, session: &Session) -> 
         return name.at.fail(format!("the column '{}' is {}, which cannot be part of a key", field.name, field.ty));
     }
     if fields.iter().any(|field| field.name == "@kind") {
-        return name.at.fail("rename the column '@kind', since that name marks the kind of a change");
+        return name
+            .at
+            .fail("the column name '@kind' is reserved for the change kind in changelogs; rename the column");
     }
     Job::default().add(name.at, &Statement::Inserts(Vec::from_iter(inserts)), catalog, session)?;
     catalog.forget(ObjectKind::Table, &name.text);
@@ -84,7 +87,10 @@ pub(super) fn define(
     lasting.note_lookups(catalog);
     let shared = catalog.lasting.as_deref().unwrap_or(catalog);
     Binder::new(shared).outermost_query(&table.query.query).map_err(|error| {
-        error.at.error(format!("a materialized table can only use what is in the catalog: {}", error.message))
+        error.at.error(format!(
+            "a materialized table can only use what is in the catalog, not temporary objects: {}",
+            error.message
+        ))
     })?;
     let uses = shared.named.take().into_iter().collect();
     let quoted = quoted_name(&name.text);

@@ -30,8 +30,8 @@ pub(super) fn check(at: Position, statement: &str) -> Result<()> {
             && !HARMLESS_ENDINGS.iter().any(|ending| lower.ends_with(ending));
         if is_option && (has_password(value) || (is_secret && !value.contains(REFERENCE))) {
             return at.fail(format!(
-                "the catalog keeps no passwords: in the option '{key}' write ${{secret:NAME}}, and store the value with \
-                 `millrace secret set NAME`"
+                "the catalog does not store passwords; set the option '{key}' to ${{secret:NAME}}, and store the \
+                 value with `millrace secret set NAME`"
             ));
         }
     }

@@ -75,9 +75,9 @@ fn a_change_that_would_break_or_lose_something_is_refused() {
         ALTER TABLE t RENAME TO u => used by 'v'
         CREATE OR REPLACE VIEW v AS SELECT s FROM t => would break 'm'
         CREATE VIEW w AS TABLE v | CREATE OR REPLACE VIEW v AS TABLE w => would break
-        CREATE OR REPLACE VIEW m AS TABLE t => stores the rows
+        CREATE OR REPLACE VIEW m AS TABLE t => is a stored table
         CREATE VIEW w AS SELECT n FROM m | ALTER MATERIALIZED TABLE m AS TABLE v => would break 'w'
-        CREATE TEMPORARY VIEW w AS TABLE t; CREATE VIEW x AS TABLE w => cannot keep this
+        CREATE TEMPORARY VIEW w AS TABLE t; CREATE VIEW x AS TABLE w => cannot be saved in the catalog
         CREATE TEMPORARY VIEW t AS SELECT 1 AS k; CREATE MATERIALIZED TABLE x AS SELECT k FROM t => hides the one
         CREATE MATERIALIZED TABLE x AS TABLE m => a job cannot read it
         ",
@@ -88,10 +88,10 @@ fn a_change_that_would_break_or_lose_something_is_refused() {
 fn the_catalog_takes_no_password() {
     check(
         "
-        CREATE TABLE h (k INT) WITH ('connector' = 'http', 'url' = 'https://h', 'headers.Authorization' = 'Bearer x') => no passwords
+        CREATE TABLE h (k INT) WITH ('connector' = 'http', 'url' = 'https://h', 'headers.Authorization' = 'Bearer x') => does not store passwords
         CREATE TABLE h (k INT) WITH ('connector' = 'http', 'url' = 'https://h', 'headers.Authorization' = 'Bearer ${secret:x}') => done
-        CREATE TABLE h (k INT) WITH ('connector' = 'http', 'url' = 'https://u:p@h') => no passwords
-        CREATE TABLE j (k INT) WITH ('connector' = 'jdbc', 'table-name' = 'j', 'url' = 'jdbc:postgresql://h/d?password=p') => no passwords
+        CREATE TABLE h (k INT) WITH ('connector' = 'http', 'url' = 'https://u:p@h') => does not store passwords
+        CREATE TABLE j (k INT) WITH ('connector' = 'jdbc', 'table-name' = 'j', 'url' = 'jdbc:postgresql://h/d?password=p') => does not store passwords
         ",
     );
 }

@@ -68,7 +68,10 @@ fn merge_json(a: &Args<'_>) -> Outcome {
     if let Some(Json::Object(members)) = &merged {
         let mut keys = BTreeSet::new();
         if let Some((key, _)) = members.iter().find(|(key, _)| !keys.insert(key)) {
-            return Err(format!("JSON_OBJECTAGG gets the key '{}' twice; GROUP BY it first", excerpt(key)));
+            return Err(format!(
+                "JSON_OBJECTAGG got the key '{}' twice; GROUP BY the key in a subquery first",
+                excerpt(key)
+            ));
         }
     }
     merged.map_or(Ok(Value::Null), |merged| string(&merged.to_json()))

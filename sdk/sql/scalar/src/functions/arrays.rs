@@ -72,7 +72,7 @@ fn joined_type(arguments: &mut [Expr]) -> Outcome<Type> {
     if ty.element().is_string() {
         Ok(Type::STRING)
     } else {
-        Err(format!("it joins strings; CAST the {ty} to ARRAY<STRING>"))
+        Err(format!("the array must contain strings; CAST the {ty} to ARRAY<STRING>"))
     }
 }
 

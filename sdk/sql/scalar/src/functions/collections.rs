@@ -111,7 +111,7 @@ fn item_type(arguments: &mut [Expr]) -> Outcome<Type> {
     let ty = arguments[0].ty.clone();
     if let Type::Array(element) = &ty {
         if let Some(Value::Int(..=0)) = arguments[1].as_literal() {
-            return Err("the elements of an array count from 1".into());
+            return Err("array indexes start at 1".into());
         }
         return Ok(Type::clone(element));
     }

@@ -47,7 +47,7 @@ pub const FUNCTIONS: &[Function] = &[
     strict("FROM_BASE64", "STRING | BYTES", STRING, |a| {
         string(
             str::from_utf8(&from_base64(a)?)
-                .map_err(|_| "the bytes are not UTF-8 text; FROM_BASE64_BYTES keeps them")?,
+                .map_err(|_| "the bytes are not UTF-8 text; use FROM_BASE64_BYTES for binary data")?,
         )
     }),
     strict("FROM_BASE64_BYTES", "STRING | BYTES", BYTES, |a| Ok(Value::Bytes(from_base64(a)?.into()))),

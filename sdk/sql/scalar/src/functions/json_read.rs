@@ -13,7 +13,7 @@ use crate::types::Type;
 use crate::value::Value;
 
 const INVALID: &str = "the text is not JSON";
-const NOTHING: &str = "the path finds nothing";
+const NOTHING: &str = "the JSON path matches nothing";
 
 pub const FUNCTIONS: &[Function] = &[
     with_nulls("IS JSON", "STRING, KEYWORD", BOOLEAN, |a| {
@@ -55,8 +55,9 @@ fn search(
     read: &dyn Fn(Found<'_>) -> Outcome<Option<Value>>,
 ) -> Outcome<Result<Value, Miss>> {
     let miss = |reason| Miss { reason, is_empty: path.is_lax };
-    let read =
-        |found: Found<'_>| Ok(read(found)?.ok_or(miss("JSON_VALUE reads scalars, and JSON_QUERY arrays and objects")));
+    let read = |found: Found<'_>| {
+        Ok(read(found)?.ok_or(miss("use JSON_VALUE for scalars, and JSON_QUERY for arrays and objects")))
+    };
     match Json::parse_start(a[0].str())? {
         None => Ok(Err(miss(INVALID))),
         Some((Json::Null, _)) => Ok(Err(Miss { reason: NOTHING, is_empty: false })),
@@ -81,7 +82,9 @@ fn exists(path: &mut JsonPath, a: &Args<'_>) -> Outcome {
 fn value_type(arguments: &mut [Expr]) -> Outcome<Type> {
     let ty = if arguments[2].ty.is_string() { Type::STRING } else { arguments[2].ty.clone() };
     if !(ty.is_string() || ty.is_numeric() || ty == Type::Boolean) {
-        return Err(format!("it returns a string, a number or a boolean, not {ty}; CAST its result"));
+        return Err(format!(
+            "RETURNING must name a string, numeric or boolean type, not {ty}; CAST the result instead"
+        ));
     }
     for at in [4, 6] {
         let is_word = arguments[at].ty == Type::Boolean && ty.is_string();
@@ -113,7 +116,7 @@ fn query_type(arguments: &mut [Expr]) -> Outcome<Type> {
             Err("EMPTY OBJECT needs RETURNING STRING".into())
         }
         Type::Array(element) if element.is_string() => Ok(Type::Array(Type::STRING.into())),
-        ty => Err(format!("it returns STRING or ARRAY<STRING>, not {ty}")),
+        ty => Err(format!("RETURNING must name STRING or ARRAY<STRING>, not {ty}")),
     }
 }
 

@@ -75,7 +75,8 @@ fn occurrence(a: &Args<'_>) -> Outcome {
     let text = a[0].str();
     let sought = a[1].str();
     let from = a.int_or(2, 1);
-    let skipped = usize::try_from(a.int_or(3, 1).saturating_sub(1)).map_err(|_| "occurrences count from 1")?;
+    let skipped =
+        usize::try_from(a.int_or(3, 1).saturating_sub(1)).map_err(|_| "the occurrence number must be at least 1")?;
     let starts = text.char_indices().map(|(at, _)| at).filter(|at| text[*at..].starts_with(sought));
     let found = match from {
         0 => None,

@@ -104,7 +104,11 @@ impl Formatter {
     fn new(pattern: &str, dialect: Dialect) -> Outcome<Self> {
         let pattern = DatePattern::new(pattern, dialect)?;
         if pattern.letters().any(|letter| letter == 'z') {
-            return Err("the letter z of a date pattern can only be read; XXX writes the zone's offset".into());
+            return Err(
+                "this function supports the date pattern letter z only for parsing; use XXX to format the zone's \
+                 offset"
+                    .into(),
+            );
         }
         Ok(Self {
             resolution_ms: pattern.resolution_ms(),

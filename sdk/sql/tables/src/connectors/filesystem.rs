@@ -96,9 +96,10 @@ pub fn open(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     });
     let endpoint = Endpoint { is_single, ..sink.endpoint(edge, layout.payload.codec.sink_mode(), &path) };
     let sink = match (format == "csv").then(|| options.text("csv.skip-lines")).flatten().filter(|lines| *lines != "0") {
-        Some(_) => {
-            Err(TableError::at("csv.skip-lines", "a sink writes no lines above its header; leave the option out"))
-        }
+        Some(_) => Err(TableError::at(
+            "csv.skip-lines",
+            "'csv.skip-lines' applies only to reading; remove it from the WITH options of a table that is written",
+        )),
         None if is_typed => chunk_sink::sink(table, endpoint, layout.payload),
         None if !table.partition_keys.is_empty() => chunk_sink::lines_sink(table, endpoint, &layout.payload, LINE),
         None => Ok(encoder::sink(table, endpoint, layout)),
@@ -129,7 +130,8 @@ fn copy_success_file(options: &Options<'_>, sink: &mut Native) -> Result<Option<
     if is_by_time || is_delayed {
         let table = &options.table.name;
         return Ok(Some(format!(
-            "the table '{table}' gets no {name} files, since the sink does not wait for a partition's time or a delay"
+            "the table '{table}' gets no {name} files, because the sink does not support committing partitions by \
+             partition time or after a delay"
         )));
     }
     sink.set("success-file", name);
@@ -150,10 +152,13 @@ fn host_path(options: &Options<'_>) -> Result<String, TableError> {
 fn check_partitions(table: &Table) -> Result<(), TableError> {
     for Field { name, ty } in fields_at(table, &table.partition_keys) {
         if text::is_nested(&ty) {
-            return Err(TableError::at(&name, format!("the column `{name}` is {ty}, which cannot name a folder")));
+            return Err(TableError::at(
+                &name,
+                format!("the column `{name}` is {ty}, which cannot be used in the name of a partition directory"),
+            ));
         }
         if table.partition_keys.len() == table.columns.len() {
-            return Err(TableError::at(&name, "the files need a column that is not in PARTITIONED BY"));
+            return Err(TableError::at(&name, "the table needs at least one column that is not in PARTITIONED BY"));
         }
     }
     Ok(())
@@ -188,7 +193,10 @@ fn text_files(options: &Options<'_>, format: &str, mut source: Native, mut sink:
     let mut layout = Layout::plain(Payload::without(table, codec.clone(), &table.partition_keys)?);
     let suffix = match &codec {
         Codec::Raw(_) if !layout.payload.fields[0].ty.is_string() => {
-            return Err(TableError::at("format", "a file of the format 'raw' has lines of text; declare a STRING"));
+            return Err(TableError::at(
+                "format",
+                "files in the format 'raw' contain lines of text; declare the column as STRING",
+            ));
         }
         Codec::Raw(_) => ".txt",
         Codec::Csv(_) => ".csv",

@@ -71,7 +71,7 @@ pub fn lookup(options: &Options<'_>, _: &Settings) -> Result<Access, TableError>
             let name = &table.columns[*unknown].name;
             return Err(TableError::at(
                 "url",
-                format!("the URL has {{{name}}}, so the join has to compare `{name}` with ="),
+                format!("the URL contains {{{name}}}, so the lookup join needs an equality condition on `{name}`"),
             ));
         }
         if in_url.is_empty() {
@@ -85,7 +85,8 @@ pub fn lookup(options: &Options<'_>, _: &Settings) -> Result<Access, TableError>
     };
     let refusal = TableError::at(
         "connector",
-        "an 'http' table is for JOIN … FOR SYSTEM_TIME AS OF; read a URL with 'http-poll', and write to one with 'webhook'",
+        "an 'http' table supports only lookup joins (JOIN … FOR SYSTEM_TIME AS OF); read a URL with the connector \
+         'http-poll', and write to one with 'webhook'",
     );
     Ok(Access { source: Err(refusal.clone()), sink: Err(refusal), lookup: Some(Box::new(lookup)) })
 }
@@ -93,7 +94,10 @@ pub fn lookup(options: &Options<'_>, _: &Settings) -> Result<Access, TableError>
 /// Returns the columns that a URL names in braces.
 fn placeholders(url: &str, columns: &[&str]) -> Result<Vec<usize>, TableError> {
     if url.contains("${secret:") {
-        return Err(TableError::at("url", "the URL of a look-up cannot have a secret; send it in one of 'headers.*'"));
+        return Err(TableError::at(
+            "url",
+            "the URL of a lookup table cannot contain a secret; send the secret in a 'headers.*' option",
+        ));
     }
     let position = |rest: &str| {
         let name = rest.split('}').next().unwrap_or_default();

@@ -49,7 +49,7 @@ pub fn open(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     lake::copy_s3(options, &mut native)?;
     lake::copy_compression(options, "write.parquet.compression-codec", &mut native)?;
     if !table.partition_keys.is_empty() {
-        options.refuse("sink.partition-by", "replaces PARTITIONED BY; remove one of them")?;
+        options.refuse("sink.partition-by", "cannot be combined with PARTITIONED BY; remove one of them")?;
         native.set("partition-by", names_at(table, &table.partition_keys));
     }
     match options.text("credential").and_then(|text| text.split_once(':')) {

@@ -40,7 +40,7 @@ pub fn upsert(options: &Options<'_>, settings: &Settings) -> Result<Access, Tabl
     if options.table.primary_key.is_empty() {
         return Err(TableError::at("connector", "an 'upsert-kafka' table needs PRIMARY KEY (…) NOT ENFORCED"));
     }
-    options.refuse("key.fields", "is not for 'upsert-kafka', whose key is the PRIMARY KEY")?;
+    options.refuse("key.fields", "does not apply to 'upsert-kafka', whose key is the PRIMARY KEY")?;
     options.choice("scan.startup.mode", &["earliest-offset"])?;
     options.ignore(&["sink.buffer-flush.max-rows", "sink.buffer-flush.interval"]);
     Topic::new(options, true)?.access(settings)
@@ -62,8 +62,10 @@ impl<'a> Topic<'a> {
         let format = options.choice(&name, &formats)?.ok_or_else(|| options.missing(&name))?;
         let codec = Part::codec(options, scope, format)?;
         if !is_upsert && !codec.has_changes() && !options.table.primary_key.is_empty() {
-            let message =
-                format!("a topic of '{format}' has only inserts; remove the PRIMARY KEY, or use 'upsert-kafka'");
+            let message = format!(
+                "a 'kafka' table in the format '{format}' has only inserts; remove the PRIMARY KEY, or use \
+                     'upsert-kafka'"
+            );
             return Err(TableError::at("connector", message));
         }
         let excluded = match (options.choice("value.fields-include", &["ALL", "EXCEPT_KEY"])?, &key) {
@@ -103,7 +105,7 @@ impl<'a> Topic<'a> {
         });
         let sink = self.layout(Direction::Write, settings, &mut sink).and_then(|(edge, layout)| {
             if self.options.list("topic").is_none_or(|topics| topics.len() != 1) {
-                return Err(TableError::at("topic", "a table that is written needs exactly one 'topic'"));
+                return Err(TableError::at("topic", "a Kafka sink table needs exactly one 'topic'"));
             }
             sink.set("topic", topics.as_str());
             let endpoint = Endpoint { is_single, ..sink.endpoint(edge, mode(codec.sink_mode()), &topics) };
@@ -226,7 +228,7 @@ fn key(options: &Options<'_>, is_upsert: bool) -> Result<Option<Part>, TableErro
     let mut key = Payload::new(table, Part::codec(options, "key.", format)?, positions)?;
     let prefix = options.text("key.fields-prefix").unwrap_or_default();
     for field in &mut key.fields {
-        let expected = || options.invalid("key.fields-prefix", &format!("the beginning of `{}`", field.name));
+        let expected = || options.invalid("key.fields-prefix", &format!("a prefix of the key column `{}`", field.name));
         field.name = field.name.strip_prefix(prefix).ok_or_else(expected)?.to_owned();
     }
     Ok(Some(Part { scope: "key.", format, payload: key }))

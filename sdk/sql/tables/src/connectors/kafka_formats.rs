@@ -78,7 +78,10 @@ impl Part {
         }
         let url = options.text(&own("schema-registry.url")).map_or_else(|| options.required(&own("url")), Ok)?;
         if native.text("schema-registry.url").is_some_and(|other| other != url) {
-            return Err(TableError::at(&own("url"), "keys and values need the same registry; give both one 'url'"));
+            return Err(TableError::at(
+                &own("url"),
+                "keys and values must use the same schema registry; set both 'url' options to the same value",
+            ));
         }
         native.set("schema-registry.url", url);
         for group in ["basic-auth.", "bearer-auth.", "ssl.", "properties."] {
@@ -109,12 +112,15 @@ impl Part {
     fn exact_schema(&self, options: &Options<'_>) -> Result<String, TableError> {
         let table = options.table;
         let derived = match self.payload.positions.iter().find(|at| table.with_required_parts.contains(at)) {
-            Some(at) => Err(format!("the column `{}` has parts that are NOT NULL", table.columns[*at].name)),
+            Some(at) => Err(format!("the column `{}` has nested types that are NOT NULL", table.columns[*at].name)),
             None => avro_schema::derive(table, &self.payload),
         };
         derived.map_err(|reason| {
             let scope = self.scope;
-            TableError::at(&format!("{scope}format"), format!("{reason}; state the schema in '{scope}avro.schema'"))
+            TableError::at(
+                &format!("{scope}format"),
+                format!("{reason}; specify the schema in the WITH option '{scope}avro.schema'"),
+            )
         })
     }
 }

@@ -9,7 +9,7 @@ use crate::table::TableError;
 /// Returns the topics or their pattern, as a text.
 pub fn copy_topics(options: &Options<'_>, source: &mut Native) -> Result<String, TableError> {
     if let Some(topics) = options.list("topic") {
-        options.refuse("topic-pattern", "replaces 'topic'; remove one of them")?;
+        options.refuse("topic-pattern", "cannot be combined with 'topic'; remove one of them")?;
         let text = topics.join(";");
         source.set("topics", topics);
         return Ok(text);

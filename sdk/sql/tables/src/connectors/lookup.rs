@@ -80,7 +80,7 @@ fn required<'a>(object: &'a str, name: &str) -> Result<&'a str, String> {
 
 impl Codec {
     fn failed(&self, reason: &str) -> Error {
-        Error::msg(format!("a look-up in the table `{}` has failed: {reason}", self.table))
+        Error::msg(format!("a lookup in the table `{}` failed: {reason}", self.table))
     }
 
     fn read<'a>(&self, payload: &'a [u8], results: &mut Vec<Value>) -> Result<Cow<'a, str>, String> {
@@ -125,7 +125,7 @@ impl Codec {
         }
         let body = Reader::new(required(response, "body")?, dialect).string()?;
         if !status.starts_with('2') {
-            return Err(format!("the service has answered with the status {status}: {}", shown(&body)));
+            return Err(format!("the service responded with the status {status}: {}", shown(&body)));
         }
         let mut rows = match self.rows(&body, dialect) {
             Err(_) if dialect.ignores_errors => Vec::new(),

@@ -41,7 +41,7 @@ fn events_that_would_give_wrong_results_are_refused() {
             r#"{"after":{"v":{"__debezium_unavailable_value":"__debezium_unavailable_value"}},"op":"c"}"#,
             "has not sent",
         ),
-        ("", r#"{"key":1}"#, "not an event"),
+        ("", r#"{"key":1}"#, "not a Debezium change event"),
         (
             UPSERT,
             r#"{"after":{"key":2,"v":"__debezium_unavailable_value"},"op":"u"}"#,
