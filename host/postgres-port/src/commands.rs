@@ -66,9 +66,13 @@ impl State {
         let current = self.time_zone();
         match &mut self.portal(name)?.rows {
             Some((rows, zone)) if *zone == current => Ok(take_rows(rows, count_max)),
-            Some((_, zone)) => {
-                Err(Error::new("0A000", format!("the cursor was opened in the time zone {zone}: set that again")))
-            }
+            Some((_, zone)) => Err(Error::new(
+                "0A000",
+                format!(
+                    "the session's time zone has changed since the cursor was opened; run SET TIME ZONE '{zone}' \
+                     before fetching"
+                ),
+            )),
             None => Err(Error::new("0A000", "FETCH needs a DECLARE")),
         }
     }
@@ -80,7 +84,10 @@ impl State {
             Command::Select => return Ok(format!("SELECT {}", take_rows(&mut rows.clone(), None).1)),
             Command::Fetch { cursor, count } => {
                 if self.portal(&cursor)?.arguments.result_formats.0.contains(&true) {
-                    return Err(Error::new("0A000", "FETCH gives only text, and this portal is binary"));
+                    return Err(Error::new(
+                        "0A000",
+                        "FETCH supports only the text format, but this portal uses the binary format",
+                    ));
                 }
                 let (taken, count) = self.fetch(&cursor, count)?;
                 *rows = taken;

@@ -60,7 +60,7 @@ impl Session {
             }
             Message::Flush => Ok(self.stream.flush().await?),
             Message::Sync | Message::CopyEnd => Ok(()),
-            _ => Err(Fault::Fatal(violation("the client has logged in already"))),
+            _ => Err(Fault::Fatal(violation("unexpected authentication message: the client is already logged in"))),
         }
     }
 
@@ -86,7 +86,7 @@ impl Session {
         let [given, needed] = [arguments.values.len(), answer.parameter_types.len()];
         if given != needed || !arguments.formats.fit(given) {
             return Err(violation(format!(
-                "Bind has {given} parameters, but the statement needs {needed}, each with a format"
+                "the Bind message has {given} parameters, but the statement needs {needed}, each with a format code"
             ))
             .into());
         }
@@ -95,12 +95,18 @@ impl Session {
                 return Err(Error::aborted().into());
             }
             Command::Select | Command::Show if !arguments.result_formats.fit(answer.columns.len()) => {
-                return Err(
-                    violation(format!("Bind needs a format for each of {} columns", answer.columns.len())).into()
-                );
+                return Err(violation(format!(
+                    "the Bind message needs a result format for each of the {} columns",
+                    answer.columns.len()
+                ))
+                .into());
             }
             Command::Fetch { .. } if arguments.result_formats.0.contains(&true) => {
-                return Err(Error::new("0A000", "FETCH gives only text: ask for that format").into());
+                return Err(Error::new(
+                    "0A000",
+                    "FETCH supports only the text format; request text results in the Bind message",
+                )
+                .into());
             }
             _ => {}
         }

@@ -87,7 +87,11 @@ pub(crate) async fn read(
 ) -> Result<Message, Fault> {
     let stated = input.read_u32().await?;
     let length = (stated as usize).checked_sub(size_of::<u32>()).filter(|length| *length <= bytes_max);
-    let too_long = || Fault::Fatal(violation(format!("a message has {stated} bytes, but the limit is {bytes_max}")));
+    let too_long = || {
+        Fault::Fatal(violation(format!(
+            "invalid protocol message length: {stated} bytes, where the limit is {bytes_max}"
+        )))
+    };
     let mut body = vec![0; length.ok_or_else(too_long)?];
     input.read_exact(&mut body).await?;
     Ok(Message::parse(tag, &body)?)
@@ -97,7 +101,7 @@ struct Fields<'a>(&'a [u8]);
 
 impl<'a> Fields<'a> {
     fn bytes(&mut self, count: usize) -> Result<&'a [u8], Error> {
-        self.0.split_off(..count).ok_or_else(|| violation("a message ends too early"))
+        self.0.split_off(..count).ok_or_else(|| violation("a protocol message is truncated"))
     }
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N], Error> {
@@ -137,7 +141,7 @@ impl<'a> Fields<'a> {
         match self.array()? {
             [b'S'] => Ok(Target::Statement),
             [b'P'] => Ok(Target::Portal),
-            _ => Err(violation("a message names neither a statement nor a portal")),
+            _ => Err(violation("a Describe or Close message must name a prepared statement or a portal")),
         }
     }
 
@@ -153,7 +157,11 @@ impl<'a> Fields<'a> {
                 }
                 Message::Startup { minor_version, parameters }
             }
-            [major, minor] => return Err(violation(format!("this port speaks protocol 3.0, not {major}.{minor}"))),
+            [major, minor] => {
+                return Err(violation(format!(
+                    "unsupported protocol version {major}.{minor}: the server supports protocol 3.0"
+                )));
+            }
         })
     }
 }
@@ -190,8 +198,12 @@ impl Message {
             Some(b'H') => Self::Flush,
             Some(b'S') => Self::Sync,
             Some(b'X') => Self::Terminate,
-            Some(other) => return Err(violation(format!("this port takes no message {:?}", char::from(other)))),
+            Some(other) => return Err(violation(format!("unsupported protocol message type {:?}", char::from(other)))),
         };
-        if fields.0.is_empty() { Ok(message) } else { Err(violation("a message has bytes after its last field")) }
+        if fields.0.is_empty() {
+            Ok(message)
+        } else {
+            Err(violation("a protocol message has unexpected bytes after its last field"))
+        }
     }
 }

@@ -118,15 +118,18 @@ impl Port {
 
     async fn log_in(&self, stream: &mut Stream, is_local: bool) -> Result<Box<dyn Login>, Fault> {
         if !is_local && matches!(stream, Stream::Plain(_)) {
-            return Err(Error::new("28000", "a token needs TLS: connect with sslmode=verify-full").into());
+            return Err(Error::new("28000", "token authentication needs TLS; connect with sslmode=verify-full").into());
         }
         match (self.cluster.asks_for_tokens().await?, is_local) {
             (true, _) => {}
             (false, true) => return Ok(self.cluster.log_in(None).await?),
             (false, false) => {
-                return Err(
-                    Error::new("28000", "this cluster asks for no tokens, so it only answers its own machine").into()
-                );
+                return Err(Error::new(
+                    "28000",
+                    "authentication is disabled on this cluster, so it accepts connections only from its own \
+                         machine",
+                )
+                .into());
             }
         }
         stream.write_all(outgoing::ASK_FOR_PASSWORD).await?;
@@ -134,7 +137,7 @@ impl Port {
         let tag = stream.read_u8().await?;
         match incoming::read(stream, Some(tag), STARTUP_BYTES_MAX).await? {
             Message::Password(token) => Ok(self.cluster.log_in(Some(&token)).await?),
-            _ => Err(violation("the client has to send its token as the password").into()),
+            _ => Err(violation("expected a password message; use your Millrace token as the password").into()),
         }
     }
 }
@@ -145,7 +148,9 @@ fn settings_in(options: &str) -> Result<Parameters, Error> {
     let options = options.replace("\\ ", "\0");
     let setting = |word: &str| {
         let pair = word.strip_prefix("-c").or(word.strip_prefix("--")).unwrap_or(word).split_once('=');
-        let (name, value) = pair.ok_or_else(|| Error::new("42601", "write options as -c NAME=VALUE"))?;
+        let (name, value) = pair.ok_or_else(|| {
+            Error::new("42601", "invalid \"options\" connection parameter; write each option as -c NAME=VALUE")
+        })?;
         Ok((name.replace('-', "_"), value.replace('\0', " ")))
     };
     options.split_whitespace().filter(|word| *word != "-c").map(setting).collect()

@@ -77,8 +77,8 @@ impl State {
         {
             return Ok(());
         }
-        let limits = format!("{OBJECTS_MAX} prepared statements and cursors, with {OBJECTS_BYTES_MAX} bytes");
-        Err(Error::new("54000", format!("a session can have {limits}: close some")))
+        let limits = format!("{OBJECTS_MAX} prepared statements and cursors, with {OBJECTS_BYTES_MAX} bytes in total");
+        Err(Error::new("54000", format!("a session is limited to {limits}; release some with DEALLOCATE or CLOSE")))
     }
 
     pub fn statement(&self, name: &str) -> Result<Arc<Prepared>, Error> {

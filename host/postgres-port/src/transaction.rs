@@ -60,7 +60,9 @@ impl Transaction {
         if self.savepoints.len() == SAVEPOINTS_MAX {
             return Err(Error::new(
                 "54000",
-                format!("a transaction can have {SAVEPOINTS_MAX} savepoints: release some"),
+                format!(
+                    "a transaction can have at most {SAVEPOINTS_MAX} savepoints; release some with RELEASE SAVEPOINT"
+                ),
             ));
         }
         self.savepoints.push((name, self.settings.clone()));

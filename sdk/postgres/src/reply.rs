@@ -66,7 +66,7 @@ fn execute(request: &Request, tables: &[StoredTable], storage: &dyn Storage, row
     };
     let columns: Vec<_> = query.iter().flat_map(|query| &query.columns).map(column).collect();
     if columns.len() > COLUMNS_MAX {
-        return fail("54011", format!("a result can have {COLUMNS_MAX} columns"));
+        return fail("54011", format!("a result can have at most {COLUMNS_MAX} columns"));
     }
     if let Some((query, Arguments { result_formats, .. })) = query.zip(request.arguments.as_ref()) {
         storage.call(&TableCall::Open(Vec::from_iter(binder.stored_tables)));
@@ -92,7 +92,7 @@ fn check_syntax(script: &str, mut next: Option<usize>) -> Result<()> {
 
 fn parameter_type(id: u32) -> Result<Type> {
     let known = if id == 0 { Some(Type::Unknown) } else { Type::with_id(id) };
-    known.map_or_else(|| unsupported(format_args!("parameters of the type with the id {id}")), Ok)
+    known.map_or_else(|| unsupported(format_args!("parameters of the type with OID {id}")), Ok)
 }
 
 fn values(given: &Arguments, types: &[Type], context: &Context<'_>) -> Result<Vec<Value>> {

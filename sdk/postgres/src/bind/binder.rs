@@ -179,7 +179,7 @@ impl<'a> Binder<'a> {
             return Ok(self.used(column));
         }
         if self.table(parts).is_ok() {
-            return unsupported("a row as one value; name its columns");
+            return unsupported("a whole row as a value; select its columns individually");
         }
         let mut known = self.visible().flat_map(|names| &names.columns).map(|(name, _)| name);
         let meant =
@@ -209,7 +209,7 @@ impl<'a> Binder<'a> {
         if expr.of.turns_into(to) {
             self.cast(expr, to)
         } else {
-            fail(MISMATCH, format!("this must be of type {to}, not {}", expr.of))
+            fail(MISMATCH, format!("the expression must be of type {to}, not {}", expr.of))
         }
     }
 

@@ -38,7 +38,7 @@ fn json_object(values: &[Value]) -> Result<Value> {
     };
     let member = |pair: &[Value]| match pair {
         [name @ Value::Text(_), value] => Ok(format!("{} : {}", json(name), json(value))),
-        _ => fail(BAD_ARGUMENT, "json_build_object takes texts and their values in turns"),
+        _ => fail(BAD_ARGUMENT, "json_build_object takes alternating text keys and values"),
     };
     Ok(format!("{{{}}}", values.chunks(2).map(member).collect::<Result<Vec<_>>>()?.join(", ")).into())
 }
@@ -101,10 +101,10 @@ impl<'a> Binder<'a> {
             return Ok(self.folded(call));
         }
         if self.calls.sets.iter().flatten().any(|(_, slot)| call.reads().contains(slot)) {
-            return unsupported("a function that returns rows within another");
+            return unsupported("nested set-returning functions");
         }
         let free = self.new_slot();
-        Ok(Expr::column(slot_among(&mut self.calls.sets, call, free, "functions that return rows")?, result))
+        Ok(Expr::column(slot_among(&mut self.calls.sets, call, free, "set-returning functions")?, result))
     }
 
     fn choice(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
@@ -157,7 +157,11 @@ impl<'a> Binder<'a> {
         let order = self.order(&call.order)?;
         let is_of_order = matches!(function, Function::Percentile { .. } | Function::Mode);
         if call.is_within_group != is_of_order || (is_of_order && arguments.iter().any(|it| !it.reads().is_empty())) {
-            return fail("42809", "WITHIN GROUP belongs to mode, and to a percentile of a constant fraction");
+            return fail(
+                "42809",
+                "mode and the percentile functions require WITHIN GROUP and constant arguments; no other function \
+                 accepts WITHIN GROUP",
+            );
         }
         arguments.splice(..0, order.iter().filter(|_| is_of_order).map(|key| key.expr.clone()));
         if call.is_distinct {
@@ -186,7 +190,7 @@ impl<'a> Binder<'a> {
         // It would belong to the outer query, even for a column that only an unused table of `WITH` names.
         let may_hide_columns = self.visible().count() > 1 && aggregate.exprs().any(has_subquery);
         if (!reads.is_empty() || may_hide_columns) && reads.is_disjoint(&own) {
-            return unsupported("an aggregate of only the columns of an outer query");
+            return unsupported("an aggregate that refers only to columns of an outer query");
         }
         let result = aggregate.result;
         let free = self.new_slot();

@@ -70,7 +70,7 @@ impl<'a> Binder<'a> {
                 return fail(SYNTAX, "unequal number of entries in row expressions");
             }
             if left.len() > ROW_FIELDS_MAX {
-                return fail("54011", format!("a compared row can have {ROW_FIELDS_MAX} fields"));
+                return fail("54011", format!("a row comparison can have at most {ROW_FIELDS_MAX} fields"));
             }
             let mut pairs: Vec<_> = self.exprs(left)?.into_iter().zip(self.exprs(right)?).collect();
             let last = pairs

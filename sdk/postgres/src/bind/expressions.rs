@@ -41,7 +41,7 @@ impl<'a> Binder<'a> {
             },
             Kind::Parameter(number) => self.parameter(*number),
             Kind::Name(parts) => self.column(parts),
-            Kind::Star(_) | Kind::Row(_) => unsupported("a row as one value"),
+            Kind::Star(_) | Kind::Row(_) => unsupported("a whole row as a value"),
             Kind::Operator(name, operands) => self.operator(name, operands),
             Kind::Quantified { operator, is_all, sides } => self.quantified(operator, *is_all, &sides[0], &sides[1]),
             Kind::Call(call) if call.name == "coalesce" => self.conditional(|binder| binder.call(call)),

@@ -32,7 +32,9 @@ impl<'a> Binder<'a> {
                 (self.outside(self.scopes.len() - beside.count(), |binder| binder.query(query))?, None, alias)
             }
             Relation::Function { call, alias, has_ordinality } => {
-                let Kind::Call(function) = &call.kind else { return located(call.at, unsupported("this in FROM")) };
+                let Kind::Call(function) = &call.kind else {
+                    return located(call.at, unsupported("this expression in FROM"));
+                };
                 let query = match function.name.as_str() {
                     name @ catalog::KEYWORDS => self.named_relation(&[name.to_owned()])?.0,
                     name => {
@@ -79,9 +81,10 @@ impl<'a> Binder<'a> {
             context.tables.iter().position(|it| it.name == *name && matches!(schema, None | Some("public")))
         else {
             let meant = context.tables.iter().find(|table| table.name.eq_ignore_ascii_case(name));
-            let hint = meant.map_or("this port has only the tables whose rows the cluster stores".to_owned(), |it| {
-                format!("write \"{}\"", it.name)
-            });
+            let hint = meant
+                .map_or("the PostgreSQL port serves only stored and materialized tables".to_owned(), |it| {
+                    format!("write \"{}\"", it.name)
+                });
             return fail("42P01", format!("relation \"{}\" does not exist; {hint}", parts.join(".")));
         };
         self.stored_tables.insert(table);
@@ -105,7 +108,7 @@ impl<'a> Binder<'a> {
             Some((array, slot)) if value.as_column() == Some(slot) => {
                 Plan::unit().then(Operator::Expand(vec![array]), slots_of(&columns))
             }
-            Some(_) => return unsupported("a function that returns rows within another"),
+            Some(_) => return unsupported("nested set-returning functions"),
         };
         Ok(Query { plan, columns })
     }

@@ -117,7 +117,11 @@ impl<'a> Binder<'a> {
             columns.iter().try_for_each(|(_, column)| column.of.check_comparable())?;
         }
         if working.is_some() && columns.iter().zip(&sides[0].columns).any(|(all, first)| all.1.of != first.1.of) {
-            return fail(MISMATCH, "the first part of a recursive query needs the types of the whole: add a cast");
+            return fail(
+                MISMATCH,
+                "the non-recursive term of a recursive query must have the column types of the overall result; add a \
+                 cast",
+            );
         }
         let operator = Operator::Set { operator, is_all, is_recursive: working.is_some(), columns: exprs };
         let slots = slots_of(&columns).into_iter().chain(working).collect();
@@ -140,7 +144,14 @@ impl<'a> Binder<'a> {
                     columns,
                 }
             }
-            _ => return fail("42P19", format!("\"{name}\" can be named after its query, and once in it after UNION")),
+            _ => {
+                return fail(
+                    "42P19",
+                    format!(
+                        "\"{name}\" can be referenced only after its definition, or once in its own recursive term after UNION"
+                    ),
+                );
+            }
         };
         Ok(Some(query))
     }

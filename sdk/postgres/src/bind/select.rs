@@ -96,7 +96,7 @@ impl<'a> Binder<'a> {
         })?;
         // PostgreSQL decides by its plan which of the two comes first.
         if select.distinct.as_ref().is_some_and(|on| !on.is_empty()) && calls.sets.iter().any(|it| !it.is_empty()) {
-            return unsupported("DISTINCT ON beside a function that returns rows; move the function into FROM");
+            return unsupported("DISTINCT ON together with a set-returning function; move the function into FROM");
         }
         let is_recursive_part = matches!(self.scopes.last(), Some(Scope::Recursion(..))) && !plan.free().is_empty();
         if is_recursive_part && calls.aggregates.iter().any(|it| !it.is_empty()) {
@@ -215,7 +215,11 @@ fn computed(mut plan: Plan, clauses: &mut Clauses, calls: Calls<'_>, names: &Nam
         if keys.iter().chain(&*having).any(|expr| !expr.reads().is_disjoint(&too_late))
             || keys.iter().flat_map(Expr::reads).any(|slot| slots.contains(&slot))
         {
-            return fail(GROUPING, "GROUP BY or HAVING has a function that is computed later; move it into a subquery");
+            return fail(
+                GROUPING,
+                "GROUP BY or HAVING contains a function that is evaluated only after that clause; move it into a \
+                 subquery",
+            );
         }
         let outputs =
             columns.iter().map(|(_, column)| column).chain(order.iter().map(|key| &key.expr)).chain(&*distinct);

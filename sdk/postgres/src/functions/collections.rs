@@ -28,7 +28,7 @@ fn series(a: &[Value], direction: Ordering, next: impl Fn(i64) -> Result<Option<
     let mut at = Some(a[0].int());
     while let Some(item) = at.filter(|item| item.cmp(&a[1].int()) != direction) {
         if items.len() == SERIES_MAX {
-            return fail(TOO_LARGE, format!("generate_series gives up to {SERIES_MAX} rows"));
+            return fail(TOO_LARGE, format!("generate_series can return at most {SERIES_MAX} rows"));
         }
         items.push(item);
         at = next(item)?;

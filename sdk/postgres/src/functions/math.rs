@@ -148,7 +148,7 @@ pub fn functions(name: &str) -> Vec<Overload> {
 
 fn not_negative(value: &Value) -> Result<f64> {
     if value.float() < 0.0 {
-        fail(BAD_ARGUMENT, "a negative number has no root or logarithm")
+        fail(BAD_ARGUMENT, "cannot take the square root or logarithm of a negative number")
     } else {
         Ok(value.float())
     }

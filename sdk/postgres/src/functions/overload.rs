@@ -72,7 +72,7 @@ pub fn missing<T>(name: &str, arguments: &[Type]) -> Result<T> {
         _ => fail(
             "42883",
             format!(
-                "Millrace has no function {name}({}); a cast may help, such as that of a numeric to float8",
+                "Millrace has no function {name}({}); a cast may help, for example from numeric to float8",
                 types.join(", ")
             ),
         ),
@@ -102,6 +102,6 @@ pub fn choose(name: &str, mut candidates: Vec<Overload>, arguments: &[Type]) -> 
     match candidates.pop() {
         None => missing(name, arguments),
         Some(only) if candidates.is_empty() => Ok(only),
-        Some(_) => fail("42725", format!("several kinds of {name} fit these types: add a cast")),
+        Some(_) => fail("42725", format!("several overloads of {name} match these argument types; add a cast")),
     }
 }

@@ -43,7 +43,7 @@ fn substring(a: &[Value]) -> Result<Value> {
 
 fn cycled(text: &str, count: i64) -> Result<String> {
     if count > MADE_CHARS_MAX {
-        return fail(TOO_LARGE, format!("a function can make up to {MADE_CHARS_MAX} characters"));
+        return fail(TOO_LARGE, format!("a function's result can have at most {MADE_CHARS_MAX} characters"));
     }
     Ok(text.chars().cycle().take(count.max(0) as usize).collect())
 }
@@ -112,7 +112,7 @@ pub fn functions(name: &str) -> Vec<Overload> {
         "starts_with" => of(&[Text; 2], Bool, |a, _| Ok(a[0].text().starts_with(a[1].text()).into())),
         "ascii" => of(&[Text], Int4, |a, _| Ok(a[0].text().chars().next().map_or(0, |first| first as i64).into())),
         "chr" => of(&[Int4], Text, |a, _| match char::from_u32(a[0].int() as u32) {
-            None | Some('\0') => fail(BAD_ARGUMENT, "no character has this number"),
+            None | Some('\0') => fail(BAD_ARGUMENT, "the number is not a valid character code"),
             Some(letter) => Ok(letter.to_string().into()),
         }),
         "quote_ident" => of(&[Text], Text, |a, _| Ok(quoted(a[0].text()).into())),

@@ -20,7 +20,7 @@ fn setting(name: &Value, context: &Context<'_>) -> Result<Value> {
 
 fn set_config(a: &[Value], context: &Context<'_>) -> Result<Value> {
     let current = setting(&a[0], context)?;
-    if a[1] == current { Ok(current) } else { unsupported("a change by set_config; use SET") }
+    if a[1] == current { Ok(current) } else { unsupported("changing a setting with set_config; use SET") }
 }
 
 /// Returns the table of an index or a constraint, and the columns of its key.

@@ -16,7 +16,7 @@ use crate::values::value::Value;
 const KEYS_MAX: usize = 10_000;
 
 fn damaged<T>() -> Result<T> {
-    fail("XX001", "a stored row does not fit its table")
+    fail("XX001", "a stored row does not match its table's schema")
 }
 
 /// Takes the JSON of one value.

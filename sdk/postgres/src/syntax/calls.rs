@@ -174,7 +174,7 @@ impl Parser {
             return Ok(Some(0));
         }
         if is_range {
-            return located(self.at(), unsupported("RANGE with a distance; use ROWS"));
+            return located(self.at(), unsupported("RANGE frames with an offset; use ROWS"));
         }
         let rows = self.integer()?;
         if self.eat("preceding") { Ok(Some(-rows)) } else { self.expect("following").map(|()| Some(rows)) }

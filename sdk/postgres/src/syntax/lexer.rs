@@ -151,7 +151,7 @@ fn unquote(rest: &mut &str, has_escapes: bool) -> Result<String> {
                 Some('r') => Some('\r'),
                 Some('t') => Some('\t'),
                 Some('0'..='7' | 'x' | 'u' | 'U') => {
-                    return unsupported("escapes by number; write the character, or chr()");
+                    return unsupported("numeric escapes in strings; write the character itself, or use chr()");
                 }
                 other => other,
             });

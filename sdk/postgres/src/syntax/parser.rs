@@ -165,7 +165,7 @@ impl Parser {
     pub fn unexpected<T>(&self) -> Result<T> {
         let Token { kind, text, at } = self.peek(0);
         let place = if *kind == TokenKind::End { "end of input".to_owned() } else { format!("or near \"{text:.80}\"") };
-        located(*at, fail(SYNTAX, format!("syntax error, or syntax that Millrace lacks, at {place}")))
+        located(*at, fail(SYNTAX, format!("syntax error, or syntax that Millrace does not support, at {place}")))
     }
 
     pub fn is(&self, ahead: usize, word: &str) -> bool {
@@ -254,7 +254,7 @@ impl Parser {
     pub fn deepen(&mut self) -> Result<()> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            fail("54001", format!("the statement has over {DEPTH_MAX} levels"))
+            fail("54001", format!("the statement is nested over {DEPTH_MAX} levels deep"))
         } else {
             Ok(())
         }

@@ -42,7 +42,7 @@ impl Parser {
             let verb = verb.to_uppercase();
             return fail(
                 "25006",
-                format!("cannot execute {verb}: this port only reads; change tables with `millrace sql`"),
+                format!("cannot execute {verb}: the PostgreSQL port is read-only; change tables with `millrace sql`"),
             );
         }
         self.refuse(&OTHERS)?;
@@ -104,7 +104,7 @@ impl Parser {
         if self.sees("isolation") {
             return located(
                 self.at(),
-                unsupported("this level: each statement reads the newest checkpoint, as in READ COMMITTED"),
+                unsupported("this isolation level; each statement reads the latest checkpoint, as in READ COMMITTED"),
             );
         }
         Ok(())

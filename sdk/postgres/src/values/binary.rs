@@ -67,7 +67,7 @@ fn numeric(rest: &mut &[u8]) -> Result<Numeric> {
     if ![0, NEGATIVE].contains(&sign)
         || [count, weight.abs(), scale].iter().any(|it| !(0..=SCALE_MAX.into()).contains(it))
     {
-        return unsupported("a numeric that is not a number, or has so many digits");
+        return unsupported("a numeric that is NaN or has too many digits");
     }
     let mut digits = BigInt::default();
     for _ in 0..count {
@@ -86,7 +86,7 @@ fn array(rest: &mut &[u8], element: Type, context: &Context<'_>) -> Result<Value
         return malformed();
     }
     if dimensions > 1 || first != 1 {
-        return unsupported("arrays with several dimensions or other bounds");
+        return unsupported("multidimensional arrays, or arrays with custom bounds");
     }
     let item = |_| match integer(rest, 4)? {
         -1 => Ok(Value::Null),

@@ -67,7 +67,7 @@ impl Numeric {
 
     pub fn check_size(&self) -> Result<()> {
         if self.scale > SCALE_MAX || self.digits.bits() > BITS_MAX {
-            unsupported("a numeric with so many digits")
+            unsupported("a numeric with this many digits")
         } else {
             Ok(())
         }

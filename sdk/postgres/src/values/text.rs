@@ -36,7 +36,7 @@ pub fn fitted(value: Value, of: Type) -> Result<Value> {
 pub fn checked_text(bytes: &[u8]) -> Result<&str> {
     let text = str::from_utf8(bytes).ok().filter(|_| !bytes.contains(&0));
     text.map_or_else(
-        || fail("22021", "a text is not UTF-8, or has a zero byte, which PostgreSQL's texts cannot hold"),
+        || fail("22021", "a string is not UTF-8, or contains a zero byte, which PostgreSQL's text type cannot hold"),
         Ok,
     )
 }

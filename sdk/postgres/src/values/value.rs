@@ -75,7 +75,7 @@ macro_rules! variants {
             pub fn $getter(&self) -> $to {
                 match self {
                     Self::$variant($inner) => $get,
-                    _ => unreachable!("a value is not of its type"),
+                    _ => unreachable!("a value does not match its declared type"),
                 }
             }
         }
