@@ -41,7 +41,7 @@ func withoutKeys[T, U any](s Stream[T], f func(T, *Context[U]), onSecond func([]
 	e, named := newEmitter[U](p), declare(p, states)
 	for _, state := range named {
 		if isKeyed(state.Kind) {
-			refuse("the state %q needs keys: use KeyBy, and then ProcessKeyed or ConnectKeyed", state.Name)
+			refuse("the state %q needs a keyed stream: use KeyBy, and then ProcessKeyed or ConnectKeyed", state.Name)
 		}
 	}
 	call := func(input []byte) []byte {

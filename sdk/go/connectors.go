@@ -31,7 +31,7 @@ func crossing(records []Records) Records {
 // oneOf returns a value, if it is among those allowed.
 func oneOf[T ~string](given T, allowed ...T) T {
 	if !slices.Contains(allowed, given) {
-		refuse("%q is not possible here: use one of %q", given, allowed)
+		refuse("%q is not supported here: use one of %q", given, allowed)
 	}
 	return given
 }

@@ -30,7 +30,7 @@ func (o *outlet) inspect(v reflect.Value) *mend {
 			return nil
 		}
 		if o.mustComeBack() && isNil(v.Elem()) {
-			return refused("points to nil, and would come back as a nil pointer")
+			return refused("points to nil, and would be deserialized as a nil pointer")
 		}
 		if o.mustComeBack() && v.CanInterface() && v.Type().Elem() != timeType && marshals(v.Type()) && isWrittenAs(v, null) {
 			return o.inspect(v.Elem()).allocated()
@@ -90,7 +90,7 @@ func (o *outlet) inspectDynamic(v reflect.Value) *mend {
 	case !v.IsValid():
 		return nil
 	case o.mustComeBack() && (!typesInAny[v.Type()] || isNil(v)):
-		return refused("is an interface that holds the type %v, and would come back with another; use a struct or a concrete type", v.Type())
+		return refused("is an interface that holds the type %v, which serialization would lose; use a struct or a concrete type", v.Type())
 	case o.has(asKey) && !typesInAny[v.Type()] && !isBare(v.Type()):
 		if flaw := flawOf(v.Type(), false, false); flaw != "" {
 			return refused("cannot be a key: %s", flaw)
@@ -189,7 +189,7 @@ func (o *outlet) inspectMap(v reflect.Value) (all *mend) {
 			return refused("has a key that %s", inspectText(key.String()).refusal)
 		}
 		if isParsed && !isEqualWhenParsed(key) {
-			return refused("has the key %s, which would not be == to itself when it comes back; a time needs UTC()", nameOf(key))
+			return refused("has the key %s, which would not be == to itself after serialization; call UTC() on times", nameOf(key))
 		}
 		if hasBareValues {
 			continue

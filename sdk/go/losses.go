@@ -23,7 +23,7 @@ type comparison struct {
 func refuseLosses(text []byte, t reflect.Type) {
 	var c comparison
 	if c.compare(untagged(text), t, t.String()); c.dropped != "" && c.added != "" {
-		refuse("%s is stored but gone, and %s is not stored: give a renamed field its old name in a json tag, or keep the old field", c.dropped, c.added)
+		refuse("the stored field %s was removed, and %s is new: give a renamed field its old name in a json tag, or keep the old field", c.dropped, c.added)
 	}
 }
 

@@ -81,13 +81,13 @@ func disagreement(v reflect.Value, text []byte) *mend {
 	}
 	const advice = "give it a marshaller and an unmarshaller that agree"
 	if again, _ := marshalValue(back); !bytes.Equal(again, text) {
-		return refused("is written as %.100s, but would come back as %.100s; %s", text, again, advice)
+		return refused("is written as %.100s, but would be read back as %.100s; %s", text, again, advice)
 	}
 	switch t := v.Type(); {
 	case (t.Kind() <= reflect.Float64 || t.Kind() == reflect.String) && !back.Equal(v):
-		return refused("is %#v, but would come back as %#v; %s", v, back, advice)
+		return refused("is %#v, but would be read back as %#v; %s", v, back, advice)
 	case isNamed(t, "regexp", "Regexp") && !reflect.DeepEqual(back.Interface(), v.Interface()):
-		return refused("would come back as if from regexp.Compile, without POSIX or Longest; keep its pattern as a string")
+		return refused("would be restored with regexp.Compile, without POSIX or Longest; keep its pattern as a string")
 	}
 	return nil
 }

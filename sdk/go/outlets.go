@@ -79,7 +79,7 @@ func (o *outlet) demand(uses use) {
 	case o.has(asKey):
 		panic(mistake(fmt.Sprintf("%v cannot be a key: %s", o.of, flaw)))
 	default:
-		panic(mistake(fmt.Sprintf("%v would not come back as it went in: %s", o.of, flaw)))
+		panic(mistake(fmt.Sprintf("%v would not survive serialization: %s", o.of, flaw)))
 	}
 }
 

@@ -94,7 +94,7 @@ func milliseconds(span time.Duration) int64 {
 // lengthMs converts a span of time that must not be negative.
 func lengthMs(span time.Duration) int64 {
 	if span.Milliseconds() < 0 {
-		refuse("a span of time is negative: %v", span)
+		refuse("a duration is negative: %v", span)
 	}
 	return span.Milliseconds()
 }

@@ -57,7 +57,7 @@ func (c *stateCodec[S]) writePointed(out []byte, state *S) []byte {
 		return appendMendedTag(out[:start], null, &mend{})
 	}
 	if c.isReread && pointsIntoItself(reflect.ValueOf(state)) {
-		refuse("the state %v has a pointer to one of its own fields, which would come back as a copy; make both pointers", c.outlet.of)
+		refuse("the state %v has a pointer to one of its own fields, which would be restored as a copy; make both pointers", c.outlet.of)
 	}
 	return out
 }

@@ -143,11 +143,11 @@ func (c *typeCheck) flaw(t reflect.Type, hasAddress bool) string {
 	case kind == reflect.Slice || kind == reflect.Array:
 		return c.flaw(t.Elem(), hasAddress || kind == reflect.Slice)
 	case kind == reflect.Map && c.isStrict && !canNameFields(t.Key()):
-		return fmt.Sprintf("JSON has no form for the keys of %v; use strings, integers, or a type with MarshalText and UnmarshalText", t)
+		return fmt.Sprintf("JSON cannot represent the keys of %v; use strings, integers, or a type with MarshalText and UnmarshalText", t)
 	case kind == reflect.Map:
 		return c.flaw(t.Elem(), false)
 	case c.isStrict && slices.Contains(kindsWithoutForm, kind):
-		return fmt.Sprintf("JSON has no form for %v", t)
+		return fmt.Sprintf("JSON cannot represent %v", t)
 	}
 	return ""
 }

@@ -27,7 +27,7 @@ func allItems(list []byte) (all [][]byte) {
 func readSQL(text []byte, v reflect.Value) error {
 	switch t, kind := v.Type(), v.Kind(); {
 	case kind == reflect.Interface:
-		return fmt.Errorf("%v does not say how to read a value; use a concrete type", t)
+		return fmt.Errorf("cannot decode a SQL value into %v; use a concrete type", t)
 	case isNull(text):
 		if kind != reflect.Pointer && kind != reflect.Slice && kind != reflect.Map {
 			return fmt.Errorf("%v cannot hold NULL; use *%[1]v", t)

@@ -52,7 +52,7 @@ func (t storedTypes) of(part, name string) itemCheck {
 	}
 	return func(text []byte) []byte {
 		if part == "state" && !isNull(text) {
-			refuse("the windows have folded their records, which ProcessWindow needs")
+			refuse("the stored windows hold folded results, but ProcessWindow needs the individual records")
 		}
 		return text
 	}

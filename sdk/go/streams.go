@@ -42,7 +42,7 @@ type route struct {
 // operator returns the step whose settings a method changes.
 func (s Stream[T]) operator() *step {
 	if s.route != nil {
-		refuse("a stream that only spreads records has no settings: give them to the operator before or after it")
+		refuse("a partitioning step has no settings: set them on the operator before or after it")
 	}
 	return s.plan.steps[s.step]
 }
@@ -86,7 +86,7 @@ func (s Stream[T]) Open(f func(Subtask) error) Stream[T] {
 		}
 	}
 	if f == nil || operator.Open != nil || operator.Does == nil {
-		refuse("Open needs a function, and an operator of this component that has none yet")
+		refuse("Open needs a function, and can be called once per operator of this component")
 	}
 	number := s.plan.register(func(input []byte) []byte {
 		failOn(f(readJSON[Subtask](input)), "Open")

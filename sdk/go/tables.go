@@ -16,7 +16,7 @@ type Found[T, R any] struct {
 // the options of postgres-lookup.
 func LookupPostgres[R, T any](s Stream[T], url, table string, key []string, options map[string]any) Stream[Found[T, R]] {
 	if len(key) == 0 {
-		refuse("the look-up in %q has no key: name the columns to search by", table)
+		refuse("the lookup in %q has no key: name the columns to search by", table)
 	}
 	all := map[string]any{"url": url, "table": table, "key": key}
 	maps.Copy(all, options)

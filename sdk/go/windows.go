@@ -103,7 +103,7 @@ func (w Windows) Offset(offset time.Duration) Windows {
 // ByProcessingTime groups records by the wall clock instead of their timestamps.
 func (w Windows) ByProcessingTime() Windows {
 	if w.kind == "endOfInput" || w.kind == countKind {
-		refuse("only windows of time have a clock")
+		refuse("only time windows have a clock")
 	}
 	return w.with("processingTime", true)
 }
@@ -186,7 +186,7 @@ func (t Trigger) Purging() Trigger {
 
 func sizeMs(span time.Duration) int64 {
 	if span < time.Millisecond {
-		refuse("this span of time has to be at least 1ms, but is %v; multiply a number by a unit such as time.Second", span)
+		refuse("the duration has to be at least 1ms, but is %v; multiply a number by a unit such as time.Second", span)
 	}
 	return milliseconds(span)
 }

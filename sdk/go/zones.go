@@ -47,7 +47,7 @@ func (o *outlet) inspectTime(t time.Time) *mend {
 	case !isInComponent && err != nil:
 		return refused("is in a time zone that cannot be loaded again: %v", err)
 	case isInComponent && back != location:
-		return refused("would not be == to itself when it comes back in the zone %q: use UTC(), or take the zone from "+
+		return refused("would not be == to itself when it is deserialized in the zone %q: use UTC(), or take the zone from "+
 			"time.LoadLocation or time.FixedZone and let `millrace build` run `go build` of an installed Go, without -o", z.Name)
 	case !isInComponent && location != time.Local:
 		testZones.remember(*z, location)

@@ -31,7 +31,7 @@ function polled(found, values) {
   const [unknown] = Object.keys(others);
   if (unknown) throw new TypeError(`the result of poll() has no field '${unknown}': use records, offset, status and wait`);
   if (typeof offset !== "string") {
-    throw new TypeError(`poll() returned the offset ${shown(offset)}, which is no string: use String() or JSON.stringify()`);
+    throw new TypeError(`poll() returned the offset ${shown(offset)}, not a string: use String() or JSON.stringify()`);
   }
   if (!["more", "idle", "finished"].includes(status)) throw wrong("poll", 'the status "more", "idle" or "finished"', status);
   const waitMs = wait === undefined || status !== "idle" ? undefined : Math.min(milliseconds(wait), WAIT_MS_MAX);
@@ -43,13 +43,13 @@ function backlog(found) {
   if (found === undefined || found === null) return null;
   const count = typeof found === "number" || typeof found === "bigint" ? Number(found) : NaN;
   if (Number.isSafeInteger(count) && count >= 0) return count;
-  throw wrong("backlog", "a whole number from 0 on, or null", found);
+  throw wrong("backlog", "a non-negative integer, or null", found);
 }
 
 /** @param {unknown} found */
 function prepared(found) {
   if (typeof (found ?? "") === "string") return found ?? "";
-  throw new TypeError(`prepare() returned ${shown(found)}, which is no string: use JSON.stringify(), or return nothing`);
+  throw new TypeError(`prepare() returned ${shown(found)}, not a string: use JSON.stringify(), or return nothing`);
 }
 
 /** @type {Verbs} */

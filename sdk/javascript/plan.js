@@ -47,7 +47,7 @@ export class Plan {
     if (![uid, name].every((text) => typeof (text ?? "") === "string"))
       throw new TypeError("a uid and a name have to be strings");
     if (!Number.isInteger(parallelism ?? 1) || parallelism < 0 || parallelism >= 2 ** 32) {
-      throw new TypeError(`a parallelism has to be a whole number from 1 on, but is ${shown(parallelism)}`);
+      throw new TypeError(`a parallelism has to be a positive integer, but is ${shown(parallelism)}`);
     }
     // Older programs may have such options, which never did anything.
     const [unknown] = this.values.isExact ? Object.keys(others) : [];
@@ -61,7 +61,7 @@ export class Plan {
   /** Returns the fields of a source or sink. @param {any} given @param {"source" | "sink"} kind */
   connector(given, kind) {
     if (typeof given?.connector !== "string") {
-      throw new TypeError(`${shown(given)} is no source or sink: get one from files, kafka, native, customSource or customSink`);
+      throw new TypeError(`${shown(given)} is not a source or sink: use files, kafka, native, customSource or customSink`);
     }
     const { connector, records, options } = given;
     if (!records?.kafka) oneOf(records, ["text", "json", "csv", "bytes", "fields"]);

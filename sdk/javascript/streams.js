@@ -17,7 +17,7 @@ const CROSSINGS = ["json", "msgpack", "text"];
 /** @param {Stream} stream */
 function stepOf(stream) {
   if (stream instanceof Stream) return stream.step;
-  throw new TypeError("this needs a stream without keys");
+  throw new TypeError("this operation needs a non-keyed stream");
 }
 
 /** @param {KeyedStream} stream */

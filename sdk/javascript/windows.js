@@ -54,7 +54,7 @@ const of = (/** @type {import("./index.js").WindowOptions} */ { offset = 0, cloc
 /** @param {number} records */
 function counted(records) {
   if (Number.isInteger(records) && records >= 1 && records < 2 ** 32) return records;
-  throw new TypeError(`a count of records has to be a whole number from 1 on, but is ${shown(records)}`);
+  throw new TypeError(`a count of records has to be a positive integer, but is ${shown(records)}`);
 }
 
 export const triggers = {

@@ -60,7 +60,7 @@ void mr_accumulate(mr_context *context, mr_accumulator kind, const char *name, d
 }
 
 static bool has_key(const mr_context *context, const char *user) {
-  if (!context->key) mr_fail("%s needs a key: only the records and timers of mr_process_keyed and its like have one", user);
+  if (!context->key) mr_fail("%s needs a key: call it for a record or timer of a keyed operator, such as mr_process_keyed", user);
   return context->key != NULL;
 }
 

@@ -18,7 +18,7 @@ void mr_call_trigger(const mr_function *function, mr_value given, mr_buffer *out
   mr_trigger_result result = function->is.trigger(&context, &event);
   if (event.on == MR_ON_MERGE || event.on == MR_ON_CLEAR) result = MR_CONTINUE;
   if ((unsigned)result > MR_FIRE_AND_PURGE) {
-    mr_fail("a trigger returned %d, which is no mr_trigger_result", (int)result);
+    mr_fail("a trigger returned %d, which is not an mr_trigger_result", (int)result);
     result = MR_CONTINUE;
   }
   if (mr_failure && event.on == MR_ON_RECORD) mr_blame("record", event.record);

@@ -91,7 +91,7 @@ mr_buffer *mr_begin_keyed(const char *kind, mr_keyed_stream records) {
 
 mr_buffer *mr_begin_both(const char *kind, mr_keyed_stream first, mr_keyed_stream second) {
   if (first.function == MR_ALL_KEYS || second.function == MR_ALL_KEYS) {
-    mr_fail("two streams cannot meet after mr_all_keys: use mr_key_by with a constant key");
+    mr_fail("two streams cannot be combined after mr_all_keys: use mr_key_by with a constant key");
   }
   mr_buffer *out = mr_begin_keyed(kind, first);
   mr_puts(out, ",");
@@ -140,7 +140,7 @@ static bool is_among(const step *asked, const char *kinds) { return strstr(kinds
 mr_stream mr_open(mr_stream operator_, mr_open_function function) {
   step *opened = step_of(operator_);
   if (!function || opened->open >= 0 || is_among(opened, " union partition side input ")) {
-    mr_fail("mr_open needs a function, and an operator that has none yet; a union, a side output and a partitioning are none");
+    mr_fail("mr_open needs a function, and can be called once per operator, but not on a union, side output or partitioning");
   }
   opened->open = mr_register((mr_function){.kind = MR_CALL_OPEN, .is = {.open = function}});
   return operator_;
@@ -149,7 +149,7 @@ mr_stream mr_open(mr_stream operator_, mr_open_function function) {
 mr_stream mr_check_state(mr_stream operator_, mr_check_function function) {
   step *checked = step_of(operator_);
   if (!function || checked->check >= 0 || !is_among(checked, " fold processKeyed coProcess window coGroup intervalJoin ")) {
-    mr_fail("mr_check_state needs a function, and an operator with keys or states that has none yet");
+    mr_fail("mr_check_state needs a function, and can be called once per keyed or stateful operator");
   }
   checked->check = mr_register((mr_function){.kind = MR_CALL_CHECK, .is = {.check = function}});
   return operator_;
@@ -166,7 +166,7 @@ static mr_stream declare(mr_stream operator_, const char *name, mr_state_kind ki
   } else if (mr_is_keyed_state(kind) && function->kind != MR_CALL_KEYED) {
     mr_fail("state '%s' needs records with keys: use mr_process_keyed, mr_connect_keyed or mr_connect_keyed_broadcast", name);
   } else if (function->kind == MR_CALL_KEYED && !strcmp(name, "state")) {
-    mr_fail("the name 'state' belongs to the state of mr_set_state: choose another");
+    mr_fail("the name 'state' is reserved for mr_set_state: choose another");
   } else if (mr_find_state(function, name) >= 0) {
     mr_fail("state '%s' is declared twice for one operator", name);
   } else {

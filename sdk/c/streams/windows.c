@@ -25,7 +25,7 @@ mr_trigger mr_custom_trigger(mr_trigger_function function) { return (mr_trigger)
 
 static void put_trigger(mr_buffer *out, mr_trigger trigger) {
   static const char *const kinds[] = {NULL, "count", "eventTime", "processingTime", "own"};
-  if ((trigger.fires == MR_BY_FUNCTION) != (trigger.function != NULL)) mr_fail("a trigger has a `function` exactly if it is MR_BY_FUNCTION");
+  if ((trigger.fires == MR_BY_FUNCTION) != (trigger.function != NULL)) mr_fail("a trigger must have a `function` if and only if it is MR_BY_FUNCTION");
   if (trigger.fires == MR_AT_END) {
     if (trigger.every || trigger.purges) mr_fail("a trigger needs `fires`, such as MR_EVERY_RECORDS");
     return;
@@ -44,7 +44,7 @@ static void put_counts(mr_buffer *out, mr_windows windows) {
     mr_fail("the size and the slide of count windows are 1 to 4294967295 records");
   }
   if (windows.trigger.fires != MR_AT_END || windows.lateness_ms || windows.late || windows.offset_ms || windows.processing_time) {
-    mr_fail("sliding count windows have no trigger, no clock and no late records");
+    mr_fail("sliding count windows do not support a trigger, a clock or late records");
   }
   mr_putf(out, "\"size\":%lld,\"slide\":%lld", (long long)windows.size_ms, (long long)windows.slide_ms);
 }

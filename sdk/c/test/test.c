@@ -243,7 +243,7 @@ static void check_mistakes(void) {
   fails("--case read-only", "1", "only a broadcast record may change state 'seen'");
   fails("--case keyless", "1", "state 'seen' belongs to a key");
   fails("--case stateless", "1", "an operator that cannot have any");
-  fails("--case reserved", "1", "belongs to the state of mr_set_state");
+  fails("--case reserved", "1", "is reserved for mr_set_state");
   fails("--case no-count", "1", "a window cannot fire every 0");
   fails("--case triggered-join", "1", "neither triggers nor count windows");
   fails("--case partition", "0", "returned 1, but the subtasks are 0 to 0\nThe record: 0");

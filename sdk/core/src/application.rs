@@ -26,7 +26,8 @@ use crate::plan::{Described, Does, Keyed, Operator, Partitioning, Plan, Records,
 use crate::settings::Test;
 use crate::{custom, stored};
 
-const NO_TIMESTAMP: &str = "the records have no timestamps of their own: give a function that returns them";
+const NO_TIMESTAMP: &str =
+    "the records have no timestamps of their own; pass a function that extracts each record's timestamp";
 
 /// The input of a language's builder.
 #[derive(Serialize)]
@@ -81,8 +82,8 @@ pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()
     let plan: Plan = json::read(&plan)?;
     if has_exact_values && !plan.has_exact_values {
         return Err(Error::msg(
-            "millrace.toml says values = \"exact\", which the application's SDK does not have: `millrace update-sdk` renews \
-             the project's copy. The SDK for C has only JSON values",
+            "millrace.toml sets values = \"exact\", which the application's SDK does not support; run `millrace \
+             update-sdk` to update the project's copy. The C SDK supports only JSON values",
         ));
     }
     TAGS_LONG_INTEGERS.set(plan.tags_long_integers);

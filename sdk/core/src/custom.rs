@@ -66,7 +66,7 @@ pub(crate) fn offer_sink(env: &Environment, function: Function, records: Records
 }
 
 fn wrong_format() -> Error {
-    Error::msg("the records of an application's own connector must be \"json\", \"text\" or \"bytes\"")
+    Error::msg("the records of a custom connector must be \"json\", \"text\" or \"bytes\"")
 }
 
 impl Custom {
@@ -80,7 +80,9 @@ impl Custom {
 
     pub(crate) fn call<T: DeserializeOwned>(&self, input: &Value) -> Result<T> {
         let result = serde_json::from_str(&self.0.call(&input.to_string())?);
-        result.map_err(|error| Error::from(error).context(format_args!("the result of {} is wrong", input[0])))
+        result.map_err(|error| {
+            Error::from(error).context(format_args!("the connector's {} call returned an invalid result", input[0]))
+        })
     }
 
     /// Calls a method that has no result.

@@ -227,7 +227,7 @@ pub fn serve(
     }));
     let rows = ran.unwrap_or_else(|panic| {
         let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
-        Err(Error::msg(message.unwrap_or("the bridge has panicked: see its output")))
+        Err(Error::msg(message.unwrap_or("the SDK's native bridge panicked; see its output")))
     });
     if run.stepwise && rows.is_ok() {
         return Ok(());

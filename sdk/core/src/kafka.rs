@@ -120,7 +120,7 @@ pub fn row(record: &str, formats: Parts, has_topic: bool) -> Result<Vec<u8>> {
     let written = written
         .and_then(|written| record.starts_with('{').then_some(written).ok_or_else(|| Error::msg("it is a list")));
     let written =
-        written.map_err(|error| error.context("a Kafka record is an object with `value`, `key` and `headers`"))?;
+        written.map_err(|error| error.context("a Kafka record must be an object with `value`, `key` and `headers`"))?;
     let key = encoded(written.key.map_or("null", |key| key.get()), formats.key)?;
     let value = encoded(written.value.get(), formats.value)?;
     let nulls = [("key", &key), ("value", &value)].into_iter().filter(|(_, part)| part.is_none());

@@ -103,11 +103,12 @@ pub fn compare_keys(stored: &[u8], batch: &[u8]) -> Result<String> {
 }
 
 pub fn fold_waiting(state: State<'_>, entries: &[u8]) -> Result<Vec<u8>> {
-    let fold = operator(state.uid)?.fold.clone().ok_or_else(|| Error::msg("the operator is no window with a fold"))?;
+    let fold =
+        operator(state.uid)?.fold.clone().ok_or_else(|| Error::msg("the operator is not a window with a fold"))?;
     editing::fold_waiting(state.fingerprint, &BatchReader::new(entries)?, &fold)
 }
 
 pub fn remove_record(state: State<'_>, value: &[u8], index: usize) -> Result<Vec<u8>> {
-    let shape = operator(state.uid)?.windows.ok_or_else(|| Error::msg("the operator is no window"))?;
+    let shape = operator(state.uid)?.windows.ok_or_else(|| Error::msg("the operator is not a window"))?;
     editing::remove_record(state.fingerprint, value, index, shape)
 }

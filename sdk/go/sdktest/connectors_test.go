@@ -150,7 +150,7 @@ func TestAPollIsCompletedOrRefused(t *testing.T) {
 		{polled{Offset: "8"}, nil, `{"records":[],"offset":"8","status":"more"}`},
 		{polled{Records: []int{1}}, nil, "records without an Offset"},
 		{polled{Offset: "\xff"}, nil, "the Offset of Poll is not UTF-8"},
-		{polled{Status: "done"}, nil, `"done" is not possible here`},
+		{polled{Status: "done"}, nil, `"done" is not supported here`},
 		{polled{}, errors.New("no luck"), "Poll failed: no luck\n    in the step added at "},
 		{polled{}, errors.New("no luck"), `The split: "a"`},
 	} {

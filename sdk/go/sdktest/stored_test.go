@@ -174,7 +174,7 @@ func TestAChangedTypeGivesTheOldTotalsOrIsRefused(t *testing.T) {
 }
 
 func TestEveryPartOfAnOperatorIsChecked(t *testing.T) {
-	const old, gone = `{"Shop":"north","Cents":250}`, "Cents is stored but gone"
+	const old, gone = `{"Shop":"north","Cents":250}`, "Cents was removed"
 	keyed := func(s lines) millrace.KeyedStream[string, renamed] {
 		return millrace.KeyBy(constant(s, renamed{}), func(r renamed) string { return r.Shop })
 	}
@@ -201,7 +201,7 @@ func TestEveryPartOfAnOperatorIsChecked(t *testing.T) {
 		{window, "records", old, gone},
 		{window, "triggerState", old, gone},
 		{window, "keys", "7", "does not fit the type string"},
-		{window, "state", "7", "which ProcessWindow needs"},
+		{window, "state", "7", "but ProcessWindow needs"},
 		{join, "secondRecords", old, gone},
 		{join, "records", old, "does not fit the type string"},
 		{named(millrace.MapState[int, []renamed]{Name: "named"}), "entryValues", "[" + old + "]", gone},

@@ -102,7 +102,7 @@ impl Capture {
         struct Version {
             millrace_capture: u32,
         }
-        let wrong = |error| CaptureError(format!("it is not a whole file of `millrace capture`: {error}"));
+        let wrong = |error| CaptureError(format!("it is not a complete `millrace capture` file: {error}"));
         let mut values = serde_json::Deserializer::from_slice(file).into_iter::<Version>();
         let version =
             values.next().ok_or_else(|| CaptureError("it is empty".to_owned()))?.map_err(wrong)?.millrace_capture;

@@ -257,7 +257,9 @@ fn plain_at(json: &str, depth: usize) -> Result<Cow<'_, str>> {
     Ok(Cow::Owned(match (level.tag(), level) {
         (Some(("opaque", parts)), _) => {
             let name = unquote(parts[0].get())?;
-            return Err(Error::msg(format_args!("a {name} has no form in JSON: convert it before it is written")));
+            return Err(Error::msg(format_args!(
+                "a {name} cannot be represented in JSON: convert it before it is written"
+            )));
         }
         (Some(("number", parts)), _) => unquote(parts[0].get())?.into_owned(),
         (Some(("map", parts)), _) => {

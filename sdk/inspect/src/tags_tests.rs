@@ -58,7 +58,7 @@ fn a_sink_gets_the_plain_form_of_each_tag() {
     for (tagged, error) in [
         (r#"{@:["map",[[1,0],["1",0]]]}"#, "both be the field \"1\""),
         (r#"{@:["map",[[{@:["tuple",[1]]},0]]]}"#, "the key [1]"),
-        (r#"[{@:["opaque","Order","AA=="]}]"#, "a Order has no form"),
+        (r#"[{@:["opaque","Order","AA=="]}]"#, "a Order cannot be represented"),
     ] {
         assert!(plain(&marked(tagged)).unwrap_err().to_string().contains(error), "{tagged}");
     }

@@ -39,7 +39,7 @@ function checked(tag) {
   } catch {
     // It is not even a language tag.
   }
-  console.error(`\`locales\` in millrace.toml has '${tag}', which is no locale of Node.js: write one such as "pl-PL"`);
+  console.error(`\`locales\` in millrace.toml has '${tag}', which is not a Node.js locale: write one such as "pl-PL"`);
   return process.exit(1);
 }
 

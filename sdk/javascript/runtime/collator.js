@@ -49,7 +49,7 @@ export class Collator {
     if (text === otherText && letter === undefined) return 0;
     if (letter === undefined || otherLetter === undefined) {
       const unknown = JSON.stringify(letter === undefined ? text : otherText);
-      throw new RangeError(`the component does not know where ${unknown} is in the alphabet: compare the texts with < and >`);
+      throw new RangeError(`the component has no collation data for ${unknown}: compare the strings with < and >`);
     }
     if (letter !== otherLetter || !this.#options.numeric || letter !== this.#table[0][0][0]) return letter - otherLetter;
     return text.length - otherText.length || Number(text > otherText) - Number(text < otherText);
@@ -96,7 +96,7 @@ const casing = (method) =>
   function (locales) {
     const [tag = ""] = [locales ?? []].flat();
     const hasOwnRules = (method === "toUpperCase" ? /^(tr|az|lt|el|hy)\b/i : /^(tr|az|lt)\b/i).test(String(tag));
-    if (hasOwnRules) throw new RangeError(`the component lacks the rules of '${tag}' for capitals: use ${method}()`);
+    if (hasOwnRules) throw new RangeError(`the component lacks the case mappings of '${tag}': use ${method}()`);
     return String(this)[method]();
   };
 

@@ -67,7 +67,7 @@ function drain() {
   if (unhandled.size === 0) return;
   const [reason] = unhandled.values();
   unhandled.clear();
-  throw reason instanceof Error ? reason : new Error(`a promise that nobody awaits was rejected with ${String(reason)}`);
+  throw reason instanceof Error ? reason : new Error(`unhandled promise rejection: ${String(reason)}`);
 }
 
 function fireNext() {

@@ -168,12 +168,12 @@ test("a mistake in a connector is explained", () => {
   const giving = (verb, result, required = "poll") => opened({ [required]() {}, [verb]: () => result })(verb);
   for (const [mistake, message] of [
     [() => giving("poll", [1]), /poll\(\) has to return \{ records, offset \}/],
-    [() => giving("poll", { records: [], offset: 7 }), /offset 7, which is no string: use String/],
+    [() => giving("poll", { records: [], offset: 7 }), /offset 7, not a string: use String/],
     [() => giving("poll", { records: [], offset: "", status: "done" }), /"finished", but returned "done"/],
     [() => giving("poll", { records: [], offset: "", finished: true }), /no field 'finished'/],
     [() => giving("splits", [0]), /splits\(\) has to return a list of strings/],
-    [() => giving("backlog", -1), /whole number from 0 on/],
-    [() => giving("prepare", {}, "write"), /prepare\(\) returned \{\}, which is no string/],
+    [() => giving("backlog", -1), /non-negative integer/],
+    [() => giving("prepare", {}, "write"), /prepare\(\) returned \{\}, not a string/],
     [() => giving("recover", undefined, "write"), /recover\(\) has to return a list/],
     [() => opened({}), /an object with the method poll/],
     [() => customSink({ write() {} }), /needs a function that returns an object with write/],

@@ -109,7 +109,7 @@ def remove_native_code(folder: Path) -> None:
     if refused:
         raise Failed(
             "these packages have native code, which cannot run in WebAssembly:\n" + "\n".join(sorted(refused)) + "\n"
-            "Use packages in pure Python, or put wheels for WASI of exactly these versions into the folder `wheels`. List "
+            "Use pure Python packages, or put WASI wheels of exactly these versions into the directory `wheels`. List "
             "packages that only tests need in another file. If a package can do without its native code, run "
             "`pip install --target packages NAME` and add `packages` to `files` in millrace.toml"
         )

@@ -40,7 +40,7 @@ class Driver:
                 return "" if result is None else self._text(verb, "its result", result)
             case "backlog":
                 if result is not None and (type(result) is not int or result < 0):
-                    raise self._wrong(verb, "its result", result, "an int from 0, or None")
+                    raise self._wrong(verb, "its result", result, "a non-negative int, or None")
                 return result
         return None
 

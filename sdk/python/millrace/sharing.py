@@ -136,7 +136,7 @@ def as_json(convert: Other) -> Freeze:
         try:
             plain = _once_each(value, convert)
         except _Cycle:
-            raise Refused('JSON has no value that contains itself. Set values = "exact" in millrace.toml') from None
+            raise Refused('JSON cannot hold a value that contains itself. Set values = "exact" in millrace.toml') from None
         return tags.pickled(_once_each(value, without_tags), plain)
 
     return _keeping(lambda value, inner, _: convert(value, inner), whole, is_exact=False)

@@ -55,7 +55,7 @@ class OperatorListState(ListState[V]):
 
     def _plan(self) -> dict[str, Any]:
         if self.ttl is not None:
-            raise TypeError(f"the state {self.name!r} belongs to a subtask, so it cannot have a ttl")
+            raise TypeError(f"the state {self.name!r} is not keyed state, so it cannot have a ttl")
         return super()._plan()
 
 

@@ -379,7 +379,7 @@ class KeyedStream(_Records[T], Generic[K, T]):
         elif isinstance(trigger, Trigger):
             fires = trigger.plan
         elif trigger is not None:
-            raise TypeError(f"a trigger has to come from millrace.triggers or be an instance of its Custom, but is {trigger!r}")
+            raise TypeError(f"a trigger has to come from millrace.triggers or extend triggers.Custom, but is {trigger!r}")
         how = {"windows": kind, "latenessMs": length_ms(lateness), "late": late}
         return WindowedStream(self, {**how, "trigger": fires} if fires else how)
 

@@ -225,7 +225,7 @@ def tagged(value: Any, inner: Freeze) -> Any:
     if _is_only_fields(kind):
         return tag("dataclass", _fields(value, inner), _name_of(kind), _others(value, inner), hints.stamp(kind))
     if kind is object:
-        raise Refused("an object() would come back as another object, which is not equal to it: use a member of an Enum")
+        raise Refused("an object() would not equal itself after serialization: use a member of an Enum")
     return None
 
 

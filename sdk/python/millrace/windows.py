@@ -48,14 +48,14 @@ def time_ms(time: float | datetime) -> int:
 def milliseconds(span: timedelta) -> int:
     """Converts a span of time to milliseconds, and rounds down."""
     if not isinstance(span, timedelta):
-        raise TypeError(f"a span of time has to be a timedelta, but is {span!r}")
+        raise TypeError(f"a duration has to be a timedelta, but is {span!r}")
     return span // _MILLISECOND
 
 
 def length_ms(span: timedelta) -> int:
     """Converts a span of time that must not be negative."""
     if milliseconds(span) < 0:
-        raise ValueError(f"a span of time is negative: {span!r}")
+        raise ValueError(f"a duration is negative: {span!r}")
     return milliseconds(span)
 
 

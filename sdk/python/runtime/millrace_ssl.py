@@ -151,7 +151,7 @@ class SSLContext:
         options: dict[str, Any] = {name: _content(path) for name, path in self._identity.items()}
         if authorities := [_content(given) for given in self._authorities]:
             if len(authorities) > 1 and not all(isinstance(given, str) for given in authorities):
-                raise SSLError("a secret has to be the only source of authorities: put them all into it")
+                raise SSLError("a secret cannot be combined with other CA certificates: put them all into it")
             options["authorities"] = authorities[0] if len(authorities) == 1 else "\n".join(authorities)
             options["accept_any_name"] = not self.check_hostname
         return options
@@ -167,7 +167,7 @@ class SSLContext:
     ) -> SSLSocket:
         """Takes over a socket, and encrypts its connection."""
         if server_side:
-            raise SSLError("a connector's sockets are clients")
+            raise SSLError("a connector can open only client sockets")
         timeout = sock.gettimeout()
         wrapped = SSLSocket(sock.family, fileno=sock.detach())
         wrapped.context, wrapped.server_hostname = self, server_hostname
@@ -185,7 +185,7 @@ def _content(given: Path | str) -> Any:
     """Returns the text of a file, or the reference to a secret."""
     if not isinstance(given, Path):
         if not isinstance(given, str):
-            raise SSLError("certificates have to be a text in PEM")
+            raise SSLError("certificates have to be PEM text")
         return given
     return {"secret": str(given).removeprefix(_SECRET)} if str(given).startswith(_SECRET) else given.read_text()
 

@@ -215,7 +215,7 @@ class Vague(triggers.Custom):
     ("build", "message"),
     [
         (lambda ones: ones.window_all(windows.end_of_input(), trigger=Vague()).fold(max), "not True"),
-        (lambda ones: ones.window_all(windows.end_of_input(), trigger=Vague), "an instance of its Custom"),
+        (lambda ones: ones.window_all(windows.end_of_input(), trigger=Vague), "or extend triggers.Custom"),
         (lambda ones: ones.window_all(windows.count(2, 1), trigger=triggers.count(1)), "cannot have a trigger"),
         (lambda ones: ones.window_all(windows.count(2, 1)).join(ones.key_by(), max), "cannot have a trigger or a count"),
         (lambda ones: ones.timestamps(int).window_all(windows.session(lambda _: MS / 2)).min_by(int), "at least a millisecond"),

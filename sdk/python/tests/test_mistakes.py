@@ -142,7 +142,11 @@ def change_rules(_record, context):
         ("json", lambda ones: ones.write(kafka.write_records("a:1", "t")), 'need values = "exact"'),
         ("exact", lambda ones: ones.map(lambda _: threading.Lock()), r"cannot be pickled.*line \d+.*The record: 1"),
         ("exact", lambda ones: ones.map(lambda _: defaultdict(lambda: 0)), "at the top of a module"),
-        ("exact", lambda ones: ones.map(lambda one: {"inner": Plain(one)}), 'field "inner": a Plain has no form in JSON'),
+        (
+            "exact",
+            lambda ones: ones.map(lambda one: {"inner": Plain(one)}),
+            'field "inner": a Plain cannot be represented in JSON',
+        ),
         ("exact", lambda ones: ones.map(lambda _: {1: 0, "1": 0}), 'both be the field "1"'),
         ("exact", lambda ones: ones.key_by(lambda _: [1]).fold(max), "use a tuple"),
         ("exact", lambda ones: ones.key_by(Visitor).fold(max), "does not compare all"),

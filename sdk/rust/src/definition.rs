@@ -225,7 +225,8 @@ impl Definition {
             let Some(&first) = readers.first() else { continue };
             let parallelism = self.parallelism_of(first);
             if readers.iter().any(|reader| self.parallelism_of(*reader) != parallelism) {
-                let error = "a partitioned stream has readers of different parallelisms: partition it once for each";
+                let error = "the consumers of a partitioned stream have different parallelisms: partition the stream \
+                     separately for each consumer";
                 self.errors.push(error.to_owned());
             }
             let NodeDef { parallelism: stated, mut max_parallelism, .. } = self.nodes[first as usize];

@@ -49,7 +49,7 @@ pub(super) async fn code_that_cannot_read_the_state_is_refused(
     let savepoint = user.stop(&job).await?;
     let next = user.run(renamed, run(args("user", "same"), Some(&savepoint))).await?;
     let failure = user.wait_failed(&next).await?;
-    ensure!(failure.contains("cannot go on with the state \"state\""), "{failure}");
+    ensure!(failure.contains("cannot restore the state \"state\""), "{failure}");
 
     // Only a new record shows that the type has changed before the key selector.
     let numbered = [&args("user", "same")[..7], &["length"]].concat();
@@ -65,7 +65,7 @@ pub(super) async fn code_that_cannot_read_the_state_is_refused(
     user.append("in", PAYMENT).await?;
     for job in [next, user.run(bundle, run(numbered.clone(), Some(&unchecked))).await?] {
         let failure = user.wait_failed(&job).await?;
-        ensure!(failure.contains("its keys are like \"ann\", and the records now have keys like 3"), "{failure}");
+        ensure!(failure.contains("stored keys look like \"ann\", but the records now have keys like 3"), "{failure}");
     }
     let mut accepting = run(numbered, Some(&savepoint));
     accepting.options.push(("execution.state-recovery.ignore-unclaimed-state", "true"));
@@ -124,7 +124,7 @@ pub(super) async fn records_that_earlier_code_has_stored_are_not_skipped(hosted:
     user.append("in", two).await?;
     for job in [upgraded, user.run(bundle, run("listed2", Some(&savepoint))).await?] {
         let failure = user.wait_failed(&job).await?;
-        ensure!(failure.contains("earlier code has stored it"), "{failure}");
+        ensure!(failure.contains("version of the job stored"), "{failure}");
     }
     Ok(())
 }

@@ -29,8 +29,8 @@ const REMEMBERED_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// How many bytes at each end of a window's records identify them.
 const SAMPLE_BYTES: usize = 256;
 
-pub(crate) const ALREADY_FOLDED: &str =
-    "earlier code has folded the records of a window, and this code needs them one by one: it has no fold, or no merge";
+pub(crate) const ALREADY_FOLDED: &str = "an earlier version of the job has folded the records of a window, but \
+    the new code needs them individually, because it has no fold or no merge function";
 
 /// A window's contents: the folded state, and the records that are not folded yet, separated by commas.
 pub(crate) type Kept = (Option<Json>, Json);
@@ -156,7 +156,7 @@ impl AggregateFunction<Json> for Keep {
         match (&self.merge, &other) {
             (Some(merge), (Some(_), _)) => *kept = folded(merge, &format!("[{},{}]", shown(kept), shown(&other))),
             (None, (Some(_), _)) => {
-                std::panic::panic_any("the windows have states, and need a function that merges them".to_owned())
+                std::panic::panic_any("merging windows that hold folded state needs a merge function".to_owned())
             }
             (_, (None, more)) if more.is_empty() => {}
             (_, (None, more)) => json::append(&mut kept.1, more),

@@ -94,7 +94,7 @@ pub(super) fn entries(
         return Ok(());
     }
     if named.is_none() && !entries.is_empty() && !operator.own_states.contains(&state.0) {
-        return Err(Error::msg("the operator is now of another kind, which would leave this state behind"));
+        return Err(Error::msg("the operator is now of another kind, which cannot restore this state"));
     }
     let mut items = Items::default();
     for row in entries.rows() {
@@ -172,7 +172,10 @@ pub(super) fn compare_keys(stored: &BatchReader<'_>, batch: &BatchReader<'_>) ->
     let differs =
         batch.all(|(key, _)| differ_in_type(&first, &key)) && stored.all(|(key, _)| !differ_in_type(&first, &key));
     differs.then(|| {
-        format!("its keys are like {old:.SHOWN_CHARS_MAX$}, and the records now have keys like {new:.SHOWN_CHARS_MAX$}")
+        format!(
+            "the stored keys look like {old:.SHOWN_CHARS_MAX$}, but the records now have keys like \
+             {new:.SHOWN_CHARS_MAX$}"
+        )
     })
 }
 

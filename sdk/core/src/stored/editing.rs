@@ -38,7 +38,7 @@ fn rows(fingerprint: &str, value: &[u8], of: impl Fn(&Window<Kept>) -> Result<Ve
 }
 
 fn read(fingerprint: &str, value: &[u8]) -> Result<Windows<Kept>> {
-    Windows::read(fingerprint, value)?.ok_or_else(|| Error::msg("no records wait in this state"))
+    Windows::read(fingerprint, value)?.ok_or_else(|| Error::msg("this state holds no buffered records"))
 }
 
 pub fn waiting_records(fingerprint: &str, value: &[u8]) -> Result<Vec<u8>> {
@@ -135,16 +135,18 @@ pub fn mark_inherited(fingerprint: &str, entries: &[u8]) -> Result<Vec<u8>> {
 
 /// Returns why a window would not be as if a record had never come. `later` is the number of records after it.
 fn mark_left(form: Form, shape: Shape, window: &Window<Kept>, later: usize, is_alone: bool) -> Option<&'static str> {
-    const FIRED: &str = "a window has already fired with it";
+    const FIRED: &str = "a window has already fired with this record";
     let (start, end) = window.bounds.unwrap_or((i64::MIN, i64::MAX));
     match (form, shape.fires) {
         (Form::Single, _) => None,
         (Form::Panes { fired_end }, _) => (start < fired_end).then_some(FIRED),
-        _ if shape.overlaps => Some("it is in several windows"),
-        _ if shape.merges && (!is_alone || shape.fires.is_some()) => Some("it has shaped a session"),
+        _ if shape.overlaps => Some("the record is in several windows"),
+        _ if shape.merges && (!is_alone || shape.fires.is_some()) => {
+            Some("the record has affected the bounds of a session window")
+        }
         (_, None) => window.timers.iter().all(|(_, at)| *at != end - 1).then_some(FIRED),
         (_, Some(Fires::Count(_))) => (window.number.unwrap_or(0) <= later as i64).then_some(FIRED),
-        (_, Some(_)) => Some("a trigger has seen it"),
+        (_, Some(_)) => Some("a trigger has already processed the record"),
     }
 }
 
@@ -158,7 +160,10 @@ pub(super) fn remove_record(fingerprint: &str, value: &[u8], mut index: usize, s
             continue;
         }
         if records.remove(index).starts_with(INHERITED) {
-            return Err(Error::msg("earlier code has stored it, and this code may only lack its old form"));
+            return Err(Error::msg(
+                "an earlier version of the job stored the record, and the new code may just be unable to read its \
+                 old format",
+            ));
         }
         set_records(window, &records);
         let is_alone = window.contents.is_none();
@@ -171,7 +176,7 @@ pub(super) fn remove_record(fingerprint: &str, value: &[u8], mut index: usize, s
         }
         return Ok(windows.into_bytes());
     }
-    Err(Error::msg("no such record waits"))
+    Err(Error::msg("the state has no such buffered record"))
 }
 
 #[cfg(test)]

@@ -19,8 +19,9 @@ pub fn send(request: &Request) -> Result<Response> {
     let origin = format!("{scheme}://{authority}");
     let failed = |code| match code {
         ErrorCode::HttpRequestDenied | ErrorCode::DestinationIpProhibited => Error::msg(format_args!(
-            "the job may not send requests to {origin}: have it granted, and for a function list the host under \
-             `[capabilities] http` in millrace.toml (docs/write/languages.md). A builder may send none"
+            "the job may not send requests to {origin}: ask the cluster's administrator to grant access, and for a \
+             function list the host under `[capabilities] http` in millrace.toml (docs/write/languages.md). The \
+             job's builder can never send requests"
         )),
         ErrorCode::ConnectionReadTimeout | ErrorCode::ConnectionWriteTimeout => {
             Error::msg(format_args!("the request to {origin} timed out"))

@@ -38,8 +38,10 @@ pub(super) fn from_slice<T: DeserializeOwned>(bytes: &[u8]) -> serde_json::Resul
     let mut value = read_guessing(bytes, &[], true)?;
     let names = GUESSES.with_borrow(|guesses| guesses.met);
     if names > UNTYPED_NAMES_MAX {
-        let limit =
-            format_args!("more than {UNTYPED_NAMES_MAX} NaNs and infinities below `tag`, `untagged` or `flatten`");
+        let limit = format_args!(
+            "the record has more than {UNTYPED_NAMES_MAX} NaNs and infinities inside types that use serde's \
+                 `tag`, `untagged` or `flatten`"
+        );
         return Err(de::Error::custom(limit));
     }
     let mut are_floats = Vec::new();

@@ -29,8 +29,8 @@ use crate::runtime::current::Label;
 use crate::runtime::input::BatchInput;
 use crate::state::table::ValueTable;
 
-const OTHER_GRID: &str = "the stored windows have another size, slide or offset, and their records would be lost: go back \
-                          to the old ones, or give the window another uid";
+const OTHER_GRID: &str = "the stored windows have another size, slide or offset, and their records would be \
+    lost: restore the previous window settings, or give the window another uid";
 
 /// The windows of each key, in panes. `E` emits a window's result.
 pub(crate) struct PaneOperator<K, T, U, C: Contents<T>, E> {

@@ -88,7 +88,7 @@ public final class Application {
         }
         if (start != null && described.functions.size() != plan.functions.size()) {
             throw new Failure(
-                    "main has described another job than before: let it depend only on its"
+                    "main built a different job graph this time: let it depend only on its"
                             + " arguments");
         }
         return described;

@@ -28,7 +28,7 @@ abstract class ConnectorCalls<C> implements Batch.Step<Batch> {
         if (!(format.records instanceof String)
                 || !format.kafkaOptions.getOrDefault("format", "json").equals("json")) {
             throw new IllegalArgumentException(
-                    "a connector of your own takes Format.text(), bytes() or json()");
+                    "a custom connector takes Format.text(), bytes() or json()");
         }
         return format;
     }

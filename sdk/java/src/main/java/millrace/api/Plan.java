@@ -87,7 +87,7 @@ final class Plan {
     void checkIncomplete() {
         if (isExecuted) {
             throw new IllegalStateException(
-                    "the job is complete: add its operators before execute()");
+                    "the job graph is already final: add operators before execute()");
         }
     }
 
@@ -115,6 +115,6 @@ final class Plan {
 
     static IllegalArgumentException shared() {
         return new IllegalArgumentException(
-                "a function with state serves one operator: create another instance");
+                "operators cannot share a stateful function: create another instance");
     }
 }

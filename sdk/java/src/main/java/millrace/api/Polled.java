@@ -17,7 +17,7 @@ public final class Polled<T> {
         this.records = Objects.requireNonNull(records, "the records are null: give an empty list");
         this.offset =
                 Objects.requireNonNull(
-                        offset, "the offset is null: without new records, give the one of poll()");
+                        offset, "the offset is null: with no new records, return poll()'s offset");
         this.status = status;
         this.waitMs = waitMs;
     }

@@ -44,7 +44,7 @@ final class SqlCalls implements Batch.Step<Batch> {
             throw new IllegalArgumentException(
                     "the SQL function "
                             + name
-                            + " has got a value of another class than it expects: compare its"
+                            + " received a value of an unexpected class: compare its"
                             + " parameters with CREATE FUNCTION",
                     error);
         } catch (Exception error) {

@@ -70,7 +70,8 @@ final class ResourceFiles implements ClassHolderTransformer {
             for (Path file : files.sorted().toList()) {
                 String name = root.relativize(file).toString().replace(File.separatorChar, '/');
                 if (Files.isDirectory(file)) {
-                    rows.putIfAbsent(name, "\tWebAssembly cannot open a folder, so name its files");
+                    rows.putIfAbsent(
+                            name, "\tWebAssembly cannot open a directory, so name its files");
                 } else if (name.endsWith(".class")) {
                     continue;
                 } else if (!wantsAll && OF_SDK.matcher(name).find()) {

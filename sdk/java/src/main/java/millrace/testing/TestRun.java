@@ -107,7 +107,7 @@ public final class TestRun {
             return Tuple2.of(pair.get(0), keepingBytes(pair.get(1)));
         }
         throw new IllegalArgumentException(
-                "the header " + header + " is no pair: use Tuple2.of(name, value)");
+                "the header " + header + " is not a pair: use Tuple2.of(name, value)");
     }
 
     /** Without their tag, bytes would arrive as the text of their base64. */
@@ -184,7 +184,7 @@ public final class TestRun {
     public SteppedRun stepwise(String... sinks) {
         if (!inputs.isEmpty()) {
             throw new IllegalStateException(
-                    "a run that goes step by step starts without input: push its records");
+                    "a stepwise test run starts without input: push its records");
         }
         Map<String, Object> first = new LinkedHashMap<>(options);
         first.remove("inputs");

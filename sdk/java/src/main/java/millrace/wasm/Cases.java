@@ -91,7 +91,7 @@ public final class Cases {
         String language = locale.getLanguage();
         if (language.equals("tr") || language.equals("az") || language.equals("lt")) {
             throw new UnsupportedOperationException(
-                    "WebAssembly lacks the rules of case for the locale "
+                    "WebAssembly lacks case mappings for the locale "
                             + locale
                             + ": use Locale.ROOT");
         }

@@ -219,7 +219,7 @@ class FeaturesTest {
                         lines -> lines.map(new Stateful(true)),
                         "must not outlive main",
                         lines -> lines.map(outliving),
-                        "serves one operator",
+                        "share a stateful function",
                         lines -> lines.map(outliving).map(outliving),
                         "minBy(\"price\") needs records",
                         lines -> lines.keyBy(line -> 0).minBy("price"));
