@@ -66,7 +66,7 @@ def begin() -> Job:
 def mistakes(job: Job) -> None:
     """A second start, another folder of the same name and a wrong address change nothing."""
     with job.undisturbed():
-        refused('yarn start "$SHARED/orders" --resourcemanager "$RESOURCE_MANAGER" --name other', "runs already")
+        refused('yarn start "$SHARED/orders" --resourcemanager "$RESOURCE_MANAGER" --name other', "already running")
         refused('yarn start "$SHARED/copy/orders" --resourcemanager "$RESOURCE_MANAGER"', "another service")
         refused('yarn start "$SHARED/new" --resourcemanager http://localhost:8042', "Services API")
         refused('yarn stop "$SHARED/copy/orders"', "has no cluster")

@@ -50,7 +50,7 @@ impl<'a> Download<'a> {
         let unwritable = |source| ClientError::LocalTarget { path: path.to_owned(), source };
         // Renaming would replace a device or a link instead of writing to it.
         if tokio::fs::symlink_metadata(path).await.is_ok_and(|found| !found.is_file()) {
-            return Err(unwritable(io::Error::other("it exists, and is not a regular file")));
+            return Err(unwritable(io::Error::other("the path exists and is not a regular file")));
         }
         let partial = Partial(path.with_file_name(format!(".millrace-{}.part", fresh_id())));
         let mut file = tokio::fs::File::create_new(&partial.0).await.map_err(unwritable)?;

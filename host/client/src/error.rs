@@ -8,8 +8,9 @@ use std::time::Duration;
 pub enum ClientError {
     /// No server answered, or the connection broke.
     #[error(
-        "no answer from the cluster at {address}: {reason}\nIs it running? `millrace standalone` starts one; -m \
-         HOST:PORT or MILLRACE_JOBMANAGER selects another cluster."
+        "no answer from the cluster at {address}: {reason}\n\
+         Is it running? Start a cluster with `millrace standalone`, or select another with -m HOST:PORT or \
+         MILLRACE_JOBMANAGER."
     )]
     Unreachable { address: String, reason: String },
     /// A transfer broke off or fell silent.

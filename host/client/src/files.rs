@@ -53,7 +53,7 @@ impl Client {
     ) -> Result<(), ClientError> {
         let download = Download::begin(&self.transport, &file_route(remote)?).await?;
         if download.is_json() {
-            return Err(ClientError::BadName { name: remote.to_owned(), reason: "it is a folder, not a file" });
+            return Err(ClientError::BadName { name: remote.to_owned(), reason: "it is a directory, not a file" });
         }
         download.save(local, progress).await
     }
@@ -99,7 +99,7 @@ impl Client {
                 return Ok(Some(files));
             }
             if !advances {
-                return Err(unexpected("the list does not advance".to_owned()));
+                return Err(unexpected("pagination of the file list made no progress".to_owned()));
             }
         }
     }
@@ -108,7 +108,7 @@ impl Client {
 /// Returns the route of anything but the tenant's folder itself.
 fn route_below_root(path: &str) -> Result<String, ClientError> {
     if file_path(path)?.is_empty() {
-        let reason = "it is the tenant's whole folder; name a path in it";
+        let reason = "it is the tenant's root directory; specify a path inside it";
         return Err(ClientError::BadName { name: format!("files://{path}"), reason });
     }
     file_route(path)

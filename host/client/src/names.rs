@@ -31,7 +31,7 @@ pub(crate) fn route(collection: &str, name: &str) -> Result<String, ClientError>
 pub fn file_path(path: &str) -> Result<String, ClientError> {
     let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
     if parts.iter().any(|part| matches!(*part, "." | "..")) {
-        let reason = "a path on the cluster cannot have `.` or `..` as a part";
+        let reason = "a path on the cluster cannot contain `.` or `..` segments";
         return Err(ClientError::BadName { name: path.to_owned(), reason });
     }
     Ok(parts.join("/"))

@@ -156,7 +156,7 @@ impl Upload {
         read.await?.map_err(|error| {
             let kind = error.kind();
             let shrank = kind == io::ErrorKind::UnexpectedEof;
-            let source = if shrank { io::Error::other("it became shorter during the upload") } else { error };
+            let source = if shrank { io::Error::other("the file was truncated during the upload") } else { error };
             let failure = ClientError::LocalFile { path: path.clone(), source };
             *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(failure);
             kind.into()

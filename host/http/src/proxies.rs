@@ -49,7 +49,9 @@ impl Proxies {
         for (variable, proxy) in named {
             match proxy {
                 Some(Ok(proxy)) => rules.push(proxy.no_proxy(direct.clone())),
-                Some(Err(_)) => tracing::warn!("{variable} is ignored, since it is not a URL: write http://HOST:PORT"),
+                Some(Err(_)) => {
+                    tracing::warn!("{variable} is ignored, since it is not a URL: expected http://HOST:PORT")
+                }
                 None => {}
             }
         }

@@ -8,7 +8,7 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 pub struct PublicNames;
 
 #[derive(Debug, thiserror::Error)]
-#[error("the name has no public address")]
+#[error("the host name has no public address")]
 pub struct NoPublicAddress;
 
 impl Resolve for PublicNames {

@@ -115,19 +115,19 @@ impl JobManagerOptions {
         Setting {
             key: "rest.flamegraph.num-samples",
             default: "100",
-            description: "samples of each task in a flame graph, at most 1000",
+            description: "number of stack samples per task in a flame graph, at most 1000",
             setter: Setter::Count(|options, count| options.flame_graphs.samples = count),
         },
         Setting {
             key: "rest.flamegraph.delay-between-samples",
             default: "50 ms",
-            description: "time between two samples, at most 1 s",
+            description: "delay between flame graph samples, at most 1 s",
             setter: Setter::Duration(|options, ms| options.flame_graphs.delay_ms = ms),
         },
         Setting {
             key: "rest.flamegraph.refresh-interval",
             default: "1 min",
-            description: "age at which a flame graph is sampled again",
+            description: "age after which a cached flame graph is refreshed",
             setter: Setter::Duration(|options, ms| options.flame_graphs.refresh_ms = ms),
         },
         Setting {
@@ -139,13 +139,13 @@ impl JobManagerOptions {
         Setting {
             key: "rest.flamegraph.stack-depth",
             default: "100",
-            description: "maximum depth of a stack, counted from its innermost function, at most 128",
+            description: "maximum stack depth in a flame graph, counted from the innermost function; at most 128",
             setter: Setter::Count(|options, count| options.flame_graphs.depth_max = count),
         },
         Setting {
             key: "traces.reporter.otel.exporter.endpoint",
             default: "",
-            description: "collector for traces of jobs, by OTLP over HTTP: http://HOST:4318; no traces unless set",
+            description: "OTLP/HTTP endpoint for job traces, such as http://HOST:4318; if unset, tracing is disabled",
             setter: Setter::Url(|options, url| options.traces.endpoint = url),
         },
         Setting {
@@ -163,25 +163,27 @@ impl JobManagerOptions {
         Setting {
             key: "streams.retention",
             default: "7 d",
-            description: "how long a new stream keeps records",
+            description: "default retention period for the records of a new stream",
             setter: Setter::Duration(|options, ms| options.stream_retention_ms = ms),
         },
         Setting {
             key: "execution.checkpointing.kept-time",
             default: "7 d",
-            description: "how long the last checkpoint of a failed or cancelled job stays, unless an option keeps it for good",
+            description: "how long the last checkpoint of a failed or cancelled job is kept, unless the job is \
+                          configured to retain it indefinitely",
             setter: Setter::Duration(|options, ms| options.kept_checkpoint_ms = ms),
         },
         Setting {
             key: "high-availability.start-anew",
             default: "false",
-            description: "lets an empty cluster start on another cluster's storage, without that cluster's jobs, streams and tenants",
+            description: "allows a cluster with no metadata to take over another cluster's storage; that cluster's \
+                          jobs, streams and tenants are not recovered",
             setter: Setter::Flag(|options, flag| options.may_start_anew = flag.unwrap_or_default()),
         },
         Setting {
             key: "rest.savepoint-archive.size-max",
             default: "4 gb",
-            description: "maximum size of a savepoint that is uploaded or downloaded; it passes through data.dir",
+            description: "maximum size of an uploaded or downloaded savepoint archive, which is buffered in data.dir",
             setter: Setter::Memory(|options, bytes| options.archive_bytes_max = bytes),
         },
         Setting {
@@ -205,25 +207,26 @@ impl JobManagerOptions {
         Setting {
             key: "execution.buffer-timeout.interval",
             default: "5 ms",
-            description: "how long a partly filled batch waits for more rows",
+            description: "maximum time that a partly filled batch is buffered before it is sent downstream",
             setter: Setter::Duration(|options, ms| options.buffer_timeout_ms = ms),
         },
         Setting {
             key: "pipeline.auto-watermark-interval",
             default: "200 ms",
-            description: "interval of time-dependent watermarks; 0: none",
+            description: "interval at which time-dependent watermarks are emitted; 0 disables them",
             setter: Setter::Duration(|options, ms| options.auto_watermark_interval_ms = ms),
         },
         Setting {
             key: "cluster.version.raise-delay",
             default: "10 s",
-            description: "how long after the last process of an upgrade the cluster can still go back",
+            description: "delay between upgrading the last process and raising the cluster's protocol version; a \
+                          rollback is possible until then",
             setter: Setter::Duration(|options, ms| options.version_delay_ms = ms),
         },
         Setting {
             key: "execution.state-recovery.from-local",
             default: "false",
-            description: "whether restarted tasks restore their state from copies on the same machine",
+            description: "enables local recovery: restarted tasks restore their state from copies on the same machine",
             setter: Setter::Flag(|options, flag| options.from_local = flag.unwrap_or_default()),
         },
         Setting {
@@ -235,25 +238,25 @@ impl JobManagerOptions {
         Setting {
             key: "taskmanager.sandbox.memory",
             default: "256 mb",
-            description: "linear memory of one instance, unless its manifest sets a lower limit",
+            description: "maximum linear memory per Wasm instance; a bundle's manifest can set a lower limit",
             setter: Setter::Memory(|options, bytes| options.sandbox_limits.memory_bytes_max = bytes),
         },
         Setting {
             key: "taskmanager.sandbox.call-deadline",
             default: "10 s",
-            description: "time limit for one call into a guest",
+            description: "time limit for a single call into user code",
             setter: Setter::Duration(|options, ms| options.sandbox_limits.call_deadline_ms = ms),
         },
         Setting {
             key: "taskmanager.sandbox.output-per-call",
             default: "256 mb",
-            description: "maximum output of one call into a guest",
+            description: "maximum output size of a single call into user code",
             setter: Setter::Memory(|options, bytes| options.sandbox_limits.output_bytes_per_call_max = bytes),
         },
         Setting {
             key: "taskmanager.sandbox.log-lines-per-second",
             default: "1000",
-            description: "log lines per second and instance; more are dropped and counted",
+            description: "maximum log lines per second for each Wasm instance; excess lines are dropped and counted",
             setter: Setter::Count(|options, count| options.sandbox_limits.log_lines_per_second_max = count),
         },
     ];

@@ -96,7 +96,7 @@ impl FromStr for Creator {
             Some(("user", subject)) => Some(Self::User(subject.to_owned())),
             _ => None,
         };
-        creator.ok_or("write token:ID or user:SUBJECT, as the list of tokens shows it")
+        creator.ok_or("expected token:ID or user:SUBJECT, as shown in the list of tokens")
     }
 }
 

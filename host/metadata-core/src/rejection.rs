@@ -24,28 +24,28 @@ pub enum Rejection {
     /// The blob is about to be deleted.
     #[error("the blob {0} is being deleted: try again in a moment")]
     BlobBeingDeleted(BlobKey),
-    #[error("the catalog has changed meanwhile: try again")]
+    #[error("the catalog was modified concurrently: try again")]
     CatalogChanged,
     #[error("there is already a job {0}")]
     JobExists(JobId),
-    #[error("the job {job} has ended as {status}, which is final")]
+    #[error("the job {job} has already ended with status {status}")]
     JobEnded { job: JobId, status: JobStatus },
     #[error("the job {job} is {status}: only a job that has ended is archived")]
     JobNotEnded { job: JobId, status: JobStatus },
-    #[error("there is no tenant {0}: `millrace tenant add {0}` adds it")]
+    #[error("there is no tenant {0}: add it with `millrace tenant add {0}`")]
     NoSuchTenant(TenantId),
     #[error("there is already a tenant {0}")]
     TenantExists(TenantId),
-    #[error("the tenant {0} has running jobs or bundles: cancel and delete them first")]
+    #[error("the tenant {0} has running jobs or bundles: cancel the jobs and delete the bundles first")]
     TenantInUse(TenantId),
     #[error(
-        "a removed tenant {0} has left data, which a new one would inherit: choose another name, or delete that data \
-         with `millrace tenant purge {0}`"
+        "data from a removed tenant named {0} still exists, and a new tenant would inherit it: choose another name, \
+         or delete that data with `millrace tenant purge {0}`"
     )]
     TenantNotPurged(TenantId),
-    #[error("there is no removed tenant {0}: `millrace tenant list` shows them")]
+    #[error("there is no removed tenant {0}: `millrace tenant list` shows the removed tenants")]
     NoSuchRemovedTenant(TenantId),
-    #[error("the tenant {0} is suspended: ask an admin of the cluster")]
+    #[error("the tenant {0} is suspended: ask a cluster admin to resume it")]
     TenantSuspended(TenantId),
     #[error("there is no secret \"{0}\": `millrace secret list` lists the secrets")]
     NoSuchSecret(String),
@@ -56,7 +56,7 @@ pub enum Rejection {
     TenantStays(TenantId),
     #[error("there is no token {0}: `millrace token list` lists the tokens")]
     NoSuchToken(TokenId),
-    #[error("the quota of {limit} {quota} is used up: end or delete some, or ask an admin of the cluster for more")]
+    #[error("the quota of {limit} {quota} is used up: reduce your usage, or ask a cluster admin to raise the quota")]
     OverQuota { quota: Quota, limit: u64 },
     /// A newer leader exists.
     #[error("the leader of epoch {} has been replaced by that of epoch {}", stale.0, newest.0)]

@@ -78,7 +78,7 @@ impl Backup {
     /// # Errors
     /// Why they cannot be used.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let sealed = bytes.strip_prefix(MAGIC).ok_or("`millrace cluster backup` has not written it")?;
+        let sealed = bytes.strip_prefix(MAGIC).ok_or("the file was not written by `millrace cluster backup`")?;
         let state = unseal::<MetadataState>(sealed)?.migrated();
         state.check()?;
         Ok(Self { state, member: None })
@@ -92,7 +92,8 @@ impl Backup {
         let _unused = lock(path)?;
         let bytes = std::fs::read(path).map_err(failed("read", path))?;
         if !bytes.starts_with(REDB_MAGIC) {
-            let unusable = |why| format!("{} is damaged, or no backup that this release reads: {why}", path.display());
+            let unusable =
+                |why| format!("{} is damaged, or is not a backup that this release can read: {why}", path.display());
             return Self::decode(&bytes).map_err(|why| MetadataError::Restore(unusable(why)));
         }
         let copy = scratch.join("metadata.redb.copy");

@@ -58,11 +58,18 @@ impl Group {
             return Err(MetadataError::Membership(format!("a group has at most {MEMBERS_MAX} members")));
         }
         if let Some(alone) = known.iter().find(|(_, addresses)| addresses.rpc.is_empty()) {
-            let what = format!("member {} has no address that other members can reach: readdress it first", alone.0);
+            let what = format!(
+                "member {} has no address that other members can reach: set one with `millrace cluster readdress` \
+                 first",
+                alone.0
+            );
             return Err(MetadataError::Membership(what));
         }
         if known.get(&id).is_some_and(|known| *known != addresses) {
-            let what = format!("member {id} already exists at {}: readdress it", known[&id]);
+            let what = format!(
+                "member {id} already exists at {}: use `millrace cluster readdress` to change its address",
+                known[&id]
+            );
             return Err(MetadataError::Membership(what));
         }
         self.acks.invite();
@@ -83,7 +90,10 @@ impl Group {
         };
         let wait = self.raft.wait(Some(CHANGE_TIMEOUT));
         wait.metrics(is_decided, "a new member").await.map(drop).map_err(|_| {
-            let what = format!("member {id} has not received the data: check that it runs at that address with --join");
+            let what = format!(
+                "member {id} has not received the group's metadata: check that it is running at the given address and \
+                 was started with --join"
+            );
             self.stopped_or(MetadataError::OutcomeUnknown(what))
         })
     }
@@ -145,7 +155,8 @@ impl Group {
             return Ok(());
         }
         Err(MetadataError::Membership(format!(
-            "after this change the group would have no majority, since it cannot count on {}: start what is down on its data, or remove it first",
+            "after this change the group would have no majority, because of unavailable members ({}): restart them \
+             with their existing data directories, or remove them first",
             silent.join(" and ")
         )))
     }
@@ -179,7 +190,7 @@ fn check_addresses(addresses: &MemberAddresses) -> Result<(), MetadataError> {
     };
     match [&addresses.rpc, &addresses.rest].into_iter().find(|address| !usable(address)) {
         Some(wrong) if !wrong.is_empty() || addresses.rpc.is_empty() => {
-            Err(MetadataError::Membership(format!("\"{wrong}\" is not a valid address: it has to be HOST:PORT")))
+            Err(MetadataError::Membership(format!("\"{wrong}\" is not a valid address: it must be HOST:PORT")))
         }
         _ => Ok(()),
     }

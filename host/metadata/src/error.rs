@@ -17,14 +17,14 @@ pub enum MetadataError {
     Rejected(#[from] Rejection),
     /// Another process, or another service of this process, has the file open.
     #[error(
-        "the metadata file {} is in use: a JobManager runs on this data directory already; stop it, or choose another \
+        "the metadata file {} is in use: another JobManager is using this data directory; stop it, or choose another \
          directory", path.display()
     )]
     Locked { path: PathBuf },
-    #[error("cannot open the metadata file {}: {cause}; check that its folder exists and is writable", path.display())]
+    #[error("cannot open the metadata file {}: {cause}; check that its directory exists and is writable", path.display())]
     Open { path: PathBuf, cause: Arc<redb::Error> },
     /// The cluster speaks a protocol version that this release does not know.
-    #[error("this JobManager cannot be part of its cluster: {0}")]
+    #[error("this JobManager cannot join its cluster: {0}")]
     OtherRelease(String),
     /// The file is damaged.
     #[error(
@@ -91,24 +91,24 @@ pub enum MetadataError {
     #[error("the outcome of a metadata command is unknown: {0}")]
     OutcomeUnknown(String),
     /// The requested change of the group's members is not possible.
-    #[error("the members cannot be changed: {0}")]
+    #[error("cannot change the group's membership: {0}")]
     Membership(String),
     /// Writing the command failed. Only reopening the file shows whether the command was stored.
     #[error(
-        "cannot write the metadata file {}: {cause}; the change may or may not be stored. Check the disk, then start \
-         the JobManager again", path.display()
+        "cannot write the metadata file {}: {cause}; the change may or may not be stored. Check the disk, then \
+         restart the JobManager", path.display()
     )]
     WriteFailed { path: PathBuf, cause: Arc<redb::Error> },
     /// A read failed after the file was opened successfully.
     #[error(
-        "cannot read the metadata file {}: {cause}. Check the disk, then start the JobManager again",
+        "cannot read the metadata file {}: {cause}. Check the disk, then restart the JobManager",
         path.display()
     )]
     ReadFailed { path: PathBuf, cause: Arc<redb::Error> },
     /// An earlier write has failed, so the command was not tried.
     #[error(
-        "the metadata file {} rejects writes after an earlier write failed: {cause}. Check the disk, then start the \
-         JobManager again", path.display()
+        "the metadata file {} rejects writes after an earlier write failed: {cause}. Check the disk, then restart the \
+         JobManager", path.display()
     )]
     Poisoned {
         path: PathBuf,

@@ -66,7 +66,7 @@ impl Founder {
             if verdict == Verdict::Found
                 && let Err(error) = self.found(&members, &answers).await
             {
-                tracing::debug!(error, "this member has not founded the group");
+                tracing::debug!(error, "this member could not bootstrap the group");
             }
             told = Some(verdict);
             tokio::time::sleep(ASK_INTERVAL).await;
@@ -102,15 +102,15 @@ impl Founder {
 
 fn tell(verdict: &Verdict) {
     match verdict {
-        Verdict::Found => tracing::info!("no member has data: a new group is founded"),
+        Verdict::Found => tracing::info!("no member has metadata: bootstrapping a new group"),
         Verdict::Exists(member) => tracing::warn!(
-            "this member has no data, but member {member} has: it does not vote until a leader, elected by a majority \
-             without it, has sent it the data"
+            "this member has no data, but member {member} does: this member cannot vote until a majority elects a \
+             leader without it and that leader sends it the metadata"
         ),
         Verdict::WaitFor(members) => {
             tracing::info!(
-                "this member has no data, and waits for the members {members:?}: they do not answer, or have other \
-                 --peers"
+                "this member has no data and is waiting for the members {members:?}, which are unreachable or were \
+                 started with different --peers"
             );
         }
     }

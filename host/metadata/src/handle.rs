@@ -241,7 +241,7 @@ impl MetadataHandle {
 /// Returns the encoded size of a command, in bytes. Refuses a command that cannot be decoded again: in the log, it
 /// would prevent every member from starting.
 fn size_if_readable(proposed: &Proposed) -> Result<usize, MetadataError> {
-    let broken = |how: String| MetadataError::Internal(format!("a command is not stored, since {how}"));
+    let broken = |how: String| MetadataError::Internal(format!("a metadata command was not stored because {how}"));
     let written = record::encode_payload(proposed).map_err(|cause| broken(format!("it cannot be written: {cause}")))?;
     let size = written.len();
     if size > COMMAND_BYTES_MAX {

@@ -31,7 +31,7 @@ pub(crate) async fn run(group: Group, voter: Voter, peers: Peers) -> Option<Memb
         }
         Ok(None) => None,
         Err(error) => {
-            tracing::warn!(error, "this member has not handed over the leadership: the others elect a leader");
+            tracing::warn!(error, "leadership handover failed: the other members will elect a leader");
             None
         }
     }
@@ -53,7 +53,8 @@ async fn hand_over(group: &Group, voter: &Voter, peers: &Peers) -> Result<Option
     let ended = leadership.wait_for(|leadership| !matches!(leadership, Leadership::Leader { .. })).await.map(drop);
     ended.map_err(|cause| cause.to_string())?;
     let step = voter.timing.election_timeout / 4;
-    let successor = choose(group, &others, Instant::now() + step).await.ok_or("another member leads already")?;
+    let successor =
+        choose(group, &others, Instant::now() + step).await.ok_or("another member is already the leader")?;
     let addresses = others.remove(&successor).unwrap_or_default();
 
     voter.release(position.vote, successor).await?;

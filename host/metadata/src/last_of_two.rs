@@ -26,7 +26,7 @@ pub(crate) fn take_over(store: &Store, loaded: &mut Loaded, options: &MetadataOp
     if list.len() > 1 || !is_pair(&voters(store, loaded)?) {
         return Ok(());
     }
-    tracing::warn!("--peers names only this member of a group of two: it goes on alone");
+    tracing::warn!("--peers lists only this member of a two-member group: continuing as a single-member group");
     // The other member may still lead, until the promise that this one gave before its restart is over.
     #[expect(clippy::disallowed_methods, reason = "opening the store blocks, and nothing else runs yet")]
     std::thread::sleep(options.timing.election_timeout.max(Duration::from_millis(loaded.leader_timeout_ms)));

@@ -84,9 +84,9 @@ impl Replica {
             if self.restore_marker.exists() {
                 continue;
             }
-            tracing::info!(?step, "the group follows its members' --peers");
+            tracing::info!(?step, "changing the group's membership to match --peers");
             if let Err(error) = self.take(step).await {
-                tracing::warn!(%error, "the group has not changed; the leader tries again");
+                tracing::warn!(%error, "the membership change failed; the leader will retry");
                 tokio::time::sleep(self.timing.election_timeout).await;
             }
         }

@@ -29,7 +29,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) async fn run(group: Group, peers: Peers, mut blank: mpsc::Receiver<(MemberId, MemberAddresses)>) {
     while let Some((member, addresses)) = blank.recv().await {
         if let Err(error) = seed(&group, &peers, member, &addresses).await {
-            tracing::warn!(member, error, "a member without data has not received it; the leader tries again");
+            tracing::warn!(member, error, "cannot send the metadata to an empty member; the leader will retry");
             tokio::time::sleep(RETRY_PAUSE).await;
         }
     }
@@ -52,7 +52,7 @@ async fn seed(group: &Group, peers: &Peers, member: MemberId, addresses: &Member
         peers.seed(member, addresses, ticket, request).await.map_err(|error| error.to_string())?;
         offset = end;
     }
-    tracing::info!(member, bytes = bytes.len(), "a member without data has received it");
+    tracing::info!(member, bytes = bytes.len(), "sent the metadata to an empty member");
     Ok(())
 }
 

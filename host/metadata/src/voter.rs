@@ -58,7 +58,7 @@ impl Voter {
         if !is_unchanged || (self.promise.binds(&position) && !self.is_alone(&position)) {
             return Ok(false);
         }
-        tracing::info!(after_term = position.vote.leader_id.term, "this member stands for election");
+        tracing::info!(after_term = position.vote.leader_id.term, "this member is starting a leader election");
         self.raft.trigger().elect().await.map_err(|cause| cause.to_string())?;
         Ok(true)
     }

@@ -40,7 +40,7 @@ pub(crate) use top::Top;
 pub(crate) use upgrade::Upgrade;
 pub(crate) use yarn::{Yarn, YarnAction, YarnCluster, YarnStart};
 
-/// A stream processor with the architecture of Apache Flink whose user code is WebAssembly.
+/// A stream processor with Apache Flink's architecture that runs user code as WebAssembly.
 #[derive(Debug, Parser)]
 #[command(name = "millrace", version, max_term_width = 100, after_help = EXAMPLES)]
 pub(crate) struct Cli {
@@ -49,12 +49,12 @@ pub(crate) struct Cli {
 }
 
 const EXAMPLES: &str = "Examples:
-  millrace standalone                        start a cluster of one process on 127.0.0.1:8081
-  millrace new my-app && cd my-app           make a project that builds and passes its own test
+  millrace standalone                        start a single-process cluster on 127.0.0.1:8081
+  millrace new my-app && cd my-app           create a project with an example job and a test
   millrace build                             build it into target/bundles/my-app.mrb
   millrace run target/bundles/my-app.mrb -- --input lines.txt --output counts
-  millrace list                              see what runs
-  millrace cancel JOB                        stop it";
+  millrace list                              list the running jobs
+  millrace cancel JOB                        cancel a job";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -68,13 +68,13 @@ pub(crate) enum Command {
     TaskManager(TaskManager),
     /// Start a JobManager that runs one application and exits when the job ends.
     Application(Application),
-    /// Start, show or stop a cluster on YARN.
+    /// Start, inspect or stop a cluster on YARN.
     Yarn(Yarn),
-    /// Upload a bundle, run it and follow it until it ends.
+    /// Upload a bundle, run it as a job and show its progress until it ends.
     Run(Run),
-    /// Run SQL: a file, or statements in a shell.
+    /// Run a SQL script, or open an interactive SQL shell.
     Sql(Sql),
-    /// Keep a copy of a PostgreSQL database in Iceberg, PostgreSQL or Kafka.
+    /// Replicate a PostgreSQL database to Iceberg, PostgreSQL or Kafka with change data capture (CDC).
     Mirror(Mirror),
     /// List the jobs and the bundles of a cluster.
     List(List),
@@ -90,41 +90,41 @@ pub(crate) enum Command {
     Stop(Stop),
     /// Replace the code of a running job, keeping its state.
     Upgrade(Upgrade),
-    /// Make the cluster run the jobs that a file declares.
+    /// Start, upgrade and stop jobs so that the cluster matches a declarative jobs file.
     Apply(Apply),
     /// Show a job's checkpoints.
     Checkpoints(Checkpoints),
     /// Print the logs of a job's tasks.
     Logs(Logs),
-    /// List the records on which a job's code has failed.
+    /// List the records that caused a job's code to fail.
     Failed(Failed),
-    /// Save a failed record, the state of its key and the code in one file.
+    /// Save a failed record, its keyed state and the job's code to a file for `millrace replay`.
     Capture(Capture),
-    /// Run a captured record on this machine, with the same code or with repaired code.
+    /// Replay a captured record locally, with the original code or with a fix.
     Replay(Replay),
-    /// Show the state and the timers of a job or a savepoint.
+    /// Inspect the state and timers of a job or savepoint.
     State(State),
-    /// Watch the cluster, its jobs and their tasks.
+    /// Monitor the cluster's jobs and tasks in the terminal.
     Top(Top),
     /// Copy, list and remove the tenant's files on the cluster.
     Files(Files),
     /// Set, list and remove the secrets that connectors use.
     Secret(Secret),
-    /// Show or change the group of JobManagers.
+    /// Manage the JobManager group, drain TaskManagers, and back up or restore metadata.
     Cluster(Cluster),
-    /// Save a cluster's address and token, and use this cluster from now on.
+    /// Save a cluster's address and token, and make it the default cluster.
     Login(Login),
     /// Remove a saved cluster and its token.
     Logout(Logout),
-    /// Create, list and revoke tokens.
+    /// Create, list and revoke access tokens.
     Token(Token),
-    /// Add, list, limit, suspend and remove tenants.
+    /// Manage tenants and their quotas, grants and usage.
     Tenant(Tenant),
-    /// Create the certificates of a cluster.
+    /// Create or renew a cluster's TLS certificates.
     Certs(Certs),
-    /// Create a project for an application.
+    /// Create an application project from a template.
     New(New),
-    /// Replace a project's copy of the SDK with that of this Millrace.
+    /// Update a project's copy of the SDK to this version of Millrace.
     UpdateSdk(UpdateSdk),
     /// Build a project into a bundle.
     Build(Build),
@@ -132,11 +132,11 @@ pub(crate) enum Command {
     Dev(Dev),
     /// Print the effective configuration.
     Config(Config),
-    /// Print the manual of all connectors and their options.
+    /// Print the reference for all connectors and their options.
     Connectors,
-    /// Print a completion script for a shell.
+    /// Print a shell completion script.
     Completions(Completions),
-    /// Print the manual page, or write a page for each command.
+    /// Print the man page, or write one man page per command.
     Man(Man),
     /// Compile one component. A TaskManager starts this as a process with resource limits, so that a compiler fault
     /// cannot affect its own process.
@@ -155,10 +155,10 @@ pub(crate) enum Command {
 /// Ways to set options.
 #[derive(Debug, Args)]
 pub(crate) struct ConfigArgs {
-    /// A TOML file with options.
+    /// A TOML configuration file.
     #[arg(long, value_name = "FILE", env = "MILLRACE_CONFIG")]
     pub(crate) config: Option<PathBuf>,
-    /// Set an option, overriding the file and the environment; may be repeated.
+    /// Set an option, overriding the configuration file and environment variables; may be repeated.
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     pub(crate) define: Vec<String>,
 }
@@ -166,8 +166,8 @@ pub(crate) struct ConfigArgs {
 /// The cluster to use.
 #[derive(Debug, Args)]
 pub(crate) struct ClusterArgs {
-    /// REST address of any JobManager of the cluster; several, separated by ',', are tried in turn. By default the
-    /// address saved by `millrace login`, or else 127.0.0.1:8081.
+    /// The REST address of a JobManager, or a comma-separated list to try in order. Defaults to the address saved by
+    /// `millrace login`, or else 127.0.0.1:8081.
     #[arg(
         short = 'm',
         long = "jobmanager",
@@ -179,16 +179,16 @@ pub(crate) struct ClusterArgs {
     /// The name of a cluster saved by `millrace login`; overrides --jobmanager.
     #[arg(long, value_name = "NAME")]
     pub(crate) cluster: Option<String>,
-    /// The token to authenticate with; preferably set in the environment or saved by `millrace login`.
+    /// The access token. Prefer the environment variable or `millrace login` to this flag.
     #[arg(long, value_name = "TOKEN", env = "MILLRACE_TOKEN", hide_env_values = true)]
     pub(crate) token: Option<String>,
-    /// The tenant to act for; an admin may act for any.
+    /// The tenant to act as. Only an admin can select another tenant.
     #[arg(long, value_name = "NAME", env = "MILLRACE_TENANT")]
     pub(crate) tenant: Option<String>,
-    /// The certificate authority of a cluster at https://HOST:PORT, in PEM; by default those of the system.
+    /// A PEM file with the CA certificate that verifies an HTTPS cluster. Defaults to the system's trust store.
     #[arg(long, value_name = "FILE", env = "MILLRACE_CERTIFICATE_AUTHORITY")]
     pub(crate) certificate_authority: Option<PathBuf>,
-    /// Print JSON, for scripts.
+    /// Print the output as JSON.
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -196,11 +196,12 @@ pub(crate) struct ClusterArgs {
 /// What connectors may access.
 #[derive(Debug, Args)]
 pub(crate) struct ReachArgs {
-    /// A folder that file connectors may access; may be repeated. By default, a standalone cluster that listens on
+    /// A directory that file connectors may access; may be repeated. By default, a standalone cluster that listens on
     /// loopback allows every file that its user can read. Other processes allow no files.
     #[arg(long, value_name = "DIR")]
     pub(crate) file_root: Vec<PathBuf>,
-    /// An origin that HTTP connectors may access, such as http://127.0.0.1:8080; may be repeated. By default none.
+    /// An origin that HTTP connectors may access, such as http://127.0.0.1:8080; may be repeated. By default, no
+    /// origins are allowed.
     #[arg(long, value_name = "ORIGIN")]
     pub(crate) http_origin: Vec<String>,
     /// A bootstrap broker that Kafka connectors may use, HOST:PORT; may be repeated. By default, a standalone cluster
@@ -214,13 +215,13 @@ pub(crate) struct ReachArgs {
     after_help = "Example:\n  millrace standalone --slots 4 --data-dir /var/lib/millrace --listen 127.0.0.1:8081"
 )]
 pub(crate) struct Standalone {
-    /// Stop when this parent process ends.
+    /// Exit when the parent process with this process id exits.
     #[arg(long, value_name = "PID", hide = true)]
     pub(crate) end_with: Option<u32>,
-    /// The number of slots; by default the number of CPU cores.
+    /// The number of task slots. Defaults to the number of CPU cores.
     #[arg(long)]
     pub(crate) slots: Option<u32>,
-    /// The folder for bundles, jobs and logs.
+    /// The directory for bundles, jobs and logs.
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     /// The address of the REST API; port 0 picks a free port and prints it.
@@ -235,19 +236,18 @@ pub(crate) struct Standalone {
 /// Arguments of every process that runs a JobManager.
 #[derive(Debug, Args)]
 pub(crate) struct JobManagerArgs {
-    /// The folder for bundles and jobs.
+    /// The directory for bundles and jobs.
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     /// The address of the REST API; port 0 picks a free port and prints it.
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) listen: Option<String>,
-    /// The address for TaskManagers; port 0 picks a free port and prints it.
+    /// The RPC address that TaskManagers connect to; port 0 picks a free port and prints it.
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) rpc: Option<String>,
     #[command(flatten)]
     pub(crate) reach: ReachArgs,
-    /// Start, monitor and stop TaskManagers as processes on this machine, as many as jobs need:
-    /// `resourcemanager.driver`.
+    /// Start and stop local TaskManager processes on demand. Sets `resourcemanager.driver` to `process`.
     #[arg(long)]
     pub(crate) native: bool,
     #[command(flatten)]
@@ -262,21 +262,21 @@ pub(crate) struct JobManagerArgs {
 A JobManager that starts its own TaskManagers, with two slots each:
   millrace jobmanager --native --data-dir jm --file-root /data -D taskmanager.numberOfTaskSlots=2
 
-Three JobManagers for high availability, on separate machines with a shared folder:
+Three JobManagers for high availability, on separate machines with a shared directory:
   millrace jobmanager --id 1 --peers 1=jm-1:6123,2=jm-2:6123,3=jm-3:6123 --rpc 0.0.0.0:6123 \\
     --listen 0.0.0.0:8081 -D high-availability.storageDir=/shared/millrace
   millrace taskmanager --jobmanager jm-1:6123,jm-2:6123,jm-3:6123")]
 pub(crate) struct JobManager {
     #[command(flatten)]
     pub(crate) common: JobManagerArgs,
-    /// The permanent id of this JobManager in its group: a data folder belongs to one member.
+    /// This JobManager's permanent member id in a high-availability group. Each member needs its own data directory.
     #[arg(long, value_name = "N")]
     pub(crate) id: Option<u64>,
     /// The initial members of the group, including this one, such as 1=jm-1:6123,2=jm-2:6123,3=jm-3:6123; the RPC port
     /// may be followed by :REST_PORT. Start all of them with the same list; the group is formed once.
     #[arg(long, value_name = "ID=HOST:PORT,...")]
     pub(crate) peers: Option<String>,
-    /// Wait to be added to an existing group with `millrace cluster add`.
+    /// Join an existing group: wait until `millrace cluster add` adds this JobManager.
     #[arg(long)]
     pub(crate) join: bool,
     /// Crash at a point of a checkpoint, for tests of recovery.
@@ -288,17 +288,17 @@ pub(crate) struct JobManager {
 #[command(after_help = "Example:
   millrace taskmanager --jobmanager jm.example:6123 --slots 4 --listen 10.0.0.7:0 --file-root /data")]
 pub(crate) struct TaskManager {
-    /// RPC address of a JobManager; may be repeated for a group. @FILE follows the address in a file. By default
-    /// `jobmanager.rpc.*`.
+    /// The RPC address of a JobManager; repeat it for each member of a group. With @FILE, the address is read from a
+    /// file and may change. Defaults to the `jobmanager.rpc.*` options.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     pub(crate) jobmanager: Vec<String>,
-    /// The number of slots; by default the number of CPU cores.
+    /// The number of task slots. Defaults to the number of CPU cores.
     #[arg(long)]
     pub(crate) slots: Option<u32>,
-    /// The address to which other TaskManagers send records. They must be able to reach it. Port 0 picks a free port.
+    /// The address for data exchange, which other TaskManagers must be able to reach. Port 0 picks a free port.
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) listen: Option<String>,
-    /// The folder for logs and compiled code; several TaskManagers may share it.
+    /// The directory for logs and compiled code; several TaskManagers may share it.
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     #[command(flatten)]
@@ -306,7 +306,7 @@ pub(crate) struct TaskManager {
     /// Crash at a point of a checkpoint, for tests of recovery.
     #[arg(long, value_name = "POINT:PASSES", hide = true)]
     pub(crate) crash_at: Option<CrashAt>,
-    /// Exit when the parent process, which has this id, exits.
+    /// Exit when the parent process with this process id exits.
     #[arg(long, value_name = "PID", hide = true)]
     pub(crate) end_with: Option<u32>,
     #[command(flatten)]
@@ -341,7 +341,7 @@ pub(crate) struct List {
     /// Also list jobs that have ended.
     #[arg(short = 'a', long)]
     pub(crate) all: bool,
-    /// List the uploaded bundles instead.
+    /// List the uploaded bundles instead of jobs.
     #[arg(long)]
     pub(crate) bundles: bool,
     #[command(flatten)]
@@ -356,7 +356,7 @@ pub(crate) struct Info {
     /// The parallelism of operators that do not set their own.
     #[arg(short = 'p', long, default_value_t = 1)]
     pub(crate) parallelism: u32,
-    /// Print Flink's JSON plan.
+    /// Print the plan as JSON, in Flink's format.
     #[arg(long)]
     pub(crate) json: bool,
     /// The application's arguments, after `--`.
@@ -367,10 +367,10 @@ pub(crate) struct Info {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace cancel 5d1c0c3b2f7e4a8e9b6a7d0f1e2c3b4a")]
 pub(crate) struct Cancel {
-    /// Keep its checkpoints, for a job that cannot be stopped with a savepoint. It ends as FAILED.
+    /// Retain the job's checkpoints. Use this if the job cannot be stopped with a savepoint. The job ends as FAILED.
     #[arg(long)]
     pub(crate) keep_checkpoints: bool,
-    /// The job's id, as `millrace list` shows it, or its first characters if these are unique.
+    /// The job id, or a unique prefix of it, as shown by `millrace list`.
     pub(crate) job: String,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
@@ -379,14 +379,13 @@ pub(crate) struct Cancel {
 /// The state to start with.
 #[derive(Debug, Args)]
 pub(crate) struct StateArgs {
-    /// Start with the state of a savepoint or of a retained checkpoint, given by its folder.
+    /// Restore state from the savepoint or retained checkpoint at this path.
     #[arg(short = 's', long, value_name = "PATH")]
     pub(crate) from_savepoint: Option<String>,
-    /// Who owns the savepoint after the restore. If the user owns it, it is never deleted. If the job owns it, the job
-    /// deletes it after a newer checkpoint.
+    /// Whether the job takes ownership of the savepoint that it restores from.
     #[arg(long, value_enum, requires = "from_savepoint")]
     pub(crate) claim_mode: Option<ClaimModeArg>,
-    /// Skip state of operators that the application does not have.
+    /// Skip saved state that belongs to operators that are no longer in the application.
     #[arg(short = 'n', long, requires = "from_savepoint")]
     pub(crate) allow_non_restored_state: bool,
 }
@@ -410,9 +409,9 @@ impl StateArgs {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 #[value(rename_all = "SCREAMING_SNAKE_CASE")]
 pub(crate) enum ClaimModeArg {
-    /// The user: the job never deletes it, and no longer needs it after its first checkpoint.
+    /// You keep ownership. The job never deletes the savepoint, and needs it only until its first checkpoint.
     NoClaim,
-    /// The job: it deletes the savepoint like one of its own checkpoints.
+    /// The job takes ownership, and deletes the savepoint once newer checkpoints replace it.
     Claim,
 }
 
@@ -421,12 +420,13 @@ pub(crate) enum ClaimModeArg {
   millrace savepoint 5d1c0c3b /data/savepoints
   millrace savepoint --dispose /data/savepoints/savepoint-5d1c0c-3bdb0e60a650")]
 pub(crate) struct Savepoint {
-    /// The job's id, or its first characters if these are unique.
+    /// The job id, or a unique prefix of it.
     #[arg(required_unless_present = "dispose")]
     pub(crate) job: Option<String>,
-    /// The directory for the savepoint's folder; by default execution.checkpointing.savepoint-dir.
+    /// The directory to create the savepoint in. Defaults to execution.checkpointing.savepoint-dir.
+    #[arg(value_name = "DIR")]
     pub(crate) folder: Option<String>,
-    /// Delete a savepoint instead.
+    /// Delete the savepoint at this path instead of taking one.
     #[arg(short = 'd', long, value_name = "PATH", conflicts_with_all = ["job", "folder"])]
     pub(crate) dispose: Option<String>,
     #[command(flatten)]
@@ -436,12 +436,12 @@ pub(crate) struct Savepoint {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace stop 5d1c0c3b -p /data/savepoints")]
 pub(crate) struct Stop {
-    /// The job's id, or its first characters if these are unique.
+    /// The job id, or a unique prefix of it.
     pub(crate) job: String,
-    /// The directory for the savepoint's folder; by default execution.checkpointing.savepoint-dir.
+    /// The directory to create the savepoint in. Defaults to execution.checkpointing.savepoint-dir.
     #[arg(short = 'p', long, value_name = "DIR")]
     pub(crate) savepoint_path: Option<String>,
-    /// End the sources first, as if all input had been read: all windows fire, and the job should not be resumed.
+    /// Signal the end of input before the savepoint, so that all windows fire. Do not resume a drained job.
     #[arg(long)]
     pub(crate) drain: bool,
     #[command(flatten)]
@@ -451,9 +451,9 @@ pub(crate) struct Stop {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace checkpoints 5d1c0c3b")]
 pub(crate) struct Checkpoints {
-    /// The job's id, or its first characters if these are unique.
+    /// The job id, or a unique prefix of it.
     pub(crate) job: String,
-    /// Take a checkpoint now.
+    /// Trigger a checkpoint now.
     #[arg(long)]
     pub(crate) trigger: bool,
     #[command(flatten)]
@@ -463,12 +463,12 @@ pub(crate) struct Checkpoints {
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  millrace logs 5d1c0c3b\n  millrace logs 5d1c0c3b --subtask 2")]
 pub(crate) struct Logs {
-    /// The job's id, as `millrace list` shows it, or its first characters if these are unique.
+    /// The job id, or a unique prefix of it, as shown by `millrace list`.
     pub(crate) job: String,
-    /// Only this vertex, by the id that the REST API shows.
+    /// Show only the logs of the vertex with this id, as listed by the REST API.
     #[arg(long, value_name = "ID")]
     pub(crate) vertex: Option<String>,
-    /// Only subtasks with this number, from 0.
+    /// Show only the logs of subtasks with this zero-based index.
     #[arg(long, value_name = "N")]
     pub(crate) subtask: Option<u32>,
     #[command(flatten)]

@@ -47,9 +47,9 @@ impl Clusters {
     pub(crate) fn load() -> Result<Self> {
         let Some(path) = path() else { return Ok(Self::default()) };
         match std::fs::read_to_string(&path) {
-            Ok(text) => {
-                toml::from_str(&text).with_context(|| format!("{} is damaged: correct or delete it", path.display()))
-            }
+            Ok(text) => toml::from_str(&text).with_context(|| {
+                format!("cannot parse the saved clusters in {}: fix or delete the file", path.display())
+            }),
             // Services may run as users without a home directory, or without access to it.
             Err(error) if UNKNOWN.contains(&error.kind()) => Ok(Self::default()),
             Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
@@ -58,7 +58,7 @@ impl Clusters {
 
     /// Writes the file atomically.
     pub(crate) fn save(&self) -> Result<()> {
-        let path = path().context("cannot determine the configuration folder: set HOME or XDG_CONFIG_HOME")?;
+        let path = path().context("cannot determine the configuration directory: set HOME or XDG_CONFIG_HOME")?;
         let folder = path.parent().unwrap_or(Path::new("."));
         let write = || {
             std::fs::create_dir_all(folder)?;
@@ -86,8 +86,8 @@ impl Clusters {
             let names: Vec<&str> = self.clusters.keys().map(String::as_str).collect();
             let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
             anyhow!(
-                "no cluster is called \"{name}\" here; known clusters: {known}. `millrace login NAME -m HOST:PORT` \
-                 adds one"
+                "there is no saved cluster named \"{name}\" (known clusters: {known})\n\
+                 Add it with `millrace login NAME -m HOST:PORT`."
             )
         })
     }

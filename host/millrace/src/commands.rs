@@ -102,7 +102,7 @@ fn print_done(cluster: &ClusterArgs, value: &impl Serialize, sentence: &str) -> 
 /// Returns a folder argument as an absolute path, because the cluster does not know the current folder.
 fn absolute_folder(path: Option<&str>) -> Result<Option<String>> {
     let Some(path) = path else { return Ok(None) };
-    let folder = std::env::current_dir().context("cannot determine the current folder")?;
+    let folder = std::env::current_dir().context("cannot determine the current directory")?;
     Ok(Some(make_absolute(path, &folder)))
 }
 
@@ -114,7 +114,10 @@ async fn resolve_job(client: &Client, prefix: &str) -> Result<String> {
     match (found.next(), found.next()) {
         (Some(job), None) => Ok(job.jid.clone()),
         (Some(_), Some(_)) => {
-            bail!("several jobs' ids begin with \"{prefix}\": use a longer prefix; `millrace list -a` shows them")
+            bail!(
+                "more than one job id starts with \"{prefix}\"\n\
+                 Use a longer prefix. `millrace list -a` lists all jobs."
+            )
         }
         (None, _) => bail!("there is no job \"{prefix}\": `millrace list -a` lists all jobs"),
     }

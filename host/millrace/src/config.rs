@@ -46,7 +46,7 @@ impl Configuration {
         let mut configuration = Self { values: BTreeMap::new(), file: file.map(Path::to_owned) };
         if let Some(path) = file {
             let file = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
-            let table = parse_toml(&file).map_err(|what| anyhow!("{} is not TOML: {what}", path.display()))?;
+            let table = parse_toml(&file).map_err(|what| anyhow!("{} is not valid TOML: {what}", path.display()))?;
             let mut flat = Vec::new();
             flatten("", &toml::Value::Table(table), &mut flat);
             for (key, value) in former_first(flat) {
@@ -70,7 +70,9 @@ impl Configuration {
         let spec = OPTIONS.iter().find(|spec| spec.key == present_name(key)).ok_or_else(|| {
             let known = suggestion(key, OPTIONS.iter().map(|spec| spec.key));
             let hint = known.map_or_else(|| ":".to_owned(), |known| format!("; did you mean \"{known}\"?"));
-            anyhow!("{origin} sets \"{key}\", which is not an option{hint} `millrace config --describe` lists them all")
+            anyhow!(
+                "{origin} sets \"{key}\", which is not an option{hint} `millrace config --describe` lists all options"
+            )
         })?;
         let checked = match spec.kind {
             Kind::Text | Kind::Secret => Ok(()),
@@ -144,7 +146,7 @@ impl Configuration {
     pub(crate) fn url(&self, key: &'static str) -> Result<Option<String>> {
         let url = Some(self.text(key)).filter(|text| !text.is_empty());
         let is_valid = url.is_none_or(|url| url.starts_with("http://") || url.starts_with("https://"));
-        ensure!(is_valid, "{key} has to begin with http:// or https://");
+        ensure!(is_valid, "{key} must begin with http:// or https://");
         Ok(url.map(str::to_owned))
     }
 

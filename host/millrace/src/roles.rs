@@ -141,7 +141,7 @@ fn survive_full_disks() -> Result<()> {
 /// Completes when the process is told to stop.
 pub(crate) fn stop_signal() -> Result<impl Future<Output = ()> + Send + 'static> {
     use tokio::signal::unix::{SignalKind, signal};
-    let mut terminate = signal(SignalKind::terminate()).context("cannot watch for SIGTERM")?;
+    let mut terminate = signal(SignalKind::terminate()).context("cannot handle SIGTERM")?;
     Ok(async move {
         tokio::select! {
             _ = terminate.recv() => (),

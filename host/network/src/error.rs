@@ -85,7 +85,7 @@ pub enum ExchangeError {
 /// Why a TaskManager cannot accept records from others.
 #[derive(Debug, thiserror::Error)]
 pub enum DataPlaneError {
-    #[error("cannot listen for records on {address}: {source}; give a free address of this machine")]
+    #[error("cannot listen for data exchange on {address}: {source}; choose a free local address and port")]
     Listen { address: String, source: io::Error },
     /// This TaskManager has no address to advertise to others.
     #[error(

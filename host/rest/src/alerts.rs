@@ -14,8 +14,8 @@ use crate::tenant::{DEVELOPER, Tenant, VIEWER};
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/alerts", get(VIEWER, list, "List the most recent alerts"))
-        .api_route("/alerts/webhook", put(DEVELOPER, set_webhook, "Set where alerts are posted"))
-        .api_route("/alerts/webhook", delete(DEVELOPER, remove_webhook, "Stop posting alerts"))
+        .api_route("/alerts/webhook", put(DEVELOPER, set_webhook, "Set the alert webhook"))
+        .api_route("/alerts/webhook", delete(DEVELOPER, remove_webhook, "Remove the alert webhook"))
         .api_route("/alerts/test", post(DEVELOPER, test, "Raise an alert to test the webhook"))
 }
 

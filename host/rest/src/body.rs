@@ -29,7 +29,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
 
     async fn from_request(request: Request, state: &S) -> Result<Self, RestError> {
         if announced_length(request.headers()).is_some_and(|length| length > JSON_BODY_BYTES_MAX as u64) {
-            let text = format!("The body cannot be read: its length limit is {JSON_BODY_BYTES_MAX} bytes");
+            let text = format!("The request body exceeds the length limit of {JSON_BODY_BYTES_MAX} bytes");
             return Err(RestError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
         }
         let body = tokio::time::timeout(BODY_TIMEOUT, Bytes::from_request(request, state)).await;

@@ -32,8 +32,11 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/jars", get(VIEWER, list, "List the uploaded bundles"))
         .api_route("/jars/{jarid}", delete(DEVELOPER, remove, "Delete a bundle"))
-        .api_route("/jars/{jarid}/plan", get(VIEWER, plan_get, "Get the plan of a run"))
-        .api_route("/jars/{jarid}/plan", post(VIEWER, plan_post, "Get the plan of a run that the body describes"))
+        .api_route("/jars/{jarid}/plan", get(VIEWER, plan_get, "Get the job plan of a bundle"))
+        .api_route(
+            "/jars/{jarid}/plan",
+            post(VIEWER, plan_post, "Get the job plan of a bundle, with arguments in the body"),
+        )
         .api_route("/jars/{jarid}/manifest", get(VIEWER, manifest, "Get a bundle's manifest"))
         .api_route("/jars/{jarid}/run", post(DEVELOPER, run, "Run a bundle"))
         .api_route(
@@ -248,7 +251,9 @@ fn run_of(request: RunRequest, query: RunQuery) -> Result<Run, RestError> {
     let job = request.job_id.map(|id| path_parameter("jobId", &id)).transpose()?;
     let application = request.application_id.map(|id| path_parameter("applicationId", &id)).transpose()?;
     if job.is_some() && application.is_some() && job != application {
-        return Err(RestError::bad_request("An application has the id of its job: specify jobId or applicationId"));
+        return Err(RestError::bad_request(
+            "An application and its job share one id: specify either jobId or applicationId",
+        ));
     }
     Ok(Run {
         job: job.or(application),

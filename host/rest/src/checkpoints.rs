@@ -26,7 +26,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
         .api_route("/jobs/{jobid}/checkpoints/details/{checkpointid}", get(VIEWER, details, "Get a checkpoint"))
         .api_route(
             "/jobs/{jobid}/checkpoints/details/{checkpointid}/subtasks/{vertexid}",
-            get(VIEWER, subtasks, "Get a vertex's part in a checkpoint"),
+            get(VIEWER, subtasks, "Get the checkpoint statistics of a vertex"),
         )
 }
 

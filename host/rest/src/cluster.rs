@@ -34,8 +34,8 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
         .api_route("/overview", get(VIEWER, overview, "Get the number of jobs, slots and TaskManagers"))
         .api_route("/taskmanagers", get(VIEWER, task_managers, "List the TaskManagers"))
         .api_route("/taskmanagers/{taskmanagerid}", get(VIEWER, task_manager, "Get a TaskManager"))
-        .api_route("/taskmanagers/{taskmanagerid}/drain", put(ADMIN, drain, "Move the tasks off a TaskManager"))
-        .api_route("/taskmanagers/{taskmanagerid}/drain", delete(ADMIN, undrain, "Let a TaskManager take tasks again"))
+        .api_route("/taskmanagers/{taskmanagerid}/drain", put(ADMIN, drain, "Drain a TaskManager"))
+        .api_route("/taskmanagers/{taskmanagerid}/drain", delete(ADMIN, undrain, "Stop draining a TaskManager"))
 }
 
 /// `PUT /taskmanagers/:id/drain`, a Millrace extension.

@@ -48,6 +48,6 @@ impl OperationOutput for Csv {
     type Inner = String;
 
     fn inferred_responses(_: &mut GenContext, _: &mut Operation) -> Vec<(Option<u16>, Described)> {
-        answer::text("text/csv", "A table with a header.")
+        answer::text("text/csv", "CSV with a header row.")
     }
 }

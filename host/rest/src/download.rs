@@ -38,7 +38,10 @@ impl Download {
         let stated = request.get(header::RANGE).filter(|_| is_same).and_then(|range| range.to_str().ok());
         let part = stated.and_then(|stated| range(stated, length));
         if part.as_ref().is_some_and(Range::is_empty) {
-            let error = RestError::new(StatusCode::RANGE_NOT_SATISFIABLE, format!("The file has only {length} bytes."));
+            let error = RestError::new(
+                StatusCode::RANGE_NOT_SATISFIABLE,
+                format!("The requested range is outside the file, which has only {length} bytes."),
+            );
             return Ok(Self(([(header::CONTENT_RANGE, format!("bytes */{length}"))], error).into_response()));
         }
         let Range { start, end } = part.clone().unwrap_or(0..length);

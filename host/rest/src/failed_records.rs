@@ -21,7 +21,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route(
             "/jobs/{jobid}/failed-records",
-            get(VIEWER, list, "List the records on which a job's code has failed"),
+            get(VIEWER, list, "List the records that caused a job's code to fail"),
         )
         .api_route("/jobs/{jobid}/capture", get(DEVELOPER, capture, "Download a failed record with its state and code"))
 }

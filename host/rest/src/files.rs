@@ -22,13 +22,13 @@ use crate::state::RestState;
 use crate::tenant::{DEVELOPER, Tenant, VIEWER};
 
 pub(crate) fn routes() -> ApiRouter<RestState> {
-    let own_folder = || get(VIEWER, list, "List the tenant's folder");
+    let own_folder = || get(VIEWER, list, "List the tenant's directory");
     ApiRouter::new()
         .api_route("/files", own_folder())
         .route("/files/", own_folder())
-        .api_route("/files/{*path}", get(VIEWER, read, "Download a file, or list a folder"))
-        .api_route("/files/{*path}", put(DEVELOPER, write, "Store the body as a file"))
-        .api_route("/files/{*path}", delete(DEVELOPER, remove, "Delete a file or a folder"))
+        .api_route("/files/{*path}", get(VIEWER, read, "Download a file, or list a directory"))
+        .api_route("/files/{*path}", put(DEVELOPER, write, "Upload a file"))
+        .api_route("/files/{*path}", delete(DEVELOPER, remove, "Delete a file or a directory"))
 }
 
 #[derive(Debug, Default, Deserialize, JsonSchema)]

@@ -94,7 +94,7 @@ impl OperationInput for Form {
         let schema = Some(SchemaObject { json_schema, external_docs: None, example: None });
         let content = MediaType { schema, ..MediaType::default() };
         let body = RequestBody {
-            description: Some("A form with the bundle as its file, under any name.".to_owned()),
+            description: Some("A multipart form that contains the bundle file, under any field name.".to_owned()),
             content: [("multipart/form-data".to_owned(), content)].into_iter().collect(),
             required: true,
             ..RequestBody::default()

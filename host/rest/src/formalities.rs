@@ -23,7 +23,7 @@ use crate::tenant::{ADMIN, OPERATOR, Tenant, VIEWER};
 
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
-        .api_route("/cluster", delete(ADMIN, shut_down, "Shut the cluster down (always refused)"))
+        .api_route("/cluster", delete(ADMIN, shut_down, "Shut the cluster down (not supported)"))
         .api_route("/datasets/{datasetid}", delete(OPERATOR, delete_data_set, "Delete a cached result (never found)"))
         .api_route(
             "/datasets/delete/{triggerid}",
@@ -38,12 +38,12 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
             patch(
                 OPERATOR,
                 rescale,
-                "Rescale a job with a savepoint (always refused): change its requested parallelism instead",
+                "Rescale a job with a savepoint (not supported): change its requested parallelism instead",
             ),
         )
         .api_route(
             "/jobs/{jobid}/rescaling/{triggerid}",
-            get(VIEWER, rescaling_outcome, "Get the status of a rescale with a savepoint (always refused)"),
+            get(VIEWER, rescaling_outcome, "Get the status of a rescale with a savepoint (not supported)"),
         )
         .api_route(
             "/jobs/{jobid}/jobmanager/log-url",
@@ -57,14 +57,14 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
             "/jobmanager/profiler",
             get(ADMIN, job_manager_profiles, "List profiles of the JobManager (always empty, as there is no JVM)"),
         )
-        .api_route("/jobmanager/profiler", post(ADMIN, profile_job_manager, "Profile the JobManager (always refused)"))
+        .api_route("/jobmanager/profiler", post(ADMIN, profile_job_manager, "Profile the JobManager (not supported)"))
         .api_route(
             "/taskmanagers/{taskmanagerid}/profiler",
             get(ADMIN, task_manager_profiles, "List profiles of a TaskManager (always empty, as there is no JVM)"),
         )
         .api_route(
             "/taskmanagers/{taskmanagerid}/profiler",
-            post(ADMIN, profile_task_manager, "Profile a TaskManager (always refused)"),
+            post(ADMIN, profile_task_manager, "Profile a TaskManager (not supported)"),
         )
 }
 
@@ -75,8 +75,8 @@ type Answer<T> = Result<Json<T>, RestError>;
 async fn shut_down(Tenant(_): Tenant) -> RestError {
     RestError::new(
         StatusCode::FORBIDDEN,
-        "A cluster is not shut down by its REST API: stop its processes where they were started (SIGTERM, systemctl, \
-         kubectl), and cancel jobs with PATCH /jobs/:jobid",
+        "The REST API cannot shut down a cluster: stop its processes with SIGTERM, systemctl or kubectl. To cancel a \
+         job, use PATCH /jobs/:jobid",
     )
 }
 
@@ -134,7 +134,7 @@ async fn rescaling_outcome(tenant: Tenant, Path((id, _)): Path<(String, String)>
 fn rescaling_disabled() -> RestError {
     RestError::new(
         StatusCode::CONFLICT,
-        "Rescaling by this path is disabled, as it is in Flink (FLINK-12312): change the parallelism with \
+        "Rescaling through this endpoint is disabled, as it is in Flink (FLINK-12312): change the parallelism with \
          PUT /jobs/:jobid/resource-requirements",
     )
 }
@@ -166,7 +166,7 @@ async fn profile_task_manager(Tenant(_): Tenant) -> RestError {
 
 fn no_profiler() -> RestError {
     RestError::not_found(
-        "There is no JVM to profile: GET /jobs/:jobid/vertices/:vertexid/flamegraph shows what operators do",
+        "There is no JVM to profile: use GET /jobs/:jobid/vertices/:vertexid/flamegraph to profile operators",
     )
 }
 

@@ -197,7 +197,7 @@ impl Gate {
             Lead::Elsewhere { .. } => true,
             Lead::Nowhere => false,
         };
-        match self.group.unreadiness().or((!has_leader).then_some("this member knows no leader")) {
+        match self.group.unreadiness().or((!has_leader).then_some("no leader is known to this JobManager")) {
             Some(reason) => unavailable(reason),
             None => Json(millrace_rest_api::Empty {}).into_response(),
         }
@@ -303,7 +303,7 @@ async fn answer(State(gate): State<Gate>, request: Request) -> Response {
         }
         Lead::Elsewhere { addresses, .. } if !addresses.rest.is_empty() => gate.forward(&addresses.rest, request).await,
         Lead::Elsewhere { member, .. } => unavailable(&format!(
-            "member {member} is the leader but has no REST address: `millrace cluster readdress` gives it one"
+            "member {member} is the leader but has no REST address: set one with `millrace cluster readdress`"
         )),
         Lead::Nowhere => unavailable("no JobManager is the leader at the moment"),
     }

@@ -114,7 +114,7 @@ fn addresses(rpc: String, rest: String) -> Result<MemberAddresses, RestError> {
     for address in [&rpc, &rest] {
         let port = address.rsplit_once(':').filter(|(host, _)| !host.is_empty()).map(|(_, port)| port.parse::<u16>());
         if !matches!(port, Some(Ok(1..))) {
-            return Err(RestError::bad_request(format!("\"{address}\" is not a valid address: write HOST:PORT")));
+            return Err(RestError::bad_request(format!("\"{address}\" is not a valid address: expected HOST:PORT")));
         }
     }
     Ok(MemberAddresses { rpc, rest })

@@ -49,19 +49,19 @@ pub(crate) struct Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            body_bytes: Limit::new("bytes of requests are in memory", 32 * MIB, 256 * MIB),
-            read_bytes: Limit::new("bytes of records wait for slow readers", 64 * MIB, Semaphore::MAX_PERMITS),
-            readers: Limit::new("readers of streams are connected", 256, 4_096),
-            table_readers: Limit::new("readers of tables are connected", 64, 512),
+            body_bytes: Limit::new("bytes of request bodies are buffered", 32 * MIB, 256 * MIB),
+            read_bytes: Limit::new("bytes of records are buffered for slow readers", 64 * MIB, Semaphore::MAX_PERMITS),
+            readers: Limit::new("clients are reading streams", 256, 4_096),
+            table_readers: Limit::new("clients are reading tables", 64, 512),
             listeners: Limit::new("event streams are open", 256, 2_048),
             file_transfers: Limit::new("files are being transferred", 32, 512),
             archives: Limit::new("savepoints are being transferred", 2, 16),
-            savepoint_lists: Limit::new("lists of savepoints are being made", 1, 16),
+            savepoint_lists: Limit::new("requests are listing savepoints", 1, 16),
             inspections: Limit::new("requests are reading state", 2, 8),
             failed_records: Limit::new("requests are reading failed records", 4, 32),
-            statements: Limit::new("SQL statements are being planned or answered", 4, 32),
-            postgres_connections: Limit::new("clients of PostgreSQL are connected", 100, 500),
-            postgres_bytes: Limit::new("bytes of rows wait for clients of PostgreSQL", 128 * MIB, 512 * MIB),
+            statements: Limit::new("SQL statements are being planned or executed", 4, 32),
+            postgres_connections: Limit::new("PostgreSQL clients are connected", 100, 500),
+            postgres_bytes: Limit::new("bytes of rows are buffered for PostgreSQL clients", 128 * MIB, 512 * MIB),
         }
     }
 }

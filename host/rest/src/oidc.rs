@@ -159,7 +159,7 @@ impl Oidc {
                 // Some providers send every attribute as a list.
                 let only = stated.as_array().filter(|list| list.len() == 1).and_then(|list| list.first());
                 let name = only.unwrap_or(stated).as_str().ok_or_else(|| {
-                    unauthorized(&format!("its claim \"{}\" is not one name", self.options.tenant_claim))
+                    unauthorized(&format!("its claim \"{}\" must contain exactly one name", self.options.tenant_claim))
                 })?;
                 let known = TenantId::new(name).ok().filter(|id| dispatcher.tenants().contains_key(id));
                 known.ok_or_else(|| unauthorized(&format!("there is no tenant \"{name}\"")))?
@@ -175,7 +175,8 @@ impl Oidc {
 
     /// Verifies a token and returns its claims.
     async fn claims(&self, token: &str, audience: &str) -> Result<Claims, RestError> {
-        let header = decode_header(token).map_err(|_| unauthorized("it is not a token of this cluster"))?;
+        let header =
+            decode_header(token).map_err(|_| unauthorized("it is neither a Millrace token nor a valid JWT"))?;
         if !signatures::ALGORITHMS.contains(&header.alg) {
             return Err(unauthorized(&format!("its signature algorithm {:?} is not accepted", header.alg)));
         }
@@ -190,7 +191,7 @@ impl Oidc {
         if matches!(&decoded, Some(Err(error)) if *error.kind() == ErrorKind::InvalidSignature) {
             decoded = verify(&self.published(None).await?.keys);
         }
-        let decoded = decoded.ok_or_else(|| unauthorized("the provider has no such key"))?;
+        let decoded = decoded.ok_or_else(|| unauthorized("its signing key is unknown to the identity provider"))?;
         decoded.map(|decoded| decoded.claims).map_err(|error| unauthorized(&error.to_string()))
     }
 
@@ -250,7 +251,10 @@ impl Oidc {
         let issuer = self.options.issuer.trim_end_matches('/');
         let found: Discovery = self.get(&format!("{issuer}/.well-known/openid-configuration")).await?;
         if found.issuer != self.options.issuer {
-            return Err(format!("its issuer is {}: set security.oidc.issuer to that", found.issuer));
+            return Err(format!(
+                "the provider reports the issuer {}: set security.oidc.issuer to that value",
+                found.issuer
+            ));
         }
         let listed: Claims = self.get(&found.jwks_uri).await?;
         let listed =
@@ -272,7 +276,7 @@ async fn read_json<T: DeserializeOwned>(url: &str, answer: reqwest::Result<reqwe
     let mut body = Vec::new();
     while let Some(chunk) = answer.chunk().await.map_err(describe)? {
         if body.len() + chunk.len() > ANSWER_BYTES_MAX {
-            return Err(format!("{url} answers with more than {ANSWER_BYTES_MAX} bytes"));
+            return Err(format!("the response from {url} exceeds {ANSWER_BYTES_MAX} bytes"));
         }
         body.extend_from_slice(&chunk);
     }
@@ -280,7 +284,7 @@ async fn read_json<T: DeserializeOwned>(url: &str, answer: reqwest::Result<reqwe
 }
 
 fn unauthorized(reason: &str) -> RestError {
-    RestError::new(StatusCode::UNAUTHORIZED, format!("The token is refused: {reason}"))
+    RestError::new(StatusCode::UNAUTHORIZED, format!("The token was rejected: {reason}"))
 }
 
 #[cfg(test)]

@@ -42,7 +42,7 @@ pub(crate) fn until(response: Response, end: impl Future<Output = ()> + Send + '
     if response.headers().get(header::CONTENT_TYPE) == Some(&EVENT_STREAM) {
         return response.map(|body| Body::from_stream(body.into_data_stream().take_until(Box::pin(end))));
     }
-    response.map(|body| broken_off(body, end, "the response cannot go on"))
+    response.map(|body| broken_off(body, end, "the response was aborted"))
 }
 
 /// Makes a body fail when `end` completes.

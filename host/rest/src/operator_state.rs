@@ -129,8 +129,7 @@ fn export(inspection: Inspection, share: Share) -> Download {
             }
             sent.is_ok()
         });
-        read.inspect_err(|error| tracing::warn!(%error, "an export of state was broken off"))
-            .map_err(io::Error::other)?;
+        read.inspect_err(|error| tracing::warn!(%error, "a state export was aborted")).map_err(io::Error::other)?;
         sent.map(|()| Bytes::from(chunk)).map_err(io::Error::other)
     });
     let last = stream::once(async { reading.await? });

@@ -37,7 +37,7 @@ pub struct Origin {
 
 /// A text that is not an origin.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("\"{0}\" is not a valid web origin: write https://HOST or http://HOST:PORT")]
+#[error("\"{0}\" is not a valid web origin: expected https://HOST or http://HOST:PORT")]
 pub struct OriginError(String);
 
 impl FromStr for Origin {
@@ -127,8 +127,8 @@ impl Pages {
         }
         let origin = origin.unwrap_or_else(|| "another site".to_owned());
         Err(refused(format!(
-            "A page of {origin} may not use this cluster. If that is a name of this cluster, such as a proxy's, start the \
-             cluster with -D rest.allowed-origins=https://HOST"
+            "Cross-origin requests from {origin} are not allowed. If this origin is your proxy or DNS name for the \
+             cluster, start the cluster with -D rest.allowed-origins=https://HOST"
         )))
     }
 }

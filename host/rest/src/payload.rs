@@ -184,7 +184,10 @@ impl Payload {
             Ok::<_, RestError>(())
         };
         timeout(WHOLE_TIMEOUT, reading).await.map_err(|_| {
-            let text = format!("The body has not arrived in {} s: send smaller ones", WHOLE_TIMEOUT.as_secs());
+            let text = format!(
+                "The request body was not received within {} s: send smaller requests",
+                WHOLE_TIMEOUT.as_secs()
+            );
             RestError::new(StatusCode::REQUEST_TIMEOUT, text)
         })??;
         Ok((bytes, share))
@@ -199,14 +202,14 @@ impl<S: Send + Sync> FromRequest<S> for Payload {
         let headers = request.headers();
         let unsupported = |text| Err(RestError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
         if headers.get(header::CONTENT_ENCODING).is_some_and(|coding| coding != "identity") {
-            return unsupported("The body has a Content-Encoding: send it uncompressed");
+            return unsupported("Content-Encoding is not supported: send the body uncompressed");
         }
         if headers.get(header::CONTENT_TYPE).is_some_and(|stated| stated.as_bytes().starts_with(b"multipart/form-data"))
         {
-            return unsupported("The body is a form: send the content itself, such as with curl -T FILE");
+            return unsupported("Form uploads are not supported here: send the raw content, such as with curl -T FILE");
         }
         if headers.contains_key(header::CONTENT_RANGE) {
-            return Err(RestError::bad_request("The body has a Content-Range: send it whole"));
+            return Err(RestError::bad_request("Content-Range is not supported: send the whole body in one request"));
         }
         let length = announced_length(headers);
         Ok(Self {

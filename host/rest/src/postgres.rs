@@ -66,7 +66,8 @@ impl RestClient {
                 request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
             }
             let request = request.body(Body::from(body.clone()));
-            let request = request.map_err(|_| Error::new(INVALID_PASSWORD, "the password has to be a token"))?;
+            let request =
+                request.map_err(|_| Error::new(INVALID_PASSWORD, "the password must be a Millrace access token"))?;
             let Ok(response) = self.router.clone().oneshot(request).await;
             let status = response.status();
             let (status, body) = match to_bytes(response.into_body(), REPLY_BYTES_MAX).await {
@@ -89,7 +90,10 @@ impl RestClient {
                 _ => "XX000",
             };
             let reason = serde_json::from_slice(&body).ok().and_then(|Errors { errors }| errors.into_iter().next());
-            return Err(Error::new(code, reason.unwrap_or_else(|| format!("the leader has answered {status}"))));
+            return Err(Error::new(
+                code,
+                reason.unwrap_or_else(|| format!("the leading JobManager responded with status {status}")),
+            ));
         }
     }
 

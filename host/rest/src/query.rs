@@ -57,8 +57,8 @@ fn refused(unknown: &str, taken: &[String]) -> RestError {
     let shown: String = unknown.chars().take(SHOWN_MAX).collect();
     let hint = match suggestion(unknown, taken.iter().map(String::as_str)) {
         Some(meant) => format!("did you mean \"{meant}\"?"),
-        None if taken.is_empty() => "there is none".to_owned(),
-        None => format!("there are {}", taken.join(", ")),
+        None if taken.is_empty() => "it accepts no parameters".to_owned(),
+        None => format!("valid parameters: {}", taken.join(", ")),
     };
     RestError::bad_request(format!("Bad request: \"{shown}\" is not a query parameter of this path; {hint}"))
 }

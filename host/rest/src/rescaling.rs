@@ -37,7 +37,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
         )
         .api_route(
             "/jobs/{jobid}/autoscaler",
-            get(VIEWER, autoscaler, "Get what the autoscaler of a job does, and why"),
+            get(VIEWER, autoscaler, "Get the autoscaler's decisions for a job, with their reasons"),
         )
         .api_route("/jobs/{jobid}/rescales/config", get(VIEWER, config, "Get the settings for rescaling a job"))
         .api_route(

@@ -16,7 +16,7 @@ use crate::tenant::{DEVELOPER, Tenant, VIEWER};
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/jobs/{jobid}/results", get(VIEWER, results, "Get the rows of a job's `collect` sink"))
-        .api_route("/jobs/{jobid}/changes", get(DEVELOPER, changes, "Get the changes of a SQL query's table"))
+        .api_route("/jobs/{jobid}/changes", get(DEVELOPER, changes, "Get the changelog of a SQL query's result"))
         .api_route("/jobs/{jobid}/log", get(VIEWER, log, "Get the log of a job's tasks"))
 }
 

@@ -73,8 +73,8 @@ async fn no_submissions(request: Request, next: Next) -> Response {
     if request.method() == Method::GET {
         return next.run(request).await;
     }
-    let text = "this cluster runs a single application and accepts no other code: submit to a cluster of `millrace \
-         jobmanager`";
+    let text = "this cluster runs a single application and accepts no other code: submit the job to a session cluster \
+                started with `millrace jobmanager`";
     RestError::new(StatusCode::FORBIDDEN, text).into_response()
 }
 

@@ -29,7 +29,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
             "/jobs/{jobid}/checkpoints/{triggerid}",
             get(VIEWER, checkpoint_outcome, "Get the status of a requested checkpoint"),
         )
-        .api_route("/savepoint-disposal", post(OPERATOR, dispose, "Start to delete a savepoint"))
+        .api_route("/savepoint-disposal", post(OPERATOR, dispose, "Trigger the deletion of a savepoint"))
         .api_route(
             "/savepoint-disposal/{triggerid}",
             get(VIEWER, disposal_outcome, "Get the status of the deletion of a savepoint"),

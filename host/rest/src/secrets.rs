@@ -16,7 +16,7 @@ use crate::tenant::{DEVELOPER, Tenant, VIEWER};
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/secrets", get(VIEWER, list, "List the names of the secrets"))
-        .api_route("/secrets/{secret}", put(DEVELOPER, set, "Set a secret to the body"))
+        .api_route("/secrets/{secret}", put(DEVELOPER, set, "Set a secret's value"))
         .api_route("/secrets/{secret}", delete(DEVELOPER, remove, "Remove a secret"))
 }
 
@@ -33,7 +33,7 @@ async fn set(
     Path(name): Path<String>,
     body: Payload,
 ) -> Result<Json<Empty>, RestError> {
-    let body = body.at_most(SECRET_BYTES_MAX as u64, "a secret cannot be larger")?;
+    let body = body.at_most(SECRET_BYTES_MAX as u64, "use a shorter secret")?;
     let (value, _memory) = body.whole(&state.limits.body_bytes, tenant.tenant()).await?;
     if matches!(&value[..], b"" | b"\n" | b"\r\n") {
         return Err(RestError::bad_request("The body is empty: send the secret's value, or DELETE the secret"));

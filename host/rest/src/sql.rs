@@ -16,10 +16,10 @@ use crate::tenant::{Caller, DEVELOPER, Tenant, VIEWER};
 
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
-        .api_route("/sql/check", post(VIEWER, check, "Get the columns and the plan of a SQL script, or its mistake"))
+        .api_route("/sql/check", post(VIEWER, check, "Validate a SQL script and get its columns and plan"))
         .api_route("/sql/run", post(DEVELOPER, run, "Run a SQL script"))
         .api_route("/sql/query", post(VIEWER, query, "Get the result of a SELECT on stored tables"))
-        .api_route("/sql/postgres", post(VIEWER, postgres, "Internal: answer a statement of the PostgreSQL port"))
+        .api_route("/sql/postgres", post(VIEWER, postgres, "Internal: execute a statement from a PostgreSQL client"))
 }
 
 /// `POST /sql/check`.

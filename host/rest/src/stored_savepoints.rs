@@ -18,8 +18,8 @@ use crate::tenant::{DEVELOPER, Tenant, VIEWER};
 
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
-        .api_route("/savepoints", get(VIEWER, list, "List the savepoints, and the checkpoints that jobs have left"))
-        .api_route("/savepoints", post(DEVELOPER, upload, "Store a savepoint from its archive"))
+        .api_route("/savepoints", get(VIEWER, list, "List savepoints and retained checkpoints"))
+        .api_route("/savepoints", post(DEVELOPER, upload, "Upload a savepoint archive"))
         .api_route("/savepoints/{savepointid}", get(DEVELOPER, download, "Download a savepoint as a ZIP archive"))
         .api_route("/savepoints/{savepointid}", delete(DEVELOPER, remove, "Delete a savepoint"))
 }

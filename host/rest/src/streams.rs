@@ -25,12 +25,9 @@ const RETENTION_MS_MIN: u64 = 1_000;
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/streams", get(VIEWER, list, "List the streams"))
-        .api_route(
-            "/streams/{stream}",
-            post(OPERATOR, append::append, "Append the lines of the body, or one JSON value"),
-        )
+        .api_route("/streams/{stream}", post(OPERATOR, append::append, "Append records, as lines or as one JSON value"))
         .api_route("/streams/{stream}", get(VIEWER, read::read, "Read or follow records, as lines or as events"))
-        .api_route("/streams/{stream}", patch(DEVELOPER, change, "Set how long a stream keeps records"))
+        .api_route("/streams/{stream}", patch(DEVELOPER, change, "Set a stream's retention period"))
         .api_route("/streams/{stream}", delete(DEVELOPER, remove, "Delete a stream with its records"))
 }
 
@@ -60,8 +57,9 @@ async fn change(
 ) -> Result<Json<StreamInfo>, RestError> {
     let name = stream_name(&name)?;
     if settings.retention_ms < RETENTION_MS_MIN {
-        let text =
-            format!("retention-ms must be at least {RETENTION_MS_MIN}. To keep records for ever, state a large number");
+        let text = format!(
+            "retention-ms must be at least {RETENTION_MS_MIN}. To keep records indefinitely, use a very large value"
+        );
         return Err(RestError::bad_request(text));
     }
     let stream = tenant.set_retention(&name, settings.retention_ms).await?;

@@ -42,7 +42,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
         .api_route("/tables/{table}", delete(DEVELOPER, remove, "Drop a table with its rows"))
         .api_route(
             "/tables/{table}/differences",
-            get(VIEWER, differences, "Read the rows in which a changed query differs from the one that answers"),
+            get(VIEWER, differences, "Compare the rows of a table's new query with those being served"),
         )
 }
 
@@ -76,7 +76,8 @@ struct ReadQuery {
 impl ReadQuery {
     fn entry_keys(&self, snapshot: &TableSnapshot) -> Result<Option<BTreeSet<Vec<u8>>>, DispatcherError> {
         let table = snapshot.table();
-        let wrong = |reason| DispatcherError::Invalid(format!("the key does not fit the table: {reason}"));
+        let wrong =
+            |reason| DispatcherError::Invalid(format!("the lookup key does not match the table's key: {reason}"));
         if self.key.is_none() && self.keys.is_none() {
             return Ok(None);
         }
@@ -103,7 +104,7 @@ impl OperationOutput for Rows {
     type Inner = String;
 
     fn inferred_responses(_: &mut GenContext, _: &mut Operation) -> Vec<(Option<u16>, Described)> {
-        answer::text(LINES, "A JSON object in each line: a row, or a change with the rows `before` and `after` it.")
+        answer::text(LINES, "One JSON object per line: either a row, or a change with its `before` and `after` rows.")
     }
 }
 
@@ -162,10 +163,7 @@ impl Reader {
         // An error in the first part still gets its status.
         let first = self.next_part().await?;
         let rest = stream::try_unfold(self, async |mut reader| {
-            let part = reader
-                .next_part()
-                .await
-                .inspect_err(|error| tracing::info!(%error, "a reader of a table was broken off"));
+            let part = reader.next_part().await.inspect_err(|error| tracing::info!(%error, "a table read was aborted"));
             Ok::<_, io::Error>(part.map_err(io::Error::other)?.map(|part| (part, reader)))
         });
         let mut response =
@@ -194,7 +192,9 @@ impl Reader {
             // A changed query may have another key, which the rows that were sent do not have.
             let keys = query.entry_keys(&next)?;
             if keys != query.entry_keys(&seen)? {
-                return Err(DispatcherError::Conflict("the table has another key now: look it up again".to_owned()));
+                return Err(DispatcherError::Conflict(
+                    "the table's key definition changed during the read: repeat the lookup with the new key".to_owned(),
+                ));
             }
             self.changes = TableChanges::new(Some(seen), next, keys);
             *is_marked = false;

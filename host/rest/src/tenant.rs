@@ -89,7 +89,8 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
     let uri = request.uri().clone();
     if let Some(by) = asking.as_ref().ok().filter(|_| !request.body().is_end_stream()) {
         let revoked = loses_access(state.clone(), by.clone(), token.clone());
-        request = request.map(|body| open_ended::broken_off(body, revoked, "its token has lost its access"));
+        request =
+            request.map(|body| open_ended::broken_off(body, revoked, "the request's token is no longer authorized"));
     }
     request.extensions_mut().insert(Asking(asking));
     let answer = next.run(request).await;
@@ -150,7 +151,8 @@ fn check_scope(owner: &Principal, request: &Request, is_in_url: bool) -> Result<
             format!("This token can only append to the stream \"{name}\": POST /streams/{name}")
         }
         _ if is_in_url => {
-            "Only a token for one stream may stand in a URL: send this one in the header Authorization".to_owned()
+            "Only an append-only stream token may be passed in a URL: send this token in the Authorization header"
+                .to_owned()
         }
         _ => return Ok(()),
     };
@@ -171,7 +173,7 @@ fn no_token() -> RestError {
     RestError::new(
         StatusCode::UNAUTHORIZED,
         "This cluster requires a token: send the header \"Authorization: Bearer mrt_…\", or use `millrace login`. \
-         `millrace token create` makes one",
+         Create a token with `millrace token create`",
     )
 }
 

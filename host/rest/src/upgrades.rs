@@ -19,7 +19,7 @@ use crate::tenant::{DEVELOPER, Tenant, VIEWER};
 
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
-        .api_route("/jobs/{jobid}/upgrade", post(DEVELOPER, trigger, "Start to replace the code of a running job"))
+        .api_route("/jobs/{jobid}/upgrade", post(DEVELOPER, trigger, "Trigger an upgrade of a running job"))
         .api_route("/jobs/{jobid}/upgrade/{triggerid}", get(VIEWER, outcome, "Get the status of an upgrade"))
         .merge(declarations::routes())
 }

@@ -119,7 +119,7 @@ impl Uploads {
         let mut by_tenant = self.lock_tenants();
         let count = by_tenant.entry(tenant.clone()).or_default();
         if *count >= max {
-            let text = format!("{}: try again when an upload in progress has ended", Quota::Uploads.reached(max));
+            let text = format!("{}: try again when another upload has finished", Quota::Uploads.reached(max));
             return Err(RestError::new(StatusCode::TOO_MANY_REQUESTS, text));
         }
         *count += 1;
@@ -177,7 +177,7 @@ impl Uploads {
 
     fn too_large(&self) -> RestError {
         let text =
-            format!("The bundle is too large: the limit is {} bytes, and rest.upload.size-max sets it", self.bytes_max);
+            format!("The bundle is too large: the limit is {} bytes (set by rest.upload.size-max)", self.bytes_max);
         RestError::new(StatusCode::PAYLOAD_TOO_LARGE, text)
     }
 

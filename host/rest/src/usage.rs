@@ -24,7 +24,7 @@ const KIB_MS_PER_GIB_HOUR: f64 = 1_048_576.0 * 3_600_000.0;
 
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
-        .api_route("/quotas", get(VIEWER, quotas, "List the tenant's quotas beside their use"))
+        .api_route("/quotas", get(VIEWER, quotas, "List the tenant's quotas and current usage"))
         .api_route("/tenants/{tenant}/usage", get(VIEWER, usage, "Get a tenant's usage by month and by job"))
         .api_route("/tenants/{tenant}/usage.csv", get(VIEWER, usage_table, "Get a tenant's usage as CSV"))
         .api_route("/tenants/{tenant}/usage", delete(ADMIN, forget, "Delete the usage of a removed tenant"))

@@ -25,7 +25,7 @@ const MEMBERS: &str = "_members";
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
     /// The folder cannot be used.
-    #[error("cannot use {location} as the blob store: {cause}; check that the folder or bucket is writable")]
+    #[error("cannot use {location} as the blob store: {cause}; check that the directory or bucket is writable")]
     Open {
         /// The folder or bucket.
         location: String,
@@ -33,7 +33,7 @@ pub enum StorageError {
     },
     /// A blob cannot be written.
     #[error(
-        "cannot write the blob {blob}: {}; check the disk, or S3's address and keys, then try again",
+        "cannot write the blob {blob}: {}; check the disk, or the S3 endpoint and credentials, then try again",
         with_root_cause(cause.as_ref())
     )]
     Write {
@@ -43,7 +43,7 @@ pub enum StorageError {
     },
     /// A blob cannot be read.
     #[error(
-        "cannot read the blob {blob}: {}; check the disk, or S3's address and keys, then try again",
+        "cannot read the blob {blob}: {}; check the disk, or the S3 endpoint and credentials, then try again",
         with_root_cause(cause.as_ref())
     )]
     Read {

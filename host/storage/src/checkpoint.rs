@@ -94,7 +94,7 @@ impl CheckpointStore {
     pub fn open_local(folder: &Path) -> Result<Self, CheckpointStoreError> {
         let failed = CheckpointStoreError::folder(folder);
         if !folder.is_absolute() {
-            return Err(failed(io::Error::other("it has to be an absolute path")));
+            return Err(failed(io::Error::other("it must be an absolute path")));
         }
         match folder.metadata() {
             Ok(metadata) if metadata.is_dir() => {}

@@ -97,7 +97,7 @@ impl LocalCopies {
     /// If `folders` is empty, a folder cannot be used, or the thread cannot be started.
     pub fn new(folders: Vec<PathBuf>, bytes_max: u64) -> io::Result<Self> {
         if folders.is_empty() {
-            return Err(io::Error::other("there is no folder for copies of state"));
+            return Err(io::Error::other("no directory is available for local copies of state"));
         }
         for folder in &folders {
             match fs::remove_dir_all(folder) {

@@ -13,9 +13,7 @@ use crate::checkpoint::StorePath;
 
 /// A text that is not a location.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "\"{text}\" is not a valid storage location: {reason}; write an absolute path, file:///… or s3://bucket/prefix"
-)]
+#[error("\"{text}\" is not a valid storage location: {reason}; use an absolute path, file:///… or s3://bucket/prefix")]
 pub struct LocationError {
     /// The text, truncated if it is long.
     pub text: String,
@@ -47,7 +45,7 @@ impl StorageLocation {
         if let Some(rest) = s3 {
             let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
             if !is_bucket(bucket) {
-                return refuse("a bucket's name has 3 to 63 lower-case letters, digits, '-' and '.'");
+                return refuse("a bucket name must have 3 to 63 lower-case letters, digits, '-' and '.'");
             }
             let key = key.trim_end_matches('/');
             if !key.is_empty() && StorePath::parse(key).is_err() {
@@ -57,7 +55,7 @@ impl StorageLocation {
         }
         let path = match text.strip_prefix("file:") {
             Some(rest) => rest.strip_prefix("//").unwrap_or(rest),
-            None if text.contains("://") => return refuse("only local folders and S3 are supported"),
+            None if text.contains("://") => return refuse("only local directories and S3 are supported"),
             None => text,
         };
         if path.contains('\0') || !Path::new(path).is_absolute() {

@@ -41,9 +41,11 @@ const SCRATCH_RESERVE_BYTES: u64 = 256 * 1024 * 1024;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ArchiveError {
-    #[error("the archive is not a whole savepoint: {0}; upload one that `millrace savepoints download` has written")]
+    #[error(
+        "the archive is not a complete savepoint: {0}; upload an archive created by `millrace savepoints download`"
+    )]
     Invalid(String),
-    #[error("the JobManager cannot hold the archive on its disk (see data.dir): {0}")]
+    #[error("the JobManager cannot store the archive on its disk (see data.dir): {0}")]
     Scratch(#[from] io::Error),
     #[error(transparent)]
     Store(#[from] CheckpointStoreError),
@@ -61,7 +63,7 @@ pub fn check_scratch_room(scratch: &Path, bytes: u64) -> Result<(), ArchiveError
     let disk = rustix::fs::statvfs(scratch).map_err(io::Error::from)?;
     let room = disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(SCRATCH_RESERVE_BYTES);
     if bytes > room {
-        return Err(io::Error::other(format!("it has room for {}", format_bytes(room))).into());
+        return Err(io::Error::other(format!("only {} of space is available", format_bytes(room))).into());
     }
     Ok(())
 }
@@ -169,7 +171,7 @@ impl SavepointArchive {
     ) -> Result<(), ArchiveError> {
         let Self { mut file, mut entries, payload } = self;
         if let Some(stray) = entries.keys().find(|name| !files.contains_key(*name)) {
-            return Err(invalid(format!("its metadata does not name its file {stray:?}")));
+            return Err(invalid(format!("its file {stray:?} is not listed in its metadata")));
         }
         for (path, (bytes, checksum)) in files {
             let entry = entries.remove(&path).ok_or_else(|| invalid(format!("its file {path:?} is missing")))?;
@@ -181,7 +183,7 @@ impl SavepointArchive {
             }
             file = inflated.await?;
             if writer.finish().await? != (StateBlob::File { path: path.clone(), bytes, checksum }) {
-                return Err(invalid(format!("its file {path:?} does not have the length and checksum that it should")));
+                return Err(invalid(format!("its file {path:?} does not have the expected length and checksum")));
             }
         }
         Ok(store.write_metadata(None, payload).await?)
@@ -200,7 +202,7 @@ fn directory(file: &mut BufReader<File>) -> Result<BTreeMap<String, OwnedZipFile
         let name = String::from_utf8_lossy(entry.name_raw()).into_owned();
         let start = entry.central_header_start();
         if previous_start.replace(start).is_some_and(|previous| start.abs_diff(previous) > DESCRIPTION_BYTES_MAX) {
-            return Err(invalid("the description of an entry is too long"));
+            return Err(invalid("an entry's header is too long"));
         }
         if !entry.is_dir() && entries.insert(name.clone(), OwnedZipFileEntry::from(entry)).is_some() {
             return Err(invalid(format!("it has {name:?} twice")));

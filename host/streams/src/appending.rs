@@ -139,7 +139,9 @@ impl Stream {
         let (sender, answer) = oneshot::channel();
         let mut shared = self.lock();
         if shared.queue.len() >= QUEUE_MAX {
-            return Err(StreamError::Unavailable(format!("{QUEUE_MAX} appends wait for the storage: try again later")));
+            return Err(StreamError::Unavailable(format!(
+                "{QUEUE_MAX} appends are already waiting to be written to storage: try again later"
+            )));
         }
         shared.queue.push_back((request, sender));
         if !std::mem::replace(&mut shared.is_writing, true) {
@@ -202,7 +204,7 @@ impl Stream {
                 return Ok(batch.answers);
             }
         }
-        Err(StreamError::Unavailable("another JobManager keeps writing the stream: try again".to_owned()))
+        Err(StreamError::Unavailable("another JobManager is still writing to the stream: try again".to_owned()))
     }
 
     /// Adds a request to the batch, or at least its answer. Returns false if it has to wait for the next object.

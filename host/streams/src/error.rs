@@ -25,6 +25,6 @@ pub enum StreamError {
 
 impl From<CheckpointStoreError> for StreamError {
     fn from(error: CheckpointStoreError) -> Self {
-        Self::Unavailable(format!("the cluster's storage has failed: {error}"))
+        Self::Unavailable(format!("a request to the cluster's storage failed: {error}"))
     }
 }

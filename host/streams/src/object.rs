@@ -57,15 +57,15 @@ impl Head {
 
     /// Reads the head from the first bytes of an object.
     pub(crate) fn decode(bytes: &[u8], number: u64) -> Result<Decoded, &'static str> {
-        let rest = bytes.strip_prefix(MAGIC).ok_or("it is damaged, or from a later release")?;
-        let (length, rest) = rest.split_first_chunk().ok_or("it is cut off")?;
-        let (checksum, rest) = rest.split_first_chunk().ok_or("it is cut off")?;
+        let rest = bytes.strip_prefix(MAGIC).ok_or("it is damaged, or was written by a newer release")?;
+        let (length, rest) = rest.split_first_chunk().ok_or("it is truncated")?;
+        let (checksum, rest) = rest.split_first_chunk().ok_or("it is truncated")?;
         let length = u32::from_le_bytes(*length) as usize;
         let Some(head) = rest.get(..length) else { return Ok(Decoded::Longer((PREFIX_BYTES + length) as u64)) };
         let head = Some(head).filter(|head| xxh3_64(head) == u64::from_le_bytes(*checksum));
-        let head: Self = head.and_then(|head| postcard::from_bytes(head).ok()).ok_or("its head is damaged")?;
+        let head: Self = head.and_then(|head| postcard::from_bytes(head).ok()).ok_or("its header is damaged")?;
         if head.at.object != number {
-            return Err("it has another number");
+            return Err("it has an unexpected object number");
         }
         Ok(Decoded::Head(Box::new(head), PREFIX_BYTES + length))
     }

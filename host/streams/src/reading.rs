@@ -40,7 +40,7 @@ impl Stream {
         if from > next {
             let name = &self.id.name;
             return Err(StreamError::Invalid(format!(
-                "the stream \"{name}\" has no record {from}: its next is {next}"
+                "the stream \"{name}\" has no record {from}: the next record to be appended is number {next}"
             )));
         }
         Ok(())

@@ -202,7 +202,7 @@ impl Stream {
             match Head::decode(&start, number).map_err(|reason| self.damaged(&path, reason))? {
                 Decoded::Head(head, offset) => return Ok(Some((*head, offset, start))),
                 Decoded::Longer(needed) if needed > wanted && needed <= HEAD_BYTES_MAX => wanted = needed,
-                Decoded::Longer(_) => return Err(self.damaged(&path, "it is cut off")),
+                Decoded::Longer(_) => return Err(self.damaged(&path, "it is truncated")),
             }
         }
     }
@@ -224,7 +224,8 @@ impl Stream {
 
     pub(crate) fn expired(&self, first: u64) -> StreamError {
         StreamError::Gone(format!(
-            "the records of the stream \"{}\" before {first} have expired: read from there on, and raise its retention",
+            "the records of the stream \"{}\" before {first} have expired: resume reading at that record, and \
+             increase the stream's retention",
             self.id.name
         ))
     }
@@ -232,7 +233,8 @@ impl Stream {
 
 pub fn deleted(stream: &StreamId) -> StreamError {
     StreamError::Gone(format!(
-        "the stream \"{}\" was deleted. A job that has read it cannot go on: end it with `millrace cancel --keep-checkpoints`, and run it from there",
+        "the stream \"{}\" was deleted, so jobs that were reading it cannot continue: cancel the job with `millrace \
+         cancel --keep-checkpoints`, then start a new job from the retained checkpoint",
         stream.name
     ))
 }

@@ -64,7 +64,7 @@ impl TaskManagerOptions {
         Setting {
             key: STATE_HEAP_OPTION,
             default: "2 gb",
-            description: "memory for a task's whole state (hashmap) or its non-keyed state (disk)",
+            description: "memory limit per task for all state (hashmap backend) or for non-keyed state (disk backend)",
             setter: Setter::Memory(|options, bytes| options.state_heap_bytes_max = bytes),
         },
         Setting {
@@ -82,13 +82,13 @@ impl TaskManagerOptions {
         Setting {
             key: "state.backend.disk.cache-size",
             default: "16 gb",
-            description: "local disk for the copies of state in S3, of all tasks together",
+            description: "local disk space for caching state that is stored in S3, shared by all tasks of a TaskManager",
             setter: Setter::Memory(|options, bytes| options.state_cache_bytes = bytes),
         },
         Setting {
             key: TIMERS_OPTION,
             default: "1 gb",
-            description: "memory for a task's timers; with the disk backend, more go to disk",
+            description: "memory limit for a task's timers; the disk backend spills further timers to disk",
             setter: Setter::Memory(|options, bytes| options.timer_bytes_max = bytes),
         },
     ];

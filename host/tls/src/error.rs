@@ -30,25 +30,26 @@ impl TlsError {
 pub(crate) fn explain(error: io::Error) -> io::Error {
     let Some(fault) = error.get_ref().and_then(|fault| fault.downcast_ref::<Error>()) else { return error };
     let reason = match fault {
-        Error::InvalidMessage(_) => "the other side does not speak TLS, but this process does: set the same \
-             security.ssl.* on all processes"
-            .to_owned(),
-        Error::NoCertificatesPresented => "the other side presented no certificate".to_owned(),
+        Error::InvalidMessage(_) => {
+            "this process uses TLS, but the peer does not: set the same security.ssl.* options on all processes"
+                .to_owned()
+        }
+        Error::NoCertificatesPresented => "the peer presented no certificate".to_owned(),
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
-            "the other side's certificate was issued by another authority".to_owned()
+            "the peer's certificate was issued by another authority, which this process does not trust".to_owned()
         }
         Error::InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {
-            "the other side's certificate has expired: `millrace certs` makes new ones".to_owned()
+            "the peer's certificate has expired: renew it with `millrace certs`".to_owned()
         }
         Error::InvalidCertificate(
             CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. },
-        ) => "the other side's certificate needs the usages \"server auth\" and \"client auth\"".to_owned(),
+        ) => "the peer's certificate needs the extended key usages \"server auth\" and \"client auth\"".to_owned(),
         Error::AlertReceived(
             AlertDescription::CertificateRequired
             | AlertDescription::UnknownCA
             | AlertDescription::BadCertificate
             | AlertDescription::DecryptError,
-        ) => "the other side does not accept this process's certificate".to_owned(),
+        ) => "the peer does not accept this process's certificate".to_owned(),
         other => other.to_string(),
     };
     io::Error::new(error.kind(), reason)

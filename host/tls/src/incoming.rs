@@ -49,7 +49,7 @@ impl Acceptor {
         let mut first = [0];
         if stream.peek(&mut first).await? == 1 && first != [HANDSHAKE] {
             stream.write_all(self.plain_answer.as_bytes()).await?;
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "the other side does not speak TLS"));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "the peer does not use TLS"));
         }
         let secured = TlsAcceptor::from(Arc::clone(server)).accept(stream).await.map_err(explain)?;
         Ok(Stream::Encrypted(Box::new(secured.into())))

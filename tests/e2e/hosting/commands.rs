@@ -161,7 +161,7 @@ fn refuses_copies(admin: &User, acme: &User) -> Result<()> {
     fs::create_dir_all(acme.folder.join("linked/data"))?;
     std::os::unix::fs::symlink(acme.folder.join("made"), acme.folder.join("linked/data/sub #1"))?;
     acme.fails("files cp files://data linked", "is a link")?;
-    acme.fails("files rm -r files://", "whole folder")?;
+    acme.fails("files rm -r files://", "root directory")?;
     acme.fails("files rm data", "-r deletes it")?;
     acme.run("files rm -r data new")?;
     admin.run("tenant quota acme file-bytes=1mb")?;
@@ -194,7 +194,7 @@ fn runs_with_local_files(acme: &User) -> Result<()> {
     assert_eq!(rows::sorted_rows(&acme.folder.join("out/counts"))?, ["be,2", "not,1", "or,1", "to,2"]);
     assert_eq!(acme.listed("files ls -ra")?, [""; 0]);
     // The target is a file, so the output cannot be fetched.
-    acme.fails("run wc.mrb --upload [b]*ök --download in/empty -- --input [b]*ök --output in/empty", "stay in")?;
+    acme.fails("run wc.mrb --upload [b]*ök --download in/empty -- --input [b]*ök --output in/empty", "remain in")?;
     assert_eq!(acme.listed("files ls -r runs")?.len(), 2);
     Ok(())
 }
@@ -271,7 +271,7 @@ fn manages_a_tenant(admin: &User, acme: &User) -> Result<()> {
     admin.prints("files ls --tenant acme", "No files")?;
     admin.run("files cp --tenant acme in/empty files://")?;
     admin.prints("tenant remove acme", "millrace tenant purge acme")?;
-    admin.prints("tenant list", "its data is left")
+    admin.prints("tenant list", "its data remains")
 }
 
 /// What a scripted server does with a request.

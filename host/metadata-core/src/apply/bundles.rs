@@ -56,7 +56,7 @@ impl MetadataState {
         }
         let state = self.tenant_with_upload(tenant, upload)?;
         if new {
-            check_count("bundles", state.bundles.len(), BUNDLES_PER_TENANT_MAX, "delete some that no job needs")?;
+            check_count("bundles", state.bundles.len(), BUNDLES_PER_TENANT_MAX, "delete those that no job uses")?;
         }
         let pinned = state.uploads.get(&upload).cloned().unwrap_or_default();
         if let Some(missing) = blobs_of(tenant, &bundle.id, &bundle.components).find(|blob| !pinned.contains(blob)) {
@@ -87,9 +87,14 @@ impl MetadataState {
 }
 
 fn check_upload(state: &TenantState, blobs: &BTreeSet<BlobKey>) -> Result<(), Rejection> {
-    check_count("uploads in progress", state.uploads.len(), UPLOADS_PER_TENANT_MAX, "wait until one has ended")?;
+    check_count("uploads in progress", state.uploads.len(), UPLOADS_PER_TENANT_MAX, "wait for an upload to finish")?;
     let condemned = state.condemned.len();
-    check_count("blobs to be deleted", condemned, CONDEMNED_PER_TENANT_MAX, "wait, or see why the deletion fails")?;
+    check_count(
+        "blobs to be deleted",
+        condemned,
+        CONDEMNED_PER_TENANT_MAX,
+        "wait, or check the JobManager's log for failed deletions",
+    )?;
     match blobs.iter().find(|blob| state.condemned.contains(blob)) {
         Some(blob) => Err(Rejection::BlobBeingDeleted(blob.clone())),
         None => Ok(()),

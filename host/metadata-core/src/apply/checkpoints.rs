@@ -117,7 +117,7 @@ fn next_checkpoints(
             return Err(Rejection::JobEnded { job: id, status: job.status });
         }
         check_size(
-            "the path of a checkpoint's folder",
+            "the path of a checkpoint's directory",
             pointer.folder.len() as u64,
             CHECKPOINT_FOLDER_BYTES_MAX as u64,
         )?;

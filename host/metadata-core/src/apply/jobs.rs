@@ -33,7 +33,7 @@ impl MetadataState {
         check_size("the job's name", job.name.len() as u64, NAME_BYTES_MAX as u64)?;
         check_size("the job's arguments, settings and graphs", job.bytes(), JOB_BYTES_MAX)?;
         let unfinished = state.unfinished_count();
-        let remedy = "wait until one has ended, or cancel one";
+        let remedy = "wait for a job to finish, or cancel one";
         check_count("jobs that have not ended", unfinished, UNFINISHED_JOBS_PER_TENANT_MAX, remedy)?;
         let bytes = state.unfinished_bytes + job.bytes();
         check_size("all jobs that have not ended", bytes, UNFINISHED_BYTES_PER_TENANT_MAX)?;

@@ -383,7 +383,7 @@ fn counts_and_sizes_are_bounded() {
     let upload = crate::support::begin_upload(&mut state, &tenant, vec![whole.clone()]).unwrap();
     let add = Command::AddBundle { tenant: tenant.clone(), upload, bundle: bundle(999_999, &[]) };
     let rejection = state.apply(add).unwrap_err();
-    assert_eq!(rejection.to_string(), "there are already 1000 bundles: delete some that no job needs");
+    assert_eq!(rejection.to_string(), "there are already 1000 bundles: delete those that no job uses");
 
     for _ in 1..limits::UPLOADS_PER_TENANT_MAX {
         crate::support::begin_upload(&mut state, &tenant, vec![whole.clone()]).unwrap();

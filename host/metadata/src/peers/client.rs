@@ -125,7 +125,7 @@ impl Peers {
         let failed = |reason: String| Err(CallError::new(target, addresses, reason));
         match self.ask(target, addresses, &Request::Seed(ticket, piece)).await? {
             Answer::Install(Ok(answer)) if answer.vote <= vote => Ok(()),
-            Answer::Install(Ok(_)) => failed("it knows a later leader".to_owned()),
+            Answer::Install(Ok(_)) => failed("it knows of a newer leader".to_owned()),
             Answer::Install(Err(error)) => failed(error.to_string()),
             other => failed(refusal(&other)),
         }

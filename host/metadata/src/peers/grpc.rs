@@ -107,7 +107,7 @@ impl Transport for GrpcTransport {
     async fn call(&self, target: MemberId, addresses: &MemberAddresses, request: Bytes) -> Result<Bytes, CallError> {
         let failed = |reason: String| CallError::new(target, addresses, reason);
         if addresses.rpc.is_empty() {
-            return Err(failed("it has no address: give it one by `millrace cluster readdress`".to_owned()));
+            return Err(failed("it has no address: set one with `millrace cluster readdress`".to_owned()));
         }
         let channel = self.channel(&addresses.rpc).map_err(failed)?;
         let mut grpc = tonic::client::Grpc::new(channel)

@@ -83,7 +83,7 @@ pub(super) fn decode_head(bytes: &[u8]) -> Result<(Head, &[u8]), String> {
 /// Decodes a message, which has to use all of the bytes.
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     named::decode(bytes)
-        .map_err(|cause| format!("a message cannot be read; is its sender of an earlier release? {cause}"))
+        .map_err(|cause| format!("cannot decode a message, possibly because its sender runs an older release: {cause}"))
 }
 
 #[cfg(test)]

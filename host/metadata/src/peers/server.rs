@@ -55,8 +55,10 @@ impl PeerServer {
             (_, Some(ticket)) => Ok(Answer::Standing(Standing::Blank(ticket))),
             // Nobody else can lead while this member is the only voter. The two logs may even have equal entry ids.
             (Request::Append { .. } | Request::Install(_) | Request::Release { .. }, None) if self.acks.is_alone() => {
-                Err("it leads a group of its own. If it was restored or recovered, keep it, and empty the data folders of \
-                     the other members. Otherwise stop it, remove its data folder, and start it with --join".to_owned())
+                Err("it is the leader of a separate group. If that JobManager was restored or recovered, keep it and \
+                     empty the data directories of the other members. Otherwise, stop it, remove its data directory, \
+                     and start it with --join"
+                    .to_owned())
             }
             (Request::Append { call, election_timeout_ms }, None) => self.append(call, election_timeout_ms).await,
             (Request::Vote(request), None) => self.voter.vote(request).await.map(|vote| Answer::Vote(Ok(vote))),
@@ -98,6 +100,10 @@ impl PeerServer {
             }
             _ => return Ok(standing),
         };
-        if initial.keys().eq(&own) { Ok(standing) } else { Err(format!("it founds a group of the members {own:?}")) }
+        if initial.keys().eq(&own) {
+            Ok(standing)
+        } else {
+            Err(format!("it is bootstrapping a group with the members {own:?}"))
+        }
     }
 }

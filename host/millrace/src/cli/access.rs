@@ -9,11 +9,11 @@ use super::ClusterArgs;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
-  millrace login production -m jm-1.example:8081,jm-2.example:8081     asks for the token
-  millrace login                                                       lists the clusters that are known
-  millrace login staging                                               switches to another known cluster")]
+  millrace login production -m jm-1.example:8081,jm-2.example:8081     prompt for a token
+  millrace login                                                       list the saved clusters
+  millrace login staging                                               switch to a saved cluster")]
 pub(crate) struct Login {
-    /// The name for the cluster on this machine.
+    /// A local name to save the cluster under.
     pub(crate) name: Option<String>,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
@@ -22,15 +22,17 @@ pub(crate) struct Login {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:
   millrace certs certs --host jm-1.example --host jm-2.example
-  millrace jobmanager --listen 0.0.0.0:8081 -D security.ssl.rest.enabled=true -D security.ssl.rest.keystore=certs/rest \\
+  millrace jobmanager --listen 0.0.0.0:8081 -D security.ssl.rest.enabled=true -D \
+security.ssl.rest.keystore=certs/rest \\
     -D security.ssl.internal.enabled=true -D security.ssl.internal.keystore=certs/internal
   millrace login production -m https://jm-1.example:8081 --certificate-authority certs/rest/ca.crt
 
-Run again, it renews the certificates under the same authorities and names; --host adds a name. To drop names, \
+Rerun the command to renew the certificates with the same CAs and host names; --host adds a name. To remove names, \
 delete rest/tls.crt first. Processes reload certificates without a restart.")]
 pub(crate) struct Certs {
-    /// The output folder. Copy its subfolders `rest` and `internal` to each machine. Do not copy `authorities`, which
-    /// signs new certificates.
+    /// The output directory. Copy its subdirectories `rest` and `internal` to each machine. Keep `authorities` private:
+    /// it holds the CA keys that sign new certificates.
+    #[arg(value_name = "DIR")]
     pub(crate) folder: PathBuf,
     /// A name or address at which clients reach the REST API, in addition to this machine's own; may be repeated.
     #[arg(long, value_name = "NAME")]
@@ -42,7 +44,7 @@ pub(crate) struct Certs {
 
 #[derive(Debug, Args)]
 pub(crate) struct Logout {
-    /// The cluster's name on this machine.
+    /// The name that the cluster was saved under.
     pub(crate) name: String,
 }
 
@@ -55,7 +57,7 @@ pub(crate) struct Token {
 /// Actions on tokens.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenAction {
-    /// Create a token and print only the token. It cannot be shown again.
+    /// Create a token and print it. The token cannot be shown again.
     #[command(
         after_help = "Examples:\n  MILLRACE_TOKEN=$(millrace token create --tenant acme --role developer --expires-in 90d)\n  millrace token create --stream orders"
     )]
@@ -63,7 +65,7 @@ pub(crate) enum TokenAction {
         /// The token's role: viewer, operator, developer or admin.
         #[arg(long, required_unless_present = "stream")]
         role: Option<Role>,
-        /// Instead of a role: the token can append to this stream, and do nothing else.
+        /// Create a token that can only append to this stream, instead of a token with a role.
         #[arg(long, value_name = "NAME", conflicts_with = "role")]
         stream: Option<String>,
         /// A description of the token's purpose.
@@ -75,23 +77,23 @@ pub(crate) enum TokenAction {
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// List the tokens of the tenant, and who made each.
+    /// List the tenant's tokens and who created them.
     List {
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Revoke tokens at once.
+    /// Revoke tokens with immediate effect.
     #[command(
         after_help = "Examples:\n  millrace token revoke --cascade 5f2a90c1d07b3e44\n  millrace token revoke --created-by user:ada"
     )]
     Revoke {
-        /// The token's id, as `millrace token list` shows it.
+        /// The token's id, as shown by `millrace token list`.
         #[arg(required_unless_present = "created_by")]
         id: Option<String>,
-        /// Also revoke the tokens that this one made, and theirs.
+        /// Also revoke all tokens that were created with this token, directly or indirectly.
         #[arg(long)]
         cascade: bool,
-        /// Instead of one token: all that token:ID, or user:SUBJECT of the identity provider, has made.
+        /// Revoke all tokens created by a token (token:ID) or by an OIDC user (user:SUBJECT).
         #[arg(long, value_name = "WHO", conflicts_with_all = ["id", "cascade"])]
         created_by: Option<String>,
         #[command(flatten)]
@@ -110,12 +112,12 @@ pub(crate) struct Tenant {
 pub(crate) enum TenantAction {
     /// Add a tenant.
     Add {
-        /// At most 40 lower-case letters, digits and '-', beginning with a letter.
+        /// The tenant's name: at most 40 lower-case letters, digits and '-', starting with a letter.
         name: String,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// List the tenants with their quotas and grants, and removed ones that have left data or usage.
+    /// List tenants with their quotas and grants, including removed tenants that still have data or usage records.
     List {
         #[command(flatten)]
         cluster: ClusterArgs,
@@ -125,33 +127,34 @@ pub(crate) enum TenantAction {
         after_help = "Examples:\n  millrace tenant quota acme jobs=20 slots=8 memory=4gb\n  millrace tenant quota acme jobs=none"
     )]
     Quota {
-        /// The tenant.
+        /// The tenant's name.
         name: String,
         #[arg(required = true, value_name = "QUOTA=NUMBER", value_parser = quota, help = quota_help())]
         quotas: Vec<(Quota, Option<u64>)>,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Grant a tenant access to HTTP origins, environment variables, or connectors' endpoints such as Kafka brokers.
-    /// User code gets an origin or a variable only if its bundle requests it. Only connectors can use other endpoints.
+    /// Grant a tenant access to HTTP origins, environment variables, or connector endpoints such as Kafka brokers. User
+    /// code can use an origin or variable only if its bundle also requests it. Other endpoints are available only to
+    /// connectors.
     #[command(
         after_help = "Examples:\n  millrace tenant allow acme http=https://api.example.com env=API_URL\n  millrace tenant allow acme http=private:http://prices.internal:8080\n  millrace tenant allow acme kafka=broker:9092"
     )]
     Allow {
-        /// The tenant.
+        /// The tenant's name.
         name: String,
-        /// http=ORIGIN, env=NAME, or CONNECTOR=HOST:PORT such as kafka=broker:9092. Connectors may use a grant without
-        /// requesting it.
+        /// The grants to add: http=ORIGIN, env=NAME, or CONNECTOR=HOST:PORT such as kafka=broker:9092. Connectors can
+        /// use a grant even if the bundle does not request it.
         #[arg(required = true, value_name = "KIND=WHAT", value_parser = grant)]
         what: Vec<Grant>,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Revoke grants of `millrace tenant allow`. This affects jobs that start from now on.
+    /// Revoke grants added with `millrace tenant allow`. Takes effect the next time each job starts.
     Forbid {
-        /// The tenant.
+        /// The tenant's name.
         name: String,
-        /// http=ORIGIN, env=NAME or CONNECTOR=HOST:PORT.
+        /// The grants to revoke: http=ORIGIN, env=NAME or CONNECTOR=HOST:PORT.
         #[arg(required = true, value_name = "KIND=WHAT", value_parser = grant)]
         what: Vec<Grant>,
         #[command(flatten)]
@@ -159,28 +162,29 @@ pub(crate) enum TenantAction {
     },
     /// Show the resources that a tenant has used, by month and by job.
     Usage {
-        /// The tenant; by default that of the token.
+        /// The tenant's name. Defaults to the tenant that your token belongs to.
         name: Option<String>,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Refuse a tenant's tokens, and stop its jobs with savepoints. All its data stays.
+    /// Suspend a tenant: reject its tokens and stop its jobs with savepoints. Its data is kept.
     Suspend(NamedTenant),
-    /// Accept the tokens of a suspended tenant again. Its jobs are not started.
+    /// Resume a suspended tenant, so that its tokens work again. Its jobs are not restarted.
     Resume(NamedTenant),
-    /// Remove a tenant with its tokens, secrets, catalog, quotas and grants; it must have no bundles and no running jobs.
-    /// Its files, streams, savepoints, checkpoints and usage stay.
+    /// Remove a tenant with its tokens, secrets, catalog, quotas and grants. The tenant must have no bundles or running
+    /// jobs. Its files, streams, savepoints, checkpoints and usage records are kept.
     Remove(NamedTenant),
-    /// Cancel a tenant's jobs, remove it, and delete all its data except its usage. Also for a removed tenant.
+    /// Cancel a tenant's jobs, remove the tenant, and delete all its data except usage records. Also works on a tenant
+    /// that was already removed.
     Purge(NamedTenant),
-    /// Delete the usage of removed tenants of this name.
+    /// Delete the usage records of removed tenants with this name.
     ForgetUsage(NamedTenant),
 }
 
 /// The arguments of an action that needs only a tenant.
 #[derive(Debug, Args)]
 pub(crate) struct NamedTenant {
-    /// The tenant.
+    /// The tenant's name.
     pub(crate) name: String,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
@@ -220,11 +224,11 @@ fn grant(text: &str) -> Result<Grant, String> {
 
 fn quota_help() -> String {
     let names = Quota::ALL.map(Quota::name).join(", ");
-    format!("A quota and its limit; `none` removes the limit. The quotas are {names}")
+    format!("A quota and its limit; `none` removes the limit. Available quotas: {names}")
 }
 
 fn quota(text: &str) -> Result<(Quota, Option<u64>), String> {
-    let (name, limit) = text.split_once('=').ok_or("write QUOTA=NUMBER, such as jobs=20")?;
+    let (name, limit) = text.split_once('=').ok_or("expected QUOTA=NUMBER, such as jobs=20")?;
     let quota = name.parse().map_err(|error: millrace_types::QuotaError| error.to_string())?;
     if limit == "none" {
         return Ok((quota, None));

@@ -11,7 +11,7 @@ use super::ClusterArgs;
   millrace apply -f jobs.toml --dry-run
   millrace apply -f jobs.toml
 
-A file:
+Example jobs.toml:
   owner = \"payments\"
   [jobs.counts]
   bundle = \"wordcount.mrb\"
@@ -19,16 +19,16 @@ A file:
   parallelism = 2
   options = { \"execution.checkpointing.interval\" = \"10 s\" }
 
-Jobs that the same owner has declared before, and that the file lacks, are stopped with a savepoint.
-Exit status: 0 if the cluster runs what the file says, 1 after an error, 3 if --check finds a difference.")]
+Jobs of the same owner that are no longer in the file are stopped with a savepoint.
+Exit status: 0 if the cluster matches the file, 1 after an error, 3 if --check finds a difference.")]
 pub(crate) struct Apply {
-    /// The file that declares the jobs. Paths in it are relative to its folder.
+    /// The jobs file. Relative paths in the file are resolved against its directory.
     #[arg(short = 'f', long, value_name = "FILE")]
     pub(crate) file: PathBuf,
-    /// Show the difference, and change nothing.
+    /// Show the planned changes without applying them.
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Like --dry-run, and exit with status 3 if there is a difference.
+    /// Like --dry-run, but exit with status 3 if the cluster differs from the file.
     #[arg(long)]
     pub(crate) check: bool,
     #[command(flatten)]

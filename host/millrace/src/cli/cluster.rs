@@ -16,59 +16,61 @@ pub(crate) struct Cluster {
 /// Actions on the group of JobManagers.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterAction {
-    /// Show the members, the leader, and how far the others are behind.
+    /// Show the members of the JobManager group, the leader, and each follower's replication lag.
     #[command(after_help = "Example:\n  millrace cluster status -m jm-1:8081,jm-2:8081,jm-3:8081")]
     Status {
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Add a member. First start it with --join and an id that the group has never used.
+    /// Add a JobManager to the group. First start it with --join and an id that the group has never used.
     #[command(after_help = "Example:
   millrace jobmanager --id 2 --join --rpc 10.0.0.2:6123 --listen 10.0.0.2:8081 ...     on the new machine
   millrace cluster add 2 10.0.0.2:6123:8081")]
     Add(MemberArgs),
-    /// Remove a member, even if it is dead.
+    /// Remove a JobManager from the group, even if it is down.
     Remove {
         /// The member's id. It can never be used again.
         id: u64,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Change the address of a member.
+    /// Change the address of a JobManager in the group.
     Readdress(MemberArgs),
-    /// Move the tasks off TaskManagers, without a replay or a counted restart.
+    /// Move all tasks off TaskManagers, without replaying records or using up restart attempts.
     Drain(Drain),
-    /// Save the cluster's metadata in a file, while jobs run. Bundles, checkpoints and streams stay in its storage.
+    /// Back up the cluster's metadata to a file while jobs keep running. Bundles, checkpoints and streams are not
+    /// included.
     #[command(after_help = "Example:\n  millrace cluster backup millrace.backup")]
     Backup {
-        /// The file to write. It has the jobs' arguments and the encrypted secrets: keep it private.
+        /// The backup file to write. Keep it private: it contains job arguments and encrypted secrets.
         file: PathBuf,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Make a data folder the only member of a new group, from a backup. First stop all JobManagers.
+    /// Restore a metadata backup into a data directory, as a new single-member group. Stop all JobManagers first.
     #[command(after_help = "Example:
   millrace cluster restore millrace.backup --data-dir jm-1
 
-Then start this JobManager with the cluster's storage, and the others on empty data folders.")]
+Then start this JobManager with the cluster's storage, and the others with empty data directories.")]
     Restore {
         /// A file from `millrace cluster backup`, or a copy of a member's metadata.redb.
         file: PathBuf,
-        /// The JobManager's data folder.
-        #[arg(long, value_name = "FOLDER")]
+        /// The JobManager's data directory.
+        #[arg(long, value_name = "DIR")]
         data_dir: PathBuf,
         /// The id that the JobManager will be started with.
         #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
         id: u64,
     },
-    /// Make a surviving member the only member of a new group, if a majority is lost. First stop all JobManagers.
+    /// Recover from the loss of a majority by turning a surviving JobManager into a new single-member group. Stop all
+    /// JobManagers first.
     #[command(after_help = "Example:
   millrace cluster recover --data-dir jm-2
 
-Then start this JobManager as before, and the others on empty data folders.")]
+Then start this JobManager as before, and the others with empty data directories.")]
     Recover {
-        /// The surviving member's data folder.
-        #[arg(long, value_name = "FOLDER")]
+        /// The surviving member's data directory.
+        #[arg(long, value_name = "DIR")]
         data_dir: PathBuf,
     },
 }

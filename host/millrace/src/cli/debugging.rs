@@ -11,9 +11,9 @@ use super::ClusterArgs;
     after_help = "Examples:\n  millrace failed 5d1c0c3b\n  millrace failed 5d1c0c3b --json | jq -r '.records[].record'"
 )]
 pub(crate) struct Failed {
-    /// The job's id, or its first characters if these are unique.
+    /// The job id, or a unique prefix of it.
     pub(crate) job: String,
-    /// How many of the newest records to show; by default 20, and all with --json.
+    /// The number of recent records to show. Defaults to 20, or to all records with --json.
     #[arg(long, value_name = "NUMBER")]
     pub(crate) limit: Option<u64>,
     #[command(flatten)]
@@ -23,15 +23,15 @@ pub(crate) struct Failed {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace capture 5d1c0c3b --output refund.capture")]
 pub(crate) struct Capture {
-    /// The job's id, or its first characters if these are unique.
+    /// The job id, or a unique prefix of it.
     pub(crate) job: String,
-    /// The id of a record of `millrace failed`; by default the newest.
+    /// A record id listed by `millrace failed`. Defaults to the most recent record.
     #[arg(long, value_name = "ID")]
     pub(crate) record: Option<String>,
-    /// The file to write; by default the first characters of the job's id and `.capture`.
+    /// The capture file to write. Defaults to a prefix of the job id with the extension `.capture`.
     #[arg(short, long, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
-    /// Leave the code out. The file is then a small text, which is enough for a test or `millrace replay --bundle`.
+    /// Omit the job's code. The result is a small text file for use in a test or with `millrace replay --bundle`.
     #[arg(long)]
     pub(crate) no_component: bool,
     #[command(flatten)]
@@ -43,37 +43,37 @@ pub(crate) struct Capture {
     after_help = "Examples:\n  millrace replay refund.capture\n  millrace replay refund.capture --bundle target/bundles/shop.mrb"
 )]
 pub(crate) struct Replay {
-    /// A file of `millrace capture`.
+    /// A file written by `millrace capture`.
     pub(crate) file: PathBuf,
     /// Run this bundle instead of the captured code.
     #[arg(long, value_name = "BUNDLE")]
     pub(crate) bundle: Option<PathBuf>,
-    /// Print JSON, for scripts.
+    /// Print the output as JSON.
     #[arg(long)]
     pub(crate) json: bool,
 }
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
-  millrace state 5d1c0c3b                                    the operators that have state
-  millrace state 5d1c0c3b --operator carts                   the largest keys
-  millrace state 5d1c0c3b --operator carts --key ada         a key's state and timers
+  millrace state 5d1c0c3b                                    list the stateful operators
+  millrace state 5d1c0c3b --operator carts                   list the keys with the most state
+  millrace state 5d1c0c3b --operator carts --key ada         show a key's state and timers
   millrace state ./savepoint-5d1c0c --operator carts --export > carts.jsonl")]
 pub(crate) struct State {
-    /// A job's id or its first characters, or the id or the path of a savepoint. A folder on this machine is read
+    /// A job id, a unique prefix of a job id, or a savepoint's id or path. A savepoint in a local directory is read
     /// without a cluster.
     #[arg(value_name = "JOB|SAVEPOINT")]
     pub(crate) of: String,
-    /// An operator's uid.
+    /// The uid of the operator to inspect.
     #[arg(long, value_name = "UID")]
     pub(crate) operator: Option<String>,
-    /// A key as JSON, or a string without its quotes.
+    /// The key to look up, as JSON. The quotes around a string are optional.
     #[arg(long, requires = "operator", allow_hyphen_values = true)]
     pub(crate) key: Option<String>,
-    /// Print all entries and timers, each as a line of JSON.
+    /// Export all state entries and timers as JSON Lines.
     #[arg(long, requires = "operator", conflicts_with = "key")]
     pub(crate) export: bool,
-    /// How many of the largest keys to list.
+    /// The number of keys to list, starting with the key that has the most state.
     #[arg(long, value_name = "NUMBER", default_value_t = 20)]
     pub(crate) limit: usize,
     #[command(flatten)]

@@ -7,18 +7,18 @@ use super::ClusterArgs;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   millrace cluster drain worker-3            move its tasks, and wait until it is empty
-  millrace cluster drain worker-3 --undo     let it take tasks again
+  millrace cluster drain worker-3 --undo     schedule tasks on it again
 
-Each job moves once it has other slots, at a barrier: no record is replayed and no restart is counted. The TaskManager \
-stays registered and empty until it is stopped.")]
+Each job moves at a checkpoint barrier once other slots are available. No records are replayed, and the move does \
+not count as a restart. The TaskManager stays registered and empty until it is stopped.")]
 pub(crate) struct Drain {
-    /// The id of each TaskManager, or the beginning of it, such as its host's or pod's name.
+    /// The TaskManagers to drain, by id or by a prefix of the id such as the host or pod name.
     #[arg(required = true, value_name = "TASKMANAGER")]
     pub(crate) task_managers: Vec<String>,
-    /// Let the TaskManagers take tasks again.
+    /// Stop draining, and allow tasks to be scheduled on the TaskManagers again.
     #[arg(long)]
     pub(crate) undo: bool,
-    /// How long to wait until they are empty; 0 does not wait. They go on draining afterwards.
+    /// How long to wait for all tasks to move; 0 returns immediately. Draining continues after the timeout.
     #[arg(long, default_value = "5min", value_name = "DURATION", value_parser = millrace_types::parse_duration_ms)]
     pub(crate) timeout: u64,
     #[command(flatten)]

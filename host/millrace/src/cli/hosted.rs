@@ -13,44 +13,44 @@ pub(crate) struct Files {
     pub(crate) action: FilesAction,
 }
 
-/// Actions on the tenant's folder, whose files jobs call `files://PATH`.
+/// Actions on the tenant's directory, whose files jobs call `files://PATH`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum FilesAction {
-    /// Copy files and folders to the cluster, or from it.
+    /// Copy files and directories to or from the cluster.
     #[command(after_help = "Examples:
   millrace files cp book.txt files://in/
   millrace files cp files://counts counts
 
-Files of the same name are replaced. Within a folder, names that begin with '.' are left out.")]
+Existing files are overwritten. When a directory is copied, names that start with '.' are skipped.")]
     Cp {
-        /// Local paths, or files://PATH.
+        /// The files or directories to copy: local paths, or files://PATH on the cluster.
         #[arg(required = true, value_name = "SOURCE", value_parser = NonEmptyStringValueParser::new())]
         sources: Vec<String>,
-        /// The copy's path on the other side. If it ends in '/' or is a folder, the sources are copied into it.
+        /// The destination path. If it ends in '/' or is a directory, the sources are copied into it.
         #[arg(value_parser = NonEmptyStringValueParser::new())]
         target: String,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// List a folder.
+    /// List a directory.
     Ls {
-        /// A folder or file, with or without files://; by default the tenant's folder.
+        /// A directory or file, with or without files://. Defaults to the tenant's root directory.
         path: Option<String>,
-        /// List the files at any depth.
+        /// List subdirectories recursively.
         #[arg(short = 'r', long)]
         recursive: bool,
-        /// Also list names that begin with '.': output that is not committed, and uploads in progress.
+        /// Also list names that start with '.', such as uncommitted output and uploads in progress.
         #[arg(short = 'a', long)]
         all: bool,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Delete files or empty folders.
+    /// Delete files or empty directories.
     Rm {
-        /// Paths, with or without files://.
+        /// The paths to delete, with or without files://.
         #[arg(required = true, value_name = "PATH")]
         paths: Vec<String>,
-        /// Delete folders with all that is in them.
+        /// Delete directories and their contents recursively.
         #[arg(short = 'r', long)]
         recursive: bool,
         #[command(flatten)]
@@ -67,10 +67,10 @@ pub(crate) struct Secret {
 /// Actions on the tenant's secrets. No command shows a value.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SecretAction {
-    /// Set a secret to what standard input has. On a terminal, ask for one line without showing it.
+    /// Set a secret to the value read from standard input. On a terminal, prompt for one line with echo turned off.
     #[command(after_help = "Example:\n  millrace secret set kafka-password < password.txt")]
     Set {
-        /// The name by which options refer to it.
+        /// The secret's name, as referenced in connector options.
         name: String,
         #[command(flatten)]
         cluster: ClusterArgs,
@@ -82,7 +82,7 @@ pub(crate) enum SecretAction {
     },
     /// Remove a secret.
     Remove {
-        /// The secret.
+        /// The secret's name.
         name: String,
         #[command(flatten)]
         cluster: ClusterArgs,
@@ -98,7 +98,7 @@ pub(crate) struct Savepoints {
 /// Actions on the tenant's stored savepoints. `millrace savepoint` takes one.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SavepointsAction {
-    /// List the savepoints, and the checkpoints that ended jobs have left.
+    /// List savepoints, and the retained checkpoints of jobs that have ended.
     List {
         #[command(flatten)]
         cluster: ClusterArgs,
@@ -106,14 +106,14 @@ pub(crate) enum SavepointsAction {
     /// Download a savepoint as a ZIP archive.
     #[command(after_help = "Example:\n  millrace savepoints download savepoint-5d1c0c-3bdb0e60a650 saved.zip")]
     Download {
-        /// The savepoint's id, as `millrace savepoints list` shows it.
+        /// The savepoint's id, as shown by `millrace savepoints list`.
         id: String,
-        /// The archive, or a folder for it; by default ID.zip.
+        /// The archive to write, or a directory to write it to. Defaults to ID.zip.
         file: Option<PathBuf>,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
-    /// Upload the archive of a savepoint, and print only its location.
+    /// Upload a savepoint archive, and print the savepoint's location on the cluster.
     #[command(after_help = "Example:\n  millrace run -s \"$(millrace savepoints upload saved.zip)\" app.mrb")]
     Upload {
         /// An archive from `millrace savepoints download`.
@@ -123,7 +123,7 @@ pub(crate) enum SavepointsAction {
     },
     /// Delete a savepoint or checkpoint.
     Remove {
-        /// Its id, as `millrace savepoints list` shows it.
+        /// The id of the savepoint or checkpoint, as shown by `millrace savepoints list`.
         id: String,
         #[command(flatten)]
         cluster: ClusterArgs,

@@ -11,7 +11,7 @@ use clap_complete::Shell;
   millrace completions zsh > ~/.zfunc/_millrace
   millrace completions fish > ~/.config/fish/completions/millrace.fish")]
 pub(crate) struct Completions {
-    /// The shell.
+    /// The shell to generate completions for.
     pub(crate) shell: Shell,
 }
 
@@ -20,7 +20,7 @@ pub(crate) struct Completions {
   millrace man | man -l -
   millrace man --output /usr/local/share/man/man1")]
 pub(crate) struct Man {
-    /// Write a page for each command into this folder.
+    /// Write one man page per command to this directory.
     #[arg(long, short, value_name = "DIR")]
     pub(crate) output: Option<PathBuf>,
 }

@@ -7,9 +7,9 @@ use clap::Args;
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace new word-lengths && cd word-lengths && cargo test && millrace build")]
 pub(crate) struct New {
-    /// The name of the project and of its folder: lower-case letters, digits and '-'.
+    /// The name of the project and of its directory: lower-case letters, digits and '-'.
     pub(crate) name: String,
-    /// The directory in which to create the folder.
+    /// The parent directory of the new project.
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) into: PathBuf,
     /// The project's programming language.
@@ -20,7 +20,7 @@ pub(crate) struct New {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace update-sdk my-app")]
 pub(crate) struct UpdateSdk {
-    /// The folder with the project's millrace.toml.
+    /// The project directory, which contains millrace.toml.
     #[arg(default_value = ".")]
     pub(crate) project: PathBuf,
 }
@@ -43,10 +43,10 @@ pub(crate) enum Language {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace build guest-examples/wordcount --output target/bundles")]
 pub(crate) struct Build {
-    /// The folder with the project's millrace.toml.
+    /// The project directory, which contains millrace.toml.
     #[arg(default_value = ".")]
     pub(crate) project: PathBuf,
-    /// The folder to write NAME.mrb to; by default target/bundles of the project.
+    /// The directory to write NAME.mrb to. Defaults to the project's target/bundles.
     #[arg(long, short, value_name = "DIR")]
     pub(crate) output: Option<PathBuf>,
     /// Skip the build commands and package the existing files.
@@ -57,7 +57,7 @@ pub(crate) struct Build {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace dev my-app -- --input lines.txt --output counts")]
 pub(crate) struct Dev {
-    /// The folder with the project's millrace.toml.
+    /// The project directory, which contains millrace.toml.
     #[arg(default_value = ".")]
     pub(crate) project: PathBuf,
     /// REST address of the cluster to run on. By default, the command starts a temporary cluster.
@@ -66,7 +66,7 @@ pub(crate) struct Dev {
     /// The parallelism of operators that do not set their own.
     #[arg(short = 'p', long)]
     pub(crate) parallelism: Option<u32>,
-    /// An option of the runs; may be repeated.
+    /// Set a job option; may be repeated.
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     pub(crate) define: Vec<String>,
     /// The application's arguments, after `--`.

@@ -13,8 +13,8 @@ use super::{ClusterArgs, StateArgs};
   millrace run -p 4 -d target/bundles/flights.mrb -- --input flights.csv --output delays
   millrace run wordcount.mrb --upload book.txt --download counts -- --input book.txt --output counts
 
-Values of arguments named input, output, path, dir or file that are paths of this machine are made absolute before \
-they are sent; so is every value that begins with ./ or ../")]
+Local paths in the application's arguments are made absolute before the job is submitted. This applies to values \
+that start with ./ or ../, and to arguments named input, output, path, dir or file.")]
 pub(crate) struct Run {
     /// The bundle, or a single Wasm component.
     pub(crate) bundle: PathBuf,
@@ -27,15 +27,15 @@ pub(crate) struct Run {
     /// The job's name.
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// An option of this run; may be repeated.
+    /// Set a job option; may be repeated.
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     pub(crate) define: Vec<String>,
-    /// Copy a file or folder to the cluster, and replace each argument that equals PATH by the copy; may be repeated.
-    /// The copy is deleted when the job has finished.
+    /// Upload a local file or directory for the job to read; may be repeated. Application arguments equal to PATH are
+    /// replaced with the uploaded path. The upload is deleted when the job finishes.
     #[arg(long, value_name = "PATH", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) upload: Vec<String>,
-    /// Replace each argument that equals PATH by a path on the cluster, and move what the job writes there to PATH when
-    /// it has finished; may be repeated.
+    /// Download the job's output to PATH when the job finishes; may be repeated. Application arguments equal to PATH
+    /// are replaced with a temporary path on the cluster.
     #[arg(long, value_name = "PATH", conflicts_with = "detached", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) download: Vec<String>,
     #[command(flatten)]

@@ -12,33 +12,37 @@ use super::ClusterArgs;
   millrace sql -f report.sql --json
   millrace sql -f orders.sql -d -p 4 -D execution.checkpointing.interval=10s
 
-Unless a cluster is named, or runs at 127.0.0.1:8081, the command starts one that ends with it.")]
+If you select no cluster and none is running at 127.0.0.1:8081, the command starts a temporary cluster and stops it \
+on exit.")]
 pub(crate) struct Sql {
-    /// Run this script as one job, instead of reading statements. Paths are relative to its folder.
+    /// Run this script as one job instead of opening the shell. Relative paths are resolved against the script's
+    /// directory.
     #[arg(short = 'f', long)]
     pub(crate) file: Option<PathBuf>,
-    /// Begin with the declarations in this file. Without --file, paths are relative to its folder.
+    /// Run the DDL and SET statements in this file first. Without --file, relative paths are resolved against this
+    /// file's directory.
     #[arg(short = 'i', long, value_name = "FILE")]
     pub(crate) init: Option<PathBuf>,
     /// The parallelism of operators.
     #[arg(short = 'p', long)]
     pub(crate) parallelism: Option<u32>,
-    /// Do not wait for an INSERT. Needs a cluster that is named or running.
+    /// Submit INSERT jobs without waiting for them to finish. Requires a running cluster.
     #[arg(short = 'd', long)]
     pub(crate) detached: bool,
-    /// An option of the jobs, which overrides SET; may be repeated.
+    /// Set a job option, overriding SET statements; may be repeated.
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     pub(crate) define: Vec<String>,
-    /// When an INSERT resumes: drop the state of changed operators, and let new ones begin empty.
+    /// When an INSERT resumes from saved state, discard the state of changed operators and start new operators with
+    /// empty state.
     #[arg(long)]
     pub(crate) allow_non_restored_state: bool,
-    /// The value of a variable in string literals; may be repeated.
+    /// Define a variable to substitute in SQL string literals; may be repeated.
     #[arg(long = "var", value_name = "NAME=VALUE")]
     pub(crate) variables: Vec<String>,
-    /// A project or a bundle whose components CREATE FUNCTION may name.
+    /// A project or bundle that provides user-defined functions for CREATE FUNCTION.
     #[arg(long, value_name = "PATH")]
     pub(crate) functions: Option<PathBuf>,
-    /// Start a cluster, even if one is named or running.
+    /// Use a temporary local cluster, even if another cluster is selected or running.
     #[arg(long, conflicts_with = "detached")]
     pub(crate) local: bool,
     /// With --local: an origin that connectors may access, such as a schema registry; may be repeated.

@@ -6,11 +6,11 @@ use super::ClusterArgs;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
-  millrace top                       watch the cluster of this machine
-  millrace top 5d1c0c3b              with this job selected
+  millrace top                       monitor the default cluster
+  millrace top 5d1c0c3b              start with this job selected
   millrace top --once                print once and exit")]
 pub(crate) struct Top {
-    /// The job to select, by its id or its first characters; by default the newest running job.
+    /// The job to select, by id or unique prefix. Defaults to the newest running job.
     pub(crate) job: Option<String>,
     /// Print the current state and exit. This is the default without a terminal.
     #[arg(long)]

@@ -9,32 +9,36 @@ use super::ClusterArgs;
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace upgrade 5d1c0c3b target/bundles/wordcount.mrb
 
-The code is replaced at a barrier, without a restart, if the new graph differs in code and names alone; else the job is \
-stopped with a savepoint and the new bundle resumes from it. If that reaches no checkpoint, the old code goes on as a \
-new job. Code whose operators or types do not fit the stored state is refused, and the job continues. \
-Arguments and options of the running job are reused, unless they are overridden.")]
+If only code and names have changed in the job graph, the code is replaced at a checkpoint barrier, without a \
+restart. Otherwise, the job is stopped with a savepoint and the new bundle resumes from it. If the new job fails to \
+complete a checkpoint, the upgrade is rolled back and the old code resumes as a new job. A bundle whose operators or \
+types are incompatible with the stored state is rejected, and the job keeps running. Arguments and options of the \
+running job are reused, unless they are overridden.")]
 pub(crate) struct Upgrade {
-    /// The job's id, or its first characters if these are unique.
+    /// The job id, or a unique prefix of it.
     pub(crate) job: String,
     /// The new bundle, or a single Wasm component.
     pub(crate) bundle: PathBuf,
     /// New parallelism of operators that do not set their own.
     #[arg(short = 'p', long)]
     pub(crate) parallelism: Option<u32>,
-    /// If a restart is necessary: the directory for the savepoint's folder; by default
+    /// The directory to create the savepoint in, if the upgrade needs a restart. Defaults to
     /// execution.checkpointing.savepoint-dir.
     #[arg(long, value_name = "DIR")]
     pub(crate) savepoint_path: Option<String>,
-    /// If a restart is necessary: skip state of operators that the new application does not have.
+    /// If the upgrade needs a restart, skip saved state that belongs to operators that are no longer in the
+    /// application.
     #[arg(short = 'n', long)]
     pub(crate) allow_non_restored_state: bool,
-    /// For a job that keeps failing, or has failed: end it, and start a new job from its last checkpoint.
+    /// Replace the job with a new one restored from its latest checkpoint. Use this if the job keeps failing or has
+    /// failed.
     #[arg(long)]
     pub(crate) from_checkpoint: bool,
     /// With --from-checkpoint: set an option of the new job; may be repeated.
     #[arg(short = 'D', value_name = "KEY=VALUE", requires = "from_checkpoint")]
     pub(crate) define: Vec<String>,
-    /// If a restart is necessary: the time in which the new job has to complete a checkpoint; 5 min by default.
+    /// If the upgrade needs a restart, roll back unless the new job completes a checkpoint within this time. Defaults
+    /// to 5 min.
     #[arg(long, value_name = "DURATION", value_parser = millrace_types::parse_duration_ms)]
     pub(crate) timeout: Option<u64>,
     #[command(flatten)]

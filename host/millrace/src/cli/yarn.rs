@@ -16,11 +16,11 @@ pub(crate) struct Yarn {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum YarnAction {
-    /// Start a cluster as a YARN service, and wait until it answers. Its earlier jobs resume.
+    /// Start a cluster as a YARN service and wait until it is ready. Jobs from its previous run resume.
     Start(YarnStart),
     /// Show the service, its address and its containers.
     Status(YarnCluster),
-    /// End the service and all its containers. The folder keeps the jobs and their checkpoints.
+    /// Stop the service and all its containers. Jobs and checkpoints are kept in the cluster's directory.
     Stop(YarnCluster),
     /// Run the JobManager in this container.
     #[command(name = "jobmanager", hide = true)]
@@ -32,9 +32,10 @@ pub(crate) enum YarnAction {
 
 #[derive(Debug, Args)]
 pub(crate) struct YarnCluster {
-    /// The cluster's folder, which all nodes have under the same path.
+    /// The cluster's shared directory, which must have the same path on every node.
+    #[arg(value_name = "DIR")]
     pub(crate) folder: PathBuf,
-    /// Print JSON, for scripts.
+    /// Print the output as JSON.
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -43,16 +44,16 @@ pub(crate) struct YarnCluster {
 pub(crate) struct YarnStart {
     #[command(flatten)]
     pub(crate) cluster: YarnCluster,
-    /// The web address of YARN's ResourceManager; several are separated by ','.
+    /// The web address of the YARN ResourceManager, or a comma-separated list of addresses.
     #[arg(long, value_name = "URL")]
     pub(crate) resourcemanager: Option<String>,
-    /// The name of the service; by default that of the folder.
+    /// The YARN service name. Defaults to the name of the cluster's directory.
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// A TOML file with the options of all processes.
+    /// A TOML configuration file for all of the cluster's processes.
     #[arg(long, value_name = "FILE", env = "MILLRACE_CONFIG")]
     pub(crate) config: Option<PathBuf>,
-    /// Set an option, overriding the file and the environment; may be repeated.
+    /// Set an option, overriding the configuration file and environment variables; may be repeated.
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     pub(crate) define: Vec<String>,
 }

@@ -49,8 +49,8 @@ pub(crate) async fn run(options: Apply) -> Result<()> {
     } else if outcome.is_ok() {
         println_stdout(match (differs, is_dry) {
             (false, _) => "Nothing to change.",
-            (true, true) => "Nothing was changed, since this is a dry run.",
-            (true, false) => "The cluster runs what the file says.",
+            (true, true) => "Dry run: no changes were applied.",
+            (true, false) => "The cluster now matches the file.",
         });
     }
     if outcome.is_ok() && options.check && differs {
@@ -72,8 +72,13 @@ async fn apply(options: &Apply, is_dry: bool, steps: &mut Vec<Step>) -> Result<(
     let mut known = client.declared_jobs(&owner).await?.jobs;
     for job in &mut known {
         if let Some(change) = job.change.clone() {
-            ensure!(!is_dry, "job {} is being changed, so the difference is not known yet: try again", job.name);
-            say(&format!("Job {} is still being changed; waiting for that.", job.name));
+            ensure!(
+                !is_dry,
+                "cannot plan changes while another change to job {} is in progress\n\
+                 Retry when that change has finished.",
+                job.name
+            );
+            say(&format!("Waiting for an earlier change to job {} to finish.", job.name));
             *job = wait(&client, &owner, &job.name, &change, CHANGE_WITHIN).await?;
         }
     }
@@ -100,7 +105,7 @@ async fn apply(options: &Apply, is_dry: bool, steps: &mut Vec<Step>) -> Result<(
         let uploaded = upload(&client, &wanted.bundle, &progress).await.with_context(refused)?;
         ensure!(
             uploaded == wanted.version.jar_id.to_string(),
-            "{} has just changed: apply again",
+            "{} has just changed on disk, so the plan is out of date\nRerun `millrace apply`.",
             wanted.bundle.display()
         );
         // Now that the cluster has the bundle, this also builds the job's graph.
@@ -125,7 +130,8 @@ fn request(wanted: Option<&Wanted>) -> DeclarationRequest {
 
 /// Waits until a change has ended.
 async fn wait(client: &Client, owner: &str, name: &str, change: &str, limit: Duration) -> Result<DeclaredJob> {
-    const UNKNOWN: &str = "the result of the change is unknown. The cluster goes on with it: apply again to see it";
+    const UNKNOWN: &str = "the result of the change is unknown, but the cluster continues to apply it: rerun \
+                           `millrace apply` to see the result";
     let began = Instant::now();
     loop {
         let job = client.declared_job(owner, name).await.context(UNKNOWN)?;
@@ -154,12 +160,12 @@ impl Step {
             Some(status) => format!("is {status}"),
         };
         let may_drop = self.wanted.as_ref().is_some_and(|wanted| wanted.version.allow_non_restored_state);
-        let dropped = if may_drop { "; the state of operators that it no longer has is DROPPED" } else { "" };
+        let dropped = if may_drop { "; the state of removed operators is DROPPED" } else { "" };
         let (sign, what) = match self.plan.action.as_str() {
             "keep" => ('=', format!("no change; it {last}")),
             "start" => ('+', format!("start {from}")),
             "resume" => ('+', format!("it {last}; resume {from}{dropped}")),
-            "reset" => ('!', format!("leave its state behind, and start anew {from}")),
+            "reset" => ('!', format!("abandon its current state and restart {from}")),
             "stop" => ('-', "stop with a savepoint".to_owned()),
             action => ('~', format!("{action} with its state{dropped}")),
         };
@@ -181,8 +187,8 @@ impl Step {
             None => format!("Stop {} first and set start-from to its savepoint", old.name),
         };
         bail!(
-            "nothing was changed: job {} seems to be {} under a new name, and would lose its state. {remedy}, or write \
-             start-from = \"nothing\"",
+            "nothing was changed: job {} looks like job {} under a new name, and would lose its state\n\
+             {remedy}, or set start-from = \"nothing\" to start without state.",
             self.name,
             old.name
         )
@@ -197,7 +203,10 @@ impl Step {
         if let Some(change) = job.change.clone() {
             let timeout = Duration::from_millis(self.wanted.as_ref().map_or(0, |wanted| wanted.version.timeout_ms));
             job = wait(client, owner, &self.name, &change, timeout + CHANGE_WITHIN).await?;
-            ensure!(job.last_change == Some(change), "somebody else has changed it meanwhile: apply again");
+            ensure!(
+                job.last_change == Some(change),
+                "another client changed the job at the same time\nRerun `millrace apply`."
+            );
             error.clone_from(&job.error);
         }
         self.job = Some(job);
@@ -209,9 +218,9 @@ impl Step {
         let (name, job) = (&self.name, self.job.as_ref());
         let id = job.and_then(|job| job.job_id.as_deref()).unwrap_or_default();
         match job.and_then(|job| job.state.as_ref()) {
-            Some(state) => format!("Job {name} has stopped. Its state: {state}"),
-            None if job.is_some_and(runs) => format!("Job {name} runs as {id}."),
-            None => format!("Job {name} has ended, as {id}."),
+            Some(state) => format!("Job {name} has stopped. Its state is saved at {state}"),
+            None if job.is_some_and(runs) => format!("Job {name} is running with id {id}."),
+            None => format!("Job {name} has ended. Its id was {id}."),
         }
     }
 

@@ -37,7 +37,10 @@ pub(crate) fn run(options: &Build) -> Result<()> {
 pub(super) fn manifest(project: &Path) -> Result<Manifest> {
     let path = project.join("millrace.toml");
     let file = std::fs::read(&path).with_context(|| {
-        format!("cannot read {}: is this the folder of a project? `millrace new` makes one", path.display())
+        format!(
+            "cannot read {}: run this command in a project directory, or create a project with `millrace new`",
+            path.display()
+        )
     })?;
     Manifest::parse(&file).with_context(|| path.display().to_string())
 }
@@ -148,7 +151,7 @@ fn build(folder: &Path, shown: &str, call: &Call) -> Result<()> {
     progress.set_step(shown);
     let output = command.output().with_context(|| {
         let program = call.program.display();
-        format!("cannot run `{shown}` in {}: is {program} installed, and on the path?", folder.display())
+        format!("cannot run `{shown}` in {}: check that {program} is installed and on the PATH", folder.display())
     })?;
     progress.done();
     if !output.status.success() {

@@ -30,7 +30,9 @@ pub(crate) async fn run(options: Cancel) -> Result<()> {
     let kept = kept_checkpoint(&client, &job).await;
     progress.done();
     let kept = kept.unwrap_or_else(|error| {
-        eprintln!("warning: `millrace savepoints list` may show a checkpoint that the job has kept: {error:#}");
+        eprintln!(
+            "warning: cannot check whether the job retained a checkpoint (see `millrace savepoints list`): {error:#}"
+        );
         None
     });
     if options.cluster.json {
@@ -45,13 +47,13 @@ pub(crate) async fn run(options: Cancel) -> Result<()> {
         if let Some(at) = expires_at {
             let until = Timestamp(at).rfc3339();
             println_stdout(&format!(
-                "Its last checkpoint may have state or rows that are nowhere else, so it is kept until {until}."
+                "The job's last checkpoint may hold the only copy of some state or rows, so it is kept until {until}."
             ));
         }
-        println_stdout(&format!("`millrace run -s {location} BUNDLE` goes on from its last checkpoint."));
-        println_stdout("If the job is declared in a file, `millrace apply` does that instead.");
-        println_stdout("If it fills a materialized table, `ALTER MATERIALIZED TABLE … RESUME` does.");
-        println_stdout(&format!("`millrace savepoints remove {id}` deletes that."));
+        println_stdout(&format!("To resume from the last checkpoint, run `millrace run -s {location} BUNDLE`."));
+        println_stdout("If the job is declared in a jobs file, resume it with `millrace apply` instead.");
+        println_stdout("If the job refreshes a materialized table, use `ALTER MATERIALIZED TABLE … RESUME`.");
+        println_stdout(&format!("To delete the checkpoint, run `millrace savepoints remove {id}`."));
     }
     Ok(())
 }

@@ -46,12 +46,12 @@ pub(crate) fn run(options: &Certs) -> Result<()> {
     issue(options, "rest", &hosts, vec![ExtendedKeyUsagePurpose::ServerAuth])?;
     issue_internal(options)?;
     println_stdout(&format!(
-        "Certificates are in {0}/rest and {0}/internal, valid for {1} days. {0}/authorities can issue more: keep it \
-         private.",
+        "Certificates are in {0}/rest and {0}/internal, valid for {1} days. Keep {0}/authorities private: it holds \
+         the CA keys.",
         options.folder.display(),
         options.days
     ));
-    println_stdout(&format!("The REST certificate has the names {}.", hosts.join(", ")));
+    println_stdout(&format!("The REST certificate is valid for {}.", hosts.join(", ")));
     Ok(())
 }
 
@@ -66,7 +66,8 @@ fn earlier_names(certificate: &Path) -> Result<Vec<String>> {
     if !certificate.exists() {
         return Ok(Vec::new());
     }
-    let remedy = "cannot read the names of the old certificate: delete it, and give each name with --host";
+    let remedy = "cannot read the host names in the existing certificate: delete the certificate, and pass each name \
+                  with --host";
     Ok(CertificateFacts::of_file(certificate).context(remedy)?.names)
 }
 
@@ -75,7 +76,7 @@ fn issue(options: &Certs, usage: &str, names: &[String], purposes: Vec<ExtendedK
     let authorities = options.folder.join("authorities");
     let folder = options.folder.join(usage);
     for folder in [&authorities, &folder] {
-        std::fs::create_dir_all(folder).with_context(|| format!("cannot create the folder {}", folder.display()))?;
+        std::fs::create_dir_all(folder).with_context(|| format!("cannot create the directory {}", folder.display()))?;
     }
     let key_path = authorities.join(format!("{usage}.key"));
     let certificate_path = authorities.join(format!("{usage}.crt"));

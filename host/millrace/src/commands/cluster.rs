@@ -44,7 +44,7 @@ pub(crate) async fn run(options: Cluster) -> Result<()> {
         ClusterAction::Remove { id, cluster } => {
             client(&cluster)?.remove_member(id).await.map_err(undecided)?;
             if !cluster.json {
-                println_stdout(&format!("Member {id} is removed. Its process can be stopped."));
+                println_stdout(&format!("Member {id} was removed. You can now stop its process."));
             }
             Ok(())
         }

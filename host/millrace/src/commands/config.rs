@@ -19,7 +19,7 @@ pub(crate) fn run(options: &Config) -> Result<()> {
     }
     if options.describe {
         println_stdout("");
-        println_stdout("# Options of a run (`millrace run -D KEY=VALUE`):");
+        println_stdout("# Options for a single job (`millrace run -D KEY=VALUE`):");
         for (key, description) in RUN_OPTIONS {
             println_stdout(&format!("# {key}: {description}"));
         }

@@ -29,16 +29,17 @@ pub(super) fn plan_upload(local: &Path, remote: &str, progress: &Progress) -> Re
         if found.is_file() {
             files.push(Transfer { local: path, remote: file_path(&remote)?, bytes: found.len() });
         } else if path == local && !found.is_dir() {
-            bail!("{} is neither a regular file nor a folder", path.display());
+            bail!("{} is neither a regular file nor a directory", path.display());
         } else if path != local && (!found.is_dir() || path.is_symlink()) {
             // A link to a folder could lead in a circle.
-            progress.warn(&format!("{} is left out: it is a special file, or a link to a folder.", path.display()));
+            progress
+                .warn(&format!("Skipped {}: it is a special file or a symbolic link to a directory.", path.display()));
         } else {
             for entry in path.read_dir().with_context(|| unreadable(&path))? {
                 let entry = entry.with_context(|| unreadable(&path))?;
                 let (name, path) = (entry.file_name(), entry.path());
                 if name.as_encoded_bytes().starts_with(b".") {
-                    progress.warn(&format!("{} is left out: its name begins with '.'.", path.display()));
+                    progress.warn(&format!("Skipped {}: its name starts with '.'.", path.display()));
                     continue;
                 }
                 let name = name.to_str().with_context(|| format!("the name of {} is not UTF-8", path.display()))?;
@@ -64,12 +65,12 @@ pub(super) async fn plan_download(client: &Client, remote: &str, local: &Path) -
     let mut files = Vec::new();
     for file in listed.into_iter().filter(|file| !file.is_folder) {
         let Some(relative) = below(&remote, &file.path) else {
-            bail!("the cluster has listed \"{}\", which is not in {SCHEME}{remote}", file.path);
+            bail!("the cluster returned the path \"{}\", which is not in {SCHEME}{remote}", file.path);
         };
         let mut folder = local.to_owned();
         for part in relative.parent().into_iter().flat_map(Path::components) {
             folder.push(part);
-            ensure!(!folder.is_symlink(), "{} is a link, and may lead out of {}", folder.display(), local.display());
+            ensure!(!folder.is_symlink(), "{} is a link and may point outside {}", folder.display(), local.display());
             make_folder(&folder)?;
         }
         files.push(Transfer { local: local.join(relative), remote: file.path, bytes: file.bytes });
@@ -85,7 +86,7 @@ fn below(folder: &str, path: &str) -> Option<PathBuf> {
 }
 
 pub(super) fn make_folder(folder: &Path) -> Result<()> {
-    std::fs::create_dir_all(folder).with_context(|| format!("cannot make the folder {}", folder.display()))
+    std::fs::create_dir_all(folder).with_context(|| format!("cannot create the directory {}", folder.display()))
 }
 
 pub(super) fn total_bytes(files: &[Transfer]) -> u64 {

@@ -31,7 +31,7 @@ const CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
 const WOULD_DROP_STATE: &str = "has state of operators that the job does not have";
 
 pub(crate) async fn run(options: Dev) -> Result<()> {
-    let folder = std::env::current_dir().context("cannot determine the current folder")?;
+    let folder = std::env::current_dir().context("cannot determine the current directory")?;
     let own = match options.jobmanager {
         Some(_) => None,
         None => Some(OwnCluster::start(&options.project, options.parallelism.unwrap_or_default(), &[]).await?),
@@ -71,7 +71,10 @@ pub(crate) async fn run(options: Dev) -> Result<()> {
             return Ok(());
         }
         // The cluster goes on with the request, and only its answer names the job that has to be cancelled.
-        eprintln!("Waiting for the new code to start, in order to cancel its job. Ctrl-C leaves it running.");
+        eprintln!(
+            "Waiting for the new code to start before cancelling its job. Press Ctrl-C again to exit and leave the \
+             job running."
+        );
         tokio::select! {
             () = deploying => break,
             () = stop_signal()? => anyhow::bail!("the job was not cancelled: see `millrace list`"),
@@ -108,7 +111,7 @@ fn sources(project: &Path, data: &[PathBuf]) -> Result<Sources> {
         }
         anyhow::ensure!(
             found.len() <= FILES_MAX,
-            "{} has more than {FILES_MAX} files: name the project's own folder",
+            "{} has more than {FILES_MAX} files to watch: pass the project's own directory",
             project.display()
         );
     }

@@ -36,8 +36,8 @@ pub(crate) async fn run(options: Drain) -> Result<()> {
         wait_until_running(&client, moving, deadline).await?;
     }
     let state = match (options.undo, waits) {
-        (true, _) => "takes tasks again",
-        (false, true) => "is empty, and can be stopped",
+        (true, _) => "accepts tasks again",
+        (false, true) => "is empty and can be stopped",
         (false, false) => "is draining",
     };
     let sentences: Vec<_> = ids.iter().map(|id| format!("TaskManager {id} {state}.")).collect();
@@ -57,7 +57,7 @@ fn resolve(known: &[TaskManagerInfo], name: &str) -> Result<String> {
         [id] => Ok(id.to_owned()),
         [] if known.is_empty() => bail!("there is no TaskManager \"{name}\": none is registered"),
         [] => bail!("there is no TaskManager \"{name}\": name one of {}", ids().collect::<Vec<_>>().join(", ")),
-        _ => bail!("several TaskManagers' ids begin with \"{name}\": name one or more of {}", found.join(", ")),
+        _ => bail!("more than one TaskManager id starts with \"{name}\": specify one or more of {}", found.join(", ")),
     }
 }
 
@@ -84,9 +84,9 @@ async fn wait_until_running(client: &Client, mut moving: BTreeSet<String>, deadl
             let (job, tenant, state) = (&listed.job.jid, &listed.tenant, listed.job.state);
             let (running, total) = (listed.job.tasks.running, listed.job.tasks.total);
             bail!(
-                "the TaskManagers are empty, but job {job} of tenant {tenant} does not run elsewhere: it is {state}, with \
-                 {running} of {total} tasks. Its exceptions say why, and after `millrace cluster drain --undo` it can \
-                 return to its old slots"
+                "the TaskManagers are empty, but job {job} of tenant {tenant} has not resumed elsewhere: it is \
+                 {state}, with {running} of {total} tasks running\n\
+                 Check the job's exceptions, or run `millrace cluster drain --undo` to let it use its old slots."
             );
         }
         moving = waiting.into_iter().map(|listed| listed.job.jid).collect();
@@ -102,7 +102,9 @@ async fn wait_until_empty(client: &Client, id: &str, deadline: Instant) -> Resul
     loop {
         let all = client.task_managers().await?.taskmanagers;
         match all.iter().find(|known| known.id == id) {
-            Some(found) if !found.draining => bail!("TaskManager {id} no longer drains: somebody has undone it"),
+            Some(found) if !found.draining => {
+                bail!("TaskManager {id} is no longer draining: another client cancelled the drain")
+            }
             // Slots, not tasks: a new leader knows the slots of a job before it has adopted the tasks.
             Some(_)
                 if client
@@ -116,14 +118,16 @@ async fn wait_until_empty(client: &Client, id: &str, deadline: Instant) -> Resul
                 let tasks = plural(u64::from(found.assigned_tasks), "task", "tasks");
                 let free = plural(all.iter().map(|known| u64::from(known.free_slots)).sum(), "free slot", "free slots");
                 bail!(
-                    "TaskManager {id} still has {tasks}, and goes on draining. A job moves when it has other slots (the \
-                     cluster has {free}) and a checkpoint succeeds (see `millrace checkpoints JOB`)"
+                    "TaskManager {id} still has {tasks} and continues to drain\n\
+                     A job moves once other slots are available (the cluster has {free}) and a checkpoint succeeds. \
+                     See `millrace checkpoints JOB`."
                 );
             }
             Some(_) => seen_at = Instant::now(),
             None if seen_at.elapsed() >= ABSENCE_MAX => {
                 bail!(
-                    "TaskManager {id} left the cluster before it was seen empty: check whether its jobs have restarted"
+                    "TaskManager {id} left the cluster before the drain was confirmed\n\
+                     Check whether its jobs have restarted."
                 )
             }
             None => {}

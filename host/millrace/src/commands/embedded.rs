@@ -136,7 +136,7 @@ pub(super) fn copy<Files: RustEmbed>(folder: &Path, name: &str) -> Result<()> {
         let Some(file) = Files::get(&path) else { continue };
         let target = folder.join(path.strip_suffix(".template").unwrap_or(&path));
         let parent = target.parent().unwrap_or(folder);
-        std::fs::create_dir_all(parent).with_context(|| format!("cannot make {}", parent.display()))?;
+        std::fs::create_dir_all(parent).with_context(|| format!("cannot create {}", parent.display()))?;
         let text = String::from_utf8_lossy(&file.data);
         let text = text.replace("{{name}}", name).replace("{{crate}}", &name.replace('-', "_"));
         std::fs::write(&target, text).with_context(|| format!("cannot write {}", target.display()))?;

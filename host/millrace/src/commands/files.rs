@@ -28,7 +28,7 @@ pub(crate) async fn run(options: Files) -> Result<()> {
             }
             files.iter().for_each(|file| println_stdout(&line(file)));
             if files.is_empty() {
-                println_stdout("No files. `millrace files cp FILE files://` uploads one.");
+                println_stdout("No files. Upload one with `millrace files cp FILE files://`.");
             }
             Ok(())
         }
@@ -39,7 +39,7 @@ pub(crate) async fn run(options: Files) -> Result<()> {
                 match client.remove_file(path, recursive).await {
                     // The cluster's message names the request's parameter.
                     Err(error) if error.is_status(409) && !recursive => {
-                        bail!("the folder {SCHEME}{path} is not empty: -r deletes it with all that is in it")
+                        bail!("the directory {SCHEME}{path} is not empty: -r deletes it and its contents")
                     }
                     removed => removed?,
                 };
@@ -81,7 +81,10 @@ async fn copy(sources: &[String], target: &str, cluster: &ClusterArgs) -> Result
 
 async fn to_cluster(client: &Client, sources: &[String], target: &str, progress: &Progress) -> Result<Vec<Transfer>> {
     let is_folder = target.is_empty() || target.ends_with('/') || client.is_folder(target).await? == Some(true);
-    ensure!(is_folder || sources.len() == 1, "several sources need a folder as the target: write {SCHEME}{target}/");
+    ensure!(
+        is_folder || sources.len() == 1,
+        "the target must be a directory when copying several sources: use {SCHEME}{target}/"
+    );
     let mut files = Vec::new();
     for source in sources {
         let remote = if is_folder { format!("{target}/{}", last_name(source)) } else { target.to_owned() };
@@ -95,7 +98,10 @@ async fn to_cluster(client: &Client, sources: &[String], target: &str, progress:
 async fn from_cluster(client: &Client, sources: &[String], target: &str, progress: &Progress) -> Result<Vec<Transfer>> {
     let local = Path::new(target);
     let is_folder = target.ends_with('/') || local.is_dir();
-    ensure!(is_folder || sources.len() == 1, "several sources need a folder as the target: write {target}/");
+    ensure!(
+        is_folder || sources.len() == 1,
+        "the target must be a directory when copying several sources: use {target}/"
+    );
     let mut files = Vec::new();
     for source in sources.iter().map(|source| without_scheme(source)) {
         let local = if is_folder { local.join(last_name(source)) } else { local.to_owned() };
@@ -119,7 +125,7 @@ fn ensure_distinct<'a>(targets: impl Iterator<Item = &'a Path>) -> Result<()> {
     for target in targets {
         ensure!(
             seen.insert(target),
-            "two sources would be copied to {}: copy them to different folders",
+            "two sources would be copied to {}: copy them to different directories",
             target.display()
         );
     }

@@ -30,7 +30,7 @@ pub(crate) fn run() -> Result<()> {
             return serve(&run, is_exact, input, stdout()).map_err(|error| anyhow!("{error}"));
         }
         Ok((run, is_exact)) => {
-            let project = project.context("a test of the built component has to run in the folder of its project");
+            let project = project.context("tests of the built component must run in the project directory");
             project.and_then(|project| built::run(project, &run, is_exact))
         }
         Err(error) => Err(error),
@@ -40,7 +40,7 @@ pub(crate) fn run() -> Result<()> {
 
 /// Returns the test's request, and whether the component in whose folder it runs has exact values.
 fn prepare(line: &str, project: Option<&Path>, folder: &Path) -> Result<(Run, bool)> {
-    let run: Run = serde_json::from_str(line).context("the options of the test are wrong")?;
+    let run: Run = serde_json::from_str(line).context("invalid test options")?;
     let (None, Some(project)) = (run.has_exact_values, project) else {
         let is_exact = run.has_exact_values.unwrap_or_default();
         return Ok((run, is_exact));

@@ -57,7 +57,7 @@ fn describe_bundle(bundle: &Bundle) {
     let asked = &bundle.manifest.capabilities;
     for (what, names) in [("environment", &asked.env), ("HTTP", &asked.http), ("sockets", &asked.sockets)] {
         if !names.is_empty() {
-            println_stdout(&format!("Asks for     {what}: {}", names.join(", ")));
+            println_stdout(&format!("Requests     {what}: {}", names.join(", ")));
         }
     }
 }

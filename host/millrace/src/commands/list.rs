@@ -17,7 +17,7 @@ pub(crate) async fn run(options: List) -> Result<()> {
             println_stdout(&format!("{:<24} {}", bundle.name, bundle.id));
         }
         if bundles.files.is_empty() {
-            println_stdout("No bundles. `millrace run BUNDLE` uploads one.");
+            println_stdout("No bundles. Upload and run one with `millrace run BUNDLE`.");
         }
         return Ok(());
     }
@@ -29,7 +29,7 @@ pub(crate) async fn run(options: List) -> Result<()> {
         return print_json(&jobs);
     }
     if jobs.jobs.is_empty() {
-        let hint = if options.all { "" } else { " `millrace list -a` shows those that ended, too." };
+        let hint = if options.all { "" } else { " Use `millrace list -a` to include jobs that have ended." };
         println_stdout(&format!("No jobs.{hint}"));
     }
     for job in &jobs.jobs {

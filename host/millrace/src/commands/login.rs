@@ -17,7 +17,7 @@ pub(crate) async fn run(options: Login) -> Result<()> {
     if args.jobmanager.is_some() {
         args.cluster = None;
     } else if !is_known {
-        bail!("no cluster is called \"{name}\" here: `millrace login {name} -m HOST:PORT` adds it");
+        bail!("there is no saved cluster named \"{name}\"\nAdd it with `millrace login {name} -m HOST:PORT`.");
     }
     let mut found = clusters::resolve(&args)?;
     let own = known.clusters.get(&name).filter(|own| own.jobmanager == found.jobmanager);
@@ -34,7 +34,7 @@ pub(crate) async fn run(options: Login) -> Result<()> {
         session => session?,
     };
     println_stdout(&format!(
-        "{name}: {} of the tenant {}. Commands use this cluster from now on.",
+        "Logged in to {name} as {} of the tenant {}. This is now the default cluster.",
         session.role, session.tenant
     ));
     known.clusters.insert(name.clone(), found);
@@ -48,7 +48,7 @@ fn list(known: &Clusters) -> Result<()> {
         println_stdout(&format!("{mark} {name:<20} {jobmanager}"));
     }
     if known.clusters.is_empty() {
-        println_stdout("No cluster is known. `millrace login NAME -m HOST:PORT` adds one.");
+        println_stdout("No saved clusters. Add one with `millrace login NAME -m HOST:PORT`.");
     }
     Ok(())
 }
@@ -57,7 +57,7 @@ fn list(known: &Clusters) -> Result<()> {
 fn ask_for_token() -> Result<String> {
     let token = prompt::hidden_line("Token").context("cannot read the token")?;
     match token.trim() {
-        "" => bail!("this cluster requires a token: type it, or set MILLRACE_TOKEN"),
+        "" => bail!("this cluster requires a token: enter it at the prompt, or set MILLRACE_TOKEN"),
         token => Ok(token.to_owned()),
     }
 }
@@ -65,12 +65,12 @@ fn ask_for_token() -> Result<String> {
 pub(crate) fn forget(options: &Logout) -> Result<()> {
     let mut known = Clusters::load()?;
     if known.clusters.remove(&options.name).is_none() {
-        bail!("no cluster is called \"{}\" here: `millrace login` lists the known clusters", options.name);
+        bail!("there is no saved cluster named \"{}\"\nRun `millrace login` to list the saved clusters.", options.name);
     }
     known.current.take_if(|current| *current == options.name);
     known.save()?;
     println_stdout(&format!(
-        "{} was removed. Its token stays valid: `millrace token revoke` revokes it.",
+        "Removed the saved cluster {}. Its token remains valid until you revoke it with `millrace token revoke`.",
         options.name
     ));
     Ok(())

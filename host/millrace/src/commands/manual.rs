@@ -23,8 +23,8 @@ pub(crate) fn man(options: &Man) -> Result<()> {
         Page::new(Cli::command()).render(&mut page).context("cannot generate the man page")?;
         return write(&page);
     };
-    std::fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
-    clap_mangen::generate_to(Cli::command(), folder).with_context(|| format!("cannot write into {}", folder.display()))
+    std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
+    clap_mangen::generate_to(Cli::command(), folder).with_context(|| format!("cannot write to {}", folder.display()))
 }
 
 /// Returns a command without its hidden commands and flags, which clap would complete too.

@@ -43,11 +43,12 @@ pub(crate) async fn run(options: Mirror) -> Result<()> {
     let is_own = known.is_none();
     let job = match known {
         Some(job) if options.overwrite || options.detached => bail!(
-            "this mirror runs already, as job {job}; without -d, this command shows its progress and failures. To change it, \
-             run `millrace cancel --keep-checkpoints {job}`, and then this command again"
+            "this mirror is already running as job {job}\n\
+             Without -d and --overwrite, this command shows its progress and failures. To change the mirror, run \
+             `millrace cancel --keep-checkpoints {job}`, then rerun this command."
         ),
         Some(job) => {
-            progress.warn("This mirror runs already, with the tables and options that it was started with.");
+            progress.warn("This mirror is already running. It keeps the tables and options that it was started with.");
             job
         }
         None => start(&client, &options, &plan, &progress).await?,
@@ -62,7 +63,8 @@ pub(crate) async fn run(options: Mirror) -> Result<()> {
             client.cancel(&job).await?;
             await_end(&client, &job).await?;
             progress.done();
-            let stopped = "Stopped. The same command goes on from here; until then the database keeps its log. --remove ends that.";
+            let stopped = "Mirror stopped. Rerun this command to resume. Its replication slot retains WAL, which can \
+                           fill PostgreSQL's disk; use --remove to drop the slot.";
             return print_done(&options.cluster, &json!({ "jobid": job }), stopped);
         },
     }
@@ -70,7 +72,7 @@ pub(crate) async fn run(options: Mirror) -> Result<()> {
     print_done(
         &options.cluster,
         &json!({ "jobid": job }),
-        "It goes on. The same command without -d shows its progress.",
+        "The mirror keeps running on the cluster. Rerun this command without -d to see its progress.",
     )
 }
 
@@ -100,13 +102,13 @@ async fn start(client: &Client, options: &Mirror, plan: &Plan, progress: &Progre
     let stored = client.savepoints().await?.savepoints.into_iter();
     let earlier = stored.filter(|stored| stored.job_name.as_ref() == Some(&plan.name)).max_by_key(|it| it.created_at);
     if let Some(earlier) = earlier.filter(|_| !options.overwrite) {
-        progress.warn(&format!("Going on from {}.", earlier.location));
+        progress.warn(&format!("Resuming from {}.", earlier.location));
         configuration.entry("execution.state-recovery.path".to_owned()).or_insert(earlier.location);
     }
     // A job that is cancelled, or fails for good, must not take its position with it.
     let retention = "execution.checkpointing.externalized-checkpoint-retention";
     configuration.insert(retention.to_owned(), "RETAIN_ON_CANCELLATION".to_owned());
-    progress.set_step("checking both sides");
+    progress.set_step("checking the source and the destination");
     let started =
         client.run(&bundle, &RunRequest { flink_configuration: Some(configuration), ..RunRequest::default() }).await?;
     started.warnings.iter().for_each(|warning| progress.warn(&format!("Warning: {warning}.")));
@@ -135,11 +137,13 @@ async fn follow(client: &Client, job: &str, progress: &Progress, until_running: 
                 client.cancel(job).await?;
                 await_end(client, job).await?;
                 bail!(
-                    "{failure}\nThe job is cancelled. Unless you try again, run this command with --remove to drop its slot"
+                    "{failure}\n\
+                     The job was cancelled. Fix the cause and rerun this command, or rerun it with --remove to drop \
+                     the replication slot, which retains WAL."
                 );
             }
             if until_running {
-                bail!("{failure}\nJob {job} restarts, and goes on when that is corrected");
+                bail!("{failure}\nJob {job} is restarting and will resume once the cause is fixed.");
             }
             progress.warn(&format!("The job failed and is restarting: {failure}"));
         }
@@ -157,7 +161,7 @@ async fn follow(client: &Client, job: &str, progress: &Progress, until_running: 
             Some(0) => {
                 let is_committed = checkpoints > *copied_at.get_or_insert(checkpoints);
                 if is_committed && std::mem::take(&mut was_copying) && !until_running {
-                    progress.warn("All tables are copied. Following their changes.");
+                    progress.warn("All tables are copied. Now streaming changes.");
                 }
                 progress
                     .set_step(format!("{} behind the database", span(count("currentFetchEventTimeLag").cast_signed())));
@@ -172,7 +176,9 @@ async fn follow(client: &Client, job: &str, progress: &Progress, until_running: 
         }
         if std::mem::replace(&mut left_out, count("tablesLeftOut")) < left_out {
             let tables = plural(left_out, "table is", "tables are");
-            progress.warn(&format!("{tables} left out. `millrace logs {job}` names the statements that are missing."));
+            progress.warn(&format!(
+                "{tables} not being mirrored. `millrace logs {job}` prints the SQL that you must run first."
+            ));
         }
         tokio::time::sleep(LOOK).await;
     }
@@ -193,16 +199,17 @@ async fn remove(client: &Client, options: &Mirror, plan: &Plan, job: Option<Stri
         removed.push(format!("the job {job}"));
     }
     let dropped = millrace_catalog::source(&plan.source())?.remove(&Reach::unrestricted()).await;
-    removed.extend(
-        dropped.context("the slot stays; if `millrace apply` runs this mirror, first take it out of that file")?,
-    );
+    removed.extend(dropped.context(
+        "cannot drop the replication slot (if `millrace apply` manages this mirror, remove it from the jobs file \
+         first)",
+    )?);
     // Without the slot, nothing can go on from them.
     for stored in client.savepoints().await?.savepoints.iter().filter(|it| it.job_name.as_ref() == Some(&plan.name)) {
         client.remove_savepoint(&stored.id).await?;
         removed.push(stored.location.clone());
     }
     let sentence = match removed.is_empty() {
-        true => "There is nothing to remove. --from and --to have to be as when the mirror was started.".to_owned(),
+        true => "No mirror found. Use exactly the --from and --to that the mirror was started with.".to_owned(),
         false => format!("Removed {}.", removed.join(", ")),
     };
     print_done(&options.cluster, &json!({ "removed": removed }), &sentence)

@@ -19,7 +19,7 @@ pub(crate) fn run(options: &New) -> Result<()> {
     check_name(&options.name)?;
     let project = options.into.join(&options.name);
     if project.exists() {
-        bail!("{} exists already: choose another name, or another folder with --into", project.display());
+        bail!("{} already exists\nChoose another name, or another parent directory with --into.", project.display());
     }
     copy_sdk(options.lang, &project.join(SDK_FOLDER))?;
     let (template, test): (fn(&Path, &str) -> Result<()>, _) = match options.lang {
@@ -38,7 +38,7 @@ pub(crate) fn run(options: &New) -> Result<()> {
     let project = project.display();
     let name = &options.name;
     print_lines(&format!(
-        "Made {project}. Now:\n  cd {project}\n  {test}\n  millrace build    # target/bundles/{name}.mrb"
+        "Created {project}. Next steps:\n  cd {project}\n  {test}\n  millrace build    # target/bundles/{name}.mrb"
     ));
     Ok(())
 }
@@ -81,7 +81,7 @@ pub(crate) fn update_sdk(options: &UpdateSdk) -> Result<()> {
     let languages: Vec<_> = all.filter(|language| sdks.join(sdk_name(*language)).is_dir()).collect();
     ensure!(
         !languages.is_empty(),
-        "there is no SDK in {}: is this a project that `millrace new` made?",
+        "there is no SDK in {}\nRun this command in a project created by `millrace new`.",
         sdks.display()
     );
     for language in languages {
@@ -90,7 +90,7 @@ pub(crate) fn update_sdk(options: &UpdateSdk) -> Result<()> {
         copy_sdk(language, &sdks)?;
     }
     println_stdout(&format!(
-        "Updated {}. If pip or npm has copied it, install the project's packages again.",
+        "Updated {}. If the project installs the SDK with pip or npm, reinstall its packages.",
         sdks.display()
     ));
     Ok(())
@@ -102,12 +102,12 @@ fn check_name(name: &str) -> Result<()> {
     let begins = name.starts_with(|c: char| c.is_ascii_lowercase());
     if !letters || !begins || name.ends_with('-') || name.len() > NAME_LENGTH_MAX {
         bail!(
-            "\"{name}\" is not a valid project name: use lower-case letters, digits and '-', a letter first, \
-             {NAME_LENGTH_MAX} characters at most"
+            "\"{name}\" is not a valid project name\n\
+             Use at most {NAME_LENGTH_MAX} lower-case letters, digits and '-', starting with a letter."
         );
     }
     if ["test", "core", "std", "alloc", "proc-macro", "millrace"].contains(&name) {
-        bail!("\"{name}\" is the name of a crate that every project uses: choose another");
+        bail!("the project name \"{name}\" conflicts with a crate that every project depends on\nChoose another name.");
     }
     Ok(())
 }

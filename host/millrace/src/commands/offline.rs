@@ -21,7 +21,7 @@ pub(super) fn sandbox() -> Result<(TempDir, Sandbox)> {
 
 /// Returns the options of such a sandbox.
 pub(super) fn options() -> Result<(TempDir, SandboxOptions)> {
-    let cache = tempfile::tempdir().context("cannot create a temporary folder")?;
+    let cache = tempfile::tempdir().context("cannot create a temporary directory")?;
     let program = std::env::current_exe().context("cannot determine the path of this program")?;
     let mut compiler = CompilerCommand { program, args: vec!["compile-component".to_owned()] };
     compiler.args.extend(crate::paths::cache("compiled").map(|folder| format!("--cache={}", folder.display())));

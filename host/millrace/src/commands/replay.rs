@@ -30,7 +30,10 @@ pub(crate) async fn run(options: Replay) -> Result<()> {
             (found.digest, found.bytes)
         }
         None => {
-            ensure!(!component.is_empty(), "the file was captured without its component: name a bundle with --bundle");
+            ensure!(
+                !component.is_empty(),
+                "the capture file does not include the job's code: pass a bundle with --bundle"
+            );
             (capture.digest.parse::<Digest>().with_context(unreadable)?, file.slice_ref(component))
         }
     };
@@ -40,13 +43,15 @@ pub(crate) async fn run(options: Replay) -> Result<()> {
     let compiled = sandbox.compile(&TenantId::default_tenant(), &digest, bytes).await;
     progress.done();
     let compiled = compiled?;
-    progress.warn(&format!("Operator \"{}\" gets the record {}", capture.operators[0].name, capture.record));
+    progress.warn(&format!("Operator \"{}\" receives the record {}", capture.operators[0].name, capture.record));
     if capture.had_grants {
-        progress
-            .warn("In the job it could use HTTP or environment variables. Here it cannot, and may act differently.");
+        progress.warn(
+            "The job had access to HTTP or environment variables. The replay does not, so the code may behave \
+             differently.",
+        );
     }
     if capture.is_partial {
-        progress.warn("The file has all state that the failed call has read, but not all of its key.");
+        progress.warn("The capture has only part of this key's state, including everything that the failed call read.");
     }
     let mut graph = StreamGraph { name: String::new(), nodes: Vec::new(), edges: Vec::new() };
     if compiled.info().exports_program {
@@ -114,7 +119,7 @@ fn show(Replayed { output, state, timers, .. }: &Replayed, json: bool) -> Result
         ));
         return Ok(());
     }
-    println_stdout("The call succeeds.");
+    println_stdout("The call succeeded.");
     for (label, lines) in [("output", output), ("state", state), ("timer", timers)] {
         lines.iter().for_each(|line| println_stdout(&format!("{label:<7}{line}")));
     }

@@ -23,14 +23,14 @@ pub(crate) async fn run(options: Run) -> Result<()> {
     let mut staging = Staging::new(&options.upload, &options.download, &options.args)?;
     let outcome = Box::pin(run_staged(&options, &mut staging)).await;
     if let Some(folder) = staging.left() {
-        eprintln!("The files of this run stay in {folder}. `millrace files rm -r {folder}` deletes them.");
+        eprintln!("The job's files remain in {folder}. Delete them with `millrace files rm -r {folder}`.");
     }
     outcome
 }
 
 async fn run_staged(options: &Run, staging: &mut Staging) -> Result<()> {
     let client = client(&options.cluster)?;
-    let folder = std::env::current_dir().context("cannot determine the current folder")?;
+    let folder = std::env::current_dir().context("cannot determine the current directory")?;
     let progress = Progress::new(options.cluster.json);
     let bundle = upload(&client, &options.bundle, &progress).await?;
     let mut configuration = parse_definitions(&options.define)?;

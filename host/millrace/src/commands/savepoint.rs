@@ -24,7 +24,7 @@ pub(crate) async fn run(options: Savepoint) -> Result<()> {
         return print_json(&json!({ "jobid": job, "location": location }));
     }
     println_stdout(&format!("Savepoint of job {job}: {location}"));
-    println_stdout(&format!("`millrace run -s {location} BUNDLE` starts a job from it."));
+    println_stdout(&format!("To start a job from this savepoint, run `millrace run -s {location} BUNDLE`."));
     Ok(())
 }
 
@@ -34,8 +34,8 @@ pub(crate) async fn wait(client: &Client, job: &str, trigger: &str, hidden: bool
     progress.set_step("waiting for the savepoint");
     let outcome = outcome(async || client.savepoint_status(job, trigger).await).await.map_err(|error| {
         error.context(
-            "the result of the savepoint is unknown, as after a change of leader. `millrace list -a` shows whether the job \
-             still runs, and `millrace savepoints list` whether the savepoint is complete",
+            "the result of the savepoint is unknown, possibly because the leader changed. Check the job with \
+             `millrace list -a` and the savepoint with `millrace savepoints list`",
         )
     })?;
     progress.done();
@@ -55,6 +55,6 @@ async fn dispose(client: &Client, path: String, json: bool) -> Result<()> {
     if json {
         return print_json(&json!({ "disposed": path }));
     }
-    println_stdout(&format!("The savepoint {path} is deleted."));
+    println_stdout(&format!("The savepoint {path} was deleted."));
     Ok(())
 }

@@ -29,7 +29,7 @@ pub(crate) async fn run(options: Savepoints) -> Result<()> {
                 ));
             }
             if found.savepoints.is_empty() {
-                println_stdout("No savepoints. `millrace savepoint JOB` takes one.");
+                println_stdout("No savepoints. Take one with `millrace savepoint JOB`.");
             }
             Ok(())
         }

@@ -27,9 +27,9 @@ pub(crate) async fn run(options: Secret) -> Result<()> {
                 println_stdout(&format!("{:<32} set {}", secret.name, ago(secret.updated_at)));
             }
             if !found.enabled {
-                println_stdout("This cluster cannot store secrets until its operator sets security.secrets.key.");
+                println_stdout("This cluster cannot store secrets until an administrator sets security.secrets.key.");
             } else if found.secrets.is_empty() {
-                println_stdout("No secrets. `millrace secret set NAME` sets one.");
+                println_stdout("No secrets. Add one with `millrace secret set NAME`.");
             }
             Ok(())
         }
@@ -44,12 +44,12 @@ fn read_value() -> Result<Vec<u8>> {
     let input = std::io::stdin();
     let mut value = Vec::new();
     if input.is_terminal() {
-        value = prompt::hidden_line("Value").context("cannot read the value")?.into_bytes();
+        value = prompt::hidden_line("Value").context("cannot read the secret's value")?.into_bytes();
     } else {
-        input.take(INPUT_BYTES_MAX + 1).read_to_end(&mut value).context("cannot read the value")?;
+        input.take(INPUT_BYTES_MAX + 1).read_to_end(&mut value).context("cannot read the secret's value")?;
     }
-    ensure!(value.len() as u64 <= INPUT_BYTES_MAX, "the value is too long: a secret has at most 64 KiB");
+    ensure!(value.len() as u64 <= INPUT_BYTES_MAX, "the secret's value is too long: the limit is 64 KiB");
     let is_empty = matches!(value.as_slice(), b"" | b"\n" | b"\r\n");
-    ensure!(!is_empty, "the value is empty: type it, or pass it on standard input");
+    ensure!(!is_empty, "the secret's value is empty: enter it at the prompt, or pass it on standard input");
     Ok(value)
 }

@@ -36,10 +36,10 @@ async fn run_statements(options: &Sql) -> Result<()> {
     let script = options.file.as_deref().map(read).transpose()?;
     let folder = match options.file.as_ref().or(options.init.as_ref()) {
         Some(file) => std::path::absolute(file)?.with_file_name("").canonicalize()?,
-        None => std::env::current_dir().context("cannot determine the current folder")?,
+        None => std::env::current_dir().context("cannot determine the current directory")?,
     };
     let variables = options.variables.iter().map(|text| {
-        let (name, value) = text.split_once('=').with_context(|| format!("--var {text}: write NAME=VALUE"))?;
+        let (name, value) = text.split_once('=').with_context(|| format!("--var {text}: expected NAME=VALUE"))?;
         Ok((name.to_owned(), value.to_owned()))
     });
     let mut definitions = parse_definitions(&options.define)?;
@@ -47,7 +47,7 @@ async fn run_statements(options: &Sql) -> Result<()> {
         definitions.insert("execution.state-recovery.ignore-unclaimed-state".to_owned(), "true".to_owned());
     }
     let request = SqlRequest {
-        folder: Some(folder.to_str().context("the folder's name is not UTF-8")?.to_owned()),
+        folder: Some(folder.to_str().context("the directory's name is not UTF-8")?.to_owned()),
         variables: Some(variables.collect::<Result<_>>()?),
         options: Some(definitions),
         parallelism: options.parallelism,

@@ -31,7 +31,8 @@ impl Staging {
             for path in paths {
                 ensure!(
                     args.iter().any(|argument| before_value(argument, path).is_some()),
-                    "{flag} {path} matches none of the application's arguments: write the same path after `--`"
+                    "{flag} {path} matches none of the application's arguments\n\
+                     Pass the same path to the application after `--`."
                 );
             }
         }
@@ -42,7 +43,8 @@ impl Staging {
             let is_used = Path::new(path).read_dir().is_ok_and(|mut entries| entries.next().is_some());
             ensure!(
                 !is_used,
-                "--download {path}: the folder has files, which would mix with this run's: name another one"
+                "--download {path}: the directory is not empty\n\
+                 Choose an empty or new directory for the job's output."
             );
         }
         let folder = format!("runs/{}", fresh_id());
@@ -74,7 +76,7 @@ impl Staging {
         let mut files = Vec::new();
         for (local, remote) in &self.uploads {
             let found = copying::plan_upload(Path::new(local), remote, progress)?;
-            ensure!(!found.is_empty(), "--upload {local}: the folder has no files");
+            ensure!(!found.is_empty(), "--upload {local}: the directory has no files");
             files.extend(found);
         }
         self.is_used = !(self.uploads.is_empty() && self.downloads.is_empty());
@@ -89,7 +91,7 @@ impl Staging {
         let mut is_complete = true;
         for (local, remote) in &self.downloads {
             if client.is_folder(remote).await?.is_none() {
-                progress.warn(&format!("The job has written nothing to {SCHEME}{remote}, so {local} was not made."));
+                progress.warn(&format!("The job wrote nothing to {SCHEME}{remote}, so {local} was not created."));
                 is_complete = false;
                 continue;
             }
@@ -103,7 +105,9 @@ impl Staging {
         if is_complete && !has_savepoint {
             match client.remove_file(&self.folder, true).await {
                 Ok(_) => self.is_used = false,
-                Err(error) => progress.warn(&format!("The files of this run were not deleted: {error}")),
+                Err(error) => {
+                    progress.warn(&format!("Could not delete the job's temporary files from the cluster: {error}"))
+                }
             }
         }
         Ok(())

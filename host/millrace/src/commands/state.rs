@@ -63,7 +63,7 @@ pub(crate) async fn run(options: State) -> Result<()> {
         client.state(&of, operator, key, options.limit).await?
     };
     if report.truncated {
-        eprintln!("This is only a part: --export has everything.");
+        eprintln!("The output is truncated. Use --export to see all entries.");
     }
     if options.cluster.json || key.is_some() {
         return print_json(&report);

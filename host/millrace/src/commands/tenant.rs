@@ -50,9 +50,9 @@ fn show(found: &TenantList) {
     found.tenants.iter().for_each(|tenant| println_stdout(&line(tenant)));
     for tenant in &found.removed {
         let left = if tenant.purged {
-            "its usage is left: `millrace tenant forget-usage` deletes it"
+            "usage records remain: delete them with `millrace tenant forget-usage`"
         } else {
-            "its data is left: `millrace tenant purge` deletes it"
+            "its data remains: delete it with `millrace tenant purge`"
         };
         println_stdout(&format!("{:<24} removed {}; {left}", tenant.name, ago(tenant.removed_at)));
     }
@@ -62,24 +62,25 @@ pub(crate) async fn run(options: Tenant) -> Result<()> {
     let (done, name, cluster) = match options.action {
         TenantAction::Add { name, cluster } => {
             client(&cluster)?.add_tenant(&name).await?;
-            let hint = format!("`millrace token create --tenant {name} --role developer` makes its first token");
+            let hint = format!("Create its first token with `millrace token create --tenant {name} --role developer`");
             (format!("The tenant {name} was added. {hint}."), name, cluster)
         }
         TenantAction::Quota { name, quotas, cluster } => {
             client(&cluster)?.set_quotas(&name, &quotas.into_iter().collect()).await?;
-            let effect = "Jobs that are already admitted keep a limit that was lowered";
+            let effect = "Lowered limits do not affect jobs that were already admitted";
             (format!("The quotas of {name} were changed. {effect}."), name, cluster)
         }
         TenantAction::Suspend(NamedTenant { name, cluster }) => {
             client(&cluster)?.suspend_tenant(&name, true).await?;
-            let effect = "its tokens are refused, and its jobs are stopped with savepoints";
-            (format!("The tenant {name} is suspended: {effect}. All its data stays."), name, cluster)
+            let effect = "its tokens are rejected, and its jobs are stopped with savepoints";
+            (format!("The tenant {name} is suspended: {effect}. Its data is kept."), name, cluster)
         }
         TenantAction::Resume(NamedTenant { name, cluster }) => {
             client(&cluster)?.suspend_tenant(&name, false).await?;
             (
                 format!(
-                    "The tokens of {name} are accepted again. Those of its jobs that have ended have to be started again."
+                    "The tenant {name} was resumed, and its tokens are accepted again. You must restart its stopped \
+                     jobs yourself."
                 ),
                 name,
                 cluster,
@@ -88,9 +89,9 @@ pub(crate) async fn run(options: Tenant) -> Result<()> {
         TenantAction::Remove(NamedTenant { name, cluster }) => {
             client(&cluster)?.remove_tenant(&name).await?;
             let done = format!(
-                "The tenant {name} was removed with its tokens, secrets, quotas and grants. While files, streams, \
-                 savepoints, checkpoints or declared jobs are left, no new tenant can have the name: `millrace tenant \
-                 purge {name}` deletes them."
+                "The tenant {name} was removed with its tokens, secrets, quotas and grants. The name cannot be reused \
+                 while any of its files, streams, savepoints, checkpoints or declared jobs remain. Delete them with \
+                 `millrace tenant purge {name}`."
             );
             (done, name, cluster)
         }
@@ -99,12 +100,12 @@ pub(crate) async fn run(options: Tenant) -> Result<()> {
             progress.set_step(format!("cancelling the jobs of {name} and deleting its data"));
             client(&cluster)?.purge_tenant(&name).await?;
             progress.done();
-            let hint = format!("Its usage stays until `millrace tenant forget-usage {name}`");
+            let hint = format!("Its usage records are kept until you run `millrace tenant forget-usage {name}`");
             (format!("The tenant {name} and all its data were deleted. {hint}."), name, cluster)
         }
         TenantAction::ForgetUsage(NamedTenant { name, cluster }) => {
             client(&cluster)?.forget_usage(&name).await?;
-            (format!("The usage of removed tenants called {name} was deleted."), name, cluster)
+            (format!("The usage records of removed tenants named {name} were deleted."), name, cluster)
         }
         TenantAction::Allow { name, what, cluster } => {
             change_grants(&client(&cluster)?, &name, what, true).await?;

@@ -24,7 +24,7 @@ pub(crate) async fn run(options: Token) -> Result<()> {
             }
             found.tokens.iter().for_each(|token| println_stdout(line(token).trim_end()));
             if found.tokens.is_empty() {
-                println_stdout("No tokens. `millrace token create --role ROLE` makes one.");
+                println_stdout("No tokens. Create one with `millrace token create --role ROLE`.");
             }
             Ok(())
         }
@@ -36,7 +36,9 @@ pub(crate) async fn run(options: Token) -> Result<()> {
                 None => client.revoke_token(&id).await?,
             };
             let done = match answer.revoked.as_slice() {
-                [] if id.is_empty() => "No token was revoked. `millrace token list` shows who made each.".to_owned(),
+                [] if id.is_empty() => {
+                    "No token was revoked. `millrace token list` shows who created each token.".to_owned()
+                }
                 // An older cluster does not list them.
                 [] => format!("The token {id} was revoked."),
                 [only] => format!("The token {only} was revoked."),
@@ -49,8 +51,8 @@ pub(crate) async fn run(options: Token) -> Result<()> {
 
 fn line(token: &TokenInfo) -> String {
     let may = token.stream.as_ref().map_or_else(|| token.role.name().to_owned(), |name| format!("stream {name}"));
-    let left = |end| format!("ends in {}", rough_span(Timestamp(end).since_ms(now())));
-    let end = token.expires_at.map_or_else(|| "no end".to_owned(), left);
+    let left = |end| format!("expires in {}", rough_span(Timestamp(end).since_ms(now())));
+    let end = token.expires_at.map_or_else(|| "never expires".to_owned(), left);
     let creator = token.created_by.as_ref().map(|creator| format!("by {creator}")).unwrap_or_default();
-    format!("{}  {may:<20} {end:<17} {creator:<26} {}", token.id, token.name)
+    format!("{}  {may:<20} {end:<20} {creator:<26} {}", token.id, token.name)
 }

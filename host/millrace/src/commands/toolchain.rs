@@ -93,8 +93,9 @@ impl Toolchain {
     }
 }
 
-const NO_TOOLCHAIN: &str = "this machine cannot build Wasm guests in Rust: `rustup target add wasm32-unknown-unknown`, \
-     or on Debian, where rustup cannot download, `apt-get install rustc-web rust-web-src`";
+const NO_TOOLCHAIN: &str = "Rust's WebAssembly target is not installed: run `rustup target add \
+                            wasm32-unknown-unknown`. On Debian without access to rustup's downloads, run `apt-get \
+                            install rustc-web rust-web-src`";
 
 fn rustc_output(rustc: &str, arguments: &[&str]) -> Result<String> {
     let output = Command::new(rustc).args(arguments).output();
@@ -108,7 +109,7 @@ fn rustc_output(rustc: &str, arguments: &[&str]) -> Result<String> {
 fn host_triple() -> Result<String> {
     let version = rustc_output("rustc", &["-vV"])?;
     let host = version.lines().find_map(|line| line.strip_prefix("host: "));
-    Ok(host.context("rustc did not name its host target")?.to_owned())
+    Ok(host.context("rustc did not report its host target")?.to_owned())
 }
 
 fn has_target(sysroot: &Path) -> bool {
@@ -133,6 +134,8 @@ fn cargo_home() -> Option<PathBuf> {
 fn text_of(path: &Path) -> Result<String> {
     match path.to_str() {
         Some(text) if !text.contains(char::is_whitespace) => Ok(text.to_owned()),
-        _ => bail!("the folder {} has white space or other unusual characters in its name: move it", path.display()),
+        _ => {
+            bail!("the path {} contains whitespace or other unsupported characters: move the directory", path.display())
+        }
     }
 }

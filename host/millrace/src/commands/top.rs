@@ -65,7 +65,7 @@ pub(crate) async fn run(options: Top) -> Result<()> {
     if options.cluster.json {
         let jobs: Vec<_> =
             looks.newest().into_iter().flat_map(|look| look.details.values()).map(|of| &of.job).collect();
-        let look = looks.newest().context("nothing was seen")?;
+        let look = looks.newest().context("no status was received from the cluster")?;
         return print_json(&serde_json::json!({
             "overview": look.overview, "members": look.group, "taskmanagers": look.task_managers, "jobs": jobs
         }));
@@ -81,7 +81,7 @@ pub(crate) async fn run(options: Top) -> Result<()> {
 
 /// Prints all tables in full, regardless of the terminal's height.
 fn print(looks: &Looks, shown: &Shown) -> Result<()> {
-    let look = looks.newest().context("nothing was seen")?;
+    let look = looks.newest().context("no status was received from the cluster")?;
     let width = crossterm::terminal::size().map_or(PRINTED_WIDTH, |(width, _)| width.max(80));
     // Each table gets a share of the height. Four times the total height is enough for all of them.
     let mut terminal = Terminal::new(TestBackend::new(width, height(look, shown).saturating_mul(4)))?;

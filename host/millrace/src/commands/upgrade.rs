@@ -25,7 +25,7 @@ pub(crate) async fn run(options: Upgrade) -> Result<()> {
     let job = resolve_job(&client, &options.job).await?;
     let progress = Progress::new(json);
     let request = request_of(upload(&client, &options.bundle, &progress).await?, &options)?;
-    progress.set_step("checking the new code, and waiting until it runs");
+    progress.set_step("validating the new code and waiting for it to start");
     let outcome = ask(&client, &job, &request).await;
     progress.done();
     let outcome = outcome?;
@@ -60,13 +60,13 @@ async fn names_of_uids(client: &Client, job: &str, message: &str) -> String {
 pub(super) async fn ask(client: &Client, job: &str, request: &UpgradeRequest) -> Result<UpgradeOutcome> {
     let unknown = || {
         format!(
-            "the result of the upgrade is unknown. The cluster completes it or takes it back: `millrace list -a` shows \
-             whether job {job} or a new one runs"
+            "the result of the upgrade is unknown. The cluster will either complete it or roll it back: run `millrace \
+             list -a` to see whether job {job} or its replacement is running"
         )
     };
     let trigger = match client.upgrade(job, request).await {
         Err(refusal) if !is_passing(&refusal) => {
-            return Err(refusal).context("the new bundle was refused, and the job is unchanged");
+            return Err(refusal).context("the new bundle was rejected, and the job is unchanged");
         }
         answer => answer.with_context(unknown)?.request_id,
     };
@@ -100,7 +100,7 @@ fn upgraded(job: &str, checkpoint: u64, json: bool) -> Result<()> {
 
 fn replaced(job: &str, outcome: &UpgradeOutcome, options: &Upgrade) -> Result<()> {
     let UpgradeOutcome { job_id: Some(successor), location: Some(location), reason, .. } = outcome else {
-        bail!("the cluster did not name the job that replaces job {job}: see `millrace list`");
+        bail!("the cluster did not report which job replaces job {job}: see `millrace list`");
     };
     let reason = reason.as_deref().unwrap_or_default();
     if options.cluster.json {
@@ -113,7 +113,7 @@ fn replaced(job: &str, outcome: &UpgradeOutcome, options: &Upgrade) -> Result<()
         println_stdout(&format!("Job {job} has ended, and job {successor} runs the new code from {from}."));
         return Ok(());
     }
-    println_stdout(&format!("The code could not be replaced at a barrier: {reason}."));
+    println_stdout(&format!("The code could not be replaced at a checkpoint barrier: {reason}."));
     println_stdout(&format!("Job {job} was stopped with the savepoint {location},"));
     println_stdout(&format!("and job {successor} resumes from it with the new code (by savepoint and restart)."));
     Ok(())
@@ -121,7 +121,7 @@ fn replaced(job: &str, outcome: &UpgradeOutcome, options: &Upgrade) -> Result<()
 
 /// Builds the request. Unspecified options keep the values of the running job.
 fn request_of(bundle: String, options: &Upgrade) -> Result<UpgradeRequest> {
-    let folder = std::env::current_dir().context("cannot determine the current folder")?;
+    let folder = std::env::current_dir().context("cannot determine the current directory")?;
     let args = (!options.args.is_empty()).then(|| absolute_arguments(&options.args, &folder));
     Ok(UpgradeRequest {
         jar_id: bundle,

@@ -29,7 +29,7 @@ pub(super) async fn run(name: Option<String>, cluster: &ClusterArgs) -> Result<(
         println_stdout(&format!("The tenant {name} was removed {}.", ago(at)));
     }
     if usage.months.is_empty() {
-        println_stdout(&format!("No usage of {name} has been saved yet."));
+        println_stdout(&format!("No usage has been recorded for {name} yet."));
     }
     for month in &usage.months {
         println_stdout(&month.month);

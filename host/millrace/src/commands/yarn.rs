@@ -50,7 +50,11 @@ impl Cluster {
     fn open(options: &YarnCluster) -> Result<Self> {
         let folder = ClusterFolder::at(&options.folder)?;
         let file = folder.configuration();
-        ensure!(file.try_exists()?, "{} has no cluster: `millrace yarn start` makes one", folder.path().display());
+        ensure!(
+            file.try_exists()?,
+            "{} has no cluster: create one with `millrace yarn start`",
+            folder.path().display()
+        );
         let configuration = Configuration::load(Some(&file), &[])?;
         Ok(Self { folder, services: configuration.yarn_services()?, configuration })
     }
@@ -58,7 +62,12 @@ impl Cluster {
     /// Returns the cluster's service, if YARN has it.
     async fn service(&self) -> Result<Option<Service>> {
         let Some(service) = self.services.get().await? else { return Ok(None) };
-        let unknown = || format!("cannot tell yet whether {} runs the cluster of this folder: try again", service.id);
+        let unknown = || {
+            format!(
+                "cannot determine yet whether the service {} belongs to this cluster directory: try again",
+                service.id
+            )
+        };
         Ok(service.runs(&self.folder).with_context(unknown)?.then_some(service))
     }
 
@@ -87,8 +96,10 @@ impl Cluster {
             );
         }
         println_stdout(&match (service.filter(|service| !service.has_ended()), url) {
-            (None, _) => format!("The cluster {name} does not run: its service is {state}."),
-            (Some(service), None) => format!("The cluster {name} ({}) has no JobManager that answers.", service.id),
+            (None, _) => format!("The cluster {name} is not running: its YARN service is {state}."),
+            (Some(service), None) => {
+                format!("The JobManager of the cluster {name} ({}) is not responding.", service.id)
+            }
             (Some(service), Some(url)) => format!("The cluster {name} ({}) is up at {url}.", service.id),
         });
         for (role, container) in containers {
@@ -109,7 +120,7 @@ fn configure(options: &YarnStart, folder: &ClusterFolder) -> Result<Configuratio
         }
     }
     for key in [config::RAFT_PEERS, config::RAFT_JOIN, config::RPC_PEERS, config::DATA_DIR, config::RESOURCE_ID] {
-        ensure!(!configuration.is_set(key), "{key} cannot be set on YARN, where the service decides it");
+        ensure!(!configuration.is_set(key), "{key} cannot be set on YARN, because the service sets it automatically");
     }
     let user = ["HADOOP_USER_NAME", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok());
     let defaults = [
@@ -121,7 +132,7 @@ fn configure(options: &YarnStart, folder: &ClusterFolder) -> Result<Configuratio
         if !configuration.is_set(key) {
             configuration.set(
                 key,
-                default.with_context(|| format!("{key} has no default here: set it"))?,
+                default.with_context(|| format!("cannot determine a default for {key}: set it explicitly"))?,
                 "default",
             )?;
         }
@@ -157,8 +168,8 @@ fn protect(configuration: &mut Configuration, folder: &ClusterFolder) -> Result<
         folder
             .write(&folder.private().join(name), &std::fs::read_to_string(made.path().join("internal").join(name))?)?;
     }
-    configuration.set(INTERNAL_KEYSTORE, folder.private().display().to_string(), "the cluster's folder")?;
-    configuration.set(INTERNAL_TLS, "true".to_owned(), "the cluster's folder")
+    configuration.set(INTERNAL_KEYSTORE, folder.private().display().to_string(), "the cluster's directory")?;
+    configuration.set(INTERNAL_TLS, "true".to_owned(), "the cluster's directory")
 }
 
 async fn start(options: &YarnStart) -> Result<()> {
@@ -169,34 +180,41 @@ async fn start(options: &YarnStart) -> Result<()> {
     if folder.configuration().try_exists()? {
         let earlier = Cluster::open(&options.cluster)?;
         let file = folder.configuration();
-        let unknown =
-            || format!("cannot tell whether the cluster still runs; if it does not, remove {}", file.display());
+        let unknown = || {
+            format!("cannot determine whether the cluster is still running; if it is not, remove {}", file.display())
+        };
         match earlier.service().await.with_context(unknown)? {
             Some(service) if service.has_ended() => earlier.services.remove().await?,
-            Some(service) => bail!("the cluster runs already, as {}: `millrace yarn stop {path}` ends it", service.id),
+            Some(service) => {
+                bail!("the cluster is already running as {}\nStop it with `millrace yarn stop {path}`.", service.id)
+            }
             None => {}
         }
     }
-    ensure!(services.get().await?.is_none(), "YARN has another service named {}: choose a --name", services.name());
+    ensure!(
+        services.get().await?.is_none(),
+        "YARN has another service named {}: choose a different name with --name",
+        services.name()
+    );
     let makes_token = !configuration.is_set(ADMIN_TOKEN);
     let mut write = || -> Result<()> {
         folder.prepare(&std::env::current_exe()?)?;
         protect(&mut configuration, &folder)?;
         if makes_token {
-            configuration.set(ADMIN_TOKEN, admin_token(&folder)?, "the cluster's folder")?;
+            configuration.set(ADMIN_TOKEN, admin_token(&folder)?, "the cluster's directory")?;
         }
         Ok(folder.write(&folder.configuration(), &configuration.to_toml(&[]))?)
     };
-    write().with_context(|| format!("cannot prepare the folder {path}"))?;
+    write().with_context(|| format!("cannot prepare the directory {path}"))?;
     services.create(&folder, &configuration.yarn_service()?).await?;
-    let created = services.get().await?.context("the service was removed while it started")?;
-    folder.write(&folder.application(), &created.id).with_context(|| format!("cannot write in {path}"))?;
+    let created = services.get().await?.context("the YARN service was removed during startup")?;
+    folder.write(&folder.application(), &created.id).with_context(|| format!("cannot write to {path}"))?;
     let cluster = Cluster { folder, configuration, services };
     let (service, url) = wait_until_up(&cluster).await?;
     cluster.print(&options.cluster, Some(&service), Some(&url))?;
     if makes_token && !options.cluster.json {
         let (file, name) = (cluster.folder.admin_token(), cluster.services.name());
-        println_stdout(&format!("To use it: MILLRACE_TOKEN=$(cat {}) millrace login {name} -m {url}", file.display()));
+        println_stdout(&format!("To log in: MILLRACE_TOKEN=$(cat {}) millrace login {name} -m {url}", file.display()));
     }
     Ok(())
 }
@@ -207,17 +225,19 @@ async fn wait_until_up(cluster: &Cluster) -> Result<(Service, String)> {
     let deadline = Instant::now() + START_TIMEOUT;
     let mut containers = std::collections::BTreeSet::new();
     loop {
-        let service = cluster.service().await?.context("the service was removed while it started")?;
+        let service = cluster.service().await?.context("the YARN service was removed during startup")?;
         if let Some(url) = cluster.url(&service).await {
             return Ok((service, url));
         }
         containers
             .extend(service.component(JOB_MANAGER).into_iter().flat_map(|own| &own.containers).map(|c| c.id.clone()));
         let (id, path) = (&service.id, cluster.folder.path().display());
-        let remedy =
-            format!("`yarn logs -applicationId {id}` shows why, and `millrace yarn stop {path}` removes the service");
+        let remedy = format!(
+            "find the cause with `yarn logs -applicationId {id}`, and remove the service with `millrace yarn stop \
+             {path}`"
+        );
         ensure!(!service.has_ended(), "the service is {}: {remedy}", service.state);
-        ensure!(containers.len() <= CONTAINERS_MAX, "the JobManager fails again and again: {remedy}");
+        ensure!(containers.len() <= CONTAINERS_MAX, "the JobManager keeps failing: {remedy}");
         ensure!(Instant::now() < deadline, "the JobManager is not up after {} s: {remedy}", START_TIMEOUT.as_secs());
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -39,7 +39,7 @@ pub(crate) fn parse_definitions(define: &[String]) -> Result<BTreeMap<String, St
     let mut definitions = BTreeMap::new();
     for text in define {
         let Some((key, value)) = text.split_once('=') else {
-            bail!("-D {text} has no '=': write -D KEY=VALUE");
+            bail!("-D {text} has no '=': expected -D KEY=VALUE");
         };
         definitions.insert(key.trim().to_owned(), value.trim().to_owned());
     }

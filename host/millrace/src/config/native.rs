@@ -29,20 +29,25 @@ const COMMON: [OptionSpec; 11] = [
         DRIVER,
         Kind::Driver,
         NO_DRIVER,
-        "driver that starts TaskManagers: none, process (--native) for local processes, kubernetes or yarn",
+        "how TaskManagers are started on demand: none, process (local processes, as with --native), kubernetes or yarn",
     ),
-    option(PROCESS_DIR, Kind::Text, "", "native: data folder of TaskManagers; taskmanagers in data.dir unless set"),
+    option(
+        PROCESS_DIR,
+        Kind::Text,
+        "",
+        "process driver: data directory for TaskManagers; defaults to the subdirectory taskmanagers of data.dir",
+    ),
     option(
         PROCESS_ENDS,
         Kind::Flag,
         "false",
-        "native: whether TaskManagers exit with the JobManager that started them",
+        "process driver: whether TaskManagers exit with the JobManager that started them",
     ),
     option(
         REPLACES,
         Kind::Flag,
         "true",
-        "native: whether the leader restarts dead JobManagers that share resourcemanager.process.dir",
+        "process driver: whether the leader restarts dead JobManagers that share resourcemanager.process.dir",
     ),
     workers(0),
     workers(1),
@@ -60,7 +65,7 @@ const fn workers(index: usize) -> OptionSpec {
 
 pub(super) fn check_driver(value: &str) -> Result<()> {
     let known = [NO_DRIVER, PROCESS_DRIVER, KUBERNETES_DRIVER, YARN_DRIVER];
-    known.contains(&value).then_some(()).ok_or_else(|| anyhow!("\"{value}\" is none of {}", known.join(", ")))
+    known.contains(&value).then_some(()).ok_or_else(|| anyhow!("\"{value}\" is not one of {}", known.join(", ")))
 }
 
 impl Configuration {

@@ -24,17 +24,27 @@ pub(super) const OPTIONS: [OptionSpec; 12] = [
         CLUSTER_ID,
         Kind::Text,
         "",
-        "Kubernetes: name of the cluster in its namespace, which begins the names of its pods",
+        "Kubernetes: name of the cluster within its namespace, used as the prefix of pod names",
     ),
-    option(NAMESPACE, Kind::Text, "", "Kubernetes: namespace of the TaskManagers; that of the JobManager unless set"),
-    option(POD_TEMPLATE, Kind::Text, "", "Kubernetes: file with the pod that TaskManagers are made from"),
-    option(IMAGE, Kind::Text, "", "Kubernetes: image of the TaskManagers; that of the pod template unless set"),
-    option(YARN_ADDRESS, Kind::Text, "", "YARN: web addresses of the ResourceManagers, separated by ','"),
-    option(YARN_NAME, Kind::Text, "", "YARN: name of the service; that of the cluster's folder unless set"),
-    option(YARN_USER, Kind::Text, "", "YARN: user who owns the service; HADOOP_USER_NAME or USER unless set"),
-    option(YARN_DIR, Kind::Text, "", "YARN: the cluster's folder; `millrace yarn start` sets it"),
-    option(YARN_QUEUE, Kind::Text, "", "YARN: queue of the service; YARN's default unless set"),
-    option(YARN_CORES, Kind::Count, "0", "YARN: virtual cores of a TaskManager; 0: one for each slot"),
+    option(
+        NAMESPACE,
+        Kind::Text,
+        "",
+        "Kubernetes: namespace for TaskManager pods; defaults to the JobManager's namespace",
+    ),
+    option(POD_TEMPLATE, Kind::Text, "", "Kubernetes: pod template file for TaskManagers"),
+    option(
+        IMAGE,
+        Kind::Text,
+        "",
+        "Kubernetes: container image for TaskManagers; defaults to the image in the pod template",
+    ),
+    option(YARN_ADDRESS, Kind::Text, "", "YARN: comma-separated web addresses of the ResourceManagers"),
+    option(YARN_NAME, Kind::Text, "", "YARN: service name; defaults to the name of the cluster's directory"),
+    option(YARN_USER, Kind::Text, "", "YARN: user who owns the service; defaults to HADOOP_USER_NAME or USER"),
+    option(YARN_DIR, Kind::Text, "", "YARN: the cluster's shared directory, set by `millrace yarn start`"),
+    option(YARN_QUEUE, Kind::Text, "", "YARN: queue to submit the service to; if unset, YARN's default queue is used"),
+    option(YARN_CORES, Kind::Count, "0", "YARN: virtual cores per TaskManager; 0 means one per slot"),
     option(JOB_MANAGER_MEMORY, Kind::Memory, "1 gb", "YARN: memory of the JobManager's container"),
     option(TASK_MANAGER_MEMORY, Kind::Memory, "2 gb", "YARN: memory of a TaskManager's container"),
 ];
@@ -43,7 +53,7 @@ impl Configuration {
     pub(crate) fn yarn_services(&self) -> Result<Services> {
         ensure!(
             !self.text(YARN_ADDRESS).is_empty(),
-            "YARN's address is missing: set --resourcemanager ({YARN_ADDRESS})"
+            "the YARN ResourceManager's address is missing: set --resourcemanager ({YARN_ADDRESS})"
         );
         Ok(Services::new(self.text(YARN_ADDRESS), self.text(YARN_USER), self.text(YARN_NAME))?)
     }
@@ -51,7 +61,7 @@ impl Configuration {
     pub(crate) fn yarn_folder(&self) -> Result<ClusterFolder> {
         ensure!(
             !self.text(YARN_DIR).is_empty(),
-            "the YARN driver works in a cluster that `millrace yarn start` has started"
+            "the YARN driver requires a cluster started with `millrace yarn start`"
         );
         ClusterFolder::at(self.text(YARN_DIR).as_ref()).context(YARN_DIR)
     }

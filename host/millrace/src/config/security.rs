@@ -36,19 +36,19 @@ pub(super) const OPTIONS: [OptionSpec; 14] = [
         AUTHENTICATION,
         Kind::Flag,
         "",
-        "whether clients need a token; unless set, true if the REST API listens on a non-loopback address",
+        "whether clients need a token; defaults to true if the REST API listens on a non-loopback address",
     ),
     option(
         ADMIN_TOKEN,
         Kind::Secret,
         "",
-        "admin token of 32 or more letters and digits; unless set, the first start prints one",
+        "admin token of at least 32 letters and digits; if unset, one is generated and printed on first start",
     ),
     option(
         AUDIT_FILE,
         Kind::Text,
         "",
-        "audit log file, with one JSON line per request that may have made a change; none unless set",
+        "audit log file, with one JSON line per request that may have made a change; disabled by default",
     ),
     option(AUDIT_SIZE, Kind::Memory, "100 mb", "size at which the audit log is rotated"),
     option(AUDIT_FILES, Kind::Count, "10", "number of rotated audit logs that are kept"),
@@ -56,8 +56,8 @@ pub(super) const OPTIONS: [OptionSpec; 14] = [
         SECRETS_KEY,
         Kind::Secret,
         "",
-        "key that encrypts tenants' secrets, and after commas earlier keys; each has 32 or more characters; unless set, \
-         `millrace standalone` keeps one in its data folder",
+        "encryption key for tenant secrets, optionally followed by comma-separated previous keys for rotation; each \
+         needs at least 32 characters; if unset, `millrace standalone` generates a key in its data directory",
     ),
     option(
         OIDC_ISSUER,
@@ -72,11 +72,17 @@ pub(super) const OPTIONS: [OptionSpec; 14] = [
         OIDC_ROLES,
         Kind::Text,
         "",
-        "maps values of the role claim to roles, such as data-team=developer,sre=admin; others then give no role",
+        "maps values of the role claim to roles, such as data-team=developer,sre=admin; if set, unmapped values grant \
+         no role",
     ),
-    option(OIDC_CLIENT, Kind::Text, "", "OIDC client with which the dashboard signs users in"),
-    option(OIDC_SECRET, Kind::Secret, "", "secret of that client, if it has one"),
-    option(OIDC_SCOPES, Kind::Text, "", "scopes that the dashboard asks for besides openid, separated by ','"),
+    option(OIDC_CLIENT, Kind::Text, "", "OIDC client id for signing in to the dashboard"),
+    option(OIDC_SECRET, Kind::Secret, "", "OIDC client secret for signing in to the dashboard, if the client has one"),
+    option(
+        OIDC_SCOPES,
+        Kind::Text,
+        "",
+        "comma-separated OIDC scopes that the dashboard requests in addition to openid",
+    ),
 ];
 
 /// Adds port 80 to a URL's host if it has no port.
@@ -108,7 +114,8 @@ impl Configuration {
         let is_local = is_loopback(listen).with_context(|| format!("{POSTGRES_LISTEN} must be HOST:PORT"))?;
         ensure!(
             is_local || (has_tls && self.asks_for_tokens(rest)?),
-            "{POSTGRES_LISTEN} is not a loopback address, so set {AUTHENTICATION} and security.ssl.rest.enabled"
+            "{POSTGRES_LISTEN} is not a loopback address, which requires authentication and TLS: set {AUTHENTICATION} \
+             and security.ssl.rest.enabled to true"
         );
         Ok(Some(listen.to_owned()))
     }
@@ -145,7 +152,7 @@ impl Configuration {
         let is_local = host.is_some_and(|host| is_loopback(&with_port(host)).unwrap_or(false));
         ensure!(
             issuer.starts_with("https://") || is_local,
-            "{OIDC_ISSUER} has to begin with https://: without encryption anybody on the network path could forge tokens"
+            "{OIDC_ISSUER} must begin with https://: without encryption anybody on the network path could forge tokens"
         );
         let stated = |key| Some(self.text(key).to_owned()).filter(|text| !text.is_empty());
         let scopes = self.text(OIDC_SCOPES).split([',', ' ']).filter(|scope| !scope.is_empty()).map(str::to_owned);

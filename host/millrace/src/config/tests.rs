@@ -68,7 +68,7 @@ fn declared_options_reach_their_fields_in_their_units() {
     assert_eq!(load("taskmanager.sandbox.memory=2 kb").unwrap().sandbox_limits.memory_bytes_max, 2048);
     assert!(!load("rest.flamegraph.enabled=false").unwrap().flame_graphs.enabled);
     let error = load("traces.reporter.otel.exporter.endpoint=collector:4318").unwrap_err().to_string();
-    assert_eq!(error, "traces.reporter.otel.exporter.endpoint has to begin with http:// or https://");
+    assert_eq!(error, "traces.reporter.otel.exporter.endpoint must begin with http:// or https://");
 }
 
 #[test]

@@ -34,13 +34,14 @@ pub(super) const OPTIONS: [OptionSpec; 6] = [
         REST.keystore,
         Kind::Text,
         "",
-        "REST certificate: a folder with tls.crt and tls.key, or a PEM file with both; `millrace certs` makes them",
+        "REST certificate: a directory with tls.crt and tls.key, or a PEM file with both; `millrace certs` creates \
+         them",
     ),
     option(
         REST.truststore,
         Kind::Text,
         "",
-        "CA (PEM) with which JobManagers verify each other's REST API; the keystore's ca.crt unless set",
+        "CA certificate (PEM) that JobManagers use to verify each other's REST API; defaults to ca.crt in the keystore",
     ),
     option(
         INTERNAL.enabled,
@@ -58,7 +59,7 @@ pub(super) const OPTIONS: [OptionSpec; 6] = [
         INTERNAL.truststore,
         Kind::Text,
         "",
-        "CA (PEM) used only for this cluster's internal connections; the keystore's ca.crt unless set",
+        "CA certificate (PEM) dedicated to this cluster's internal connections; defaults to ca.crt in the keystore",
     ),
 ];
 
@@ -71,7 +72,7 @@ impl Configuration {
         let keystore = stated(keys.keystore);
         ensure!(
             keystore.is_some(),
-            "{} needs {}: `millrace certs FOLDER` makes certificates",
+            "{} needs {}: create certificates with `millrace certs DIR`",
             keys.enabled,
             keys.keystore
         );

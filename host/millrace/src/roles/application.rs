@@ -13,7 +13,7 @@ use crate::roles::{block_on, setup, stop_signal};
 
 pub(crate) fn run(options: &Application) -> Result<()> {
     let plan = Plan::new(&options.common)?;
-    let folder = std::env::current_dir().context("cannot determine the current folder")?;
+    let folder = std::env::current_dir().context("cannot determine the current directory")?;
     let name = options.name.iter().map(|name| ("pipeline.name".to_owned(), name.clone()));
     let request = RunRequest {
         job: None,
@@ -42,7 +42,7 @@ pub(crate) fn run(options: &Application) -> Result<()> {
         announce(&server, control);
         let Some(dispatcher) = core.leads(&mut stop).await? else {
             core.close();
-            bail!("stopped before the job started: start the process again on the same --data-dir");
+            bail!("the process was stopped before the job started\nRestart it with the same --data-dir.");
         };
         let submitting = dispatcher.clone();
         let submission = async move { submit(&submitting, &file, Bytes::from(bytes), request).await };
@@ -91,6 +91,9 @@ fn report(job: &JobId, status: Option<JobStatus>) -> Result<()> {
             Ok(())
         }
         Some(other) => bail!("job {job} is {other}"),
-        None => bail!("stopped while job {job} was running: start the process again on the same --data-dir to resume"),
+        None => bail!(
+            "the process was stopped while job {job} was running\n\
+             Restart it with the same --data-dir to resume the job."
+        ),
     }
 }

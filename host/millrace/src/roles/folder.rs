@@ -13,7 +13,7 @@ const TASK_MANAGERS_MAX: u32 = 1_000;
 /// Creates a folder that only its owner can access, because it holds bundles and state of tenants.
 pub(crate) fn create_private(folder: &Path) -> Result<()> {
     let created = DirBuilder::new().recursive(true).mode(0o700).create(folder);
-    created.with_context(|| format!("cannot create the data folder {}", folder.display()))
+    created.with_context(|| format!("cannot create the data directory {}", folder.display()))
 }
 
 /// A folder that belongs to one TaskManager process while this value lives.
@@ -30,12 +30,15 @@ impl OwnFolder {
             let path = data_dir.join(format!("taskmanager-{number}"));
             create_private(&path)?;
             let lock_path = path.join("lock");
-            let lock = File::create(&lock_path).with_context(|| format!("cannot make {}", lock_path.display()))?;
+            let lock = File::create(&lock_path).with_context(|| format!("cannot create {}", lock_path.display()))?;
             if flock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok() {
                 return Ok(Self { path, _lock: lock });
             }
         }
-        bail!("{TASK_MANAGERS_MAX} TaskManagers use {}: give this one another --data-dir", data_dir.display())
+        bail!(
+            "{TASK_MANAGERS_MAX} TaskManagers already use {}, which is the limit: choose another --data-dir",
+            data_dir.display()
+        )
     }
 }
 

@@ -64,7 +64,7 @@ fn job_managers(configuration: &Configuration) -> Result<Vec<String>> {
     };
     ensure!(
         !stated.iter().any(is_own),
-        "the pods of TaskManagers cannot reach {}: set {} to the JobManager's Service, HOST:PORT",
+        "TaskManager pods cannot reach {}: set {} to the HOST:PORT of the JobManager's Service",
         stated.join(","),
         config::RPC_PEERS
     );

@@ -35,7 +35,7 @@ pub(crate) fn job_managers(configuration: &Configuration) -> Result<Vec<String>>
         peers.split(',').map(str::trim).filter(|peer| !peer.is_empty()).map(str::to_owned).collect();
     let mut addresses = peers.iter().filter(|peer| !peer.starts_with('@'));
     if let Some(wrong) = addresses.find(|peer| peer.rsplit_once(':').is_none_or(|(host, _)| host.is_empty())) {
-        bail!("\"{wrong}\" is not the address of a JobManager: write HOST:PORT");
+        bail!("\"{wrong}\" is not the address of a JobManager: expected HOST:PORT");
     }
     let only = || vec![address(configuration, config::RPC_ADDRESS, config::RPC_PORT)];
     Ok(if peers.is_empty() { only() } else { peers })

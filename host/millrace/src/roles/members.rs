@@ -38,9 +38,9 @@ pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -
     let id = configuration.text(config::RAFT_ID);
     options.member = match id {
         "" if peers.is_empty() && !joins => options.member,
-        "" => bail!("a member of a group needs an id: set --id ({})", config::RAFT_ID),
+        "" => bail!("a JobManager in a group needs an id: set --id ({})", config::RAFT_ID),
         text => text.parse().ok().filter(|id| *id > 0).with_context(|| {
-            format!("{} is \"{text}\": ids of members are whole numbers and begin with 1", config::RAFT_ID)
+            format!("{} is \"{text}\", but a member id must be a whole number of at least 1", config::RAFT_ID)
         })?,
     };
     ensure!(
@@ -55,7 +55,7 @@ pub(crate) fn metadata_options(configuration: &Configuration, data_dir: &Path) -
     if joins || peers.len() > 1 || options.follows_peers {
         ensure!(
             !configuration.text(config::HA_STORAGE_DIR).is_empty(),
-            "the JobManagers of a group need a storage that all of them share: set {}",
+            "a JobManager group requires shared storage: set {}",
             config::HA_STORAGE_DIR
         );
     }
@@ -112,7 +112,7 @@ pub(crate) fn timeout_warnings(configuration: &Configuration) -> Result<Vec<Stri
     let mut warnings = Vec::new();
     for (option, least_ms) in least {
         if is_in_group(configuration)? && configuration.duration_ms(option)? < least_ms {
-            warnings.push(format!("a change of the leader may restart jobs: raise {option} to {least_ms} ms or more"));
+            warnings.push(format!("a leader failover may restart jobs: raise {option} to {least_ms} ms or more"));
         }
     }
     Ok(warnings)
@@ -139,8 +139,8 @@ pub(crate) async fn note_run(
         others.retain(|member| *member != options.member);
         ensure!(
             others.is_empty(),
-            "the data folder is empty, but {shared} belongs to a group with the members {others:?}: start with --id and \
-             --join to get the data from them, or set {} to an empty folder for a new cluster",
+            "the data directory is empty, but {shared} belongs to a group with the members {others:?}\n\
+             To join that group, start with --id and --join. To create a new cluster, set {} to an empty directory.",
             config::HA_STORAGE_DIR
         );
     }
@@ -149,10 +149,10 @@ pub(crate) async fn note_run(
 
 /// A JobManager starts even while the shared storage is down.
 async fn if_answered<T: Default>(request: impl Future<Output = Result<T, StorageError>>) -> T {
-    let answer = tokio::time::timeout(NOTE_TIMEOUT, request).await.context("it did not answer in time");
+    let answer = tokio::time::timeout(NOTE_TIMEOUT, request).await.context("the request timed out");
     let answer = answer.and_then(|answer| Ok(answer?));
     answer
-        .inspect_err(|error| tracing::warn!(%error, "the shared storage cannot tell which members have run"))
+        .inspect_err(|error| tracing::warn!(%error, "cannot access the record of group members in shared storage"))
         .unwrap_or_default()
 }
 
@@ -194,7 +194,7 @@ fn parse_peers(text: &str, rest_port: &str) -> Result<BTreeMap<MemberId, MemberA
     let mut peers = BTreeMap::new();
     for peer in text.split(',').map(str::trim).filter(|peer| !peer.is_empty()) {
         let wrong =
-            || format!("\"{peer}\" is not a valid member: write ID=HOST:RPC_PORT or ID=HOST:RPC_PORT:REST_PORT");
+            || format!("\"{peer}\" is not a valid member: expected ID=HOST:RPC_PORT or ID=HOST:RPC_PORT:REST_PORT");
         let (id, address) = peer.split_once('=').with_context(wrong)?;
         let id: MemberId = id.trim().parse().ok().filter(|id| *id > 0).with_context(wrong)?;
         let addresses = parse_addresses(address.trim(), rest_port).with_context(wrong)?;

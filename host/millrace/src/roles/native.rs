@@ -65,7 +65,7 @@ pub(crate) fn supervisor(configuration: &Configuration, data_dir: &Path) -> Resu
     let opened = MemberSupervisor::open(&folder);
     opened
         .map(|supervisor| Some(Arc::new(supervisor)))
-        .with_context(|| format!("cannot use the folder {}", folder.display()))
+        .with_context(|| format!("cannot use the directory {}", folder.display()))
 }
 
 /// What starts and stops TaskManagers.
@@ -100,7 +100,7 @@ pub(crate) fn driver(
     for broker in &options.reach.kafka_broker {
         arguments.extend(["--kafka-broker".to_owned(), broker.clone()]);
     }
-    let unusable = |folder: &Path| format!("cannot use the folder {}", folder.display());
+    let unusable = |folder: &Path| format!("cannot use the directory {}", folder.display());
     let driver = match configuration.text(config::DRIVER) {
         config::KUBERNETES_DRIVER => {
             Driver::Platform(Arc::new(kubernetes::driver(configuration, arguments, workers.slots_per_worker)?))

@@ -33,16 +33,16 @@ fn keys(mut configured: Vec<String>, data_dir: &Path, is_standalone: bool) -> Re
     match read(&path)? {
         Some(_) if configured.is_empty() && !is_standalone => tracing::warn!(
             file = %path.display(),
-            "if `millrace standalone` has stored secrets here, set security.secrets.key of all JobManagers to the text \
-             of this file"
+            "if `millrace standalone` has stored secrets here, set security.secrets.key on all JobManagers to the \
+             contents of this file"
         ),
         Some(own) if !configured.contains(&own) => configured.push(own),
         None if configured.is_empty() && is_standalone => {
             let own = SecretKeys::generate();
             create(data_dir, &own).with_context(|| {
-                format!("cannot create {}: allow that, or set security.secrets.key", path.display())
+                format!("cannot create {}: make the directory writable, or set security.secrets.key", path.display())
             })?;
-            tracing::info!(file = %path.display(), "a key for secrets was created: keep a copy of it with your backups");
+            tracing::info!(file = %path.display(), "created an encryption key for secrets: back up this file");
             configured.push(own);
         }
         Some(_) | None => {}
@@ -52,7 +52,7 @@ fn keys(mut configured: Vec<String>, data_dir: &Path, is_standalone: bool) -> Re
 
 /// Returns `None` only if there is no file: a new key must not take the place of one that could be recovered.
 fn read(path: &Path) -> Result<Option<String>> {
-    const REMEDY: &str = "restore the file from a copy, or move it away and set the stored secrets again";
+    const REMEDY: &str = "restore the file from a backup, or move it away and set all secrets again";
 
     let text = match fs::read_to_string(path) {
         // A link whose target is missing may lead to a volume that is not mounted yet.

@@ -78,8 +78,8 @@ pub(crate) fn rest_options(configuration: &Configuration) -> Result<RestOptions>
     let tls = configuration.rest_tls()?;
     if !tls.knows_members() && members::is_in_group(configuration)? {
         bail!(
-            "the JobManagers of a group forward requests to their leader: set security.ssl.rest.truststore to the CA \
-             of their certificates"
+            "JobManagers need a trusted CA to forward HTTPS requests to their leader: set \
+             security.ssl.rest.truststore to the CA that issued their certificates"
         );
     }
     Ok(RestOptions {
@@ -187,7 +187,7 @@ fn tenants_dir(shared: Option<&StorageLocation>, data_dir: &Path) -> Result<Stor
         matches!(&shared, StorageLocation::Local(path) if path.canonicalize().ok() == own.canonicalize().ok());
     if !is_same && own.try_exists()? {
         bail!(
-            "the tenants' data lies in {}, but {} is set now: move that folder to {shared}",
+            "tenant data is stored in {}, but {} is now set: move that directory to {shared}",
             own.display(),
             config::HA_STORAGE_DIR
         );

@@ -116,12 +116,12 @@ impl TaskManagerGateway for LocalGateway {
 
     async fn ask(&self, question: &Question, timeout: Duration) -> Result<Answer, GatewayError> {
         let answer = tokio::time::timeout(timeout, self.handle.ask(question.clone())).await;
-        answer.map_err(|_| self.unreachable(&"it did not answer in time"))
+        answer.map_err(|_| self.unreachable(&"the request timed out"))
     }
 
     fn refuse(&self, reason: &str) {
         // JobManager and TaskManager share a clock and threads, so only a long suspension of the process causes this.
-        tracing::error!(reason, "this process's TaskManager was declared lost: start the process again");
+        tracing::error!(reason, "this process's TaskManager was declared lost: restart the process");
         self.refused.send_replace(Some(reason.to_owned()));
     }
 }

@@ -69,8 +69,8 @@ pub(crate) fn run(options: &cli::TaskManager) -> Result<()> {
 
 /// Returns a future that completes when the process is told to end. SIGTERM drains, and Ctrl-C does not.
 fn stop_request() -> Result<impl Future<Output = StopRequest> + Send> {
-    let mut terminate = signal(SignalKind::terminate()).context("cannot watch for SIGTERM")?;
-    let mut interrupt = signal(SignalKind::interrupt()).context("cannot watch for SIGINT")?;
+    let mut terminate = signal(SignalKind::terminate()).context("cannot handle SIGTERM")?;
+    let mut interrupt = signal(SignalKind::interrupt()).context("cannot handle SIGINT")?;
     Ok(async move {
         tokio::select! {
             _ = terminate.recv() => StopRequest::Drain,
@@ -86,6 +86,6 @@ fn resource_id(configuration: &Configuration) -> Result<String> {
         return Ok(stated.to_owned());
     }
     let name = rustix::system::uname();
-    let host = name.nodename().to_str().context("the machine's name is not UTF-8: set taskmanager.resource-id")?;
+    let host = name.nodename().to_str().context("the host name is not UTF-8: set taskmanager.resource-id")?;
     Ok(format!("{host}-{}", std::process::id()))
 }

@@ -18,9 +18,9 @@ pub(crate) async fn announce(job_manager: &JobManager, metadata: &MetadataHandle
         }
         if rule == TokenRule::Waived && !std::mem::replace(&mut has_warned, true) {
             tracing::warn!(
-                "this cluster requires no tokens, because its data is from a release without them: everybody who \
-                 reaches its address is an admin. `millrace token create --role admin` creates the first token, and \
-                 from then on all clients need one"
+                "this cluster requires no tokens, because its data comes from a release without authentication: \
+                 anyone who can connect has admin access. To enable authentication, create the first token with \
+                 `millrace token create --role admin`"
             );
         }
         if states.changed().await.is_none() {
@@ -33,6 +33,6 @@ pub(crate) async fn announce(job_manager: &JobManager, metadata: &MetadataHandle
             println_stdout(&format!("Clients need a token. This admin token is not shown again: {token}"));
         }
         Ok(None) => (),
-        Err(error) => tracing::error!(%error, "the first admin's token could not be made: start the process again"),
+        Err(error) => tracing::error!(%error, "cannot create the initial admin token: restart the process"),
     }
 }

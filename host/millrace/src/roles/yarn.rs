@@ -72,5 +72,5 @@ fn command(folder: &ClusterFolder, role: &str) -> Command {
 }
 
 fn variable(name: &str) -> Result<String> {
-    std::env::var(name).with_context(|| format!("{name} is not set: this command is for YARN's containers"))
+    std::env::var(name).with_context(|| format!("{name} is not set: this command can run only inside a YARN container"))
 }

@@ -26,7 +26,8 @@ use crate::control::messages::{
 /// Maximum number of queued answers to the JobManager's requests for logs and metrics.
 const LOG_ANSWERS_MAX: usize = 64;
 
-const EARLIER_RELEASE: &str = "it is of a release that cannot share a cluster with this one: upgrade the JobManagers";
+const EARLIER_RELEASE: &str =
+    "it runs an older release that is incompatible with this TaskManager: upgrade the JobManagers";
 
 /// Addresses, timeouts and security of a connection to the JobManager.
 #[derive(Debug, Clone)]

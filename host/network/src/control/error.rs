@@ -6,7 +6,7 @@ use std::time::Duration;
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ControlError {
     /// The address is invalid.
-    #[error("\"{address}\" is not the address of a JobManager: write HOST:PORT ({reason})")]
+    #[error("\"{address}\" is not the address of a JobManager: expected HOST:PORT ({reason})")]
     Address { address: String, reason: String },
     /// The listener could not be opened.
     #[error("cannot listen on {address} for TaskManagers: {reason}")]
@@ -21,7 +21,7 @@ pub enum ControlError {
         reason: String,
     },
     /// This JobManager is not the leader.
-    #[error("the JobManager at {address} is not the leader{}", leader.as_ref().map_or(String::new(), |leader| format!(": {leader} is")))]
+    #[error("the JobManager at {address} is not the leader{}", leader.as_ref().map_or(String::new(), |leader| format!(": the leader is {leader}")))]
     NotLeader {
         /// The address of the JobManager that answered.
         address: String,

@@ -122,7 +122,7 @@ impl Service<HttpRequest> for ControlService {
                 }
                 EARLIER_CONNECT_PATH => {
                     shared.refuse("other-version");
-                    Status::unimplemented("this JobManager is of a later release: upgrade the TaskManager").into_http()
+                    Status::unimplemented("this JobManager runs a newer release: upgrade the TaskManager").into_http()
                 }
                 _ => match &shared.mounted {
                     Some(mounted) if mounted.path == path => (mounted.answer)(request).await,

@@ -141,8 +141,8 @@ async fn reply(stream: &mut Stream, reply: &HelloReply) -> Result<(), Fault> {
 fn check_hello(shared: &Shared, hello: Hello) -> Result<(String, Counted), Fault> {
     if hello.receiver != shared.id.0 {
         let text = format!(
-            "this is TaskManager {}, not {}: that one has ended and its address was reused; deploy again with the \
-             TaskManagers that are registered now",
+            "this is TaskManager {}, not {}: the expected TaskManager has exited and its address was reused; redeploy \
+             on the currently registered TaskManagers",
             shared.id, hello.receiver
         );
         return Err(Fault::refused(Refusal::OtherTaskManager, text));

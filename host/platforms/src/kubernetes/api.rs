@@ -41,7 +41,7 @@ impl ApiAccess {
     pub fn of_this_pod(namespace: &str) -> Result<Self, DriverError> {
         let variable = |name| {
             std::env::var(name).map_err(|_| {
-                DriverError(format!("{name} is not set: a JobManager with the Kubernetes driver has to run in a pod"))
+                DriverError(format!("{name} is not set: a JobManager with the Kubernetes driver must run in a pod"))
             })
         };
         let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
@@ -116,7 +116,7 @@ impl Api {
 
     async fn send(&self, request: RequestBuilder) -> Result<Answer, DriverError> {
         let answer = answer::send(request).await;
-        answer.map_err(|why| DriverError(format!("Kubernetes at {} does not answer: {why}", self.access.url)))
+        answer.map_err(|why| DriverError(format!("the Kubernetes API at {} is not responding: {why}", self.access.url)))
     }
 
     pub(super) async fn list(&self, selector: &str) -> Result<Vec<Value>, DriverError> {
@@ -125,7 +125,7 @@ impl Api {
             let query = [("labelSelector", selector), ("limit", PODS_PER_PAGE), ("continue", &next)];
             let mut page = accepted(self.send(self.request(Method::GET, "")?.query(&query)).await?)?;
             if page["kind"] != "PodList" {
-                return Err(DriverError(format!("{} does not answer with a list of pods", self.access.url)));
+                return Err(DriverError(format!("{} did not return a list of pods", self.access.url)));
             }
             if let Value::Array(items) = page["items"].take() {
                 pods.extend(items);
@@ -153,5 +153,5 @@ fn accepted(answer: Answer) -> Result<Value, DriverError> {
     if answer.status.is_success() {
         return Ok(answer.body);
     }
-    Err(DriverError(format!("Kubernetes refuses: {}", answer.refusal("message"))))
+    Err(DriverError(format!("Kubernetes rejected the request: {}", answer.refusal("message"))))
 }

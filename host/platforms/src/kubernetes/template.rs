@@ -118,7 +118,7 @@ fn complete(options: &PodOptions) -> Result<(Value, usize), String> {
     }
     if let Some(unknown) = stated.keys().find(|key| !["apiVersion", "kind", "metadata", "spec"].contains(&key.as_str()))
     {
-        return Err(format!("a pod has metadata and spec, but no {unknown}"));
+        return Err(format!("unknown field {unknown}: expected metadata and spec"));
     }
     let (mut metadata, mut spec) =
         (stated.remove("metadata").unwrap_or_default(), stated.remove("spec").unwrap_or_default());
@@ -134,7 +134,7 @@ fn complete(options: &PodOptions) -> Result<(Value, usize), String> {
     }
     let named = containers.iter().position(|container| CONTAINER_NAMES.iter().any(|name| container["name"] == *name));
     let position = named.or((containers.len() == 1).then_some(0));
-    let position = position.ok_or("it has several containers: name the TaskManager's \"taskmanager\"")?;
+    let position = position.ok_or("it has several containers: name the TaskManager's container \"taskmanager\"")?;
     let container = &mut containers[position];
     complete_container(container, options)?;
     object(&mut metadata["annotations"], "metadata.annotations")?
@@ -151,7 +151,7 @@ fn complete_container(container: &mut Value, options: &PodOptions) -> Result<(),
         container["image"] = json!(options.image);
     }
     if !container["image"].is_string() {
-        return Err("it names no image: add one, or set kubernetes.container.image.ref".to_owned());
+        return Err("it specifies no image: add one, or set kubernetes.container.image.ref".to_owned());
     }
     let own = std::iter::once("taskmanager").chain(options.arguments.iter().map(String::as_str));
     array(&mut container["args"], "the container's args")?.splice(0..0, own.map(|argument| json!(literal(argument))));

@@ -93,7 +93,7 @@ impl Folders {
         let moved = fs::rename(folder.join(LOG), kept);
         let deleted = fs::remove_dir_all(&folder);
         if let Err(error) = moved.and(deleted) {
-            tracing::warn!(%worker, %error, "cannot clean up the folder of a stopped TaskManager");
+            tracing::warn!(%worker, %error, "cannot clean up the directory of a stopped TaskManager");
         }
         if let Err(error) = self.forget_old_logs() {
             tracing::warn!(%error, "old logs of TaskManagers cannot be deleted");

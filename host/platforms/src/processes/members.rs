@@ -262,8 +262,8 @@ impl Watched {
         if self.starts >= STARTS_MAX && !std::mem::replace(&mut self.warned, true) {
             tracing::error!(
                 member,
-                "a JobManager died {STARTS_MAX} times and will not be restarted: see its log, and start it by hand or \
-                 remove it by `millrace cluster remove {member}`"
+                "a JobManager died {STARTS_MAX} times and will not be restarted: see its log, and start it manually \
+                 or remove it with `millrace cluster remove {member}`"
             );
         }
     }

@@ -85,7 +85,7 @@ impl YarnDriver {
                 .or_else(|e| if e.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(e) }),
         });
         let done = done.await.unwrap_or_else(|error| Err(io::Error::other(error)));
-        done.map_err(|error| DriverError(format!("cannot write in {}: {error}", self.folder.workers().display())))
+        done.map_err(|error| DriverError(format!("cannot write to {}: {error}", self.folder.workers().display())))
     }
 
     /// Gives each new container a worker, or ends it.
@@ -134,7 +134,7 @@ impl ResourceDriver for YarnDriver {
         let service = self.services.get().await?.ok_or_else(|| DriverError(format!("YARN has no service {name}")))?;
         let component = service.component(TASK_MANAGER);
         let component =
-            component.ok_or_else(|| DriverError(format!("the application master of {name} does not run")))?;
+            component.ok_or_else(|| DriverError(format!("the application master of {name} is not running")))?;
         self.follow(&mut state, &component.containers).await?;
         self.assign(&mut state, &component.containers).await?;
         let running = state.assigned.values().filter(|assigned| assigned.container.is_ok() && !assigned.is_stopping);

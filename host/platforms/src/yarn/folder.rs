@@ -26,8 +26,10 @@ impl ClusterFolder {
         let path: PathBuf = std::path::absolute(path)?.components().collect();
         let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"/._-".contains(byte);
         if !path.as_os_str().as_encoded_bytes().iter().all(is_plain) {
-            let what =
-                format!("the folder {} is part of launch commands: use only letters, digits and /._-", path.display());
+            let what = format!(
+                "the path {} is used in YARN launch commands, so it may contain only letters, digits and /._-",
+                path.display()
+            );
             return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
         }
         Ok(Self(path))

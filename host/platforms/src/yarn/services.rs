@@ -94,8 +94,8 @@ impl Services {
             && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
         if !is_valid {
             return Err(DriverError(format!(
-                "\"{name}\" cannot name a YARN service: set yarn.application.name (--name) to a lowercase letter and up \
-                 to {} more, digits or '-'",
+                "\"{name}\" is not a valid YARN service name: set yarn.application.name (--name) to a lowercase \
+                 letter followed by up to {} lowercase letters, digits or '-'",
                 NAME_CHARS_MAX - 1
             )));
         }
@@ -131,12 +131,11 @@ impl Services {
             let failure = match answer::send(request).await {
                 Ok(answer) if answer.status.is_redirection() => "it is on standby".to_owned(),
                 Ok(answer) if answer.status == StatusCode::UNAUTHORIZED => {
-                    "it asks for authentication, and Kerberos is not supported".to_owned()
+                    "it requires authentication, and Kerberos is not supported".to_owned()
                 }
-                Ok(answer) if !answer.body.is_object() => format!(
-                    "it answers with status {} and without the Services API, which has to be enabled",
-                    answer.status
-                ),
+                Ok(answer) if !answer.body.is_object() => {
+                    format!("it responded with status {}: check that the YARN Services API is enabled", answer.status)
+                }
                 Ok(answer) => {
                     self.active.store(position, Ordering::Relaxed);
                     return Ok(answer);
@@ -216,7 +215,7 @@ fn accepted(answer: Answer) -> Result<Value, DriverError> {
     if answer.status.is_success() {
         return Ok(answer.body);
     }
-    Err(DriverError(format!("YARN refuses: {}", answer.refusal("diagnostics"))))
+    Err(DriverError(format!("YARN rejected the request: {}", answer.refusal("diagnostics"))))
 }
 
 #[cfg(test)]

@@ -22,18 +22,18 @@ const fn option(key: &'static str, default: &'static str, description: &'static 
 }
 
 pub const WORKER_OPTIONS: [WorkerOption; 7] = [
-    option(SLOTS_MIN, "0", "with a driver: minimum number of slots, kept even if no job needs them"),
+    option(SLOTS_MIN, "0", "on-demand TaskManagers: minimum number of slots, kept even if no job needs them"),
     // Flink has no limit. Here a mistyped parallelism does not fill the machine or the platform.
-    option(SLOTS_MAX, "128", "with a driver: maximum number of slots of all TaskManagers together"),
-    option(REDUNDANT, "0", "with a driver: number of spare TaskManagers while jobs run"),
-    option(IDLE_TIMEOUT, "30 s", "with a driver: how long an unused TaskManager is kept"),
-    option(REGISTRATION_TIMEOUT, "5 min", "with a driver: time limit for a new TaskManager to register"),
+    option(SLOTS_MAX, "128", "on-demand TaskManagers: maximum total number of slots"),
+    option(REDUNDANT, "0", "on-demand TaskManagers: number of spare TaskManagers to keep while jobs run"),
+    option(IDLE_TIMEOUT, "30 s", "on-demand TaskManagers: how long an idle TaskManager is kept"),
+    option(REGISTRATION_TIMEOUT, "5 min", "on-demand TaskManagers: time limit for a new TaskManager to register"),
     option(
         FAILURE_RATE,
         "10.0",
-        "with a driver: failed starts per minute after which each retry waits for the whole retry interval",
+        "on-demand TaskManagers: failed starts per minute after which each retry waits for the full retry interval",
     ),
-    option(RETRY_INTERVAL, "3 s", "with a driver: longest pause after a failed start"),
+    option(RETRY_INTERVAL, "3 s", "on-demand TaskManagers: maximum delay before retrying a failed start"),
 ];
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -93,7 +93,7 @@ impl WorkerOptions {
             value: value.chars().take(80).collect(),
             what: what.to_owned(),
         };
-        let count = || value.trim().parse::<u32>().map_err(|_| wrong("write a whole number"));
+        let count = || value.trim().parse::<u32>().map_err(|_| wrong("expected a whole number"));
         let span = || parse_duration_ms(value).map_err(|error: QuantityError| wrong(&error.to_string()));
         match key {
             SLOTS_MIN => self.slots_min = count()?,
@@ -104,7 +104,7 @@ impl WorkerOptions {
             RETRY_INTERVAL => self.retry_interval_ms = span()?,
             _ => {
                 let rate = value.trim().parse::<f64>().ok().filter(|rate| *rate > 0.0 && *rate <= 1_000.0);
-                let rate = rate.ok_or_else(|| wrong("write a number above 0 and not above 1000"))?;
+                let rate = rate.ok_or_else(|| wrong("expected a number greater than 0 and at most 1000"))?;
                 self.failures_per_minute_max = rate.ceil() as u32;
             }
         }

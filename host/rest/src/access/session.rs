@@ -28,10 +28,10 @@ const PROVIDER_SESSION: Duration = Duration::from_secs(12 * 60 * 60);
 pub(super) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/session", get(VIEWER, session, "Get the tenant and role of the caller"))
-        .api_route("/session", post(PUBLIC, sign_in, "Sign a browser in"))
-        .api_route("/session", delete(PUBLIC, sign_out, "Sign a browser out"))
-        .api_route("/session/provider", get(PUBLIC, provider, "Get whether browsers can sign in through a provider"))
-        .api_route("/session/provider", post(PUBLIC, begin_sign_in, "Begin to sign in through the identity provider"))
+        .api_route("/session", post(PUBLIC, sign_in, "Start a browser session"))
+        .api_route("/session", delete(PUBLIC, sign_out, "End a browser session"))
+        .api_route("/session/provider", get(PUBLIC, provider, "Check whether single sign-on is configured"))
+        .api_route("/session/provider", post(PUBLIC, begin_sign_in, "Start signing in through the identity provider"))
         .api_route("/session/code", post(PUBLIC, finish_sign_in, "Finish signing in through the identity provider"))
 }
 
@@ -93,7 +93,7 @@ async fn sign_in(
     let principal = identify(&state, token).await?;
     state.dispatcher.check_active(&principal)?;
     if let TokenScope::Stream(name) = &principal.scope {
-        let text = format!("This token can only append to the stream \"{name}\": sign in with one that has a role");
+        let text = format!("This token can only append to the stream \"{name}\": sign in with a token that has a role");
         return Err(RestError::new(StatusCode::FORBIDDEN, text));
     }
     Ok(WithCookie(cookie(&state, &headers, token, COOKIE_AGE.as_secs())?, session_info(&state, principal)))
@@ -111,7 +111,7 @@ async fn sign_out(State(state): State<RestState>, headers: HeaderMap) -> Result<
 fn login(state: &RestState) -> Result<ProviderLogin<'_>, RestError> {
     let login = state.options.oidc.as_ref().and_then(ProviderLogin::of).filter(|_| state.requires_tokens());
     login.ok_or_else(|| {
-        RestError::not_found("This cluster has no sign-in through a provider: see security.oidc.client-id")
+        RestError::not_found("Single sign-on is not configured for this cluster: see security.oidc.client-id")
     })
 }
 

@@ -31,7 +31,10 @@ pub(super) fn routes() -> ApiRouter<RestState> {
         .api_route("/tenants", post(ADMIN, add_tenant, "Add a tenant"))
         .api_route("/tenants/{tenant}", patch(ADMIN, change_tenant, "Suspend or resume a tenant"))
         .api_route("/tenants/{tenant}", delete(ADMIN, remove_tenant, "Remove a tenant, or purge it with all its data"))
-        .api_route("/tenants/{tenant}/grants", put(ADMIN, set_grants, "Set what a tenant's code may reach"))
+        .api_route(
+            "/tenants/{tenant}/grants",
+            put(ADMIN, set_grants, "Set the endpoints and environment variables that a tenant may access"),
+        )
         .api_route("/tenants/{tenant}/quotas", patch(ADMIN, set_quotas, "Change the quotas of a tenant"))
         .api_route("/cluster/jobs", get(ADMIN, all_jobs, "List the jobs of all tenants"))
 }

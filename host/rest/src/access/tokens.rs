@@ -23,7 +23,7 @@ pub(super) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/tokens", get(DEVELOPER, tokens, "List the tokens of the tenant"))
         .api_route("/tokens", post(DEVELOPER, create_token, "Create a token"))
-        .api_route("/tokens", delete(DEVELOPER, revoke_made_by, "Revoke all tokens that a token or a user has made"))
+        .api_route("/tokens", delete(DEVELOPER, revoke_made_by, "Revoke all tokens created by a token or user"))
         .api_route("/tokens/{tokenid}", delete(DEVELOPER, revoke_token, "Revoke a token"))
 }
 
@@ -59,9 +59,7 @@ async fn create_token(
         (Some(role), None) => (role, TokenScope::Role),
         (None, Some(stream)) => (Role::Operator, TokenScope::Stream(stream_name(stream)?)),
         _ => {
-            return Err(RestError::bad_request(
-                "A token needs either a `role`, or the one `stream` that it appends to.",
-            ));
+            return Err(RestError::bad_request("Specify exactly one of `role` and `stream` for the token."));
         }
     };
     let lifetime_ms = stated.expires_in_seconds.map(|seconds| seconds.saturating_mul(1_000));

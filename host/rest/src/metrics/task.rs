@@ -40,7 +40,9 @@ pub(crate) fn meaning(metric: &str) -> Option<&'static str> {
         "sandbox.cpuTimeMs" | "sandbox.cpuTimeMsPerSecond" | "sandbox.calls" => {
             "covers the operator's calls, including operators fused with it"
         }
-        "sandbox.linearMemory" => "bytes of an instance, reported for the first operator that runs in it",
+        "sandbox.linearMemory" => {
+            "memory of the Wasm instance in bytes, reported for the first operator that runs in it"
+        }
         "sandbox.compileTimeMs" | "sandbox.cacheHits" | "sandbox.cacheMisses" => {
             "covers the component of an instance, reported for the first operator that runs in it"
         }

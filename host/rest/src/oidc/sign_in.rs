@@ -60,7 +60,7 @@ impl<'a> ProviderLogin<'a> {
         let published = self.oidc.published(Some("")).await?;
         let url = published.discovery.authorization_endpoint.as_deref().and_then(|url| Url::parse(url).ok());
         let url = url.filter(|url| matches!(url.scheme(), "http" | "https"));
-        let mut url = url.ok_or_else(|| failed("it names no authorization_endpoint"))?;
+        let mut url = url.ok_or_else(|| failed("its discovery document has no authorization_endpoint"))?;
         let (state, verifier) = (random()?, random()?);
         let others = self.client.scopes.iter().map(String::as_str).filter(|scope| *scope != "openid");
         url.query_pairs_mut().extend_pairs([
@@ -79,25 +79,27 @@ impl<'a> ProviderLogin<'a> {
     /// Returns the user who has signed in.
     pub(crate) async fn finish(&self, code: &ProviderCode, dispatcher: &Dispatcher) -> Result<Principal, RestError> {
         let oidc = self.oidc;
-        let _turn =
-            oidc.sign_ins.try_acquire().map_err(|_| RestError::try_again("Many users are signing in: try again"))?;
+        let _turn = oidc
+            .sign_ins
+            .try_acquire()
+            .map_err(|_| RestError::try_again("Too many sign-ins are in progress: try again"))?;
         let discovery = &oidc.published(Some("")).await?.discovery;
         let Tokens { id_token, access_token, error, error_description } = self.redeem(discovery, code).await?;
         if let Some(error) = error {
             let text = format!(
-                "The identity provider has refused the sign-in ({error}): {}",
+                "The identity provider rejected the sign-in ({error}): {}",
                 error_description.unwrap_or_default()
             );
             return Err(RestError::new(StatusCode::UNAUTHORIZED, text));
         }
         let mut claims =
-            oidc.claims(&id_token.ok_or_else(|| failed("it has returned no ID token"))?, &self.client.id).await?;
+            oidc.claims(&id_token.ok_or_else(|| failed("it returned no ID token"))?, &self.client.id).await?;
         let text = |name| claims.get(name).and_then(Value::as_str);
         if text("nonce") != Some(&nonce(&code.verifier))
             || text("azp").is_some_and(|party| party != self.client.id)
             || text("sub").is_none()
         {
-            return Err(unauthorized("it was made for another sign-in"));
+            return Err(unauthorized("it was issued for a different sign-in attempt"));
         }
         // Providers differ in where they put a user's groups.
         let access_token = access_token.unwrap_or_default();
@@ -117,7 +119,10 @@ impl<'a> ProviderLogin<'a> {
     }
 
     async fn redeem(&self, discovery: &Discovery, code: &ProviderCode) -> Result<Tokens, RestError> {
-        let url = discovery.token_endpoint.as_deref().ok_or_else(|| failed("it names no token_endpoint"))?;
+        let url = discovery
+            .token_endpoint
+            .as_deref()
+            .ok_or_else(|| failed("its discovery document has no token_endpoint"))?;
         let mut request = self.oidc.http.post(url).header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
         let mut form = vec![
             ("grant_type", "authorization_code"),
@@ -156,7 +161,8 @@ fn form_encoded(text: &str) -> String {
 
 fn random() -> Result<String, RestError> {
     let bytes = ring::rand::generate::<[u8; 32]>(&ring::rand::SystemRandom::new());
-    Ok(URL_SAFE_NO_PAD.encode(bytes.map_err(|_| RestError::try_again("The system has no random numbers."))?.expose()))
+    Ok(URL_SAFE_NO_PAD
+        .encode(bytes.map_err(|_| RestError::try_again("The system's random number generator failed."))?.expose()))
 }
 
 fn hash(text: &str) -> String {

@@ -36,7 +36,8 @@ pub(super) async fn append(
             Ok(Json(Appended { first, next, repeated: is_repeated }))
         }
         Ok(jobmanager::Appended::KeyReused) => {
-            let text = "An earlier request had this Idempotency-Key and other records: use a new key for each body";
+            let text = "This Idempotency-Key was already used with other records: use a new key for each distinct \
+                        request body";
             Err(RestError::new(StatusCode::UNPROCESSABLE_ENTITY, text))
         }
         // The records may be stored, so the response must not invite a blind retry.
@@ -74,7 +75,7 @@ fn lines(mut body: Vec<u8>, is_json: bool) -> Result<Vec<u8>, RestError> {
     }
     if is_json {
         serde_json::from_slice::<IgnoredAny>(&body).map_err(|error| {
-            let advice = "for a value in each line, send Content-Type: application/x-ndjson";
+            let advice = "to send one JSON value per line, use Content-Type: application/x-ndjson";
             RestError::bad_request(format!("The body is not one JSON value ({error}): {advice}"))
         })?;
         // In JSON, line breaks stand only between tokens.
@@ -89,7 +90,7 @@ fn lines(mut body: Vec<u8>, is_json: bool) -> Result<Vec<u8>, RestError> {
         let record = body[start..start + length].strip_suffix(b"\r").map_or(length, <[u8]>::len);
         if record > STREAM_RECORD_BYTES_MAX {
             let text = format!(
-                "Line {line} is longer than {}, the limit of a record",
+                "Line {line} is longer than the record size limit of {}",
                 format_bytes(STREAM_RECORD_BYTES_MAX as u64)
             );
             return Err(RestError::new(StatusCode::PAYLOAD_TOO_LARGE, text));

@@ -68,7 +68,7 @@ impl OperationOutput for Records {
     type Inner = String;
 
     fn inferred_responses(_: &mut GenContext, _: &mut Operation) -> Vec<(Option<u16>, Described)> {
-        answer::text("text/plain", "A record in each line. With `Accept: text/event-stream`, an event for each record.")
+        answer::text("text/plain", "One record per line, or one event per record with `Accept: text/event-stream`.")
     }
 }
 
@@ -88,7 +88,7 @@ pub(super) async fn read(
     let last_seen =
         text("last-event-id").filter(|id| has_events && !id.is_empty()).map(|id| id.parse::<u64>()).transpose();
     let last_seen =
-        last_seen.map_err(|_| RestError::bad_request("The header Last-Event-ID is not the number of a record."))?;
+        last_seen.map_err(|_| RestError::bad_request("The Last-Event-ID header is not a valid record number."))?;
     let from = last_seen.map(|seen| seen.saturating_add(1)).or(number("from", query.from)?);
     let limit = number("limit", query.limit)?.unwrap_or(u64::MAX);
 
@@ -99,7 +99,10 @@ pub(super) async fn read(
     };
     let id = stream.as_ref().map(|stream| stream.id.id);
     if text(STREAM_ID).is_some_and(|known| Some(known) != id.map(|id| id.to_string())) {
-        let text = format!("The stream \"{name}\" that you have read was deleted: read the new one from its beginning");
+        let text = format!(
+            "The stream \"{name}\" was deleted since your last read: if it was recreated, read the new stream from \
+             the beginning"
+        );
         return Err(RestError::new(StatusCode::GONE, text));
     }
     let (mut next, mut stored) = (0, 0);

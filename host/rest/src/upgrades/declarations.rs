@@ -19,11 +19,11 @@ pub(super) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/declarations/{owner}", get(VIEWER, list, "List the declared jobs of an owner"))
         .api_route(JOB, get(VIEWER, one, "Get a declared job"))
-        .api_route(JOB, put(DEVELOPER, declare, "Start to bring a declared job to a version, or to stop it"))
-        .api_route(JOB, delete(DEVELOPER, forget, "Forget a declared job that has ended"))
+        .api_route(JOB, put(DEVELOPER, declare, "Start, upgrade or stop a declared job"))
+        .api_route(JOB, delete(DEVELOPER, forget, "Remove the declaration of a job that has ended"))
         .api_route(
             "/declarations/{owner}/{declared}/preview",
-            post(VIEWER, preview, "Get what it takes to bring a declared job to a version"),
+            post(VIEWER, preview, "Preview a change to a declared job"),
         )
 }
 
@@ -34,7 +34,7 @@ fn version_of(stated: DeclaredVersion) -> Result<Version, RestError> {
     let content = stated.content.map(|digest| digest.parse()).transpose();
     Ok(Version {
         bundle: stated.jar_id,
-        content: content.map_err(|_| RestError::bad_request("content has to be 64 hexadecimal digits"))?,
+        content: content.map_err(|_| RestError::bad_request("content must be 64 hexadecimal digits"))?,
         args: stated.program_args_list,
         parallelism: stated.parallelism,
         options: stated.flink_configuration,

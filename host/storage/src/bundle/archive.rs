@@ -95,7 +95,7 @@ impl<'a> Archive<'a> {
             });
         }
         if actual != declared {
-            let what = format!("its file {path:?} has {actual} bytes and not the {declared} that it declares");
+            let what = format!("its file {path:?} has {actual} bytes, but the archive declares {declared}");
             return Err(BundleError::BrokenZip(what));
         }
         self.inflated_bytes += actual;

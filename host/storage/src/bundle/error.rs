@@ -6,7 +6,7 @@ use crate::manifest::ManifestError;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BundleError {
-    #[error("the bundle has {}, but the limit is {}", format_bytes(*actual), format_bytes(*limit))]
+    #[error("the bundle's size is {}, but the limit is {}", format_bytes(*actual), format_bytes(*limit))]
     BundleTooLarge {
         /// Its size, in bytes.
         actual: u64,
@@ -14,12 +14,13 @@ pub enum BundleError {
         limit: u64,
     },
     #[error(
-        "this is neither a zip nor a Wasm component; make a bundle with `millrace build`, or upload a component (.wasm)"
+        "this is neither a zip nor a Wasm component; create a bundle with `millrace build`, or upload a component \
+         (.wasm)"
     )]
     NotABundle,
-    #[error("the bundle is a broken zip: {0}; make it again with `millrace build`")]
+    #[error("the bundle is not a valid zip archive: {0}; rebuild it with `millrace build`")]
     BrokenZip(String),
-    #[error("the bundle has {actual} files and folders, but the limit is {limit}")]
+    #[error("the bundle has {actual} files and directories, but the limit is {limit}")]
     TooManyEntries {
         /// Number of files and folders.
         actual: usize,
@@ -37,39 +38,42 @@ pub enum BundleError {
     /// An entry is neither a plain file nor a folder.
     #[error("the bundle's entry {path:?} is {what}: only plain files, stored or deflated, are allowed")]
     NotAPlainFile { path: String, what: String },
-    #[error("the bundle's file {path:?} has more than {} when it is inflated", format_bytes(*limit))]
+    #[error("the bundle's file {path:?} exceeds {} when decompressed", format_bytes(*limit))]
     EntryTooLarge {
         path: String,
         /// The limit, in bytes.
         limit: u64,
     },
-    #[error("the bundle's files have more than {} when they are inflated", format_bytes(*limit))]
+    #[error("the bundle's files exceed {} in total when decompressed", format_bytes(*limit))]
     ContentTooLarge {
         /// The limit, in bytes.
         limit: u64,
     },
     /// A file exceeds the maximum compression ratio.
-    #[error("the bundle's file {path:?} inflates to more than {ratio} times its size in the bundle: a zip bomb")]
+    #[error(
+        "the bundle's file {path:?} expands to more than {ratio} times its compressed size and was rejected as a zip \
+         bomb"
+    )]
     ZipBomb {
         path: String,
         /// The largest ratio allowed.
         ratio: u64,
     },
-    #[error("the bundle has no millrace.toml at its root; make it with `millrace build`")]
+    #[error("the bundle has no millrace.toml at its root; create the bundle with `millrace build`")]
     NoManifest,
     #[error(transparent)]
     Manifest(#[from] ManifestError),
     /// A file that the manifest does not name.
-    #[error("the bundle has a file {path:?} that millrace.toml does not name: add it under [components], or remove it")]
+    #[error("the bundle has a file {path:?} that millrace.toml does not list: add it under [components], or remove it")]
     UnknownFile { path: String },
-    #[error("the component \"{component}\" has the path {path:?}, and the bundle has no such file")]
+    #[error("the component \"{component}\" has the path {path:?}, but the bundle has no such file")]
     MissingComponent {
         /// The component's name.
         component: String,
         path: String,
     },
     /// The caller passed a component that the manifest does not name.
-    #[error("there is a component \"{component}\" that millrace.toml does not name")]
+    #[error("the component \"{component}\" is not listed in millrace.toml")]
     UnknownComponent {
         /// The component's name.
         component: String,

@@ -15,14 +15,14 @@ pub enum CheckpointStoreError {
     #[error("cannot use {folder} for checkpoints: {}", with_root_cause(cause.as_ref()))]
     Folder { folder: String, cause: Cause },
     /// A path is not a valid path within the store.
-    #[error("\"{path}\" cannot be the path of a checkpoint's file: {reason}")]
+    #[error("\"{path}\" is not a valid checkpoint file path: {reason}")]
     BadPath {
         /// The path, truncated if it is long.
         path: String,
         reason: &'static str,
     },
     /// There is no room for a file.
-    #[error("there is no room to write {path}: {cause}")]
+    #[error("not enough disk space to write {path}: {cause}")]
     Full {
         path: String,
         /// The error of the operating system.
@@ -36,7 +36,7 @@ pub enum CheckpointStoreError {
         cause: Cause,
     },
     /// Another file has that name. No file is ever overwritten.
-    #[error("cannot write {path}: the name is taken, by a file with other content")]
+    #[error("cannot write {path}: a file with different content already exists")]
     Taken {
         /// The file.
         path: String,
@@ -93,22 +93,22 @@ impl CheckpointStoreError {
     pub fn remedy(&self) -> Option<&'static str> {
         Some(match self {
             Self::Folder { folder, .. } if StorageLocation::is_s3_text(folder) => {
-                "write s3://bucket/prefix, and check the options s3.* and the credentials of every process"
+                "use the form s3://bucket/prefix, and check the s3.* options and the credentials of every process"
             }
-            Self::Folder { .. } => "give an absolute path to a folder that is writable for every process",
+            Self::Folder { .. } => "use an absolute path to a directory that every process can write to",
             Self::Taken { .. } => {
-                "a process that was declared lost wrote it, or two clusters share the folder: give each its own \
-                 folder; the next checkpoint uses new file names"
+                "either a process that was declared lost wrote the file, or two clusters share the directory: give \
+                 each cluster its own directory; the next checkpoint uses new file names"
             }
             Self::BadPath { .. } => "the metadata contains a path that Millrace never writes: use another checkpoint",
             Self::Full { .. } => "free space, or put the checkpoints on another file system",
             Self::Missing { path } if StorageLocation::is_s3_text(path) => {
-                "check the bucket's name, and that nobody else and no lifecycle rule deletes in it; if the object is \
-                 gone, use an earlier checkpoint or a savepoint"
+                "check the bucket's name, and that no lifecycle rule or other client deletes its objects; if the \
+                 object is gone, use an earlier checkpoint or a savepoint"
             }
             Self::Missing { .. } => {
-                "check that the checkpoint folder is mounted on every machine and that nobody else deletes files in \
-                 it; if the file is gone, use an earlier checkpoint or a savepoint"
+                "check that the checkpoint directory is mounted on every machine and that nobody else deletes files \
+                 in it; if the file is gone, use an earlier checkpoint or a savepoint"
             }
             Self::Damaged { .. } => "check the disk, then use an earlier checkpoint or a savepoint",
             Self::Write { path, .. }
@@ -117,14 +117,14 @@ impl CheckpointStoreError {
             | Self::List { path, .. }
                 if StorageLocation::is_s3_text(path) =>
             {
-                "check that the bucket exists, that s3.endpoint is reachable from here, and that the keys may list, \
-                 read, write and delete in it"
+                "check that the bucket exists, that s3.endpoint is reachable from here, and that the credentials \
+                 allow listing, reading, writing and deleting objects"
             }
             Self::Write { .. } | Self::Read { .. } | Self::Delete { .. } | Self::List { .. } => {
                 "check the file system and its permissions"
             }
             Self::Scratch { .. } => {
-                "free space below data.dir, which holds the largest files of the state while a task is restored"
+                "free space in data.dir, where large state files are buffered while a task is restored"
             }
             Self::Closed => return None,
         })

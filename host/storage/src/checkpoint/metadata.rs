@@ -64,7 +64,7 @@ pub fn decode(file: &Bytes) -> Result<Bytes, String> {
     }
     let found = xxh3_64(&file[..end]);
     if found != checksum {
-        return Err(format!("its checksum is {found:016x} and not {checksum:016x}"));
+        return Err(format!("its checksum is {found:016x}, but {checksum:016x} was expected"));
     }
     Ok(file.slice(HEAD_BYTES..end))
 }

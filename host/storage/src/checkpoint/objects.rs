@@ -78,7 +78,7 @@ impl CheckpointStore {
                 }
             }
             Err(error) => {
-                let cause = Error::Generic { store: "a local folder", source: Box::new(error) };
+                let cause = Error::Generic { store: "a local directory", source: Box::new(error) };
                 Err(CheckpointStoreError::write(self.name_of(&path), cause))
             }
         }

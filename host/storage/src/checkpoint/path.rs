@@ -29,10 +29,10 @@ impl StorePath {
         }
         for part in path.split('/') {
             if matches!(part, "" | "." | "..") {
-                return refuse("it has an empty part, \".\" or \"..\"");
+                return refuse("it has an empty, \".\" or \"..\" segment");
             }
             if part.len() > PART_BYTES_MAX {
-                return refuse("a part of it is too long");
+                return refuse("a path segment is too long");
             }
             if !part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte)) {
                 return refuse("it has characters other than letters, digits, '.', '_' and '-'");

@@ -166,6 +166,6 @@ pub fn check_checksum(name: &str, expected: u64, found: u64) -> Result<(), Check
     if found == expected {
         return Ok(());
     }
-    let reason = format!("its checksum is {found:016x} and not {expected:016x}");
+    let reason = format!("its checksum is {found:016x}, but {expected:016x} was expected");
     Err(CheckpointStoreError::Damaged { path: name.to_owned(), reason })
 }

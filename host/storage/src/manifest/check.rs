@@ -34,7 +34,7 @@ impl Manifest {
         for (name, component) in &self.components {
             check_component(name, component)?;
             if let Some(other) = paths.insert(&component.path, name) {
-                let reason = format!("\"{}\" is the path of component \"{other}\", too", component.path);
+                let reason = format!("\"{}\" is already the path of component \"{other}\"", component.path);
                 return Err(ManifestError::invalid(format!("components.{name}.path"), reason));
             }
         }
@@ -53,7 +53,7 @@ impl Manifest {
             }
             (None, None) => Err(ManifestError::invalid(
                 "application.entry",
-                "it is missing: name the component that has the builder, or define the graph under [graph]",
+                "it is missing: set it to the component that builds the job graph, or define the graph under [graph]",
             )),
             _ => Ok(()),
         }
@@ -89,7 +89,7 @@ fn has_port(address: &str) -> bool {
 
 fn check_name(key: &str, name: &str) -> Result<(), ManifestError> {
     if name.trim().is_empty() || name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
-        let reason = format!("write 1 to {NAME_BYTES_MAX} bytes without control characters");
+        let reason = format!("the value must have 1 to {NAME_BYTES_MAX} bytes and no control characters");
         return Err(ManifestError::invalid(key, reason));
     }
     Ok(())
@@ -99,7 +99,7 @@ pub(super) fn check_parallelism(key: &str, parallelism: u32) -> Result<(), Manif
     if (1..=MAX_PARALLELISM_PER_VERTEX).contains(&parallelism) {
         return Ok(());
     }
-    Err(ManifestError::invalid(key, format!("{parallelism} is not from 1 to {MAX_PARALLELISM_PER_VERTEX}")))
+    Err(ManifestError::invalid(key, format!("{parallelism} is outside the range 1 to {MAX_PARALLELISM_PER_VERTEX}")))
 }
 
 /// Returns whether a component may have this name: ASCII letters, digits, `-` and `_`.
@@ -111,7 +111,7 @@ pub(crate) fn is_component_name(name: &str) -> bool {
 fn check_component(name: &str, component: &ComponentSpec) -> Result<(), ManifestError> {
     if !is_component_name(name) {
         let reason =
-            format!("a component's name has 1 to {COMPONENT_NAME_BYTES_MAX} ASCII letters, digits, '-' or '_'");
+            format!("a component name must have 1 to {COMPONENT_NAME_BYTES_MAX} ASCII letters, digits, '-' or '_'");
         return Err(ManifestError::invalid(format!("components.{name:?}"), reason));
     }
     let key = |field: &str| format!("components.{name}.{field}");
@@ -123,7 +123,7 @@ fn check_component(name: &str, component: &ComponentSpec) -> Result<(), Manifest
     if component.build.as_ref().is_some_and(|command| command.first().is_none_or(String::is_empty)) {
         return Err(ManifestError::invalid(
             key("build"),
-            "it names no program: write a list such as [\"make\", \"app\"]",
+            "the command is empty: use a list such as [\"make\", \"app\"]",
         ));
     }
     if component.runtime.is_some() && component.files.is_empty() {
@@ -141,7 +141,7 @@ pub(crate) fn check_path(path: &str) -> Result<(), &'static str> {
         return Err("is empty");
     }
     if path.contains('\\') {
-        return Err("has a backslash; folders are separated by '/'");
+        return Err("has a backslash; directories are separated by '/'");
     }
     if path.contains(|c: char| c.is_control()) {
         return Err("has a control character");

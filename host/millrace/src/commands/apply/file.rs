@@ -84,7 +84,10 @@ fn wanted(job: Job, folder: &Path) -> Result<Wanted> {
     let content = content_digest(&bytes, &file_name, &BundleLimits::default());
     // A value without a slash is the id of a stored savepoint.
     let located = |from: &str| if from.contains('/') { make_absolute(from, folder) } else { from.to_owned() };
-    ensure!(job.start_from.as_deref() != Some(""), "start-from is empty: name a savepoint, or write \"{NOTHING}\"");
+    ensure!(
+        job.start_from.as_deref() != Some(""),
+        "start-from is empty: set it to a savepoint path, or to \"{NOTHING}\" to start without state"
+    );
     let version = DeclaredVersion {
         jar_id: BundleId::new(digest_of(&bytes), &file_name),
         content: Some(content.with_context(|| bundle.display().to_string())?.to_string()),
@@ -112,7 +115,10 @@ fn flatten(prefix: &str, table: toml::Table, options: &mut BTreeMap<String, Stri
             toml::Value::Integer(number) => number.to_string(),
             toml::Value::Float(number) => number.to_string(),
             toml::Value::Boolean(flag) => flag.to_string(),
-            other => bail!("the option {key} is of type {}: write a text, a number, true or false", other.type_str()),
+            other => bail!(
+                "the option {key} has the unsupported type {}: use a string, a number, true or false",
+                other.type_str()
+            ),
         };
         ensure!(options.insert(key.clone(), text).is_none(), "the option {key} is set twice");
     }

@@ -32,10 +32,10 @@ const STACK_BYTES: u32 = 1024 * 1024;
 /// Variables that apply to native programs and would replace the guest's own flags.
 const OF_CARGO: [&str; 3] = ["RUSTFLAGS", "CARGO_ENCODED_RUSTFLAGS", "CARGO_BUILD_TARGET"];
 
-const NO_C: &str = "this machine has no C compiler for WebAssembly: install Zig, which has one (`pip install ziglang`), or the WASI \
-     SDK, and set WASI_SDK_PATH to its folder";
+const NO_C: &str = "no C compiler for WebAssembly was found: install Zig (`pip install ziglang`), or install the WASI \
+                    SDK and set WASI_SDK_PATH to its directory";
 
-const NO_ZIG: &str = "this machine has no Zig: `pip install ziglang`";
+const NO_ZIG: &str = "Zig was not found: install it with `pip install ziglang`";
 
 /// Returns how to run a component's build command in a folder.
 pub(super) fn call(folder: &Path, command: &[String], name: &str, spec: &ComponentSpec) -> Result<Call> {

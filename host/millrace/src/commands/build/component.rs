@@ -64,7 +64,7 @@ fn componentize(mut bytes: Vec<u8>) -> Result<Vec<u8>> {
         encoder.adapter(WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME, WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER)
     });
     encoder.and_then(|mut encoder| encoder.encode()).context(
-        "the core module cannot be turned into a component: build it with a Millrace SDK, or for the contract of \
+        "the core module cannot be turned into a component: build it with a Millrace SDK, or against the interface in \
          sdk/wit/millrace.wit",
     )
 }
@@ -129,8 +129,8 @@ fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     }
     ensure!(
         !CORE.is_empty() && !SERVICES.is_empty(),
-        "this binary was built without the bridge for other languages: build Millrace where `rustup target add \
-         wasm32-unknown-unknown` has been run, and without MILLRACE_WITHOUT_CORE"
+        "this binary was built without the bridge component that non-Rust SDKs need: run `rustup target add \
+         wasm32-unknown-unknown`, then rebuild Millrace with MILLRACE_WITHOUT_CORE unset"
     );
     let folder = tempfile::tempdir()?;
     let core = folder.path().join("core.wasm");
@@ -145,7 +145,7 @@ fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     let config = Config { dir: folder.path().to_owned(), dependencies: dependencies.into(), ..Config::default() };
     ComponentComposer::new(&core, &config)
         .compose()
-        .context("the component is incompatible with the bridge: build it with this Millrace's SDK")
+        .context("the component is incompatible with this version's SDK bridge: run `millrace update-sdk` and rebuild")
 }
 
 fn shared_component(module: &[u8], world: &str) -> Result<Vec<u8>> {

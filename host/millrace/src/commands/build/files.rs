@@ -26,7 +26,9 @@ pub(super) fn read(folder: &Path, paths: &[String]) -> Result<BTreeMap<String, V
         } else {
             files.insert(
                 name,
-                fs::read(&file).with_context(|| format!("cannot read {}, which `files` names", file.display()))?,
+                fs::read(&file).with_context(|| {
+                    format!("cannot read {}, which is listed under `files` in millrace.toml", file.display())
+                })?,
             );
         }
     }
@@ -51,8 +53,8 @@ fn read_folder(folder: &Path, name: &str, only_texts: bool, files: &mut BTreeMap
         let content = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
         if path.extension().is_some_and(|end| NATIVE.iter().any(|native| end == *native)) && !is_wasm(&content) {
             eprintln!(
-                "warning: {name} is native code, which cannot run in WebAssembly. It is left out: its package works only if \
-                 it can do without"
+                "warning: {name} is native code, which cannot run in WebAssembly, and was skipped. Its package works \
+                 only if the native code is optional"
             );
         } else if !only_texts || std::str::from_utf8(&content).is_ok() {
             files.insert(name, content);
@@ -67,7 +69,7 @@ pub(super) fn is_wasm(content: &[u8]) -> bool {
 
 /// Writes a temporary file next to the target first, so that nobody reads an incomplete bundle.
 pub(super) fn write(target: &Path, bytes: &[u8]) -> Result<()> {
-    let folder = target.parent().context("it has no folder")?;
+    let folder = target.parent().context("the path has no parent directory")?;
     fs::create_dir_all(folder)?;
     // By default only its owner can read a temporary file. The umask applies to this mode, as for any new file.
     let mut file = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o666)).tempfile_in(folder)?;

@@ -37,7 +37,9 @@ pub(super) fn check(
     files.insert(name.to_owned(), content);
     add_files(&mut component, &files)?;
     // The caller's thread may be part of an asynchronous runtime already.
-    std::thread::spawn(|| block_on(load(component))).join().map_err(|_| anyhow!("the check has panicked"))??;
+    std::thread::spawn(|| block_on(load(component)))
+        .join()
+        .map_err(|_| anyhow!("internal error: validation of the application panicked"))??;
     if runtime == Runtime::Python {
         std::fs::remove_file(project.join(PYTHON_CHECK))?;
     }

@@ -142,5 +142,5 @@ fn key(compiler: &Path, work: &Path) -> Result<String> {
 /// Returns the cache folder.
 pub(super) fn cache() -> Result<PathBuf> {
     crate::paths::cache("runtimes")
-        .context("cannot determine the cache folder for runtimes: set HOME, or XDG_CACHE_HOME")
+        .context("cannot determine the cache directory for runtimes: set HOME, or XDG_CACHE_HOME")
 }

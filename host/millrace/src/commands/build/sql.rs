@@ -14,12 +14,14 @@ use crate::{included, text};
 
 /// Returns the SQL runtime, if it accepts these files.
 pub(super) fn runtime(files: &BTreeMap<String, Vec<u8>>) -> Result<Vec<u8>> {
-    ensure!(files.keys().any(|name| name.ends_with(".sql")), "`files` in millrace.toml names no .sql file");
+    ensure!(files.keys().any(|name| name.ends_with(".sql")), "`files` in millrace.toml lists no .sql file");
     let (_, runtime) = included::sql().map_err(anyhow::Error::msg)?;
     let mut component = runtime.to_vec();
     add_files(&mut component, files)?;
     // The caller's thread may be part of an asynchronous runtime already.
-    std::thread::spawn(|| block_on(check(component))).join().map_err(|_| anyhow!("the check has panicked"))??;
+    std::thread::spawn(|| block_on(check(component)))
+        .join()
+        .map_err(|_| anyhow!("internal error: validation of the application panicked"))??;
     Ok(runtime.to_vec())
 }
 
@@ -29,12 +31,15 @@ async fn check(component: Vec<u8>) -> Result<()> {
     let description = describe_sql(&sandbox, &compiled, &["--sql.guess-variables".to_owned()]).await?;
     match (description.error, description.outcome) {
         (Some(error), _) if error.excerpt.contains("${") => {
-            eprintln!("warning: the rest is checked when a run sets the variables. With 1 as their value:");
+            eprintln!(
+                "warning: the script cannot be fully validated until its variables are set at run time. Validation \
+                 with each variable set to 1 reported:"
+            );
             eprintln!("{}", text::lines(&error.to_string()));
             Ok(())
         }
         (Some(error), _) => bail!("{error}"),
         (None, SqlOutcome::Query | SqlOutcome::Insert) => Ok(()),
-        (None, _) => bail!("its files make no job: end them with INSERT INTO or SELECT"),
+        (None, _) => bail!("the SQL files do not define a job: end the script with an INSERT INTO or SELECT statement"),
     }
 }

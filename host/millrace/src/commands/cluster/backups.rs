@@ -20,14 +20,16 @@ const METADATA_FILE: &str = "metadata.redb";
 pub(super) async fn back_up(file: &Path, cluster: &ClusterArgs) -> Result<()> {
     let bytes = client(cluster)?.backup().await?;
     let backup = Backup::decode(&bytes).map_err(|why| {
-        anyhow!("the cluster's backup cannot be read ({why}): try again, with the release that the cluster runs")
+        anyhow!(
+            "cannot decode the cluster's backup ({why})\nRetry with the same Millrace release that the cluster runs."
+        )
     })?;
     write_private(file, &bytes).with_context(|| format!("cannot write {}", file.display()))?;
     let jobs = backup.state.unfinished_jobs().count() as u64;
     let done = serde_json::json!({ "file": file.to_string_lossy(), "bytes": bytes.len(), "unfinished-jobs": jobs });
     let jobs = plural(jobs, "unfinished job", "unfinished jobs");
     let note = note_on_secrets(&backup);
-    print_done(cluster, &done, &format!("The backup is in {}, with {jobs}.{note}", file.display()))
+    print_done(cluster, &done, &format!("Saved the backup to {}. It contains {jobs}.{note}", file.display()))
 }
 
 /// Returns a sentence to append if a backup has secrets, since it does not have their key.
@@ -39,17 +41,17 @@ fn note_on_secrets(backup: &Backup) -> String {
         return String::new();
     }
     format!(
-        " Its secrets need their key, which is not part of it: security.secrets.key, or else the file {KEY_FILE} in the \
-         data folder of `millrace standalone`."
+        " The backup does not include the key that decrypts its secrets. Keep a copy of security.secrets.key or, if \
+         that is unset, of the file {KEY_FILE} in the data directory of `millrace standalone`."
     )
 }
 
 /// Replaces a file only once the new one is on the disk. Only its owner can read it.
 fn write_private(file: &Path, bytes: &[u8]) -> Result<()> {
     // Renaming would replace a device or a link instead of writing to it.
-    ensure!(!file.symlink_metadata().is_ok_and(|found| !found.is_file()), "it exists, and is not a regular file");
+    ensure!(!file.symlink_metadata().is_ok_and(|found| !found.is_file()), "the path exists and is not a regular file");
     let file = std::path::absolute(file)?;
-    let folder = file.parent().context("it is no file name")?;
+    let folder = file.parent().context("the path has no file name")?;
     let mut new = tempfile::NamedTempFile::new_in(folder)?;
     new.write_all(bytes)?;
     new.as_file().sync_all()?;
@@ -59,13 +61,15 @@ fn write_private(file: &Path, bytes: &[u8]) -> Result<()> {
 
 pub(super) fn restore(file: &Path, data_dir: &Path, id: MemberId) -> Result<()> {
     let created = DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
-    created.with_context(|| format!("cannot create the data folder {}", data_dir.display()))?;
+    created.with_context(|| format!("cannot create the data directory {}", data_dir.display()))?;
     begin_group(&Backup::read(file, data_dir)?, data_dir, id)
 }
 
 pub(super) fn recover(data_dir: &Path) -> Result<()> {
     let backup = Backup::read(&data_dir.join(METADATA_FILE), data_dir)?;
-    let (id, _) = backup.member.as_ref().context("the data folder has a backup: use `millrace cluster restore`")?;
+    let (id, _) = backup.member.as_ref().context(
+        "the data directory contains a backup instead of a member's metadata: use `millrace cluster restore`",
+    )?;
     begin_group(&backup, data_dir, *id)
 }
 
@@ -73,16 +77,16 @@ fn begin_group(backup: &Backup, data_dir: &Path, id: MemberId) -> Result<()> {
     let (needed, own) = (backup.state.version(), crate::versions::VERSIONS.max);
     ensure!(
         needed <= own,
-        "this metadata has protocol version {needed}, and this release speaks at most {own}: use the newer release, or \
-         a backup from before the upgrade. Nothing was changed"
+        "this metadata has protocol version {needed}, but this release supports at most {own}\n\
+         Nothing was changed. Use the newer release, or a backup from before the upgrade."
     );
     let member = backup.member.clone().filter(|(of, _)| *of == id).unwrap_or((id, MemberAddresses::default()));
     if let Some(kept) = backup.restore(&data_dir.join(METADATA_FILE), member, millrace_jobmanager::now())? {
-        println_stdout(&format!("The earlier metadata is kept as {}.", kept.display()));
+        println_stdout(&format!("The previous metadata was saved as {}.", kept.display()));
     }
     println_stdout(&format!(
         "Member {id} in {} is now the only member of a new group. Start it with the cluster's storage, and the other \
-         members on empty data folders.{}",
+         members with empty data directories.{}",
         data_dir.display(),
         note_on_secrets(backup)
     ));

@@ -31,7 +31,8 @@ impl Plan {
             digest_of(format!("{from} {to}").as_bytes()).to_string().rsplit(':').next().unwrap_or_default()
         );
         let database = from.split('?').next().and_then(|url| url.splitn(4, '/').nth(3)).filter(|name| !name.is_empty());
-        let database = decoded(database.context("--from: write postgres://USER@HOST:PORT/DATABASE")?)?;
+        let database =
+            decoded(database.context("--from has no database name: expected postgres://USER@HOST:PORT/DATABASE")?)?;
         let include = if options.table.is_empty() { json!(["*"]) } else { json!(options.table) };
         let mut source = json!({
             "url": from, "include": include, "exclude": options.exclude, "describe": true, "gaps": "copy",
@@ -53,7 +54,7 @@ impl Plan {
                 let prefix = if prefix.is_empty() { &database } else { prefix };
                 ("kafka", json!({ "topic-prefix": prefix, "properties": { "bootstrap.servers": brokers } }))
             }
-            _ => bail!("--to: write postgres://…, iceberg+https://… or kafka://…"),
+            _ => bail!("unsupported destination in --to: expected postgres://…, iceberg+https://… or kafka://…"),
         };
         options.source.iter().try_for_each(|option| set(&mut source, option)).context("--source")?;
         options.sink.iter().try_for_each(|option| set(&mut sink, option)).context("--sink")?;
@@ -102,7 +103,10 @@ impl Plan {
 }
 
 fn decoded(text: &str) -> Result<String> {
-    Ok(percent_decode_str(text).decode_utf8().context("a URL is not UTF-8")?.into_owned())
+    Ok(percent_decode_str(text)
+        .decode_utf8()
+        .context("the URL in --from or --to is not valid UTF-8 after percent-decoding")?
+        .into_owned())
 }
 
 /// Returns the host and the path of a URL.
@@ -119,7 +123,10 @@ fn iceberg(url: &str, database: &str) -> Result<Value> {
         match parameter.split_once('=') {
             Some(("warehouse", name)) => sink["catalog"]["warehouse"] = json!(decoded(name)?),
             Some(("namespace", name)) => sink["namespace"] = json!(decoded(name)?),
-            _ => bail!("--to: its parameters may be warehouse and namespace; --sink sets other options"),
+            _ => bail!(
+                "the URL in --to supports only the parameters warehouse and namespace\n\
+                 Set other options with --sink KEY=VALUE."
+            ),
         }
     }
     Ok(sink)
@@ -127,7 +134,7 @@ fn iceberg(url: &str, database: &str) -> Result<Value> {
 
 /// Sets an option from `KEY=VALUE`. A value is text, unless it is a number, a truth value, a list or a quoted text in JSON.
 fn set(options: &mut Value, option: &str) -> Result<()> {
-    let (key, text) = option.split_once('=').context("write KEY=VALUE")?;
+    let (key, text) = option.split_once('=').context("expected KEY=VALUE")?;
     let value = serde_json::from_str(text).ok().filter(|value: &Value| !value.is_null()).unwrap_or_else(|| json!(text));
     // Kafka's properties have dots in their own names.
     let path =
@@ -135,7 +142,7 @@ fn set(options: &mut Value, option: &str) -> Result<()> {
     let mut place = options;
     for name in path {
         if !place.is_object() && !place.is_null() {
-            bail!("{key}: what precedes \"{name}\" has no options of its own");
+            bail!("cannot set {key}: the parent of \"{name}\" is a single value, not a group of options");
         }
         place = &mut place[name];
     }

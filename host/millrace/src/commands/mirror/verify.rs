@@ -222,7 +222,8 @@ pub(super) async fn run(options: &Mirror, plan: &Plan) -> Result<()> {
         findings.push(first_look(&sides, table).await.with_context(|| name(table))?);
     }
     if findings.iter().any(|finding| !finding.suspects.is_empty()) {
-        progress.set_step(format!("some rows differ: waiting {} for the mirror", span(wait_ms.cast_signed())));
+        progress
+            .set_step(format!("some rows differ: waiting {} for the mirror to catch up", span(wait_ms.cast_signed())));
         tokio::time::sleep(Duration::from_millis(wait_ms)).await;
     }
     for (table, finding) in tables.iter().zip(&mut findings).filter(|(_, finding)| !finding.suspects.is_empty()) {
@@ -236,7 +237,8 @@ pub(super) async fn run(options: &Mirror, plan: &Plan) -> Result<()> {
     let is_certain = findings.iter().all(|finding| finding.changing == 0 && finding.unexamined == 0);
     ensure!(
         is_certain,
-        "no row is known to differ, but some change too often to tell: compare again while fewer are written"
+        "verification is inconclusive: no mismatch was found, but some rows change too often to compare\n\
+         Rerun --verify when the source database has fewer writes."
     );
     Ok(())
 }

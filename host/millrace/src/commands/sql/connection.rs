@@ -37,7 +37,8 @@ impl Connection {
         } else {
             ensure!(
                 !options.detached,
-                "a detached job needs a cluster that outlives this command: start `millrace standalone`, or name one with -m"
+                "a detached job needs a cluster that outlives this command\n\
+                 Start one with `millrace standalone`, or select one with -m."
             );
             let functions = bundle.as_deref().map(offline::bundle).transpose()?;
             let wanted = functions.map(|bundle| bundle.manifest.capabilities).unwrap_or_default();

@@ -56,7 +56,7 @@ impl Session {
         let description = self.check(&request).await?;
         ensure!(
             matches!(description.outcome, SqlOutcome::Declared | SqlOutcome::Catalog),
-            "{name} may only have CREATE, ALTER, DROP, USE and SET: run it with -f"
+            "the init file {name} may contain only CREATE, ALTER, DROP, USE and SET: run other statements with -f"
         );
         if description.outcome == SqlOutcome::Catalog {
             self.attempt(&request).await?;
@@ -80,7 +80,7 @@ impl Session {
             request.jobid = Some(fresh_id());
             match self.attempt(&request).await {
                 Err(error) if error.is::<query::Interrupted>() && reruns < RERUNS_MAX => {
-                    eprintln!("Starting again, since {}.", text::one_line(&error.to_string()));
+                    eprintln!("Restarting the query because {}.", text::one_line(&error.to_string()));
                     reruns += 1;
                 }
                 outcome => return outcome,
@@ -92,7 +92,7 @@ impl Session {
     pub(super) async fn split(&self, text: &str) -> Result<Vec<String>> {
         let description = self.describe(&SqlRequest { statement: text.to_owned(), ..SqlRequest::default() }).await?;
         let is_old = description.statements.is_empty() && description.declarations.is_none();
-        ensure!(!is_old, "the cluster is older than this shell: upgrade it, or run a file with -f");
+        ensure!(!is_old, "the cluster is older than this shell: upgrade the cluster, or run a script with -f");
         Ok(description.statements)
     }
 
@@ -108,7 +108,7 @@ impl Session {
         let explain = async {
             tokio::time::sleep(EXPLAINED_AFTER).await;
             let progress = Progress::new(self.json);
-            progress.set_step("planning; a cluster compiles the SQL runtime for its first statement");
+            progress.set_step("planning (a cluster's first statement also compiles the SQL runtime)");
             std::future::pending().await
         };
         let description = tokio::select! {
@@ -117,7 +117,7 @@ impl Session {
             _ = ctrl_c() => bail!(Cancelled),
         };
         if description.as_ref().is_err_and(|error| error.is_status(404)) {
-            bail!("the cluster at {} does not take SQL: upgrade it, or pass --local", self.client.base_url());
+            bail!("the cluster at {} does not support SQL: upgrade it, or pass --local", self.client.base_url());
         }
         Ok(description?)
     }

@@ -23,11 +23,11 @@ const HISTORY_MAX: usize = 1_000;
 /// How long a key press waits for the cluster, which may still compile the runtime.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
-const HELP: &str = "\
-End a statement with ';'. Ctrl-C cancels it, Up and Ctrl-R find earlier ones, and Ctrl-D or QUIT leaves.
+const HELP: &str = "End a statement with ';'. Ctrl-C cancels it, Up and Ctrl-R search the history, and Ctrl-D or QUIT \
+exits.
   CREATE TABLE t (n INT) WITH ('connector' = 'datagen', 'rows-per-second' = '5');
   SELECT COUNT(*), MAX(n) FROM t;
-There are also CREATE VIEW, CREATE FUNCTION, ALTER, DROP, INSERT INTO, SET, EXPLAIN, SHOW TABLES and DESCRIBE.";
+Other statements: CREATE VIEW, CREATE FUNCTION, ALTER, DROP, INSERT INTO, SET, EXPLAIN, SHOW TABLES and DESCRIBE.";
 
 /// Lets Enter begin a new line until the statement is complete.
 struct Lines {
@@ -77,7 +77,7 @@ impl rustyline::Helper for Lines {}
 
 pub(super) async fn interact(session: &mut Session, is_own_cluster: bool) -> Result<()> {
     let ends = if is_own_cluster { ", and ends with this shell" } else { "" };
-    println_stdout(&format!("The cluster is at {}{ends}. HELP shows how to begin.", session.client.base_url()));
+    println_stdout(&format!("The cluster is at {}{ends}. Type HELP to get started.", session.client.base_url()));
     // The cluster compiles the runtime while the user types.
     let client = session.client.clone();
     tokio::spawn(async move { client.check_sql(&SqlRequest::default()).await });
@@ -119,7 +119,7 @@ pub(super) async fn read_input(session: &mut Session) -> Result<()> {
 pub(super) fn read_script(input: impl Read) -> Result<String> {
     let mut bytes = Vec::new();
     input.take(SCRIPT_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)?;
-    ensure!(bytes.len() <= SCRIPT_BYTES_MAX, "a script may have {SCRIPT_BYTES_MAX} bytes at most");
+    ensure!(bytes.len() <= SCRIPT_BYTES_MAX, "the script exceeds the limit of {SCRIPT_BYTES_MAX} bytes");
     Ok(String::from_utf8(bytes).context("the script is not UTF-8")?.trim_start_matches('\u{feff}').to_owned())
 }
 

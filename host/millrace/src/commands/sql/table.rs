@@ -27,7 +27,7 @@ pub(super) struct Change<'a> {
 
 impl<'a> Change<'a> {
     pub(super) fn parse(text: &'a str) -> Result<Self> {
-        serde_json::from_str(text).context("the query has sent a change that cannot be read")
+        serde_json::from_str(text).context("cannot decode a changelog row in the query's result")
     }
 }
 
@@ -99,8 +99,8 @@ impl Table {
         self.counts.iter().try_for_each(|(row, count)| {
             ensure!(
                 *count > 0,
-                "the query has removed the row {row:.200}, which it never added: does an input delete rows that it has \
-                 not inserted, or does a function return different results for the same row?"
+                "the query retracted the row {row:.200}, which it never added. Check for an input that deletes rows \
+                 it did not insert, or for a non-deterministic function"
             );
             Ok(())
         })

@@ -32,7 +32,7 @@ impl Taken {
     pub(super) fn new() -> Result<Self> {
         enable_raw_mode().context("the terminal does not support raw mode: use --once")?;
         let guard = Guard;
-        execute!(stdout(), EnterAlternateScreen).context("the terminal cannot be drawn on: use --once")?;
+        execute!(stdout(), EnterAlternateScreen).context("cannot draw on this terminal: use --once")?;
         let terminal =
             Terminal::new(CrosstermBackend::new(stdout())).context("cannot determine the terminal size: use --once")?;
         Ok(Self { terminal, _guard: guard })
