@@ -6,6 +6,7 @@
 mod aggregates;
 mod as_of;
 mod binder;
+mod dialects;
 mod expressions;
 mod from;
 mod grouping;

@@ -88,6 +88,11 @@ pub(crate) fn scan(from: Position, text: &str, tokens: &mut Vec<Token>) -> Resul
             (Kind::Word, rest.len() - rest.trim_start_matches(is_of_word).len())
         } else if let Some(symbol) = SYMBOLS.iter().find(|symbol| rest.starts_with(**symbol)) {
             (Kind::Symbol, symbol.len())
+        } else if first == '"' {
+            return at
+                .fail("double quotes are not supported; write a name in `backticks`, and text in 'single quotes'");
+        } else if first == '~' {
+            return at.fail("~ is not supported; to match a regular expression, call REGEXP(text, pattern)");
         } else {
             return at.fail(format!("unexpected {first:?}; write text in 'single quotes', and a name in `backticks`"));
         };

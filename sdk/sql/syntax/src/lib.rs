@@ -1,6 +1,7 @@
 //! The parser of Flink's SQL. It accepts only what the planner understands, so no clause can be overlooked.
 
 pub mod ast;
+mod dialects;
 mod error;
 mod expressions;
 mod from;

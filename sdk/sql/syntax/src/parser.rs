@@ -3,6 +3,7 @@
 use sql_scalar::suggestion;
 
 use crate::ast::Name;
+use crate::dialects;
 use crate::error::{Position, Result};
 use crate::lexer::{Kind, Token};
 use crate::quoting::quoted_text;
@@ -116,6 +117,10 @@ impl Parser {
     }
 
     pub fn expected<T>(&self, what: &str) -> Result<T> {
+        if let Some(error) = dialects::syntax_error(&self.tokens, self.next) {
+            return Err(error);
+        }
+
         let token = self.peek(0);
         if token.kind == Kind::End {
             return token.at.fail(format!("expected {what}, but reached the end of the input"));

@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 
 use sql_scalar::{Field, Type, suggestion};
 
+use crate::dialects::replacement_type;
 use crate::error::Result;
 use crate::lexer::Kind;
 use crate::parser::Parser;
@@ -94,7 +95,7 @@ impl Parser {
                 }
             }
             other => {
-                let meant = if other == "TEXT" { Some("STRING") } else { suggestion(other, NAMES.split(' ')) };
+                let meant = replacement_type(other).or_else(|| suggestion(other, NAMES.split(' ')));
                 let advice = meant.map_or(format!("use one of {NAMES}"), |meant| format!("did you mean {meant}?"));
                 return word.at.fail(format!("there is no type {other}; {advice}"));
             }

@@ -6,6 +6,7 @@ use sql_syntax::{Position, Result};
 
 use super::aggregates;
 use super::binder::{Binder, GROUP_ID, Level, OVER_ONLY};
+use super::dialects::replacement_function;
 use super::scope::{Content, Scope, field};
 use crate::exprs::{self, AGGREGATE, GROUP_WINDOW, GROUPING, OVER, SUBQUERY, USER_CALL, all, calls, placeholder, test};
 use crate::plan::{Order, Subquery, SubqueryKind};
@@ -179,6 +180,10 @@ impl Binder<'_> {
             "GROUP_ID" if arguments.is_empty() => Ok(placeholder(GROUPING, GROUP_ID, arguments, Type::BigInt)),
             _ if OVER_ONLY.contains(&name) => at.fail(format!("{name} needs OVER (PARTITION BY … ORDER BY …)")),
             _ => scalar_call(at, name, arguments).map_err(|error| {
+                if let Some(replacement) = replacement_function(name) {
+                    return at.error(format!("there is no function {name}; use {replacement}"));
+                }
+
                 let declared = self.catalog.function_names();
                 let declared = declared.iter().map(String::as_str);
                 match suggestion(name, declared.chain(aggregates::NAMES)).filter(|_| !is_function(name)) {

@@ -9,6 +9,14 @@ fn error_of(statement: &str) -> Option<SqlError> {
     plan(&[File { name: String::new(), text: format!("{TABLES}\n{statement}") }], &Options::default()).err()
 }
 
+/// Checks that a statement is rejected at the column that `^` marks, with this advice.
+fn assert_rejected(marked: &str, advice: &str) {
+    let Some(error) = error_of(&marked.replace('^', "")) else { panic!("the statement was accepted: {marked}") };
+    let column = marked.chars().take_while(|letter| *letter != '^').count() as u32 + 1;
+    assert_eq!((error.line, error.column), (2, column), "{error}");
+    assert!(error.message.contains(advice), "{error}");
+}
+
 #[test]
 fn an_error_has_its_column_and_advice() {
     for (marked, advice) in [
@@ -30,11 +38,71 @@ fn an_error_has_its_column_and_advice() {
         ("SET ^'table.exec.state.cache-size' = '3 gb'", "at most 2 gb"),
         ("SET ^'table.exec.state.tll' = '1 h'", "did you mean 'table.exec.state.ttl'"),
     ] {
-        let error = error_of(&marked.replace('^', "")).expect(marked);
-        let column = marked.chars().position(|letter| letter == '^').unwrap() as u32 + 1;
-        assert_eq!((error.line, error.column), (2, column), "{error}");
-        assert!(error.message.contains(advice), "{error}");
+        assert_rejected(marked, advice);
     }
+}
+
+#[test]
+fn syntax_of_other_dialects_is_rejected_with_the_right_spelling() {
+    for (marked, advice) in [
+        ("^CREATE MATERIALIZED VIEW v AS TABLE orders", "CREATE MATERIALIZED TABLE"),
+        ("create or ^replace materialized view v as table orders", "CREATE MATERIALIZED TABLE"),
+        ("^REFRESH MATERIALIZED VIEW v", "refreshed continuously"),
+        ("^CREATE STREAM s (id INT)", "declare a stream with CREATE TABLE"),
+        ("^CREATE SOURCE s (id INT)", "declare a source with CREATE TABLE"),
+        ("^CREATE SINK s FROM orders", "INSERT INTO"),
+        ("^CREATE EXTERNAL TABLE t (id INT)", "write CREATE TABLE"),
+        ("^CREATE TEMP VIEW v AS TABLE orders", "write TEMPORARY"),
+        ("^DROP STREAM orders", "DROP TABLE"),
+        ("^SHOW STREAMS", "SHOW TABLES"),
+        ("SELECT * FROM orders ^EMIT CHANGES", "always emits its changes"),
+        ("SELECT * FROM orders WHERE id > 1 ^EMIT CHANGES", "always emits its changes"),
+        ("SELECT * FROM orders ^EMIT FINAL", "when the window closes"),
+        ("SELECT * FROM orders ^EMIT ON WINDOW CLOSE", "when the window closes"),
+        ("SELECT COUNT(*) FROM orders ^WINDOW TUMBLING (SIZE 1 MINUTE)", "FROM TUMBLE("),
+        ("SELECT * FROM orders a JOIN orders b ^WITHIN 1 HOUR ON a.id = b.id", "BETWEEN"),
+        ("SELECT x FROM orders ^LATERAL VIEW EXPLODE(ARRAY[1]) t AS x", "CROSS JOIN UNNEST"),
+        ("SELECT * FROM orders a ^LEFT ANTI JOIN orders b ON TRUE", "NOT EXISTS"),
+        ("SELECT ^DISTINCT ON (id) item FROM orders", "ROW_NUMBER()"),
+        ("^SELECT TOP 3 id FROM orders", "LIMIT"),
+        ("INSERT INTO orders (id) VALUES (1) ^ON CONFLICT (id) DO NOTHING", "PRIMARY KEY"),
+        ("SELECT item ^NOT ILIKE 'a%' FROM orders", "NOT LIKE"),
+        ("SELECT item ^RLIKE 'a' FROM orders", "REGEXP(text, pattern)"),
+        ("SELECT item ^~ 'a' FROM orders", "REGEXP(text, pattern)"),
+        ("SELECT ts ^AT TIME ZONE 'UTC' FROM orders", "SET 'table.local-time-zone'"),
+        ("SELECT item^->>'name' FROM orders", "JSON_VALUE"),
+        ("SELECT id ^== 1 FROM orders", "compare with ="),
+        ("SELECT id ^<=> 1 FROM orders", "IS NOT DISTINCT FROM"),
+        ("SELECT id^::STRING FROM orders", "CAST(value AS type)"),
+        ("CREATE TABLE t (ids ^INT[])", "ARRAY<type>"),
+        ("CREATE TABLE t (id INT) ^WITH (connector = 'kafka')", "option names need single quotes"),
+        ("^SET table.exec.state.ttl = 0", "option names need single quotes"),
+        ("SET ^'table.exec.state.ttl' = 0", "option values need single quotes"),
+    ] {
+        assert_rejected(marked, advice);
+    }
+}
+
+#[test]
+fn types_and_functions_of_other_dialects_are_rejected_with_a_replacement() {
+    for (marked, advice) in [
+        ("CREATE TABLE t (a ^text)", "did you mean STRING?"),
+        ("CREATE TABLE t (a ^INT8)", "did you mean BIGINT?"),
+        ("CREATE TABLE t (a ^TIMESTAMPTZ)", "did you mean TIMESTAMP_LTZ?"),
+        ("CREATE TABLE t (a ^STRUCT<b INT>)", "did you mean ROW<"),
+        ("SELECT ^length(item) FROM orders", "use CHAR_LENGTH("),
+        ("SELECT ^DATE_TRUNC('hour', ts) FROM orders", "FLOOR(ts TO HOUR)"),
+        ("SELECT ^STRING_AGG(item, ',') FROM orders GROUP BY id", "use LISTAGG("),
+        ("SELECT ^LATEST_BY_OFFSET(item) FROM orders GROUP BY id", "use LAST_VALUE("),
+    ] {
+        assert_rejected(marked, advice);
+    }
+}
+
+#[test]
+fn keywords_of_other_dialects_remain_valid_names() {
+    assert_eq!(error_of("SELECT emit changes FROM (SELECT id AS emit FROM orders) source"), None);
+    assert_rejected("SELECT emit changes, ^FROM orders", "expected an expression");
 }
 
 #[test]
