@@ -115,7 +115,7 @@ export class Context {
 
   /** @param {string} name @param {number} [by] */
   count(name, by = 1) {
-    if (Number.isFinite(by) && !Number.isInteger(by)) throw new TypeError(`a counter cannot be incremented by ${by}: use context.sum()`);
+    if (Number.isFinite(by) && !Number.isInteger(by)) throw new TypeError(`a counter cannot grow by ${by}: use context.sum()`);
     this.batch.of(this).accumulate(name, "count", by, sum);
   }
 

@@ -25,7 +25,8 @@ mr_trigger mr_custom_trigger(mr_trigger_function function) { return (mr_trigger)
 
 static void put_trigger(mr_buffer *out, mr_trigger trigger) {
   static const char *const kinds[] = {NULL, "count", "eventTime", "processingTime", "own"};
-  if ((trigger.fires == MR_BY_FUNCTION) != (trigger.function != NULL)) mr_fail("a trigger must have a `function` if and only if it is MR_BY_FUNCTION");
+  if ((trigger.fires == MR_BY_FUNCTION) != (trigger.function != NULL))
+    mr_fail("a trigger must have a `function` if and only if it is MR_BY_FUNCTION");
   if (trigger.fires == MR_AT_END) {
     if (trigger.every || trigger.purges) mr_fail("a trigger needs `fires`, such as MR_EVERY_RECORDS");
     return;
