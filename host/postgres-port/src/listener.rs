@@ -126,7 +126,7 @@ impl Port {
             (false, false) => {
                 return Err(Error::new(
                     "28000",
-                    "authentication is disabled on this cluster, so it accepts connections only from its own \
+                    "token authentication is disabled, so this cluster accepts connections only from its own \
                          machine",
                 )
                 .into());
