@@ -120,7 +120,7 @@ test("a customer runs the example, posts to it, and goes on from a savepoint tha
     await inspect(page, "savepoints");
     await page.getByRole("button", { name: /^Delete / }).click();
     await confirm(page, "Delete the savepoint");
-    await page.getByText("No savepoint yet").waitFor();
+    await page.getByText("No savepoints yet").waitFor();
     await upload(page, "Upload a savepoint", "state.zip", archive);
     await page.getByRole("link", { name: /^Start a job from / }).click();
     await follow(page, "start a script in SQL");
@@ -232,8 +232,8 @@ test("a customer stores a secret and a file, sees a job's results, and gets an a
     assert.equal(headers["webhook-signature"], `v1,${signature}`);
 
     await go(page, "Files");
-    await press(page, "New folder");
-    await confirm(page, "Open the folder", { Name: "in" });
+    await press(page, "New directory");
+    await confirm(page, "Open the directory", { Name: "in" });
     await upload(page, "Upload files", "large.bin", Buffer.alloc(1_100_000));
     await page.getByRole("alert").filter({ hasText: "client_max_body_size" }).waitFor();
     await upload(page, "Upload files", "book.txt", "a draft\n");
@@ -253,7 +253,7 @@ test("a customer stores a secret and a file, sees a job's results, and gets an a
     await go(page, "Files");
     await closeMessages(page);
     await press(page, "Delete in");
-    await confirm(page, "Delete the folder");
+    await confirm(page, "Delete the directory");
     await page.getByText("No files here").waitFor();
     await go(page, "Submit");
     await page.getByRole("button", { name: /^reader\.mrb/ }).click();
@@ -296,8 +296,8 @@ test("markup, dots and a leading = stay text, and results are taken only on requ
 
     const [folder, file] = [`=${MARKUP} #?%2e`, "..=a&b #1?.html"];
     await go(page, "Files");
-    await press(page, "New folder");
-    await confirm(page, "Open the folder", { Name: folder });
+    await press(page, "New directory");
+    await confirm(page, "Open the directory", { Name: folder });
     await upload(page, "Upload files", file, MARKUP);
     await page.getByLabel("Show hidden").check();
     await row(page, "Files", `files://${folder}/${file}`).waitFor();
@@ -321,7 +321,7 @@ test("markup, dots and a leading = stay text, and results are taken only on requ
     await inspect(page, "tokens");
     assert.equal(await page.locator("main img, main script").count(), 0);
     await press(page, `Revoke ${name}`);
-    await confirm(page, "Revoke the token", { "Also revoke the tokens that it made, and theirs": true });
+    await confirm(page, "Revoke the token", { "Also revoke all tokens created from it, directly or indirectly": true });
     await row(page, "Tokens", "child").waitFor({ state: "detached" });
     assert.equal((await ask("GET", "/session")).status, 401);
 
@@ -338,7 +338,7 @@ test("markup, dots and a leading = stay text, and results are taken only on requ
     assert.equal(await page.getByTestId("record").count(), 100);
     await press(page, "Delete");
     await confirm(page, "Delete the stream");
-    await page.getByText("No stream yet").waitFor();
+    await page.getByText("No streams yet").waitFor();
   });
 });
 
@@ -347,15 +347,15 @@ test("a viewer is offered nothing that the cluster refuses", async () => {
     page.on("response", (response) => response.status() === 403 && page.faults.push(`refused: ${response.url()}`));
     assert.deepEqual(await entries(page), ["Overview", "Tables", "Streams", "Files", "Savepoints", "Account"]);
     assert.equal(await page.getByTestId("first-steps").count(), 0);
-    const places = [["Streams", "No stream yet"], ["Files", "No files here"], ["Savepoints", "No savepoint yet"], ["Account", "Ask the operator", "Quotas"],
-      ["Account", "No secret yet", "Secrets"], ["Account", "No alerts", "Alerts"]];
+    const places = [["Streams", "No streams yet"], ["Files", "No files here"], ["Savepoints", "No savepoints yet"], ["Account", "Ask an admin", "Quotas"],
+      ["Account", "No secrets yet", "Secrets"], ["Account", "No alerts", "Alerts"]];
     for (const [name, words, tab] of places) {
       await go(page, name, tab);
       await page.getByText(words).first().waitFor();
       assert.deepEqual(await page.locator("main").getByRole("button", { disabled: false }).allTextContents(), [], name);
     }
     await page.goto(`${proxy.url}#/files?tenant=default`);
-    await follow(page, "To your own tenant");
+    await follow(page, "Go to your own tenant");
     await page.getByText("No job is running").waitFor();
   });
 });
@@ -411,7 +411,7 @@ test("the operator adds a tenant, limits it, sees its job, suspends it and purge
     await press(page, "Remove globex");
     await send(page, "Remove");
     await page.getByRole("dialog").getByRole("alert").waitFor();
-    await confirm(page, "Do nothing");
+    await confirm(page, "Go back");
     await until("there is usage", async () => (await cluster.get("/tenants/globex/usage")).months.length > 0);
     await press(page, "Purge globex");
     await confirm(page, "Purge", { "Type the tenant's name to confirm": "globex" });
@@ -422,8 +422,8 @@ test("the operator adds a tenant, limits it, sees its job, suspends it and purge
     await row(page, "Usage of all tenants", "globex", "REMOVED").first().waitFor();
     assert.match(`${await download(page, page.getByRole("link", { name: "Download CSV" }))}`, /globex/);
     await go(page, "Tenants");
-    await press(page, "Forget usage globex");
-    await confirm(page, "Forget usage");
+    await press(page, "Delete usage globex");
+    await confirm(page, "Delete usage");
     await page.getByText("Removed tenants").waitFor({ state: "detached" });
   });
 });

@@ -124,7 +124,7 @@ withJob("records of an edge can be looked at", async (page, { vertices }) => {
   await page.getByTestId(`vertex-${vertices[0].id}`).click();
   const panel = page.getByTestId("vertex-panel");
   await panel.getByRole("tab", { name: "Peek" }).click();
-  await panel.getByRole("button", { name: "Look at records" }).click();
+  await panel.getByRole("button", { name: "Sample records" }).click();
   await panel.getByRole("list", { name: "Records" }).getByRole("listitem").first().waitFor();
   await panel.getByRole("button", { name: "Close the vertex" }).click();
   await panel.waitFor({ state: "hidden" });
@@ -133,7 +133,7 @@ withJob("records of an edge can be looked at", async (page, { vertices }) => {
 withJob("a savepoint is taken into the folder that is named", async (page, { job }) => {
   const dialog = await dialogOf(page, "Savepoint");
   const folder = join(cluster.folder, "savepoints");
-  await dialog.getByLabel("Folder of the savepoint").fill(folder);
+  await dialog.getByLabel("Savepoint directory").fill(folder);
   await dialog.getByRole("button", { name: "Take the savepoint" }).click();
   await messageSays(page, "The savepoint is complete", folder);
   const { latest } = await cluster.get(`/jobs/${job}/checkpoints`);
@@ -183,7 +183,7 @@ withJob("all of it works by keyboard: focus is seen, dialogs keep it and give it
   }
   await page.keyboard.press("Enter");
   const dialog = page.getByRole("dialog", { name: "Rescale the job?" });
-  await dialog.getByRole("button", { name: "Do nothing" }).and(page.locator(":focus")).waitFor();
+  await dialog.getByRole("button", { name: "Go back" }).and(page.locator(":focus")).waitFor();
   for (let presses = 0; presses < 12; presses += 1) {
     await page.keyboard.press("Tab");
     assert.ok((await focused()).inDialog, "the focus left the dialog");
@@ -216,7 +216,7 @@ withPage("a consumer that is too slow holds its producer up, and the graph shows
 withJob("a job that is stopped with a savepoint goes on from it", async (page, { job }) => {
   const folder = join(cluster.folder, "stopped");
   const dialog = await dialogOf(page, "Stop");
-  await dialog.getByLabel("Folder of the savepoint").fill(folder);
+  await dialog.getByLabel("Savepoint directory").fill(folder);
   await dialog.getByRole("button", { name: "Stop the job" }).click();
   await messageSays(page, "nexmark q5 has stopped");
   await stateIs(page, "FINISHED");
@@ -243,7 +243,7 @@ async function upgradeTally(page, release) {
   await visit(page, job);
   const dialog = await dialogOf(page, "Upgrade");
   const asked = page.waitForEvent("filechooser");
-  await dialog.getByLabel("Or one of your files").click();
+  await dialog.getByLabel("Or upload a file").click();
   await (await asked).setFiles({ name: "tally.mrb", mimeType: "application/zip", buffer: exampleBundle("tally") });
   await dialog.getByLabel("Arguments").fill([...common, "--release", release].join(" "));
   await dialog.getByRole("button", { name: "Upgrade" }).click();
@@ -268,7 +268,7 @@ withPage("new code that takes a restart says why, and goes on as another job onc
   await messageSays(page, "tally is not upgraded yet");
   await screenshot(page, "dialog-restart");
   assert.equal((await cluster.get(`/jobs/${job}`)).state, "RUNNING");
-  await dialog.getByLabel("Folder of the savepoint").fill(join(cluster.folder, "upgraded"));
+  await dialog.getByLabel("Savepoint directory").fill(join(cluster.folder, "upgraded"));
   await dialog.getByRole("button", { name: "Stop it and run the new code" }).click();
   await messageSays(page, "tally runs the new code");
   await until("the page leads to the new job", () => jobOn(page) !== job);
@@ -291,7 +291,7 @@ withPage("the overview says how much a job reads whose source is its whole chain
 
 withJob("a job is cancelled when that is confirmed, and not before", async (page, { job }) => {
   const asked = await dialogOf(page, "Cancel");
-  await asked.getByRole("button", { name: "Do nothing" }).click();
+  await asked.getByRole("button", { name: "Go back" }).click();
   await asked.waitFor({ state: "hidden" });
   assert.equal((await cluster.get(`/jobs/${job}`)).state, "RUNNING");
   const dialog = await dialogOf(page, "Cancel");

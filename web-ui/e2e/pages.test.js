@@ -137,7 +137,7 @@ onCluster("every page fits its window, and can be used without eyes or mouse", a
     "submit-connectors": prepared("submit", async (page) => {
       const connectors = page.getByTestId("connectors");
       await connectors.getByText("kafka source").click();
-      await connectors.getByText("topics list of texts", { exact: true }).waitFor();
+      await connectors.getByText("topics list of strings", { exact: true }).waitFor();
     }),
     "submit-bundle": `submit?bundle=${faulty}`,
     ...Object.fromEntries(tabs.map((tab) => [`job-${tab}`, `job/${running}/${tab}`])),
@@ -146,7 +146,7 @@ onCluster("every page fits its window, and can be used without eyes or mouse", a
     ...Object.fromEntries(["load", "subtasks", "watermarks", "accumulators"].map((panel) => [`job-middle-${panel}`, middle(panel)])),
     "job-accumulators": prepared(`job/${counting}/graph?vertex=${counts.id}&panel=accumulators`, (page) => page.getByText("largest").waitFor()),
     "job-middle-peek": prepared(middle("peek"), async (page) => {
-      await page.getByRole("button", { name: "Look at records" }).click();
+      await page.getByRole("button", { name: "Sample records" }).click();
       await page.getByRole("list", { name: "Records" }).getByRole("listitem").first().waitFor();
     }),
     "job-middle-subtask": prepared(middle("subtasks"), (page) => page.getByRole("button", { name: "Subtask 1" }).click()),

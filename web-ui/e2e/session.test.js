@@ -77,6 +77,6 @@ test("an answer of the provider that this tab has not asked for is refused", asy
   await press(page, SINGLE_SIGN_ON);
   await page.getByRole("link", { name: "ada" }).waitFor();
   await page.goto(`${proxy.url}?code=planted&state=another`);
-  await page.getByRole("alert").getByText("not begun in this tab").waitFor();
+  await page.getByRole("alert").getByText("not started in this tab").waitFor();
   assert.deepEqual([page.url(), page.faults], [proxy.url, []]);
 });

@@ -110,7 +110,7 @@ function pageOf(route: Route) {
       return (
         <>
           <h1 className="visually-hidden">No such page</h1>
-          <Notice title="There is no such page">The address may be mistyped. <Link to={["overview"]}>To the overview</Link></Notice>
+          <Notice title="There is no such page">The address may be mistyped. <Link to={["overview"]}>Go to the overview</Link></Notice>
         </>
       );
   }

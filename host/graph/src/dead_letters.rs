@@ -20,7 +20,9 @@ impl JobGraph {
     pub fn add_dead_letter_sink(&mut self, sink: NativeConnector) -> Result<(), String> {
         let all = || self.vertices.iter().flat_map(|vertex| &vertex.nodes);
         if all().any(|(_, node)| node.uid == UID) {
-            return Err(format!("the sink of failed records needs the uid \"{UID}\": give your operator another"));
+            return Err(format!(
+                "the uid \"{UID}\" is reserved for the failed-records sink: give your operator a different uid"
+            ));
         }
         let target = NodeId(all().count() as u32);
         let mut slot_sharing_group = None;

@@ -75,7 +75,7 @@ pub enum GraphError {
         max: usize,
     },
     /// The application's name is too long or has control characters.
-    #[error("the application's name {reason}: give it another one")]
+    #[error("the application's name {reason}: choose a different name")]
     ApplicationName {
         /// End of the message, such as "has control characters".
         reason: String,
@@ -101,7 +101,9 @@ pub enum GraphError {
         /// Kind of text, such as "uid".
         what: &'static str,
     },
-    #[error("{first} and {second} have the same uid, which identifies an operator's state: give each its own")]
+    #[error(
+        "{first} and {second} have the same uid, which identifies an operator's state: give each operator a unique uid"
+    )]
     DuplicateUid { first: NodeRef, second: NodeRef },
     /// A stream starts or ends at a node that does not exist.
     #[error(
@@ -203,8 +205,8 @@ pub enum GraphError {
     },
     /// Streams of one port differ in format.
     #[error(
-        "the streams at {side} port {port} of {node} have the formats {first:?} and {second:?}: one port has one \
-         format; use another port"
+        "the streams at {side} port {port} of {node} have the formats {first:?} and {second:?}: all streams at a port \
+         must have the same format, so use another port"
     )]
     MixedFormats {
         node: NodeRef,

@@ -178,7 +178,7 @@ impl JobCore {
         let continues_from = task.restored_from == id || id.is_some_and(|id| task.acknowledged.contains(&id));
         if !continues_from && !had_finished {
             let newest = id.map_or("no checkpoint".to_owned(), |id| format!("checkpoint {id}"));
-            return Err(format!("{name} does not continue from {newest}, which is the newest"));
+            return Err(format!("{name} does not continue from {newest}, the latest checkpoint"));
         }
         Ok(())
     }

@@ -198,7 +198,8 @@ impl Declaration {
         };
         let mut differences = run.version.differences(to);
         let (job, generation) = (run.job, run.version.generation);
-        let anew = format!("set generation = {} to start it anew", generation.saturating_add(1));
+        let anew =
+            format!("set generation = {} to start a new job without the old state", generation.saturating_add(1));
         let (action, from) = match &run.end {
             _ if to.generation > generation => {
                 differences.push(format!("generation: {generation} -> {}", to.generation));
@@ -206,8 +207,8 @@ impl Declaration {
             }
             _ if let Some(from) = run.would_ignore(to) => {
                 return Err(format!(
-                    "start-from is new, but job {job} has a state of its own: remove start-from to go on from that, or \
-                     set generation = {} to start from {from}",
+                    "start-from has changed, but job {job} already has its own state: remove start-from to resume \
+                     from that state, or set generation = {} to start from {from}",
                     generation.saturating_add(1)
                 ));
             }
@@ -222,8 +223,8 @@ impl Declaration {
             }
             Some(End::Unknown) => {
                 return Err(format!(
-                    "the cluster no longer knows job {job}, nor its newest state: {anew}, with start-from set to what \
-                     `millrace savepoints list` shows for it"
+                    "the cluster no longer knows job {job} or its latest state: {anew}, and set start-from to the \
+                     job's entry in `millrace savepoints list`"
                 ));
             }
         };

@@ -158,7 +158,8 @@ impl Job {
             return why;
         }
         format!(
-            "{why}. If it keeps restarting, `millrace cancel --keep-checkpoints` saves its state for `millrace run -s`"
+            "{why}. If the job keeps restarting, `millrace cancel --keep-checkpoints` saves its state for `millrace \
+             run -s`"
         )
     }
 

@@ -176,8 +176,8 @@ impl Replacer {
             (Some(_), _) => refuse(format!("the job cannot take a savepoint: {why}")),
             (None, true) => check_or(Handover::Checkpoint, Step::Abandon(run.job)),
             (None, false) => refuse(format!(
-                "the job cannot take a savepoint ({why}), and it has no periodic checkpoints: to give up its progress, \
-                 run `millrace cancel {}` and apply again",
+                "the job cannot take a savepoint ({why}), and it has no periodic checkpoints: to discard its \
+                 progress, run `millrace cancel {}` and apply again",
                 run.job
             )),
         };
@@ -197,7 +197,7 @@ impl Replacer {
                 check_or(if in_place.is_some() { Handover::Barrier } else { Handover::Savepoint }, Step::Stop(run.job))
             }
             _ if turn.now.since_ms(began) < HEALTHY_WITHIN_MS => Next::Do(Step::Wait),
-            _ => without_savepoint("not all its tasks run"),
+            _ => without_savepoint("not all of its tasks are running"),
         }
     }
 
@@ -244,7 +244,12 @@ impl Turn<'_> {
             }
         }
         self.declared.next_run(self.change.id, to).map_or_else(
-            || failed("the job has ended meanwhile, and cannot simply go on: apply again to see why".to_owned()),
+            || {
+                failed(
+                    "the job ended during the change and cannot be resumed automatically: apply again to see why"
+                        .to_owned(),
+                )
+            },
             |run| enter(Stage::Starting(run)),
         )
     }
@@ -279,7 +284,8 @@ impl Turn<'_> {
             };
         }
         self.go_back(&format!(
-            "{why}\nWhat it has sent to sinks that do not wait for a checkpoint is not taken back, and may come again."
+            "{why}\nOutput that the new version sent to non-transactional sinks is not rolled back, and may be \
+             duplicated."
         ))
     }
 
@@ -288,10 +294,11 @@ impl Turn<'_> {
         let earlier = self.declared.current.as_ref().filter(|_| self.change.was_running);
         match earlier.and_then(|earlier| earlier.successor(self.change.spare, earlier.version.clone())) {
             Some(run) => {
-                let error = Some(format!("{why}\nThe job goes back to the version before, as job {}.", run.job));
+                let error =
+                    Some(format!("{why}\nThe job is rolling back to the previous version, as job {}.", run.job));
                 enter(Stage::Resuming { run, error })
             }
-            None => failed(format!("{why}\nNothing runs, as before.")),
+            None => failed(format!("{why}\nNo job was running before this change, and none is running now.")),
         }
     }
 }
@@ -305,13 +312,15 @@ fn unknown(trial: &Run) -> Next {
 fn not_resumed(run: &Run, error: Option<&str>, why: &str) -> Next {
     let run = Run { end: Some(End::Interrupted { status: JobStatus::Failed, state: run.from.clone() }), ..run.clone() };
     let error = error.unwrap_or("The job had to restart.");
-    let error = format!("{error}\nBut it could not be started: {why}{}", nothing_runs(&run));
+    let error = format!("{error}\nHowever, that job could not be started: {why}{}", nothing_runs(&run));
     Next::Over(Some(Box::new(run)), Some(error))
 }
 
 fn nothing_runs(run: &Run) -> String {
     match &run.end {
-        Some(End::Interrupted { state: Some(state), .. }) => format!("\nNothing runs. Its state is in {state}."),
+        Some(End::Interrupted { state: Some(state), .. }) => {
+            format!("\nNo job is running. The saved state is in {state}.")
+        }
         _ => "\nNothing runs.".to_owned(),
     }
 }

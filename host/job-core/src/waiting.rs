@@ -226,10 +226,10 @@ impl JobCore {
 }
 
 fn cannot_go_on() -> Failure {
-    let message = "the job's tasks were lost with its JobManager, and it takes no periodic checkpoints: it would write \
-                   output again that it has written before";
+    let message = "the job's tasks were lost with its JobManager, and it takes no periodic checkpoints: a restart \
+         would duplicate its output";
     Failure::new(FailureKind::TaskManagerLost, message).with_remedy(
-        "run it again, with -D execution.checkpointing.interval=10s to survive this. With a restart-strategy.type, a \
-         job starts over by itself",
+        "run the job again with -D execution.checkpointing.interval=10s so that it can recover. To let it restart \
+         from the beginning instead, set restart-strategy.type",
     )
 }

@@ -49,7 +49,10 @@ impl DispatcherError {
 
     /// Returns the error for a quota that is in the way. `remedy` says how the tenant can make room.
     pub(crate) fn over_quota(quota: Quota, limit: u64, remedy: &str) -> Self {
-        Self::OverQuota(format!("{}: {remedy}, or ask an admin of the cluster for more", quota.reached(limit)))
+        Self::OverQuota(format!(
+            "{}: {remedy}, or ask an admin of the cluster to raise the quota",
+            quota.reached(limit)
+        ))
     }
 }
 
@@ -65,7 +68,7 @@ impl From<StreamError> for DispatcherError {
             StreamError::Gone(text) => Self::Gone(text),
             StreamError::Invalid(text) => Self::Invalid(text),
             StreamError::OverQuota(limit) => {
-                Self::over_quota(Quota::StreamBytes, limit, "shorten a retention, delete a stream")
+                Self::over_quota(Quota::StreamBytes, limit, "shorten a stream's retention, delete a stream")
             }
             StreamError::Unavailable(text) => Self::Unavailable(text),
             StreamError::Internal(text) => Self::Internal(text),

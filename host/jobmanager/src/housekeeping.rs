@@ -96,12 +96,12 @@ async fn measure_storage(dispatcher: Dispatcher) {
         for tenant in dispatcher.tenants().into_keys() {
             dispatcher.as_tenant(tenant.clone()).measure_storage().await;
             if let Err(error) = dispatcher.services.calls.failed_records.clean_up(&tenant).await {
-                tracing::warn!(%tenant, %error, "the failed records of forgotten jobs could not be deleted");
+                tracing::warn!(%tenant, %error, "the failed records of expired jobs could not be deleted");
             }
             if round.is_multiple_of(MEASUREMENTS_PER_CLEAN_UP)
                 && let Err(error) = dispatcher.services.calls.streams.clean_up(&tenant).await
             {
-                tracing::warn!(%tenant, %error, "the leftovers of streams could not be deleted");
+                tracing::warn!(%tenant, %error, "the leftover files of streams could not be deleted");
             }
         }
         sleep(MEASURING_INTERVAL).await;
@@ -117,7 +117,7 @@ async fn collect_leftovers(dispatcher: Dispatcher) {
         sleep(Duration::from_millis(shortest_ms / 2).clamp(WATCH_INTERVAL, MEASURING_INTERVAL)).await;
         for tenant in dispatcher.tenants().into_keys() {
             if let Err(error) = dispatcher.as_tenant(tenant.clone()).collect_leftovers().await {
-                tracing::warn!(%tenant, %error, "what ended jobs have left could not be deleted");
+                tracing::warn!(%tenant, %error, "the leftover files of ended jobs could not be deleted");
             }
         }
     }

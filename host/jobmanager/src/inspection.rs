@@ -49,7 +49,7 @@ impl Inspection {
                 let uids = || operators.iter().map(|operator| operator.uid.as_str());
                 let hint = match suggestion(uid, uids()) {
                     Some(meant) => format!("did you mean \"{meant}\"?"),
-                    None => format!("these have state: {:?}", uids().collect::<Vec<_>>()),
+                    None => format!("these operators have state: {:?}", uids().collect::<Vec<_>>()),
                 };
                 DispatcherError::NotFound(format!("no operator has the uid \"{uid:.256}\"; {hint}"))
             })?;
@@ -70,7 +70,7 @@ impl Inspection {
     }
 
     fn operator(&self) -> Result<&StoredOperator, DispatcherError> {
-        self.operator.as_ref().ok_or_else(|| DispatcherError::Invalid("name an operator by its uid".to_owned()))
+        self.operator.as_ref().ok_or_else(|| DispatcherError::Invalid("specify an operator by its uid".to_owned()))
     }
 
     /// Returns the state of a key. Without one, returns the largest keys, or the operators. Blocks.

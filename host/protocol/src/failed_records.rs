@@ -65,7 +65,7 @@ pub struct FailedRecordReport {
 /// Returns the failure of a job that has reached a limit on failed records.
 pub fn too_many_failed(reason: &str) -> Failure {
     Failure::new(FailureKind::FailedRecords, reason).with_remedy(
-        "see `millrace failed JOB`. The job has kept its checkpoints: go on with `millrace upgrade --from-checkpoint`, \
-         with repaired code or a higher limit",
+        "inspect the records with `millrace failed JOB`. The job has kept its checkpoints: fix the code or raise the \
+         limit, then resume with `millrace upgrade --from-checkpoint`",
     )
 }

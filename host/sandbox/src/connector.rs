@@ -134,7 +134,7 @@ impl ConnectorInstance {
 struct WithoutOperators(Arc<dyn ConnectorHost>);
 
 fn refused<T>() -> Result<T, HostError> {
-    Err(HostError::Contract("a connector has no outputs, state or timers of an operator".to_owned()))
+    Err(HostError::Contract("a connector cannot use operator outputs, state or timers".to_owned()))
 }
 
 #[async_trait]

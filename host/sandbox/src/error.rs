@@ -90,7 +90,9 @@ impl ComponentError {
     /// Returns what the user can do about the error.
     pub fn remedy(&self) -> &'static str {
         match self {
-            Self::CoreModule => "run `millrace build` in the application's folder and upload the bundle that it writes",
+            Self::CoreModule => {
+                "run `millrace build` in the application's directory and upload the bundle that it writes"
+            }
             Self::NotWasm | Self::Truncated { .. } | Self::Invalid { .. } | Self::DigestMismatch { .. } => {
                 "build the component again and upload it again"
             }
@@ -191,23 +193,23 @@ impl GuestError {
     pub fn remedy(&self) -> Option<&'static str> {
         Some(match self.kind {
             GuestErrorKind::Trap | GuestErrorKind::Panic => {
-                "look at the innermost frames of the backtrace; test the operator with the SDK's harness on the same \
-                 record"
+                "check the top frames of the stack trace, and test the operator on the same record with the SDK's \
+                 test harness"
             }
-            GuestErrorKind::Stack => "look for infinite recursion in the frames of the backtrace",
+            GuestErrorKind::Stack => "check the stack trace for infinite recursion",
             GuestErrorKind::Deadline => {
-                "look for an infinite loop; if the work really takes so long, do less in a call or raise \
-                 taskmanager.sandbox.call-deadline, and limits.call-deadline in millrace.toml if that is lower"
+                "look for an infinite loop. If the call needs this much time, raise taskmanager.sandbox.call-deadline \
+                 (and limits.call-deadline in millrace.toml, if that is lower), or do less work per call"
             }
             GuestErrorKind::Blocked => "do not sleep or poll in an operator; use timers",
             GuestErrorKind::Unanswered => "check that the connector's server answers, and give each wait a timeout",
             GuestErrorKind::Memory => {
-                "keep less in the guest's memory, or raise taskmanager.sandbox.memory, and limits.memory in millrace.toml \
-                 or the tenant's quota if that is lower"
+                "reduce the operator's memory use, or raise the limit, which is the lowest of \
+                 taskmanager.sandbox.memory, limits.memory in millrace.toml and the tenant's quota"
             }
             GuestErrorKind::OutputLimit => {
-                "emit less for one input, or raise taskmanager.sandbox.output-per-call, and limits.output-per-call in \
-                 millrace.toml if that is lower"
+                "emit less data per input record, or raise taskmanager.sandbox.output-per-call, and \
+                 limits.output-per-call in millrace.toml if that is lower"
             }
             GuestErrorKind::Contract => "build the component with the SDK for this Millrace version",
             GuestErrorKind::TooMuch => "declare fewer or smaller operators, splits or states",

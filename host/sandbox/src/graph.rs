@@ -20,7 +20,7 @@ impl Texts {
         self.left = self
             .left
             .checked_sub(text.len())
-            .ok_or_else(|| format!("the graph's texts have more than {} bytes", self.limit))?;
+            .ok_or_else(|| format!("the graph's strings have more than {} bytes", self.limit))?;
         Ok(text)
     }
 

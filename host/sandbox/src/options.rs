@@ -134,9 +134,9 @@ impl SandboxOptions {
             processors: std::thread::available_parallelism().map_or(1, usize::from),
             slice: Duration::from_millis(1),
             blocked_time_max: Duration::from_secs(10),
-            included_connectors: || Err("this program includes no connectors that run as guest code".to_owned()),
-            included_postgres: || Err("this program lacks PostgreSQL's dialect".to_owned()),
-            included_sql: || Err("this program includes no SQL runtime".to_owned()),
+            included_connectors: || Err("this binary includes no connectors that run as guest code".to_owned()),
+            included_postgres: || Err("this binary includes no PostgreSQL query engine".to_owned()),
+            included_sql: || Err("this binary includes no SQL runtime".to_owned()),
         }
     }
 }

@@ -151,7 +151,7 @@ impl StoredState<'_> {
     }
 
     fn batch(&mut self, bytes: Vec<u8>) -> Result<BatchView, GuestError> {
-        let malformed = |error| format!("it has returned a malformed batch: {error}");
+        let malformed = |error| format!("the guest returned a malformed batch: {error}");
         BatchView::parse(bytes.into()).map_err(|error| self.guest.reject(GuestErrorKind::Contract, malformed(error)))
     }
 }

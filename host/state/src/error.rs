@@ -166,8 +166,8 @@ impl StateError {
     /// Returns the kind of the failure, and what to do about it.
     fn classify(&self) -> (FailureKind, &'static str) {
         const SDK: &str = "This is a bug in the SDK that the component was built with: build it with a current one.";
-        const EARLIER: &str = "Put the file back, and if the job has failed, run it again with -s and the folder of its checkpoint. \
-                               Or restore an earlier checkpoint, or a savepoint.";
+        const EARLIER: &str = "Restore the missing file. If the job has failed, run it again with -s and its \
+             checkpoint directory. Alternatively, restore an earlier checkpoint, or a savepoint.";
         let (Self::Refused { cause, .. } | Self::Operator { cause, .. }) = self else {
             return match self {
                 Self::Fingerprint { .. } => (
@@ -195,8 +195,8 @@ impl StateError {
             }
             Refusal::Segment(error) if error.may_pass() => (
                 FailureKind::Checkpoint,
-                "Make sure that the TaskManager reaches the folder of checkpoints, and that both this folder and its \
-                 data.dir are writable and have room.",
+                "Make sure that the TaskManager can reach the checkpoint directory, and that both this directory and \
+                 its data.dir are writable and have free space.",
             ),
             Refusal::Segment(_) => (FailureKind::StateUnreadable, EARLIER),
             Refusal::DiskTooLarge { .. } => (

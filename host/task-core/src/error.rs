@@ -48,8 +48,9 @@ pub enum TimerError {
 impl From<TimerError> for Failure {
     fn from(error: TimerError) -> Self {
         Self::new(FailureKind::Memory, error.to_string()).with_remedy(
-            "Set fewer timers: one for each key and rounded time is often enough. Or raise the parallelism, or \
-             state.timers.memory-per-task of the TaskManagers, or keep timers on disk (state.backend.type: disk).",
+            "Set fewer timers: round their timestamps so that timers of the same key coalesce. Or raise the \
+             parallelism, or state.timers.memory-per-task of the TaskManagers, or keep timers on disk \
+             (state.backend.type: disk).",
         )
     }
 }

@@ -96,7 +96,8 @@ impl Allowance {
         let exceeded = |quota: Quota, limit: u64, used: u64, what: &str, remedy: &str| {
             let message = format!("{}: {what} take {} on this TaskManager", quota.reached(limit), format_bytes(used));
             let remedy = format!(
-                "{remedy}give state a time to live, or ask an admin of the cluster for more and run the job anew"
+                "{remedy}give state a time to live, or ask an admin of the cluster to raise the quota and run the job \
+                 again"
             );
             Err((used - limit, Box::new(Failure::new(FailureKind::Quota, message).with_remedy(remedy))))
         };

@@ -75,7 +75,7 @@ impl DrainSwitch {
     pub(crate) async fn drain_to_exit(&self, options: DrainOptions) {
         let asking = async {
             self.0.send_modify(|state| state.by_signal = Draining::WhenReplaced);
-            tracing::info!("this TaskManager drains, and exits when its jobs have moved");
+            tracing::info!("this TaskManager is draining, and will exit when its jobs have moved");
             // The jobs need the rest of the time for their checkpoints.
             sleep(options.replacement_timeout.min(options.timeout / 2)).await;
             self.0.send_modify(|state| state.by_signal = Draining::Now);

@@ -10,10 +10,10 @@ use millrace_network::control::ControlError;
 #[derive(Debug, thiserror::Error)]
 pub enum TaskManagerError {
     /// The folder for the tasks' logs cannot be created.
-    #[error("the folder {} for task logs cannot be created: {source}; give another --data-dir", path.display())]
+    #[error("the directory {} for task logs cannot be created: {source}; choose another --data-dir", path.display())]
     LogDirectory { path: PathBuf, source: io::Error },
     /// The folder for state on disk cannot be created.
-    #[error("the folder {} for task state cannot be created: {source}; give another --data-dir", path.display())]
+    #[error("the directory {} for task state cannot be created: {source}; choose another --data-dir", path.display())]
     ScratchDirectory { path: PathBuf, source: io::Error },
     /// A thread cannot be started.
     #[error("a thread of the TaskManager cannot be started: {0}; allow the process more threads (ulimit -u)")]

@@ -69,7 +69,8 @@ impl VersionRange {
     /// Why it cannot, and what to do.
     pub fn admit(self, cluster: ProtocolVersion) -> Result<(), String> {
         let remedy = if cluster > self.max {
-            "upgrade it to the release of the other processes; a cluster cannot go back once its version has risen"
+            "upgrade it to the release of the other processes; a cluster cannot be downgraded once its protocol \
+             version has been raised"
         } else if cluster < self.min {
             "upgrade the cluster one release at a time, and wait until `millrace cluster status` shows the new version"
         } else {
@@ -102,7 +103,7 @@ mod tests {
         assert_eq!(old.highest_common([new, new]), old.max);
         assert_eq!(new.highest_common([new, newest]), new.max);
         assert_eq!((old.admit(old.max), new.admit(old.max), newest.admit(new.max)), (Ok(()), Ok(()), Ok(())));
-        assert!(old.admit(new.max).unwrap_err().contains("cannot go back"));
+        assert!(old.admit(new.max).unwrap_err().contains("cannot be downgraded"));
         assert!(newest.admit(old.max).unwrap_err().contains("one release at a time"));
         assert!(old.overlaps(new) && newest.overlaps(new) && !old.overlaps(newest));
         // A cluster that was stopped can skip a release.

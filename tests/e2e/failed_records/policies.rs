@@ -147,7 +147,7 @@ async fn wrong_options_are_refused(hosted: &Hosted) -> Result<()> {
     let cases = [
         ("", "drop", "fail or skip"),
         (".max-percent", "101", "1 to 100"),
-        (".stream", "in", "in a circle"),
+        (".stream", "in", "its own failed records"),
         (".topic", "failed", "execution.failed-records.brokers"),
     ];
     for (suffix, value, words) in cases {

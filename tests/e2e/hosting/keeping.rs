@@ -84,12 +84,12 @@ async fn a_failed_job_goes_on_from_its_checkpoint_even_beyond_the_quota(hosted: 
     hosted.limit("failing", json!({ "savepoint-bytes": null })).await?;
     let (is_done, said) =
         user.command(&["upgrade", "--from-checkpoint", &job, &bundle(hosted, "failing", COPY)?]).await?;
-    ensure!(!is_done && said.contains(&format!("job {heir} has gone on")), "{said}");
+    ensure!(!is_done && said.contains(&format!("job {heir} has already resumed")), "{said}");
     has_output(&user, &["a", "b", "c"]).await?;
     user.cancel(&heir).await?;
     let (is_done, said) =
         user.command(&["upgrade", "--from-checkpoint", &job, &bundle(hosted, "failing", COPY)?]).await?;
-    ensure!(!is_done && said.contains(&format!("job {heir} has gone on")), "{said}");
+    ensure!(!is_done && said.contains(&format!("job {heir} has already resumed")), "{said}");
     Ok(())
 }
 

@@ -34,7 +34,7 @@ async fn secrets_get_a_new_key_and_then_need_only_that() -> Result<()> {
     let (user, cluster) = start(&format!("{new},{old}"))?;
     wait::until("the secrets to have the new key", async || {
         Ok(String::from_utf8_lossy(&user.get("/jobmanager/log").await?.bytes()?)
-            .contains("others can go")
+            .contains("other keys can be removed")
             .then_some(()))
     })
     .await?;

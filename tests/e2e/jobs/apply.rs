@@ -178,7 +178,7 @@ async fn the_next_leader_goes_back_from_a_version_without_a_checkpoint() -> Resu
     site.counts(1).await?;
     let second = site.apply(&tally(1, "")?)?.did("keep")?;
     ensure!(site.running().await? == [second]);
-    site.apply(&tally(2, TOO_WIDE)?)?.failed("goes back to the version before")?;
+    site.apply(&tally(2, TOO_WIDE)?)?.failed("rolling back to the previous version")?;
     site.counts(1).await?;
     site.is_exact()
 }
@@ -193,7 +193,7 @@ async fn code_that_hangs_after_a_barrier_is_taken_back() -> Result<()> {
     };
     // The two versions have the same source, or the new one would need a job of its own.
     let first = site.apply(&faulty("full-speed", "1 min"))?.did("start")?;
-    site.apply(&faulty("never-returns", "3 s"))?.failed("goes back to the version before")?;
+    site.apply(&faulty("never-returns", "3 s"))?.failed("rolling back to the previous version")?;
     let second = site.apply(&faulty("full-speed", "1 min"))?.did("keep")?;
     site.cluster.wait_running(&second).await?;
     let restored = site.cluster.client.checkpoints(&second).await?.latest.restored.context("it has no state")?;
@@ -211,8 +211,8 @@ async fn a_file_touches_only_its_owners_jobs_and_drops_no_state_unasked() -> Res
         site.cluster.run(&bundle, Run { options: vec![("pipeline.name", "manual")], ..Run::default() }).await?;
     site.write("others", &idle("theirs", ""))?;
     let theirs = Applied::of(site.spawn(&[])?)?.did("start")?;
-    site.apply(&idle("manual", ""))?.failed("is not this declaration's")?;
-    site.apply(&idle("theirs", ""))?.failed("is not this declaration's")?;
+    site.apply(&idle("manual", ""))?.failed("does not belong to this declaration")?;
+    site.apply(&idle("theirs", ""))?.failed("does not belong to this declaration")?;
     site.apply(&idle("Ours", ""))?.failed("lower-case letters")?;
     site.apply("[jobs.a]\nbundle = \"native.mrb\"\noptions = { pipeline.nam = \"a\" }")?.failed("did you mean")?;
     site.apply(&idle("ours", ""))?.did("start")?;
@@ -273,7 +273,7 @@ async fn a_job_is_stopped_only_if_it_can_be_started_again() -> Result<()> {
     };
     let first = idle("rows-per-second = 10", "")?.did("start")?;
     client.delete_bundle(&client.bundles().await?.files[0].id).await?;
-    idle("rows-per-second = 11", "")?.failed("could not go back")?;
+    idle("rows-per-second = 11", "")?.failed("a rollback to the running version would fail")?;
     ensure!(site.running().await? == [first]);
 
     // The savepoint of the change itself exceeds the quota.

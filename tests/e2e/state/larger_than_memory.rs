@@ -74,7 +74,7 @@ async fn state_in_s3_that_exceeds_memory_and_disk_outlasts_a_kill_and_an_outage(
     checkpoints::wait_for(&cluster, &job, |counts| counts.completed > restored.completed).await?;
     let attempts = cluster.attempts(&job).await?;
     server.freeze()?;
-    until_logged(&cluster, &job, "slow or away").await?;
+    until_logged(&cluster, &job, "slow or unavailable").await?;
     server.thaw()?;
     let savepoint = checkpoints::stop_at_last(&cluster, &job, &folder.path().join("savepoints")).await?;
     ensure!(cluster.attempts(&job).await? == attempts, "the job has not waited for the storage");

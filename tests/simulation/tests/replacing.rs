@@ -243,7 +243,7 @@ fn judge(cluster: &Cluster, stored: &Declaration, code: Code) -> Option<String> 
     let (run, error) = (stored.current.as_ref().unwrap(), stored.concluded.clone().unwrap().1);
     if cluster.running().is_empty() {
         assert!(cluster.is_way_back_refused, "nothing runs: {error:?}");
-        assert!(error.as_ref().unwrap().contains(&format!("Its state is in at-{}.", cluster.committed)), "{error:?}");
+        assert!(error.as_ref().unwrap().contains(&format!("saved state is in at-{}.", cluster.committed)), "{error:?}");
         return error;
     }
     assert_eq!(cluster.running(), [run.job]);
@@ -264,7 +264,7 @@ fn good_code_replaces_a_job_and_other_code_leaves_the_old_running() {
         let expected = match code {
             Code::Good => None,
             Code::Unfit => Some("was not changed"),
-            _ => Some("goes back"),
+            _ => Some("rolling back"),
         };
         let (error, _) = replace(verb, code, usize::MAX, |_| None);
         assert_eq!(error.is_some(), expected.is_some(), "{verb:?} to {code:?}: {error:?}");

@@ -29,7 +29,7 @@ export async function returnFromProvider(): Promise<string | null> {
   const begun = JSON.parse(sessionStorage.getItem(KEY) ?? "null") as Begun | null;
   sessionStorage.removeItem(KEY);
   history.replaceState(null, "", `${location.pathname}${begun?.hash ?? ""}`);
-  if (begun === null || answer.get("state") !== begun.state) return "This sign-in was not begun in this tab. Try again.";
+  if (begun === null || answer.get("state") !== begun.state) return "This sign-in was not started in this tab. Try again.";
   if (code === null) return `The identity provider refused the sign-in: ${answer.get("error_description") ?? answer.get("error")}`;
   try {
     await sendJson("POST", "/session/code", { code, verifier: begun.verifier, "redirect-uri": redirectUri() } satisfies ProviderCode);

@@ -51,7 +51,7 @@ export function JobGraph({ plan, vertices = [], figures, selected = null, onSele
   const fitAll = () => layout !== null && setChosen(Math.max(ZOOM_MIN, Math.min(1, width / layout.width, HEIGHT_PX_MAX / layout.height)));
   return (
     <div className="graph" data-testid="graph" role="group" aria-label="Graph of the job">
-      <div ref={scroller} className="graph-scroll" tabIndex={0} aria-label="Graph: scrolls" role="group"
+      <div ref={scroller} className="graph-scroll" tabIndex={0} aria-label="Graph (scrollable)" role="group"
         style={{ height: layout === null ? 240 : Math.min(HEIGHT_PX_MAX, Math.max(180, layout.height * scale + 2)) }}>
         {layout === null ? <Loading label="Laying out the graph" /> : (
           <Layer plan={plan} layout={layout} direction={direction} scale={scale} vertices={vertices} figures={figures} selected={selected} onSelect={onSelect} width={width} />

@@ -64,8 +64,7 @@ function Connection() {
 function OpenBar() {
   return (
     <div className="openbar" role="status" data-testid="tokens-waived">
-      <strong>This cluster requires no tokens.</strong> Its data is from a release without them, so everybody who reaches
-      it is an admin. <code>millrace token create --role admin</code> creates the first token, and from then on all
+      <strong>This cluster requires no tokens.</strong> Its data is from a release without authentication, so anyone who can reach it is an admin. <code>millrace token create --role admin</code> creates the first token, and from then on all
       clients need one.
     </div>
   );

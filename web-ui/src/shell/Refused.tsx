@@ -14,7 +14,7 @@ export function Refused({ error }: { error: Error }) {
         <div className="stack">
           <p className="wrap-anywhere" role="alert">{error.message}</p>
           <div className="rowactions">
-            {CHOSEN_TENANT !== null && <Link to={["overview"]} query={{ tenant: null }}>To your own tenant</Link>}
+            {CHOSEN_TENANT !== null && <Link to={["overview"]} query={{ tenant: null }}>Go to your own tenant</Link>}
             <SignOut />
           </div>
         </div>

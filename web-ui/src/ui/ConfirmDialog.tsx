@@ -26,7 +26,7 @@ export function ConfirmDialog({ opened, title, confirm, danger = false, disabled
       >
         {children}
         <div className="row" style={{ justifyContent: "flex-end" }}>
-          <Button variant="default" onClick={onClose} data-autofocus>Do nothing</Button>
+          <Button variant="default" onClick={onClose} data-autofocus>Go back</Button>
           <Button type="submit" color={danger ? "danger" : "mill"} disabled={disabled}>{confirm}</Button>
         </div>
       </form>

@@ -34,7 +34,7 @@ export function FormDialog<T>({ title, confirm, danger = false, disabled = false
         {children}
         {sending.error !== null && <p className="banner tone-bad wrap-anywhere" role="alert">{sending.error.message}</p>}
         <div className="row" style={{ justifyContent: "flex-end" }}>
-          <Button variant="default" onClick={onClose} data-autofocus={danger || undefined}>Do nothing</Button>
+          <Button variant="default" onClick={onClose} data-autofocus={danger || undefined}>Go back</Button>
           <Button type="submit" color={danger ? "danger" : "mill"} disabled={disabled} loading={sending.isPending}>{confirm}</Button>
         </div>
       </form>

@@ -52,7 +52,7 @@ function Charts({ path, names, wanted, aggregation }: ChartsProps) {
   return (
     <div className="stack part">
       <MultiSelect size="xs" label="Metrics" data={sorted} value={chosen} onChange={setChosen} searchable maxValues={CHARTS_MAX} hidePickedOptions limit={200}
-        placeholder={chosen.length === 0 ? "choose metrics" : ""} nothingFoundMessage="no such metric" clearButtonProps={{ "aria-label": "Choose none" }} />
+        placeholder={chosen.length === 0 ? "choose metrics" : ""} nothingFoundMessage="no such metric" clearButtonProps={{ "aria-label": "Clear the selection" }} />
       <div className="grid metrics" style={{ "--column": "330px" } as React.CSSProperties}>
         {chosen.map((name) => (
           <Chart key={name} title={name} x={history[name]?.at ?? []} axis="time" format={formatOf(name)} binary={formatOf(name) === formatBytes} height={96} maxAtLeast={formatOf(name) === formatShare ? SHARE_MAX_AT_LEAST : 0}

@@ -24,35 +24,60 @@ const EFFECTIVENESS: &str = "job.autoscaler.scaling.effectiveness.threshold";
 const MEMORY: &str = "job.autoscaler.history.max.age";
 
 pub(crate) const AUTOSCALER_OPTIONS: [NamedOption; 18] = [
-    option(ENABLED, "false", "whether each vertex's parallelism follows its load; implies the adaptive scheduler"),
-    option(SCALING_ENABLED, "true", "autoscaler: false only recommends a parallelism"),
-    option(WINDOW, "15 min", "autoscaler: the time over which it measures the load"),
-    option(STABILIZATION, "5 min", "autoscaler: how long it ignores the load after tasks have started"),
-    option(TARGET, "0.7", "autoscaler: the share of its time that a vertex's busiest subtask should work"),
+    option(
+        ENABLED,
+        "false",
+        "whether the autoscaler adjusts each vertex's parallelism to its load; implies the adaptive scheduler",
+    ),
+    option(
+        SCALING_ENABLED,
+        "true",
+        "autoscaler: whether to apply its recommendations; if false, they are only reported",
+    ),
+    option(WINDOW, "15 min", "autoscaler: time window over which the load is measured"),
+    option(
+        STABILIZATION,
+        "5 min",
+        "autoscaler: stabilization period after tasks start, during which the load is ignored",
+    ),
+    option(
+        TARGET,
+        "0.7",
+        "autoscaler: target utilization, as the fraction of time that a vertex's busiest subtask is busy",
+    ),
     option(
         UTILIZATION_MIN,
         "",
-        "autoscaler: a vertex shrinks below this; unless set, the target less 0.3, or half of it",
+        "autoscaler: utilization below which a vertex scales down; by default the target minus 0.3, but at least half \
+         the target",
     ),
-    option(UTILIZATION_MAX, "", "autoscaler: a vertex grows above this; unless set, the target plus 0.3; 0.95 at most"),
-    option(DOWN_INTERVAL, "1 h", "autoscaler: how long a vertex has to need fewer subtasks before it shrinks"),
-    option(DOWN_FACTOR, "0.6", "autoscaler: the share of its subtasks that a vertex may lose in one step"),
-    option(UP_FACTOR, "100000", "autoscaler: the multiple of its subtasks that a vertex may gain in one step"),
+    option(
+        UTILIZATION_MAX,
+        "",
+        "autoscaler: utilization above which a vertex scales up; by default the target plus 0.3; at most 0.95",
+    ),
+    option(DOWN_INTERVAL, "1 h", "autoscaler: how long a vertex must be underutilized before it scales down"),
+    option(DOWN_FACTOR, "0.6", "autoscaler: largest fraction of a vertex's subtasks to remove in one step"),
+    option(
+        UP_FACTOR,
+        "100000",
+        "autoscaler: most subtasks to add in one step, as a multiple of the current parallelism",
+    ),
     option(PARALLELISM_MIN, "1", "autoscaler: minimum parallelism of a vertex"),
     option(PARALLELISM_MAX, "200", "autoscaler: maximum parallelism of a vertex"),
-    option(EXCLUDED, "", "autoscaler: ids of vertices that it leaves alone, separated by semicolons"),
-    option(CATCH_UP, "30 min", "autoscaler: the time in which a job should work off its backlog; 0: no limit"),
-    option(LAG, "5 min", "autoscaler: no vertex shrinks while a source needs longer than this to read its backlog"),
-    option(DETECTION, "true", "autoscaler: whether a vertex stops growing once more subtasks have not helped"),
+    option(EXCLUDED, "", "autoscaler: ids of vertices to exclude from scaling, separated by semicolons"),
+    option(CATCH_UP, "30 min", "autoscaler: target time for a job to catch up on its backlog; 0 for no limit"),
+    option(LAG, "5 min", "autoscaler: no vertex scales down while a source needs longer than this to read its backlog"),
+    option(DETECTION, "true", "autoscaler: whether to stop scaling a vertex up after an ineffective scale-up"),
     option(
         EFFECTIVENESS,
         "0.1",
-        "autoscaler: the share of the expected gain below which more subtasks have not helped",
+        "autoscaler: fraction of the expected throughput gain below which a scale-up counts as ineffective",
     ),
     option(
         MEMORY,
         "1 d",
-        "autoscaler: how long it remembers a vertex's capacity, and that more subtasks have not helped",
+        "autoscaler: how long to remember a vertex's measured capacity and its ineffective scale-ups",
     ),
 ];
 

@@ -84,10 +84,10 @@ pub(super) fn plan(
             }
             Some((for_ms, highest)) if highest < chosen[at] => {
                 let left_s = delay_ms(at, highest).saturating_sub(for_ms).div_ceil(1_000);
-                format!("; it shrinks to {highest} if that lasts another {left_s} s")
+                format!("; it scales down to {highest} if the load stays low for another {left_s} s")
             }
             _ if is_lagging && needs[at].parallelism < shape.desired => {
-                "; it stays while the job catches up".to_owned()
+                "; scaling down is postponed while the job catches up".to_owned()
             }
             _ => String::new(),
         };

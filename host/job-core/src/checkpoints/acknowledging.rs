@@ -144,7 +144,9 @@ fn check_snapshot(job: &Job, sources: &Sources, task: Task, ack: &CheckpointAck)
     let within =
         |path: &str| path.len() <= PATH_BYTES_MAX && path.split('/').all(|part| !matches!(part, "" | "." | ".."));
     match files_of(&ack.snapshot).find(|path| !within(path)) {
-        Some(path) => Err(format!("\"{}\" is not a path within the folder", path.chars().take(80).collect::<String>())),
+        Some(path) => {
+            Err(format!("\"{}\" is not a path within the directory", path.chars().take(80).collect::<String>()))
+        }
         None => Ok(()),
     }
 }

@@ -107,13 +107,13 @@ pub(super) fn check(graph: &JobGraph, checkpoint: &CompletedCheckpoint) -> Resul
             let list =
                 |uids: BTreeSet<&str>| uids.into_iter().map(|uid| format!("\"{uid}\"")).collect::<Vec<_>>().join(", ");
             let message = format!(
-                "the operators \"{name}\" have no uids, and have changed since checkpoint {}. It cannot be told which of them \
-                 the state of \"{uid}\" belongs to",
+                "the operators \"{name}\" have no uids, and have changed since checkpoint {}. Millrace cannot tell \
+                 which of them owns the state of \"{uid}\"",
                 checkpoint.id
             );
             let remedy = format!(
-                "give each of them a uid. Those that existed before need their former default uids, in the order in which \
-                 they were declared then: {}",
+                "give each of these operators a uid. Operators that existed before need their former default uids, in \
+                 their original declaration order: {}",
                 list(before)
             );
             return Err(Failure::new(FailureKind::InvalidApplication, message).with_remedy(remedy));

@@ -46,7 +46,7 @@ pub const CHECKPOINT_OPTIONS: [NamedOption; 11] = [
     option(
         EXTERNALIZED,
         "NO_EXTERNALIZED_CHECKPOINTS",
-        "whether checkpoints are kept for good when the job ends: DELETE_ON_CANCELLATION (kept if it fails), \
+        "whether checkpoints are retained when the job ends: DELETE_ON_CANCELLATION (kept if it fails), \
          RETAIN_ON_CANCELLATION (kept if it fails or is cancelled) or NO_EXTERNALIZED_CHECKPOINTS",
     ),
     option(AFTER_FINISH, "true", "whether checkpoints continue after some tasks have finished"),

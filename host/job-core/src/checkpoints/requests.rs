@@ -31,7 +31,8 @@ impl Coordinator {
         let request = Request { id, folder: Some(folder), stop };
         if !usable {
             let why = format!(
-                "its folder has to be an absolute path or s3://bucket/prefix, of at most {SAVEPOINT_FOLDER_BYTES_MAX} bytes"
+                "its directory has to be an absolute path or s3://bucket/prefix, of at most \
+                 {SAVEPOINT_FOLDER_BYTES_MAX} bytes"
             );
             return self.refuse(job, &request, &why, out);
         }

@@ -157,7 +157,7 @@ pub fn fit_graph(
                 "operator \"{}\" and another operator in its chain have different numbers of key groups",
                 node.uid
             );
-            return refused(message, "start a new chain at one of them");
+            return refused(message, "start a new chain at one of these operators");
         }
     }
     let known = |uid: &str| graph.vertices.iter().flat_map(|vertex| &vertex.nodes).any(|(_, node)| node.uid == uid);
@@ -175,11 +175,11 @@ pub fn fit_graph(
             format!("; the state of {} would be dropped", lost.join(", "))
         };
         let message = format!(
-            "operator {late} would begin empty while its input goes on with updates and deletes, so its result would lack \
-             all earlier rows{dropped}"
+            "operator {late} would begin empty while its input resumes with updates and deletes, so its result would \
+             lack all earlier rows{dropped}"
         );
-        let remedy = "build the result anew: run this query as a new job, without a savepoint and into an empty table. \
-                      --allow-non-restored-state accepts a result of only the rows that change from now on";
+        let remedy = "rebuild the result: run this query as a new job, without a savepoint and into an empty table. \
+             To accept a result with only the rows that change from now on, pass --allow-non-restored-state";
         return refused(message, remedy);
     }
     if !lost.is_empty() && !allow_non_restored_state {
@@ -188,8 +188,9 @@ pub fn fit_graph(
             checkpoint.id,
             lost.join(", ")
         );
-        let remedy = "give the operators these uids, or skip their state with --allow-non-restored-state. In SQL, whose uids \
-                      follow from the query, build the result anew: run it as a new job, into an empty table";
+        let remedy = "give the operators these uids, or skip their state with --allow-non-restored-state. SQL derives \
+             uids from the query, so rebuild the result: run the changed query as a new job that writes to an empty \
+             table";
         return refused(message, remedy);
     }
     mark_late(&mut graph, checkpoint);

@@ -45,7 +45,8 @@ impl Coordinator {
                 let earlier = earlier.filter(|earlier| earlier.parallelism == vertex.parallelism);
                 for task in pending.finished.iter().filter(|task| task.vertex == at) {
                     let rows = earlier.and_then(|earlier| earlier.subtasks.get(&task.subtask));
-                    let rows = rows.ok_or("the job is finishing, and only its last checkpoint has its tables")?;
+                    let rows =
+                        rows.ok_or("the job is finishing, and only its final checkpoint will contain its tables")?;
                     state.subtasks.insert(task.subtask, rows.clone());
                 }
             }

@@ -41,7 +41,7 @@ pub(crate) async fn target(webhook: &Webhook, reach: &Reach) -> Result<Target, S
     let key = match secret.strip_prefix("whsec_") {
         Some(encoded) => STANDARD_NO_PAD
             .decode(encoded.trim().trim_end_matches('='))
-            .map_err(|_| "the secret is not Base64 after whsec_: set it again")?,
+            .map_err(|_| "the part of the secret after whsec_ is not Base64: set the secret again")?,
         None => secret.into_bytes(),
     };
     Ok(Target {

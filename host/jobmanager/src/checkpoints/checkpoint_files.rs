@@ -68,8 +68,9 @@ async fn find_files(folder: &StorageLocation, checkpoint: &CompletedCheckpoint) 
     let Some(missing) = tokio::task::spawn_blocking(missing).await.map_err(lost)? else { return Ok(()) };
     let message = format!("a task has written {}, but the JobManager cannot find it there", missing.display());
     Err(failed(message).with_remedy(
-        "use a folder that all processes share, or s3://bucket/prefix: for checkpoints it is the option \
-         execution.checkpointing.dir. If they do share it, something else has deleted the file: put it back",
+        "use a directory that all processes share, or s3://bucket/prefix (for checkpoints, set \
+         execution.checkpointing.dir). If the directory is already shared, another program deleted the file: restore \
+         it",
     ))
 }
 
@@ -205,7 +206,7 @@ async fn needed_beside(job_folder: &CheckpointStore, without: &StorageLocation) 
         let other = described.map_err(|failure| {
             let message = format!("nothing was deleted, since {location} may need the same files: {}", failure.message);
             Failure::new(failure.kind, message)
-                .with_remedy(format!("try again; if you no longer need {location}, delete that folder first"))
+                .with_remedy(format!("try again; if you no longer need {location}, delete that directory first"))
         })?;
         needed.extend(other.checkpoint.files().map(str::to_owned));
     }
@@ -240,7 +241,7 @@ pub(super) async fn opened(
     let storage = storage.clone();
     let folder = folder.clone();
     let opening = move || if create { storage.create(&folder) } else { storage.open(&folder) };
-    let lost = |error| failed(format!("opening a folder was aborted: {error}"));
+    let lost = |error| failed(format!("opening a directory was aborted: {error}"));
     tokio::task::spawn_blocking(opening).await.map_err(lost)
 }
 

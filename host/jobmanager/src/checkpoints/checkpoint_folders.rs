@@ -72,7 +72,7 @@ fn outside(location: &StorageLocation) -> DispatcherError {
 }
 
 fn reserved(location: &StorageLocation) -> DispatcherError {
-    DispatcherError::Invalid(format!("the cluster keeps its own files in {location}: name another folder"))
+    DispatcherError::Invalid(format!("the cluster keeps its own files in {location}: choose another directory"))
 }
 
 /// Returns a tenant's part of a folder of the cluster. The default tenant has the folder itself, as in Flink.
@@ -164,7 +164,7 @@ fn check_length(location: StorageLocation) -> Result<StorageLocation, Dispatcher
     let unwritable = matches!(&location, StorageLocation::Local(path) if path.to_str().is_none());
     if bytes > SAVEPOINT_FOLDER_BYTES_MAX || unwritable {
         return Err(DispatcherError::Invalid(format!(
-            "the checkpoint folder's path has {bytes} bytes, but must be UTF-8 of at most \
+            "the checkpoint directory's path has {bytes} bytes, but must be UTF-8 of at most \
              {SAVEPOINT_FOLDER_BYTES_MAX} bytes"
         )));
     }

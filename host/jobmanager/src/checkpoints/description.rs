@@ -89,7 +89,7 @@ impl Description {
         };
         for (uid, seen) in seen {
             let state = description.checkpoint.operators.get_mut(&uid).and_then(|state| state.source.as_mut());
-            state.ok_or("it lists input of an operator that is no source")?.seen = Some(seen);
+            state.ok_or("it lists input of an operator that is not a source")?.seen = Some(seen);
         }
         // A job takes these numbers over, and allocates by them.
         let CompletedCheckpoint { operators, figures, .. } = &description.checkpoint;

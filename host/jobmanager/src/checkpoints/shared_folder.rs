@@ -39,8 +39,8 @@ pub(crate) async fn check(
     match answers.iter().find(|(_, answer)| matches!(answer, Ok(Answer::Sees(false)))) {
         None => Ok(()),
         Some((id, _)) => Err(DispatcherError::Invalid(format!(
-            "checkpoints need shared storage: TaskManager {id} does not see the JobManager's folder {folder}. \
-             Set execution.checkpointing.dir to a folder that all processes share, or to s3://bucket/prefix"
+            "checkpoints need shared storage: TaskManager {id} does not see the JobManager's directory {folder}. Set \
+             execution.checkpointing.dir to a directory that all processes share, or to s3://bucket/prefix"
         ))),
     }
 }
@@ -60,8 +60,8 @@ impl Probe {
             let written = std::fs::write(&path, []);
             written.map_err(|error| {
                 DispatcherError::Invalid(format!(
-                    "cannot write checkpoints into {folder}: {error}; let the user of every process write there, or set \
-                     execution.checkpointing.dir to another folder"
+                    "cannot write checkpoints into {folder}: {error}; give every Millrace process write access, or \
+                     set execution.checkpointing.dir to another directory"
                 ))
             })?;
             Ok(Self(path))
@@ -73,7 +73,7 @@ impl Probe {
 impl Drop for Probe {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_file(&self.0) {
-            tracing::warn!(path = %self.0.display(), %error, "an empty file was left behind");
+            tracing::warn!(path = %self.0.display(), %error, "an empty probe file could not be deleted");
         }
     }
 }

@@ -121,14 +121,17 @@ impl SourceStarts {
             return Ok(());
         }
         let payload = postcard::to_stdvec(self).map_err(|error| {
-            Failure::new(FailureKind::Internal, format!("the starts of the sources cannot be encoded: {error}"))
+            Failure::new(
+                FailureKind::Internal,
+                format!("the start positions of the sources cannot be encoded: {error}"),
+            )
         })?;
         let writing = async {
             open(storage, job_folder, true).await?.write_metadata(Some(FOLDER), payload.into()).await.map_err(of_store)
         };
         match writing.await {
             Err(failure) if !is_checkpointed => {
-                tracing::warn!(%failure, "the starts of a job's sources are not stored: a new leader decides anew");
+                tracing::warn!(%failure, "the start positions of a job's sources were not stored: a new leader will determine them again");
                 Ok(())
             }
             written => written,
@@ -154,7 +157,7 @@ impl SourceStarts {
     /// Deletes the file of a job that has ended or was refused, and the job's folder if nothing else is in it.
     pub(crate) async fn delete(storage: &StorageAccess, job_folder: &StorageLocation) {
         if let Err(failure) = delete_folder(storage, &job_folder.join(FOLDER)).await {
-            tracing::warn!(%job_folder, %failure, "the starts of a job's sources could not be deleted");
+            tracing::warn!(%job_folder, %failure, "the start positions of a job's sources could not be deleted");
         }
         if let StorageLocation::Local(path) = job_folder {
             // This fails if the folder has checkpoints.

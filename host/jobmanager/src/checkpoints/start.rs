@@ -53,7 +53,7 @@ pub(crate) async fn named(
         let beside = checkpoint_folders::restore_folder(options, tenant, &folder.parent().to_string()).await;
         if !beside.is_ok_and(|beside| beside.own_only == own_only) {
             return Err(missing(format!(
-                "it is a checkpoint, whose files lie in {}, which is not allowed",
+                "it is a checkpoint, whose files are in {}, where access is not allowed",
                 folder.parent()
             )));
         }
@@ -111,8 +111,8 @@ pub(crate) async fn retained(
                 failure.message
             );
             Err(Failure::new(FailureKind::StateUnreadable, message).with_remedy(
-                "check that the checkpoint folder exists and is complete, then run the job again with -s and a \
-                 checkpoint's or savepoint's folder, or without it to start from scratch",
+                "check that the checkpoint directory exists and is complete, then run the job again with -s and a \
+                 checkpoint's or savepoint's directory, or without it to start from scratch",
             ))
         }
         Some((id, failure)) => {

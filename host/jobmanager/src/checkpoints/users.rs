@@ -140,7 +140,7 @@ impl FolderUsers {
             {
                 let name = name.split('.').next().unwrap_or_default();
                 return Err(DispatcherError::Conflict(format!(
-                    "{folder} has the rows of the table \"{name}\": drop that table first"
+                    "{folder} stores the rows of the table \"{name}\": drop that table first"
                 )));
             }
         }

@@ -19,8 +19,8 @@ impl TenantDispatcher {
     /// adopting ignores it.
     pub(crate) async fn ask_to_abandon(&self, job: JobId, why: &str) {
         let failure = Failure::new(FailureKind::Checkpoint, why).with_remedy(
-            "unless an upgrade or `apply` has started a job in its place (`millrace list`), start it from its last \
-             checkpoint, if it has one: `millrace savepoints list` shows it",
+            "check `millrace list` for a job that an upgrade or `apply` started in its place. If there is none, \
+             resume from this job's last checkpoint, if `millrace savepoints list` shows one",
         );
         if let Some(master) = self.services.registry.master(job) {
             master.apply(Input::Abandon(failure)).await;
@@ -41,7 +41,7 @@ impl TenantDispatcher {
                 }
             }
         };
-        let late = |_| DispatcherError::Unavailable(format!("job {job} has not ended yet: ask again"));
+        let late = |_| DispatcherError::Unavailable(format!("job {job} has not ended yet: try again"));
         tokio::time::timeout(END_TIMEOUT, asking).await.map_err(late)?.map(drop)
     }
 }

@@ -68,7 +68,8 @@ impl TenantDispatcher {
         let is_recent_test =
             |alert: &&Arc<Alert>| alert.kind == AlertKind::Test && at.since_ms(alert.raised_at) < 60_000;
         if self.alerts().1.iter().filter(is_recent_test).count() >= TESTS_PER_MINUTE_MAX {
-            let text = format!("{TESTS_PER_MINUTE_MAX} tests in a minute are the limit: try again later");
+            let text =
+                format!("the limit of {TESTS_PER_MINUTE_MAX} test alerts per minute was reached: try again later");
             return Err(DispatcherError::Conflict(text));
         }
         let cause = Cause { kind: AlertKind::Test, subject: rand::random::<u64>().to_string(), job: None, message, at };

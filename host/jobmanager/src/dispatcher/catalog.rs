@@ -50,7 +50,8 @@ pub(super) fn used_entries(
     let mut bundles: BTreeSet<_> = objects.iter().flat_map(|object| &object.bundle).chain(&request.functions).collect();
     if bundles.len() > 1 {
         return Err(DispatcherError::Invalid(format!(
-            "a job takes its functions from one bundle, but these are from {bundles:?}: create them again with one"
+            "a job must take all its functions from one bundle, but these are from {bundles:?}: recreate the \
+             functions from a single bundle"
         )));
     }
     let wanted: BTreeSet<_> = objects.iter().flat_map(|object| &object.entry.uses).chain(names).collect();
@@ -78,7 +79,7 @@ fn remove(catalog: &mut Catalog, listing: &Listing, name: &str) -> Result<(), Di
     }
     let (_, table) = listing.of_jobs().find(|(known, _)| *known == name).ok_or_else(|| no_such_table(listing, name))?;
     if let Some(job) = listing.running(name) {
-        let text = format!("job {} fills the table \"{name}\": stop that job first", job.submission.id);
+        let text = format!("job {} writes to the table \"{name}\": stop that job first", job.submission.id);
         return Err(DispatcherError::Conflict(text));
     }
     catalog.release(name, now);
@@ -95,8 +96,8 @@ fn outdated(catalog: &Catalog) -> BTreeSet<String> {
         let is_changed = |entry: &&Entry| catalog.objects.get(&entry.name).is_some_and(|now| now.entry != **entry);
         let used = &version.query.entries.iter().find(is_changed)?.name;
         Some(format!(
-            "the materialized table \"{name}\" goes on with the earlier definition of \"{used}\": repeat its statement \
-             with CREATE OR ALTER to build it anew"
+            "the materialized table \"{name}\" still uses the earlier definition of \"{used}\": repeat its statement \
+             with CREATE OR ALTER to rebuild it"
         ))
     };
     newest.filter_map(warning).collect()

@@ -40,7 +40,8 @@ impl TenantDispatcher {
             while self.services.records.state().job(&self.tenant, other).is_some_and(|other| runs(other.status)) {
                 if !matches!(tokio::time::timeout_at(deadline, states.changed()).await, Ok(Some(_))) {
                     return Err(DispatcherError::Conflict(format!(
-                        "job {other} already uses {claim}: stop that job first, or choose another for this one"
+                        "job {other} already uses {claim}: stop that job first, or configure this job to use a \
+                         different one"
                     )));
                 }
             }

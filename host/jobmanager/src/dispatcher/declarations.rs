@@ -139,8 +139,8 @@ impl TenantDispatcher {
         let declared = |all: BTreeSet<DeclaredName>| all.iter().filter(|name| !name.is_upgrade()).count();
         if revision == 0 && declared(self.declaration_store().all().await?) >= DECLARATIONS_MAX {
             return Err(DispatcherError::OverQuota(format!(
-                "the tenant has {DECLARATIONS_MAX} declared jobs: forget some that have ended, with DELETE \
-                 /declarations/OWNER/NAME"
+                "the tenant has reached the limit of {DECLARATIONS_MAX} declared jobs: remove declarations of ended \
+                 jobs with DELETE /declarations/OWNER/NAME"
             )));
         }
         let [id, spare] = [rand::random(), rand::random()].map(JobId::from_bytes);

@@ -24,7 +24,7 @@ fn unreadable(error: impl std::fmt::Display) -> DispatcherError {
 
 fn changing() -> DispatcherError {
     DispatcherError::Unavailable(
-        "the job is restarting, and its failed records have just changed: ask again".to_owned(),
+        "the job is restarting, and its failed records have just changed: try again".to_owned(),
     )
 }
 
@@ -78,8 +78,8 @@ impl TenantDispatcher {
         let missing = || {
             DispatcherError::NotFound(match prefix {
                 "" => format!(
-                    "no record is known to have failed job {job}. A job finds one when it restarts after a failure, or \
-                     at once with -D execution.failed-records.careful-time=always"
+                    "no record is known to have failed job {job}. A job identifies the record only after it restarts, \
+                     unless you run it with -D execution.failed-records.careful-time=always"
                 ),
                 _ => format!("job {job} has no failed record \"{prefix:.40}\": `millrace failed` lists them"),
             })
@@ -91,9 +91,9 @@ impl TenantDispatcher {
             name.is_capture = true;
             if !folder.files.contains_key(&name) {
                 return Err(DispatcherError::Gone(format!(
-                    "the record {:016x} has no capture: it is too large with the state that it has read, they contain the \
-                     value of an environment variable, or newer captures have taken its room. \
-                     Choose another record, or look at its key with `millrace state`",
+                    "the record {:016x} has no capture. Either the record and its state were too large, they \
+                     contained the value of an environment variable, or newer captures evicted it. Choose another \
+                     record, or inspect its key with `millrace state`",
                     name.id
                 )));
             }

@@ -86,13 +86,13 @@ fn refused(error: &ConnectorError) -> DispatcherError {
 
 fn failed(name: &str) -> impl Fn(io::Error) -> DispatcherError {
     move |error| match error.kind() {
-        ErrorKind::NotFound | ErrorKind::NotADirectory => {
-            DispatcherError::NotFound(format!("there is no file or folder \"{name}\": `millrace files ls` lists them"))
-        }
-        ErrorKind::DirectoryNotEmpty => DispatcherError::Conflict(format!(
-            "the folder \"{name}\" is not empty: delete it with recursive=true, or `millrace files rm -r`"
+        ErrorKind::NotFound | ErrorKind::NotADirectory => DispatcherError::NotFound(format!(
+            "there is no file or directory \"{name}\": `millrace files ls` lists them"
         )),
-        ErrorKind::IsADirectory => DispatcherError::Conflict(format!("\"{name}\" is a folder: choose another path")),
+        ErrorKind::DirectoryNotEmpty => DispatcherError::Conflict(format!(
+            "the directory \"{name}\" is not empty: delete it with recursive=true, or `millrace files rm -r`"
+        )),
+        ErrorKind::IsADirectory => DispatcherError::Conflict(format!("\"{name}\" is a directory: choose another path")),
         _ => DispatcherError::Unavailable(format!("the cluster cannot use \"{name}\": {error}")),
     }
 }
@@ -149,7 +149,9 @@ impl TenantDispatcher {
                 resolved => resolved.map_err(|error| refused(&error))?,
             };
             if !roots.own_folder().is_some_and(|own| target.starts_with(own)) {
-                return Err(DispatcherError::Invalid(format!("\"{name}\" is a link that leaves the tenant's folder")));
+                return Err(DispatcherError::Invalid(format!(
+                    "\"{name}\" is a link that points outside the tenant's directory"
+                )));
             }
             work(OwnPath { roots, name, target })
         })
@@ -217,7 +219,7 @@ impl TenantDispatcher {
         .await
         .map_err(|error| match error {
             DispatcherError::NotFound(_) => DispatcherError::Conflict(format!(
-                "a folder in \"{path}\" is a file, or was deleted just now: try again, or choose another path"
+                "a directory in \"{path}\" is a file, or was deleted just now: try again, or choose another path"
             )),
             error => error,
         })
@@ -273,7 +275,7 @@ impl FileUpload {
         };
         let metadata = finishing.await.map_err(|error| match error.kind() {
             ErrorKind::NotFound => {
-                DispatcherError::Conflict(format!("the folder of \"{}\" was deleted meanwhile", self.name))
+                DispatcherError::Conflict(format!("the directory of \"{}\" was deleted meanwhile", self.name))
             }
             _ => failed(&self.name)(error),
         })?;

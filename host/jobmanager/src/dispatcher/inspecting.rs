@@ -53,7 +53,8 @@ impl TenantDispatcher {
         match info.record.submission.settings.get(RECOVERY_PATH).filter(|_| !info.record.status.is_terminal()) {
             Some(path) => self.inspect_savepoint(path, uid).await,
             None => Err(DispatcherError::Conflict(format!(
-                "job {job} is {}, and has no checkpoint to read: ask while all its tasks run, or name a savepoint",
+                "job {job} is {}, and has no checkpoint to read: retry when all its tasks are running, or specify a \
+                 savepoint",
                 info.view.status
             ))),
         }

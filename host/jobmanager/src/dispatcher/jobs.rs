@@ -363,8 +363,8 @@ impl TenantDispatcher {
         let Some(entry) = self.services.registry.of_tenant(&self.tenant, job) else {
             if ready.is_ok() && may_collect(&graph) {
                 return Err(DispatcherError::Gone(format!(
-                    "the results of job {job} are gone: they are kept in the leader's memory, and only for the jobs that \
-                     ended last; run the job again, or write its results to a stream or to files"
+                    "the results of job {job} are gone: they are kept in the leader's memory, and only for the most \
+                     recently ended jobs; run the job again, or write its results to a stream or to files"
                 )));
             }
             return Ok(ResultRows { rows: Vec::new(), next: from, end: ready.is_ok() });

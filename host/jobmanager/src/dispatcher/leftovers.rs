@@ -101,7 +101,7 @@ impl TenantDispatcher {
         }
         for stored in kept {
             if let Err(error) = self.delete_savepoint(&stored.location.to_string()).await {
-                tracing::info!(tenant = %self.tenant, job = %note.job, %error, "an expired checkpoint stays for now");
+                tracing::info!(tenant = %self.tenant, job = %note.job, %error, "an expired checkpoint could not be deleted yet");
                 return Ok(());
             }
         }
@@ -109,7 +109,7 @@ impl TenantDispatcher {
             // This fails unless the folder is empty.
             let _ = tokio::fs::remove_dir(folder).await;
         }
-        tracing::info!(tenant = %self.tenant, job = %note.job, "the kept checkpoints of a job have expired");
+        tracing::info!(tenant = %self.tenant, job = %note.job, "the retained checkpoints of a job have expired");
         notes.remove(note).await
     }
 

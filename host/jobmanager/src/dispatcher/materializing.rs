@@ -23,7 +23,7 @@ use crate::tables::service::Swaps;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 const ENDING_CHARS_MAX: usize = 300;
-const ANEW: &str = "In SQL, repeat the statement with CREATE OR ALTER to build a table anew whose job has ended";
+const ANEW: &str = "To rebuild a table whose job has ended, repeat its SQL statement with CREATE OR ALTER";
 
 impl Dispatcher {
     pub(crate) async fn maintain_tables(self) {
@@ -76,7 +76,8 @@ impl TenantDispatcher {
         };
         if json.len() > CATALOG_FULL_BYTES && catalog.objects.iter().any(has_more) {
             return Err(DispatcherError::OverQuota(format!(
-                "the catalog would have {} bytes, but the limit is {CATALOG_FULL_BYTES}: drop what is not in use",
+                "the catalog would have {} bytes, but the limit is {CATALOG_FULL_BYTES}: drop unused tables, views or \
+                 functions",
                 json.len()
             )));
         }
@@ -178,7 +179,8 @@ impl TenantDispatcher {
                     // An error keeps the declaration of a forgotten job from being read again, too.
                     let error = declaration.concluded.and_then(|(_, error)| error);
                     let is_forgotten = !is_suspended && !self.has_job(&version.table);
-                    version.error = error.or(is_forgotten.then(|| "its job has ended; RESUME starts it".to_owned()));
+                    let ended = "its job has ended; restart it with ALTER MATERIALIZED TABLE … RESUME";
+                    version.error = error.or(is_forgotten.then(|| ended.to_owned()));
                     version.is_changing = false;
                     continue;
                 }
@@ -235,7 +237,9 @@ impl TenantDispatcher {
                 // The job that has started from it is still being cancelled.
                 Err(DispatcherError::Conflict(_)) if !catalog.retired.is_empty() && !is_overdue => continue,
                 // Another table has its rows there, or a job has started from it. `millrace savepoints list` shows it.
-                Err(error) => tracing::info!(tenant = %self.tenant, folder, %error, "the checkpoint of a table stays"),
+                Err(error) => {
+                    tracing::info!(tenant = %self.tenant, folder, %error, "a table's checkpoint was not deleted");
+                }
                 Ok(()) => {}
             }
             catalog.discarded.retain(|other| other != discarded);
@@ -251,7 +255,7 @@ impl TenantDispatcher {
             let versions = object.materialized.iter().flat_map(|table| table.versions());
             if versions.flat_map(|version| &version.query.functions).chain(&object.bundle).any(is_meant) {
                 return Err(DispatcherError::Conflict(format!(
-                    "\"{name}\" of the catalog needs the bundle {bundle}: drop or replace that first"
+                    "the catalog object \"{name}\" needs the bundle {bundle}: drop or replace that object first"
                 )));
             }
         }

@@ -40,13 +40,13 @@ impl TenantDispatcher {
         };
         if matches!(info.record.status, JobStatus::Cancelling | JobStatus::Canceled) {
             return Err(DispatcherError::Gone(format!(
-                "job {job} was cancelled, by a user or because nobody read its rows: its table is incomplete"
+                "job {job} was cancelled, by a user or because nobody read its rows: its result is incomplete"
             )));
         }
         // A job that is stopped counts as finished, although it has not read all its input.
         let savepoint = info.view.checkpoints.latest_savepoint.as_ref();
         if savepoint.is_some_and(|savepoint| savepoint.kind == SnapshotKind::Savepoint { stop: true }) {
-            return Err(DispatcherError::Gone(format!("job {job} was stopped: its table is incomplete")));
+            return Err(DispatcherError::Gone(format!("job {job} was stopped: its result is incomplete")));
         }
         if info.record.submission.submitted_in != self.services.records.epoch {
             return interrupted("the cluster has a new leader");

@@ -55,7 +55,10 @@ impl TenantDispatcher {
         let limit = self.services.records.state().quota_for(&self.tenant, Some(view.job), Quota::Slots);
         // The job may have got slots that its view does not show yet.
         let limit = limit.filter(|limit| self.slots_held_by(|job| job != view.job) + u64::from(needed) > *limit)?;
-        Some(format!("{}: end or shrink a job, or ask an admin of the cluster for more", Quota::Slots.reached(limit)))
+        Some(format!(
+            "{}: stop or scale down a job, or ask an admin of the cluster to raise the quota",
+            Quota::Slots.reached(limit)
+        ))
     }
 
     fn slots_held(&self) -> u64 {
@@ -182,8 +185,8 @@ impl TenantDispatcher {
             return Ok(());
         }
         Err(DispatcherError::OverQuota(format!(
-            "the tenant's checkpoints hold {} of state, but its quota checkpoint-bytes is {}: stop a job with large state, or ask an \
-             admin of the cluster for more",
+            "the tenant's checkpoints hold {} of state, but its quota checkpoint-bytes is {}: stop a job with large \
+             state, or ask an admin of the cluster to raise the quota",
             millrace_types::format_bytes(stored),
             millrace_types::format_bytes(limit)
         )))

@@ -61,7 +61,7 @@ impl TenantDispatcher {
         self.services.runtime.spawn(async move {
             let (mut tries, mut claim) = (1, None);
             while let Err(error) = Box::pin(tenant.try_to_settle(&name, &mut claim)).await {
-                tracing::warn!(tenant = %tenant.tenant, %name, %error, "the change of a job could not go on");
+                tracing::warn!(tenant = %tenant.tenant, %name, %error, "a job replacement could not continue");
                 if tries == TRIES_MAX || !error.is_passing() {
                     return;
                 }
@@ -93,7 +93,7 @@ impl TenantDispatcher {
             }
             self.declaration_store().write(name, revision, &declaration).await?;
             if let (Some(_), None, Some((_, error))) = (&stored.change, &declaration.change, &declaration.concluded) {
-                tracing::info!(tenant = %self.tenant, %name, error, "the change of a job has ended");
+                tracing::info!(tenant = %self.tenant, %name, error, "a job replacement has ended");
             }
         }
     }

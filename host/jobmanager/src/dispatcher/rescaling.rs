@@ -43,7 +43,8 @@ impl TenantDispatcher {
         options.adaptive.ok_or_else(|| {
             DispatcherError::Conflict(format!(
                 "job {} runs under the default scheduler, which cannot change its parallelism: run it with \
-                 jobmanager.scheduler set to adaptive, or stop it with a savepoint and run it from there",
+                 jobmanager.scheduler set to adaptive, or stop it with a savepoint and resume it with the new \
+                 parallelism",
                 job.view.job
             ))
         })

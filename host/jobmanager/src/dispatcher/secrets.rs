@@ -65,11 +65,15 @@ impl Dispatcher {
         if unreadable > 0 {
             tracing::error!(
                 secrets = unreadable,
-                "no key decrypts these secrets: set them again, or add the earlier key to security.secrets.key. If none \
-                 was configured, it is the text of the file standalone-secrets.key in the earlier data folder"
+                "no key decrypts these secrets: set them again, or add the earlier key to security.secrets.key. If no \
+                 key was configured, the earlier key is in the file standalone-secrets.key in the earlier data \
+                 directory"
             );
         } else if keys.count() > 1 {
-            tracing::info!("all secrets have the first key of security.secrets.key, so the others can go");
+            tracing::info!(
+                "all secrets are now encrypted with the first key of security.secrets.key, so the other keys can be \
+                 removed"
+            );
         }
         Ok(())
     }

@@ -25,7 +25,8 @@ impl TenantDispatcher {
         let needs_no_job = script.work.reads_stored || script.description.outcome == SqlOutcome::Answer;
         if script.description.changes_catalog || !needs_no_job {
             return Err(DispatcherError::Invalid(
-                "this takes only SELECT on stored tables, SHOW, DESCRIBE and EXPLAIN: post the script to /sql/run"
+                "this endpoint accepts only SELECT on stored tables, SHOW, DESCRIBE and EXPLAIN: post the script to \
+                 /sql/run"
                     .to_owned(),
             ));
         }
@@ -77,7 +78,8 @@ impl TenantDispatcher {
         if !is_insert {
             if options.contains_key(RECOVERY_PATH) {
                 return Err(DispatcherError::Invalid(format!(
-                    "a SELECT cannot resume, since its table would lack the earlier rows: leave out {RECOVERY_PATH}"
+                    "a SELECT cannot resume from a savepoint, because its result would lack the earlier rows: remove \
+                     {RECOVERY_PATH}"
                 )));
             }
             args.push(query_mark(request)?);

@@ -72,7 +72,10 @@ impl TenantDispatcher {
 
     async fn schema_of(&self, connector: &NativeConnector, known: usize) -> Result<InputSchema, Failure> {
         if known == SCHEMAS_MAX {
-            return Err(ConnectorError::no_schema(format!("a script can ask only {SCHEMAS_MAX} inputs")).into());
+            return Err(ConnectorError::no_schema(format!(
+                "a script can infer the schemas of at most {SCHEMAS_MAX} inputs"
+            ))
+            .into());
         }
         let reach = self.services.calls.reach_of(&self.tenant);
         let ask = async {
@@ -81,7 +84,8 @@ impl TenantDispatcher {
             source.schema(&reach).await
         };
         let answer = tokio::time::timeout(SCHEMA_TIMEOUT, ask).await;
-        let answer = answer.unwrap_or_else(|_| Err(ConnectorError::no_schema("its input does not answer")));
+        let answer =
+            answer.unwrap_or_else(|_| Err(ConnectorError::no_schema("the request for the input's schema timed out")));
         answer.map_err(|error| reach.secrets.used.hide_in(error.into()))
     }
 }

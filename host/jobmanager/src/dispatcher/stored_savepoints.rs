@@ -88,7 +88,9 @@ impl TenantDispatcher {
         let found = self.find_savepoint(id).await?;
         let (location, description) = start::named(options, &self.tenant, &found.location.to_string()).await?;
         if !description.checkpoint.kind.is_savepoint() {
-            let text = format!("{id} is a checkpoint: start a job from it, and take a savepoint of that");
+            let text = format!(
+                "{id} is a checkpoint, not a savepoint: start a job from it, then take a savepoint of that job"
+            );
             return Err(DispatcherError::Conflict(text));
         }
         self.check_archive_size(found.bytes)?;

@@ -73,7 +73,8 @@ impl TenantDispatcher {
         query: impl AsyncFnOnce() -> Result<T, DispatcherError> + Send + 'static,
     ) -> Result<T, DispatcherError> {
         let place = tokio::time::timeout(WAIT_MAX, Arc::clone(&self.services.tables.queries).acquire_owned()).await;
-        let place = place.map_err(|_| DispatcherError::Unavailable("too many queries run: try again".to_owned()))?;
+        let place = place
+            .map_err(|_| DispatcherError::Unavailable("too many queries are running: try again later".to_owned()))?;
         let tenant = self.clone();
         let ended = move |used: Duration| {
             let used = Usage { processor_us: u64::try_from(used.as_micros()).unwrap_or(u64::MAX), ..Usage::default() };

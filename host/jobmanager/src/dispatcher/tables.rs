@@ -36,7 +36,9 @@ enum Wanted {
 pub(super) fn no_such_table(listing: &Listing, name: &str) -> DispatcherError {
     let known = listing.readable().filter_map(|(name, _)| name.split('.').next());
     let hint = match suggestion(name, known) {
-        _ if listing.catalog.objects.contains_key(name) => "the catalog only declares it".to_owned(),
+        _ if listing.catalog.objects.contains_key(name) => {
+            "the catalog only declares it, and holds none of its rows".to_owned()
+        }
         Some(meant) => format!("did you mean \"{meant}\"?"),
         None => "GET /tables lists them".to_owned(),
     };
@@ -79,12 +81,12 @@ impl TenantDispatcher {
             return None;
         }
         if job.status == JobStatus::Canceled && is_version(table) {
-            return Some("its job was cancelled; RESUME starts it".to_owned());
+            return Some("its job was cancelled; restart it with ALTER MATERIALIZED TABLE … RESUME".to_owned());
         }
         let was_stopped =
             job.status == JobStatus::Finished && job.checkpoints.last().is_some_and(|last| last.kind.is_savepoint());
         if was_stopped && listing.catalog.should_run(table) {
-            return Some("its job was stopped; RESUME starts it".to_owned());
+            return Some("its job was stopped; restart it with ALTER MATERIALIZED TABLE … RESUME".to_owned());
         }
         let last = job.failure.as_ref()?;
         // The leader ends a job that keeps failing, and that failure hides the cause.
@@ -258,8 +260,9 @@ impl TenantDispatcher {
                 && restored.is_none_or(|from| from.completed_at < rows.pointer.completed_at)
             {
                 return Err(DispatcherError::Conflict(format!(
-                    "the table \"{name}\" has the rows of job {}, and this job would begin without them: start it with \
-                     -s {} and the same uid of the sink, or set the sink's option \"overwrite\", or drop the table",
+                    "the table \"{name}\" has the rows of job {}, and this job would start without them. To keep the \
+                     rows, start it with -s {} and the same sink uid. To discard them, set the sink's option \
+                     \"overwrite\" or drop the table",
                     rows.job, rows.pointer.folder
                 )));
             }
@@ -284,22 +287,22 @@ impl TenantDispatcher {
             let refusal = if catalog.materialized(name).is_some() {
                 "it is a materialized table; choose another name"
             } else if !is_checkpointed {
-                "readers see what a checkpoint has, so set execution.checkpointing.interval, such as to 1s"
+                "rows become visible only at checkpoints, so set execution.checkpointing.interval, for example to 1s"
             } else if names[..at].contains(name) {
-                "the job has two sinks for it; join their streams with a union"
+                "the job has two sinks for it; combine their streams with a union"
             } else if is_version(name) && !(is_declared && catalog.version(name).is_some()) {
-                "only the versions of materialized tables have a dot in their names"
+                "names with a dot are reserved for the versions of materialized tables"
             } else if is_full && !is_version(name) && !self.table_listing()?.tables.contains_key(name) {
                 "the catalog is full; drop some tables"
             } else {
                 continue;
             };
-            return Err(DispatcherError::Invalid(format!("the job cannot fill the table \"{name}\": {refusal}")));
+            return Err(DispatcherError::Invalid(format!("the job cannot write to the table \"{name}\": {refusal}")));
         }
         Ok(())
     }
 }
 
 fn not_leading() -> DispatcherError {
-    DispatcherError::NotLeading("this JobManager may no longer be the leader: read again".to_owned())
+    DispatcherError::NotLeading("this JobManager may no longer be the leader: retry the read".to_owned())
 }

@@ -42,7 +42,7 @@ impl Dispatcher {
     pub async fn add_tenant(&self, tenant: TenantId) -> Result<(), DispatcherError> {
         if is_savepoint_name(tenant.as_str()) || tenant.as_str().parse::<JobId>().is_ok() {
             return Err(DispatcherError::Invalid(format!(
-                "{tenant} could be the name of a folder with a savepoint or checkpoints: choose another name"
+                "the tenant name {tenant} could collide with a savepoint or checkpoint directory: choose another name"
             )));
         }
         let options = &self.services.options;
@@ -50,7 +50,8 @@ impl Dispatcher {
             .find(|folder| tenant != TenantId::default_tenant() && overlaps(options, folder))
         {
             let text = format!(
-                "the checkpoints or savepoints of {tenant} would lie in {folder}, which is in use: choose another name"
+                "the checkpoints or savepoints of {tenant} would be stored in {folder}, which is in use: choose \
+                 another name"
             );
             return Err(DispatcherError::Conflict(text));
         }

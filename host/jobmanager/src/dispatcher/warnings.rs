@@ -31,8 +31,8 @@ impl TenantDispatcher {
         let mut warnings = of(&graph, checkpoints.interval_ms.is_some());
         if is_endless_insert && warnings.is_empty() && checkpoints.interval_ms.is_none() {
             warnings.push(
-                "the job takes no checkpoints and its input is unbounded: after a failure it forgets its state, and starts \
-                 over. Put SET 'execution.checkpointing.interval' = '10 s'; before the INSERT"
+                "the job takes no checkpoints and its input is unbounded: after a failure it loses its state and \
+                 starts over. Put SET 'execution.checkpointing.interval' = '10 s'; before the INSERT"
                     .to_owned(),
             );
         }
@@ -57,8 +57,9 @@ impl TenantDispatcher {
 pub(crate) fn of_foreign(saved: &CompletedCheckpoint) -> Option<String> {
     let mut snapshots = saved.operators.values().flat_map(|operator| operator.subtasks.values());
     let has_output = snapshots.any(|snapshot| !snapshot.committables.is_empty());
-    let warning = "the savepoint was taken while its job went on, and its last output was not committed yet. If that \
-                   lies in another cluster, this job cannot commit it: move a job with `millrace stop`";
+    let warning = "the savepoint was taken without stopping its job, so its last output was not committed yet. If \
+         that output is in another cluster, this job cannot commit it. To move a job between clusters, use `millrace \
+         stop`";
     (has_output && saved.kind == SnapshotKind::Savepoint { stop: false }).then(|| warning.to_owned())
 }
 
@@ -78,8 +79,8 @@ pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<String> {
     let warning = |sink: &StreamNode| {
         format!(
             "the job takes no checkpoints and its input is unbounded: the output of \"{}\" is never committed, and is \
-             lost when the job is cancelled or fails. Run it with -D execution.checkpointing.interval=10s, and \
-             records appear at each checkpoint",
+             lost when the job is cancelled or fails. Run the job with -D execution.checkpointing.interval=10s to \
+             commit output at each checkpoint",
             sink.name
         )
     };
@@ -89,8 +90,8 @@ pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<String> {
     };
     let repeating = graph.nodes.iter().find(repeats).filter(|_| !checkpointed).map(|sink| {
         format!(
-            "the job takes no checkpoints: if it starts over, \"{}\" writes its records again. Run it with -D \
-             execution.checkpointing.interval=1s, and each record appears exactly once",
+            "the job takes no checkpoints: if it starts over, \"{}\" writes its records again. Run the job with -D \
+             execution.checkpointing.interval=1s so that each record appears exactly once",
             sink.name
         )
     });
@@ -118,8 +119,8 @@ fn of_order(graph: &StreamGraph, default_parallelism: u32) -> Option<String> {
     };
     unordered.into_iter().filter_map(node).find(depends).map(|sink| {
         format!(
-            "records are spread over several subtasks before \"{}\", so an older change of a row can overwrite a newer \
-             one. Give the operators before it the same parallelism, or partition the records by their key",
+            "records are spread over several subtasks before \"{}\", so an older change of a row can overwrite a \
+             newer one. Give the upstream operators the same parallelism, or partition the records by their key",
             sink.name
         )
     })

@@ -22,7 +22,7 @@ pub(super) fn all(operator: &StoredOperator, write: &mut dyn FnMut(String) -> bo
         let unreadable =
             |why: String| DispatcherError::Conflict(format!("the state of subtask {subtask} cannot be read: {why}"));
         if source.len() > UNKEYED_BYTES_MAX {
-            return Err(unreadable(format!("it has more than {} without keys", format_bytes(UNKEYED_BYTES_MAX))));
+            return Err(unreadable(format!("it has more than {} of non-keyed state", format_bytes(UNKEYED_BYTES_MAX))));
         }
         let bytes = source.read_at(0, source.len() as usize).map_err(|error| unreadable(error.to_string()))?;
         for (name, state) in OperatorState::decode(&bytes).map_err(|error| unreadable(error.to_string()))?.states {

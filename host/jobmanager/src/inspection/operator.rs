@@ -41,7 +41,7 @@ pub(super) fn fingerprints(state: &OperatorState) -> BTreeMap<&String, &String> 
 
 impl From<SegmentError> for DispatcherError {
     fn from(error: SegmentError) -> Self {
-        Self::Conflict(format!("{error}; if a newer checkpoint has replaced it, ask again or read a savepoint"))
+        Self::Conflict(format!("{error}; if a newer checkpoint has replaced it, try again or read a savepoint"))
     }
 }
 

@@ -69,7 +69,7 @@ pub(super) fn of_key(operator: &StoredOperator, text: &str, report: &mut StateRe
     }
     let (key, found) = chosen.ok_or_else(|| {
         DispatcherError::Invalid(format!(
-            "{text:.200} does not fit the type of the operator's keys: leave the key out to see some"
+            "{text:.200} does not fit the type of the operator's keys: omit the key to list existing keys"
         ))
     })?;
     let states = found.entries.into_iter().filter(|(_, items)| !items.is_empty()).map(|(name, items)| {

@@ -95,7 +95,8 @@ impl FailedRecordOptions {
             (None, None) => return Ok(None),
             _ if !self.settings.skips => {
                 return Err(format!(
-                    "a stream or topic for failed records needs {MODE}=skip: set that, or leave its name empty"
+                    "a stream or topic for failed records needs {MODE}=skip: set that option, or remove the stream or \
+                     topic"
                 ));
             }
             (Some(_), Some(_)) => return Err(format!("set either {STREAM} or {TOPIC}")),
@@ -108,7 +109,10 @@ impl FailedRecordOptions {
             it["topics"].as_array().cloned().unwrap_or_else(|| vec![it["name"].clone(), it["topics"].clone()])
         });
         if read.any(|read| read == name) {
-            return Err(format!("the job reads {name}, so its failed records would go in a circle: name another"));
+            return Err(format!(
+                "the job reads {name}, so it would read its own failed records again: choose another destination for \
+                 them"
+            ));
         }
         Ok(Some(NativeConnector { connector: connector.to_owned(), options: options.to_string() }))
     }

@@ -111,7 +111,7 @@ impl JobFolder {
         if is_skipped && (count >= count_max || bytes >= RECORDS_BYTES_MAX) {
             let reason = match count >= count_max {
                 true => format!("the job has skipped {count} records, as many as {FAILED_COUNT_OPTION} allows"),
-                false => format!("the job's skipped records have {}, as much as a job can keep", format_bytes(bytes)),
+                false => format!("the job's skipped records have reached the storage limit of {}", format_bytes(bytes)),
             };
             return Err(too_many_failed(&reason).into());
         }
@@ -183,7 +183,7 @@ impl FailedRecordStore {
         attempt: AttemptId,
     ) -> Result<(JobFolder, tokio::sync::OwnedMutexGuard<Option<JobFolder>>), DispatcherError> {
         // A task asks again, since this leader may yet adopt it.
-        let unknown = || DispatcherError::Unavailable("it does not know this attempt of the task".to_owned());
+        let unknown = || DispatcherError::Unavailable("the leader does not know this attempt of the task".to_owned());
         let name = self.records.state().job(tenant, attempt.job).map(|job| folder_name(job)).ok_or_else(unknown)?;
         let listed = {
             let mut all = self.listed.lock().unwrap_or_else(PoisonError::into_inner);

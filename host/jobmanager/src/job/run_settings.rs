@@ -56,7 +56,7 @@ pub const RUN_OPTIONS: &[(&str, &str)] = &[
     (PARALLELISM, "default parallelism of operators"),
     (PARALLELISM_OVERRIDES, "per-vertex parallelism, as VERTEX:NUMBER,VERTEX:NUMBER; overrides all other settings"),
     (BUFFER_TIMEOUT, "how long a partly filled batch waits for more rows"),
-    (WATERMARK_INTERVAL, "interval of time-dependent watermarks; 0: none"),
+    (WATERMARK_INTERVAL, "interval at which time-dependent watermarks are emitted; 0 disables them"),
     (CHECKPOINT_DIR, "where the job's checkpoints are written, within file.roots"),
     (SAVEPOINT_DIR, "where the job's savepoints are written, within file.roots"),
     (INLINE_MAX, "state up to this size is stored inline in the checkpoint's metadata"),
@@ -66,13 +66,25 @@ pub const RUN_OPTIONS: &[(&str, &str)] = &[
     (RECOVERY_PATH, "savepoint or retained checkpoint to restore from"),
     (RECOVERY_CLAIM, "claim mode of the restored snapshot: NO_CLAIM (never deleted) or CLAIM (the job deletes it)"),
     (RECOVERY_SKIP, "whether to skip restored state that matches no operator of the application"),
-    (failed::MODE, "what a record does on which user code fails: fail (the default), or skip"),
+    (
+        failed::MODE,
+        "what to do when user code fails on a record: fail the job (fail, the default) or skip the record (skip)",
+    ),
     (FAILED_COUNT_OPTION, "how many records the job may skip before it fails; 10000 by default"),
-    (FAILED_PERCENT_OPTION, "the share of its last 1,000 records that a task may skip; 10 by default"),
-    (failed::STREAM, "a stream that gets the skipped records"),
-    (failed::TOPIC, "a Kafka topic that gets the skipped records"),
-    (failed::BROKERS, "the brokers of that topic; by default it has the properties of the job's first Kafka connector"),
-    (failed::CAREFUL_TIME, "how long after a failure a task can skip records without a restart; 5 min, or always"),
+    (
+        FAILED_PERCENT_OPTION,
+        "percentage of its last 1,000 records that a task may skip before the job fails; 10 by default",
+    ),
+    (failed::STREAM, "dead-letter stream that receives the skipped records"),
+    (failed::TOPIC, "dead-letter Kafka topic that receives the skipped records"),
+    (
+        failed::BROKERS,
+        "brokers of the dead-letter topic; by default, the properties of the job's first Kafka connector are used",
+    ),
+    (
+        failed::CAREFUL_TIME,
+        "how long after a failure a task can skip records without a restart; a duration (5 min by default) or always",
+    ),
     (DISCARD_SEED, "for tests: seed for discarding instances after random calls"),
 ];
 
@@ -190,7 +202,7 @@ pub(crate) fn declared_options(
 ) -> Result<BTreeMap<String, String>, DispatcherError> {
     let own = [(NAME, name.to_owned()), (DECLARATION, declaration), (RETENTION, "RETAIN_ON_CANCELLATION".to_owned())];
     let reserved = [
-        (NAME, "the job has the name under which it is declared"),
+        (NAME, "a declared job takes its name from its declaration"),
         (DECLARATION, "the cluster sets it"),
         (RETENTION, "a declared job always keeps its checkpoints"),
         (RECOVERY_PATH, "use start-from"),

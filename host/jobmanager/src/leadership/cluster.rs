@@ -178,7 +178,7 @@ impl Leader for LocalLeader {
         match lead {
             Lead::Here(dispatcher) => dispatcher.services.calls.call(request).await,
             Lead::Elsewhere { .. } | Lead::Nowhere => {
-                Err(CallError::Unavailable("this process does not lead".to_owned()))
+                Err(CallError::Unavailable("this process is not the leader".to_owned()))
             }
         }
     }

@@ -25,7 +25,7 @@ pub(crate) async fn raise(services: Arc<Services>) {
         if version < metadata.versions().max {
             let (possible, behind) = highest_possible(&services).await;
             if !behind.is_empty() && behind != reported {
-                tracing::info!(%version, processes = behind.join(", "), "the cluster keeps its version for older processes");
+                tracing::info!(%version, processes = behind.join(", "), "the cluster keeps its protocol version because older processes are still present");
             }
             reported = behind;
             possible_since.take_if(|(known, _)| *known != possible);

@@ -75,7 +75,7 @@ pub(crate) fn check_parallelism(state: &MetadataState, tenant: &TenantId, wanted
         if let Some(limit) = state.quota(tenant, quota).filter(|limit| u64::from(wanted) > *limit) {
             return Err(DispatcherError::OverQuota(format!(
                 "a parallelism of {wanted} exceeds the tenant's quota of {limit} ({quota}): choose a smaller one, or \
-                 ask an admin of the cluster for more"
+                 ask an admin of the cluster to raise the quota"
             )));
         }
     }

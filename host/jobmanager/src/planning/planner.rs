@@ -230,7 +230,7 @@ fn check_formats(graph: &StreamGraph, edge: &StreamEdge) -> Result<(), Failure> 
     }
     let accepts = node(edge.target).and_then(|node| match &node.kind {
         NodeKind::NativeSink(connector) => {
-            let remedy = "turn the records into text before the sink, such as by a map";
+            let remedy = "convert the records to text before the sink, for example with a map";
             Some((node, "sink", sink(connector).map(|sink| sink.accepts(edge.format)), remedy))
         }
         NodeKind::NativeOperator(connector) => {

@@ -75,7 +75,7 @@ impl Notes {
         let telling = pending.iter().max_by_key(|reason| reason.len());
         if let Some(reason) = telling.filter(|reason| known.pending.as_ref().is_none_or(|(known, _)| known != **reason))
         {
-            tracing::info!(reason, "a TaskManager does not run yet");
+            tracing::info!(reason, "a TaskManager is not running yet");
         }
         known.pending = telling.map(|reason| ((*reason).clone(), pending.len()));
     }

@@ -34,7 +34,7 @@ pub(crate) async fn route(message: ToJobManager, resources: &ResourceManager, jo
             resources.send(ResourceInput::Heartbeat(heartbeat)).await;
         }
         ToJobManager::Draining { id, draining } => {
-            tracing::info!(task_manager = %id, ?draining, "a TaskManager begins or ceases to drain");
+            tracing::info!(task_manager = %id, ?draining, "a TaskManager started or stopped draining");
             resources.send(ResourceInput::Draining { task_manager: id, draining }).await;
         }
         ToJobManager::SlotFreed { slot, allocation } => {

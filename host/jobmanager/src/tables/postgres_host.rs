@@ -35,7 +35,7 @@ pub(crate) struct PostgresHost {
 }
 
 pub(crate) fn broken(reason: impl std::fmt::Display) -> DispatcherError {
-    DispatcherError::Internal(format!("a query has gone wrong: {reason}"))
+    DispatcherError::Internal(format!("the query failed with an internal error: {reason}"))
 }
 
 fn read_only<T>() -> Result<T, HostError> {

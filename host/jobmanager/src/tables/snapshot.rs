@@ -146,7 +146,7 @@ pub(super) struct Reading<T>(JoinHandle<Result<T, DispatcherError>>);
 impl<T> Reading<T> {
     pub(super) async fn finish(self) -> Result<T, DispatcherError> {
         self.0.await.map_err(|error| match error.is_cancelled() {
-            true => DispatcherError::NotLeading("this JobManager is no longer the leader: read again".to_owned()),
+            true => DispatcherError::NotLeading("this JobManager is no longer the leader: retry the read".to_owned()),
             false => lost_task(&error),
         })?
     }

@@ -76,7 +76,7 @@ pub(crate) async fn run<T: Send + 'static>(
         ended(processor_time().saturating_sub(used_before));
         let _nobody_waits = outcome.map(|outcome| sender.send(outcome));
     };
-    let no_thread = |error| DispatcherError::Unavailable(format!("the query cannot get a thread: {error}"));
+    let no_thread = |error| DispatcherError::Unavailable(format!("cannot start a thread for the query: {error}"));
     THREADS.as_ref().map_err(no_thread)?.spawn_blocking(work);
     let outcome = receiver.await.map_err(|_| DispatcherError::Internal("the query's thread was aborted".to_owned()))?;
     outcome.map_err(|_| too_much(&format!("{} s", RUNNING_MAX.as_secs())))?

@@ -42,5 +42,5 @@ async fn members_are_upgraded_one_by_one_and_cannot_go_back_once_the_version_has
         Ok(()) => cluster.running[&2].service.fatal().await,
         Err(error) => error,
     };
-    assert!(error.to_string().contains("cannot go back"), "{error}");
+    assert!(error.to_string().contains("cannot be downgraded"), "{error}");
 }

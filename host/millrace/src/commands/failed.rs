@@ -32,7 +32,8 @@ pub(crate) async fn list(options: Failed) -> Result<()> {
     println_stdout(&match total {
         0 => format!("Job {job} has no failed records."),
         _ => format!(
-            "{} of {}. --json has their stacks, and `millrace capture {job:.8} --record ID` saves one for a test.",
+            "Showing {} of {}. Add --json for stack traces. To save a record for a test, run `millrace capture \
+             {job:.8} --record ID`.",
             records.len(),
             plural(total, "failed record", "failed records")
         ),
@@ -66,7 +67,9 @@ pub(crate) async fn capture(options: Capture) -> Result<()> {
     let file = options.output.unwrap_or_else(|| format!("{job:.8}.capture").into());
     client.download_capture(&job, &options.record.unwrap_or_default(), !options.no_component, &file).await?;
     let file = file.to_string_lossy();
-    let sentence =
-        format!("The record and its state were saved as {file}. `millrace replay` and the SDK's test tool run it.");
+    let sentence = format!(
+        "The record and its state were saved as {file}. Replay it with `millrace replay` or the SDK's test \
+             harness."
+    );
     print_done(&options.cluster, &json!({ "jobid": job, "file": file }), &sentence)
 }

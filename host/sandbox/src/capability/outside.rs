@@ -33,7 +33,7 @@ impl Capability for Outside {
 
 impl StoreData {
     fn connector_host(&self) -> Result<Arc<dyn ConnectorHost>, String> {
-        let refusal = "only the sources and sinks that an application implements have connections and secrets";
+        let refusal = "only an application's own sources and sinks can open connections and read secrets";
         self.connector.clone().ok_or_else(|| format!("{refusal} (docs/connect/writing-connectors.md)"))
     }
 

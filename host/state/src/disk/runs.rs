@@ -150,7 +150,11 @@ impl Runs {
             if let Some((error, _)) = state.failure.as_ref().filter(|(_, since)| since.elapsed() > FAILING_MAX) {
                 return Err(error.clone());
             }
-            self.warn(&mut state, "the task waits for merges of its state, which changes faster than they go");
+            self.warn(
+                &mut state,
+                "the task waits for merges of its state files, because the state changes faster \
+                 than it can be compacted",
+            );
             self.wait(state, |state| state.runs.len() >= RUNS_MAX)?;
         }
     }

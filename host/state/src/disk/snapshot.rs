@@ -25,7 +25,7 @@ impl SealedFiles {
         let written = written?;
         let name = |Segment { source, key_groups, .. }| Some(StateSegment { key_groups, blob: source.blob()? });
         let named = self.segments().into_iter().map(name).collect::<Option<_>>();
-        Ok((named.ok_or_else(|| SegmentError::unwritten("a file is not in the job's folder"))?, written))
+        Ok((named.ok_or_else(|| SegmentError::unwritten("a file is not in the job's directory"))?, written))
     }
 
     /// Leaves the deletion of the files to the JobMaster. Call it before the checkpoint is acknowledged. Never blocks.

@@ -96,7 +96,7 @@ impl<S> Files<S> {
         let (uid, operator) = self.operators.iter().find(|(_, operator)| operator.unwritten.len() > UNWRITTEN_MAX)?;
         let count = operator.unwritten.len();
         let message = format!("the changes of \"{uid}\" could not be written in {count} checkpoints");
-        Some(Failure::new(FailureKind::Checkpoint, message).with_remedy("check the checkpoint folder's disk"))
+        Some(Failure::new(FailureKind::Checkpoint, message).with_remedy("check the checkpoint directory's disk"))
     }
 
     /// Starts the next due compaction, unless one is running.

@@ -72,7 +72,7 @@ impl LogFiles {
             let folder = job_folder(&self.root, &key.tenant, key.job);
             self.idle.retain(|idle| *idle != folder);
             if let Err(error) = fs::create_dir_all(&folder) {
-                tracing::warn!(%error, folder = %folder.display(), "the folder of a job's logs cannot be created");
+                tracing::warn!(%error, folder = %folder.display(), "the directory of a job's logs cannot be created");
             }
             self.forget_old_jobs();
         }

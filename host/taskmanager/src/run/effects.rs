@@ -23,7 +23,10 @@ impl HeldEffects {
     pub fn push(&mut self, node: NodeId, effect: Effect) -> Result<(), Failure> {
         self.bytes += size_of::<Effect>() + if let Effect::Accumulated { name, .. } = &effect { name.len() } else { 0 };
         if self.bytes > BYTES_MAX {
-            let message = format!("a call has made {} calls of the host, too many to hold back", self.in_order.len());
+            let message = format!(
+                "one guest call made {} host calls, too many to buffer while checking for failed records",
+                self.in_order.len()
+            );
             return Err(Failure::new(FailureKind::OutputLimit, message).with_remedy("look for an infinite loop"));
         }
         self.in_order.push((node, effect));

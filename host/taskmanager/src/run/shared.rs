@@ -133,7 +133,7 @@ impl TaskShared {
         };
         if is_news {
             let reached = Quota::ProcessorPercent.reached(self.allowance.processor_percent.unwrap_or_default());
-            self.line(Level::Warn, "", &format!("the task pauses now and then: {reached}"));
+            self.line(Level::Warn, "", &format!("the task is being throttled: {reached}"));
         }
         tokio::time::sleep_until(until).await;
     }

@@ -59,7 +59,8 @@ impl Postponed {
             self.0 = Some((orders.take_barriers(), since)).filter(|(barriers, _)| !barriers.is_empty());
         } else if is_within_transaction {
             let text = format!(
-                "a checkpoint has waited {POSTPONEMENT_MAX:?} for the end of a transaction, and now divides it"
+                "a checkpoint waited {POSTPONEMENT_MAX:?} for a source transaction to end, and is now taken in the \
+                 middle of that transaction"
             );
             shared.line(Level::Warn, "source", &text);
         }

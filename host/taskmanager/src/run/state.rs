@@ -81,7 +81,8 @@ impl StateAccess {
             }
             let seconds = began.elapsed().as_secs();
             let text = format!(
-                "the task has waited {seconds} s for its state: the disk or the storage of checkpoints is slow or away"
+                "the task has waited {seconds} s for its state: the disk or the checkpoint storage is slow or \
+                 unavailable"
             );
             self.shared.line(Level::Warn, "", &text);
             patience = NOTICE_INTERVAL;

@@ -65,10 +65,10 @@ fn refusal(what: &str, uid: &str, error: GuestError) -> Failure {
     if error.kind == GuestErrorKind::Cancelled {
         return error.into();
     }
-    let message = format!("the code cannot go on with {what} of the operator \"{uid}\": {}", error.message);
+    let message = format!("the code cannot restore {what} of the operator \"{uid}\": {}", error.message);
     Failure::new(FailureKind::InvalidApplication, message).with_remedy(
-        "keep the types of its keys and values, or read the old ones too. To start the operator without state, give it \
-         another uid and add --allow-non-restored-state",
+        "keep the operator's key and value types, or make the new code read the old types too. To start the operator \
+         without state, give it another uid and add --allow-non-restored-state",
     )
 }
 

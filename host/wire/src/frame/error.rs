@@ -27,7 +27,7 @@ pub enum FrameError {
         len: u32,
     },
     /// A reason or a folder is not UTF-8.
-    #[error("the reason of a refusal, or the folder of a barrier, is not UTF-8")]
+    #[error("the reason of a refusal, or the directory of a barrier, is not UTF-8")]
     Text,
     /// A field in the body has an invalid value.
     #[error("the body of a frame of the kind {kind:?} has an invalid value")]

@@ -145,7 +145,7 @@ def test_a_changed_filter_is_refused_and_a_late_check_passes_older_deletes(sql: 
     until(lambda: postgres.run("TABLE counted"), ["Oslo|3"])
     for key in range(2):
         resumes = stop(sql)
-        with pytest.raises(RuntimeError, match=r"(?s)rowsof-o.*build the result anew"):
+        with pytest.raises(RuntimeError, match=r"(?s)rowsof-o.*rebuild the result"):
             sql.start(resumes + script("", "HAVING COUNT(*) > 5"))
         sql.start(resumes + script("", ""))
         post(sql, "moves", {"op": "d", "before": {"id": key, "city": "Oslo"}})

@@ -167,7 +167,7 @@ def test_a_result_stays_exact(postgres: Postgres, tmp_path: Path, seed: int) -> 
             else:
                 resumes = life.stop()
                 added = f"SELECT COALESCE(s, '-'), SUM(v) FROM {re.findall(r't[123]', query)[0]} GROUP BY COALESCE(s, '-')"
-                with pytest.raises(RuntimeError, match="build the result anew"):
+                with pytest.raises(RuntimeError, match="rebuild the result"):
                     life.start(f"{script} INSERT INTO added {added}", *resumes)
                 life.start(script, *resumes)
             life.change()

@@ -77,7 +77,7 @@ def test_a_table_answers_while_it_is_suspended_or_cancelled_and_then_goes_on(use
     until(lambda: user.query("SELECT total FROM sales ORDER BY item DESC"), [[6], [7]])
     job = user.table("sales")["job"]["jobid"]
     user.call(f"jobs/{job}/stop", {"drain": True})
-    until(lambda: user.table("sales")["job"]["error"], "its job was stopped; RESUME starts it")
+    until(lambda: user.table("sales")["job"]["error"], "its job was stopped; restart it with ALTER MATERIALIZED TABLE … RESUME")
     user.run("ALTER MATERIALIZED TABLE sales RESUME")
     until(lambda: "CREATE OR ALTER" in str(user.table("sales")["job"]["error"]))
     user.post("orders", [TEA])
@@ -233,8 +233,8 @@ def test_tenants_roles_and_quotas_are_kept_apart(admin: Tenant, user: Tenant) ->
         (other, "tables/sales", None, "DELETE", "404"),
         (other, "sql/query", by_option, "POST", "404"),
         (viewer, "tables/sales", None, "DELETE", "403"),
-        (viewer, "sql/query", "DROP MATERIALIZED TABLE sales; SHOW TABLES", "POST", "400 this takes only"),
-        (viewer, "sql/query", "TABLE orders", "POST", "400 this takes only"),
+        (viewer, "sql/query", "DROP MATERIALIZED TABLE sales; SHOW TABLES", "POST", "400 this endpoint accepts only"),
+        (viewer, "sql/query", "TABLE orders", "POST", "400 this endpoint accepts only"),
         (viewer, "sql/query", "SELECT * FROM sales, orders", "POST", "400 .*cannot also read"),
     ]:
         with pytest.raises(RefusalError, match=f"^{error}"):

@@ -23,7 +23,7 @@ export default function AccountPage({ route }: { route: Route }) {
   return (
     <>
       <div className="pagehead"><h1>Account of {tenant}</h1></div>
-      <RouteTabs label="Parts of the account" tabs={tabs} value={tab} onChange={(value) => navigate(href(["account", value]))}>
+      <RouteTabs label="Account sections" tabs={tabs} value={tab} onChange={(value) => navigate(href(["account", value]))}>
         {tab === "usage" && <UsageTab tenant={tenant} />}
         {tab === "quotas" && <QuotasTab tenant={tenant} />}
         {tab === "tokens" && <TokensTab />}

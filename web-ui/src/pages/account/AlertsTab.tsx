@@ -25,7 +25,7 @@ const COLUMNS: TableColumn<AlertInfo>[] = [
 
 export function AlertsTab() {
   const found = usePath<AlertList>("/alerts");
-  const empty = <Notice title="No alerts">An alert is raised when a job fails, restarts again and again, stops checkpointing or meets a quota.</Notice>;
+  const empty = <Notice title="No alerts">An alert is raised when a job fails, restarts repeatedly, stops checkpointing or reaches a quota.</Notice>;
   return (
     <Shown of={found} what="Alerts">
       {({ webhook, alerts }) => (
@@ -86,9 +86,9 @@ function WebhookDialog({ webhook, onClose }: { webhook: Webhook | null; onClose:
   return (
     <FormDialog title="Post alerts to a webhook" confirm="Save the webhook" disabled={url.trim() === "" || secret === ""} onClose={onClose}
       send={() => sendJson("PUT", "/alerts/webhook", { url: url.trim(), secret } satisfies Webhook)}>
-      <TextInput label="URL" description="The operator has to grant its origin" placeholder="https://ops.example/hooks/millrace" value={url} data-autofocus
+      <TextInput label="URL" description="An admin must grant your tenant access to this URL's origin" placeholder="https://ops.example/hooks/millrace" value={url} data-autofocus
         onChange={(event) => setUrl(event.currentTarget.value)} />
-      <NativeSelect label="Secret" description="It signs each request, as Standard Webhooks describes" data={[{ value: "", label: "Choose one" }, ...names ?? []]}
+      <NativeSelect label="Secret" description="Signs each request according to the Standard Webhooks specification" data={[{ value: "", label: "Choose one" }, ...names ?? []]}
         value={secret} onChange={(event) => setChosen(event.currentTarget.value)} />
       {names?.length === 0 && <p>First <Link to={["account", "secrets"]}>store a secret</Link> with a random value that your server knows too.</p>}
     </FormDialog>

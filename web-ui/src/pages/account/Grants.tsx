@@ -11,7 +11,7 @@ import { KeyValues, Panel } from "../../ui/parts";
 
 const KINDS: { kind: keyof TenantGrants; label: string; hint: string }[] = [
   { kind: "http", label: "HTTP origins", hint: "https://HOST, or private:http://HOST:PORT on a private network" },
-  { kind: "kafka", label: "Kafka brokers", hint: "HOST:PORT, also of the brokers that they advertise" },
+  { kind: "kafka", label: "Kafka brokers", hint: "HOST:PORT of each bootstrap broker and each advertised broker" },
   { kind: "other", label: "Other connectors", hint: "CONNECTOR://HOST:PORT" },
   { kind: "env", label: "Environment variables", hint: "Names of the TaskManagers' variables" },
 ];
@@ -30,7 +30,7 @@ export function Grants({ tenant, grants }: GrantsProps) {
   return (
     <Panel title="Grants" aside={isAdmin && <ActionButton label="Change the grants" least="admin" onClick={() => setChanging(true)} />}>
       <div className="stack">
-        <p className="dim">Jobs and alerts can reach only what is listed here.{!isAdmin && " Ask the operator for more."}</p>
+        <p className="dim">Jobs and alerts can reach only what is listed here.{!isAdmin && " Ask an admin for additional grants."}</p>
         <KeyValues entries={KINDS.map(({ kind, label }) => [label, chips(grants[kind])])} />
       </div>
       {changing && <GrantsDialog tenant={tenant} grants={grants} onClose={() => setChanging(false)} />}

@@ -34,7 +34,7 @@ export function SecretsTab() {
       <RowButton label="Delete" of={name} onClick={() => setDoomed(name)} />
     </>
   );
-  const empty = <Notice title="No secret yet">{refusal ?? "A secret gives a connector a password. It is stored encrypted, and nobody can read it back."}</Notice>;
+  const empty = <Notice title="No secrets yet">{refusal ?? "A secret gives a connector a password. It is stored encrypted, and nobody can read it back."}</Notice>;
   return (
     <Panel title="Secrets" flush aside={<ActionButton label="New secret" least="developer" look="primary" refusal={refusal} onClick={() => setSetting("")} />}>
       <Shown of={found} what="Secrets">

@@ -22,7 +22,7 @@ function columnsOf(tokens: readonly TokenInfo[]): TableColumn<TokenInfo>[] {
     { label: "Name", cell: ({ name }) => name || <span className="dim">no name</span> },
     { label: "Id", cell: ({ id }) => <code>{id}</code> },
     { label: "Role", cell: ({ role, stream }) => (stream == null ? role : <>posts to <Link to={["stream", stream]}>{stream}</Link></>) },
-    { label: "Made by", cell: (token) => makerOf(token, tokens) },
+    { label: "Created by", cell: (token) => makerOf(token, tokens) },
     { label: "Created", numeric: true, cell: (token) => formatDateTime(token["created-at"]) },
     { label: "Expires", numeric: true, cell: (token) => (token["expires-at"] == null ? "never" : formatDateTime(token["expires-at"])) },
   ];
@@ -38,7 +38,7 @@ export function TokensTab() {
     <Panel title="Tokens" flush aside={<ActionButton label="New token" least="developer" look="primary" onClick={() => setCreating(true)} />}>
       <Shown of={found} what="Tokens">
         {({ tokens }) => <Table label="Tokens" columns={columnsOf(tokens)} rows={tokens} rowKey={({ id }) => id} actions={revoke}
-          empty={<Notice title="No token yet">A token lets a person or a program act for this tenant.</Notice>} />}
+          empty={<Notice title="No tokens yet">A token lets a person or a program act for this tenant.</Notice>} />}
       </Shown>
       {creating && <NewTokenDialog onClose={() => setCreating(false)} />}
       {doomed !== null && <RevokeDialog token={doomed} made={madeBy(doomed, found.data?.tokens ?? [])} onClose={() => setDoomed(null)} />}
@@ -48,11 +48,11 @@ export function TokensTab() {
 
 function RevokeDialog({ token, made, onClose }: { token: TokenInfo; made: TokenInfo[]; onClose: () => void }) {
   const [cascade, setCascade] = useState(false);
-  const listed = made.length === 0 ? "This list has none of them." : `${plural(made.length, "token")} in this list: ${made.map(({ name, id }) => name || id).join(", ")}`;
+  const listed = made.length === 0 ? "No token in this list was created from it." : `${plural(made.length, "token")} in this list: ${made.map(({ name, id }) => name || id).join(", ")}`;
   return (
     <FormDialog title="Revoke the token?" confirm="Revoke the token" danger send={() => sendJson("DELETE", `${pathOf("tokens", token.id)}?cascade=${cascade}`)} onClose={onClose}>
       <p className="wrap-anywhere"><strong>{token.name || token.id}</strong> is refused at once, and a browser that has signed in with it is signed out. Running jobs continue.</p>
-      <Checkbox label="Also revoke the tokens that it made, and theirs" description={listed} checked={cascade} onChange={(event) => setCascade(event.currentTarget.checked)} />
+      <Checkbox label="Also revoke all tokens created from it, directly or indirectly" description={listed} checked={cascade} onChange={(event) => setCascade(event.currentTarget.checked)} />
     </FormDialog>
   );
 }

@@ -23,7 +23,7 @@ export function UsageTab({ tenant }: { tenant: string }) {
           {months.slice(-1).map((newest) => <Figures key={newest.month} {...newest} />)}
           <Panel title="By month" flush aside={<CsvButton path={`${path}.csv`} name={`usage-${tenant}.csv`} />}>
             <Table label="Usage by month" columns={MONTHS} rows={[...months].reverse()} rowKey={({ month }) => month}
-              empty={<Notice title="Nothing is used yet">Usage is saved every ten seconds, and stored data is measured once a minute.</Notice>} />
+              empty={<Notice title="No usage recorded yet">Usage is saved every ten seconds, and stored data is measured once a minute.</Notice>} />
           </Panel>
           <Panel title="By job" flush>
             <Table label="Usage by job" columns={JOBS} rows={jobs} rowKey={({ jid }) => jid}

@@ -52,7 +52,7 @@ export default function FilesPage({ folder }: { folder: string[] }) {
     <>
       <Checkbox label="Show hidden" title="Names that begin with a dot: uploads in progress, and output that is not committed" checked={hidden}
         onChange={(event) => setHidden(event.currentTarget.checked)} />
-      <ActionButton label="New folder" least="developer" onClick={() => setNaming(true)} />
+      <ActionButton label="New directory" least="developer" onClick={() => setNaming(true)} />
       <UploadButton label="Upload files" multiple onFiles={take} />
     </>
   );
@@ -60,14 +60,14 @@ export default function FilesPage({ folder }: { folder: string[] }) {
   return (
     <div onDragOver={(event) => event.preventDefault()} onDrop={dropped}>
       <div className="pagehead"><Trail folder={folder} /></div>
-      <Panel title="In this folder" aside={aside} flush>
-        <Shown of={found} what="The folder">
+      <Panel title="In this directory" aside={aside} flush>
+        <Shown of={found} what="The directory">
           {(entries) => <Table label="Files" columns={COLUMNS} rows={entries} rowKey={({ path }) => path} empty={empty}
             actions={mayChange ? (entry) => <RowButton label="Delete" of={nameOf(entry)} onClick={() => setDoomed(entry)} /> : undefined} />}
         </Shown>
         {found.hasNextPage && (
           <div className="more row">
-            <span className="dim small">The folder has further entries.</span>
+            <span className="dim small">The directory has more entries.</span>
             <Button variant="default" loading={found.isFetchingNextPage} onClick={() => void found.fetchNextPage()}>List more</Button>
           </div>
         )}
@@ -75,7 +75,7 @@ export default function FilesPage({ folder }: { folder: string[] }) {
       {naming && <FolderDialog parent={folder} onClose={() => setNaming(false)} />}
       {doomed !== null && <DeleteDialog entry={doomed} onClose={() => setDoomed(null)} />}
       <ConfirmDialog opened={replacing.length > 0} title="Replace files?" confirm="Replace" danger onConfirm={() => void store(replacing)} onClose={() => setReplacing([])}>
-        <p className="wrap-anywhere">The folder already has <strong>{existing(replacing).join(", ")}</strong>.</p>
+        <p className="wrap-anywhere">The directory already contains <strong>{existing(replacing).join(", ")}</strong>.</p>
       </ConfirmDialog>
     </div>
   );

@@ -15,7 +15,7 @@ async function list(path: string, hidden: boolean, after: string | null): Promis
     const response = await request("GET", `${path}?${query}`);
     if (!response.headers.has("content-disposition")) return (await response.json()) as FileList;
     await response.body?.cancel();
-    throw new ApiError(400, "This is a file, not a folder.");
+    throw new ApiError(400, "This is a file, not a directory.");
   } catch (error) {
     if (hasStatus(error, 404) && path !== "/files") return { files: [], more: false };
     throw error;

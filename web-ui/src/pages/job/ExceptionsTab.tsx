@@ -16,7 +16,7 @@ export function ExceptionsTab({ exceptions }: ExceptionsTabProps) {
     <Shown of={exceptions} what="Exceptions">
       {({ exceptionHistory: { entries, truncated } }) => {
         const [newest, ...older] = entries;
-        if (newest === undefined) return <Panel title="Exceptions"><Notice title="Nothing has failed">Failures of tasks and of the job appear here, with the guest's backtrace.</Notice></Panel>;
+        if (newest === undefined) return <Panel title="Exceptions"><Notice title="Nothing has failed">Failures of tasks and of the job appear here, with stack traces for user code.</Notice></Panel>;
         return (
           <div className="stack">
             <Panel title="Latest failure" testid="root-exception"><Entry entry={newest} /></Panel>
@@ -50,7 +50,7 @@ function Entry({ entry }: { entry: ExceptionEntry }) {
       <FailureText text={entry.stacktrace} shownCode={entry.exceptionName} />
       {concurrent.length > 0 && (
         <div className="concurrent">
-          <h3>At the same time</h3>
+          <h3>Concurrent failures</h3>
           {concurrent.map((other, at) => <Entry key={at} entry={other} />)}
         </div>
       )}

@@ -45,12 +45,12 @@ const readable = ({ record, printable }: RecordContent) => (printable == null ? 
 function Entry({ record }: { record: FailedRecord }) {
   const mayRead = useMay("developer");
   const { id, job, uid, key, input, stack } = record;
-  const parts = { Record: readable(record), Key: key, "Made from": input && readable(input), "Read from": record.origin };
+  const parts = { Record: readable(record), Key: key, "Derived from": input && readable(input), "Read from": record.origin };
   return (
     <article className="exception">
       <div className="row">
         <span className="badge tone-bad">{record.code}</span>
-        <span className="wrap-anywhere">{record.skipped ? "Skipped by" : "Has failed"} {record.operator} (uid {uid})</span>
+        <span className="wrap-anywhere">{record.skipped ? "Skipped by" : "Failed in"} {record.operator} (uid {uid})</span>
         <time className="dim small" dateTime={new Date(record.failedAt).toISOString()}>{formatDateTime(record.failedAt)}</time>
         {mayRead && <a className="small" href={linkUrl(`${pathOf("jobs", job, "capture")}?record=${id}`)} download={`${id}.capture`}>Download a capture</a>}
         {mayRead && key != null && <Link className="small" to={["job", job, "state"]} query={{ operator: uid, key }}>State of the key</Link>}
@@ -59,7 +59,7 @@ function Entry({ record }: { record: FailedRecord }) {
       <KeyValues entries={Object.entries(parts).filter(([, text]) => text != null).map(([label, text]) => [label, <code key={label} className="args">{text}</code>])} />
       {stack.length > 0 && (
         <details>
-          <summary className="small">Backtrace</summary>
+          <summary className="small">Stack trace</summary>
           <ol className="backtrace">{stack.map((frame, at) => <li key={at}>{frame}</li>)}</ol>
         </details>
       )}

@@ -62,8 +62,8 @@ function DatabaseFacts({ job }: { job: string }) {
     <>
       {tables > 0
         ? <Fact label="Copying">{formatCount(rows)} of about {formatCount(estimate)} rows, {plural(tables, "table")} to go</Fact>
-        : <Fact label="Behind the database">{formatDuration(gauge("currentFetchEventTimeLag"))}</Fact>}
-      {leftOut > 0 && <Fact label="Left out">{plural(leftOut, "table")}; the log says why</Fact>}
+        : <Fact label="Replication lag">{formatDuration(gauge("currentFetchEventTimeLag"))}</Fact>}
+      {leftOut > 0 && <Fact label="Not mirrored">{plural(leftOut, "table")}; see the log for the reason</Fact>}
     </>
   );
 }

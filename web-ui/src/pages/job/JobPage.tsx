@@ -68,7 +68,7 @@ function Found({ job, route, pollMs }: FoundProps) {
   return (
     <>
       <JobHeader job={job} failures={tab === "exceptions" ? [] : failures} />
-      <RouteTabs label="Parts of the job" tabs={tabs} value={tab} onChange={(value) => navigate(href(["job", job.jid, value]))}>
+      <RouteTabs label="Job sections" tabs={tabs} value={tab} onChange={(value) => navigate(href(["job", job.jid, value]))}>
         {tab === "graph" && <GraphTab job={job} history={history} route={route} />}
         {tab === "results" && <ResultsTab job={job} />}
         {tab === "checkpoints" && <CheckpointsTab job={job} statistics={checkpoints} />}

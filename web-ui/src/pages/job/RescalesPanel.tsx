@@ -21,7 +21,7 @@ export function RescalesPanel({ job }: { job: JobDetails }) {
     <Panel title="Rescales" flush>
       <Shown of={found} what="Rescales">
         {(rescales) => rescales.length === 0 ? <Notice title="Never rescaled" /> : (
-          <div className="scroll-x" tabIndex={0} role="group" aria-label="Rescales: scrolls">
+          <div className="scroll-x" tabIndex={0} role="group" aria-label="Rescales (scrollable)">
             <table className="table" aria-label="Rescales">
               <thead><tr><th scope="col">Started</th><th scope="col">State</th><th scope="col">Cause</th><th scope="col" className="num">Duration</th></tr></thead>
               <tbody>

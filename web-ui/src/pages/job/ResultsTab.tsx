@@ -38,7 +38,7 @@ export function ResultsTab({ job }: { job: JobDetails }) {
       {taking && page !== undefined && (
         <FormDialog title="Drop these rows and show the next?" confirm="Drop the rows" danger onClose={() => setTaking(false)}
           send={async () => client.setQueryData(queryKey, await takeResults(job.jid, page.next))}>
-          <p>The cluster keeps a limited number of rows, and drops these {formatCount(page.rows.length)} for good to make room. Download them first if you need them.</p>
+          <p>The cluster keeps a limited number of rows, and drops these {formatCount(page.rows.length)} permanently to make room. Download them first if you need them.</p>
           <p>If <code>millrace run</code> or another client follows this job and has not read them yet, it fails.</p>
         </FormDialog>
       )}
@@ -53,7 +53,7 @@ function Rows({ page }: { page: ResultPage }) {
       {page.from > 0 && <p className="partline dim">The first {plural(page.from, "row has", "rows have")} been fetched, and the cluster no longer has {page.from === 1 ? "it" : "them"}.</p>}
       {shown.length > 0 ? <Records label="Rows" records={shown} /> : (
         <Notice title={page.end ? "No rows" : "No rows yet"}>
-          This tab shows what the job sends to the sink collect. Other output is in its <Link to={["streams"]}>streams</Link> or <Link to={["files"]}>files</Link>.
+          This tab shows what the job sends to its collect sink. Other output is in its <Link to={["streams"]}>streams</Link> or <Link to={["files"]}>files</Link>.
         </Notice>
       )}
       {more}

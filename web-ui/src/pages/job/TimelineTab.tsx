@@ -64,10 +64,10 @@ export function TimelineTab({ job }: { job: JobDetails }) {
     <Panel title="Timeline" aside={
       <>
         <Legend words={words} />
-        <SegmentedControl size="xs" aria-label="Scale" value={scale} onChange={setScale} data={[{ value: "life", label: "whole life" }, { value: "start", label: "start" }]} />
+        <SegmentedControl size="xs" aria-label="Scale" value={scale} onChange={setScale} data={[{ value: "life", label: "entire run" }, { value: "start", label: "start" }]} />
       </>
     }>
-      {failed != null && <Failed error={failed} what="Times of subtasks" />}
+      {failed != null && <Failed error={failed} what="Subtask timings" />}
       <Gantt rows={rows} from={from} span={Math.max(1, to - from)} />
       {moreVertices}
       <div className="gantt-scale dim small"><span>{formatTime(from)}</span><span>{scale === "start" ? `${formatDuration(to - from)} later` : formatTime(now)}</span></div>

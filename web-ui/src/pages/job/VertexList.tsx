@@ -1,4 +1,4 @@
-/** Table of a job's vertices: the content of the graph as text. */
+/** Table written by a job's vertices: the content of the graph as text. */
 import type { FiguresEvent, JobDetails } from "../../api/types";
 import { formatBytes, formatRate, formatShare, formatShort } from "../../format/numbers";
 import { elapsed, formatDuration } from "../../format/times";
@@ -18,7 +18,7 @@ export function VertexList({ job, figures, selected, onSelect }: VertexListProps
   const [shown, more] = usePaged(job.vertices, "vertices");
   return (
     <Panel title="Vertices" flush testid="vertices">
-      <div className="scroll-x tall" tabIndex={0} role="group" aria-label="Vertices: scrolls">
+      <div className="scroll-x tall" tabIndex={0} role="group" aria-label="Vertices (scrollable)">
         <table className="table vertices">
           <thead>
             <tr>

@@ -27,7 +27,7 @@ export default function JobManagersPage({ route }: { route: Route }) {
   return (
     <>
       <div className="pagehead"><h1>JobManagers</h1></div>
-      <RouteTabs label="Parts of the JobManagers" tabs={tabs} value={tab} onChange={(value) => navigate(href(["jobmanagers", value]))}>
+      <RouteTabs label="JobManager sections" tabs={tabs} value={tab} onChange={(value) => navigate(href(["jobmanagers", value]))}>
         {tab === "group" && <Shown of={members} what="The group">{(found) => <Group found={found} />}</Shown>}
         {tab === "metrics" && <Panel title="Metrics of the leader" flush><MetricCharts path="/jobmanager/metrics" wanted={WANTED} what="Metrics" /></Panel>}
         {tab === "configuration" && <Configuration />}
@@ -51,10 +51,10 @@ function Group({ found }: { found: GroupInfo }) {
       </dl>
       {found.leader === null && <p className="banner tone-bad" role="alert">There is no leader. Electing one requires a majority of the voters to be reachable. Jobs continue to run.</p>}
       <Panel title="Raft group" flush>
-        <div className="scroll-x" tabIndex={0} role="group" aria-label="Raft group: scrolls">
+        <div className="scroll-x" tabIndex={0} role="group" aria-label="Raft group (scrollable)">
           <table className="table" aria-label="Members">
             <thead>
-              <tr><th scope="col">Member</th><th scope="col">Role</th><th scope="col">REST</th><th scope="col">RPC</th><th scope="col" className="num">Lag, entries</th><th scope="col" className="num">Last answer</th><th scope="col">Reachable</th></tr>
+              <tr><th scope="col">Member</th><th scope="col">Role</th><th scope="col">REST</th><th scope="col">RPC</th><th scope="col" className="num">Lag, entries</th><th scope="col" className="num">Last response</th><th scope="col">Reachable</th></tr>
             </thead>
             <tbody>
               {found.members.map((member) => <MemberRow key={member.id} member={member} here={member.id === found["answered-by"]} />)}

@@ -13,7 +13,7 @@ export function Failures({ jobs }: { jobs: readonly ListedJob[] }) {
   return (
     <Panel title="Recent failures" flush testid="failures">
       {failures.length === 0 && (loading ? <Loading label="Loading failures" /> : unknown
-        ? <Notice title="Failures not known">The cluster did not return them.</Notice>
+        ? <Notice title="Failures unavailable">The cluster did not return them.</Notice>
         : <Notice title="No failures">Jobs that fail, or restart after a failure, appear here.</Notice>)}
       <ol className="failures">
         {failures.map(({ job, exception }) => (

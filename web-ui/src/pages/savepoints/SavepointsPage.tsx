@@ -45,7 +45,7 @@ export default function SavepointsPage() {
     </>
   );
   const aside = <UploadButton label="Upload a savepoint" accept=".zip" onFiles={([file]) => file !== undefined && void upload("POST", "/savepoints", file)} />;
-  const empty = <Notice title="No savepoint yet">Take one on a job's page, or upload an archive that you have downloaded from another cluster.</Notice>;
+  const empty = <Notice title="No savepoints yet">Take one on a job's page, or upload an archive that you have downloaded from another cluster.</Notice>;
   return (
     <>
       <div className="pagehead"><h1>Savepoints</h1></div>
@@ -57,7 +57,7 @@ export default function SavepointsPage() {
       {doomed !== null && (
         <FormDialog title={`Delete the ${kindOf(doomed)}?`} confirm={`Delete the ${kindOf(doomed)}`} danger onClose={() => setDoomed(null)}
           send={() => sendJson("DELETE", pathOf("savepoints", doomed.id))}>
-          <p className="wrap-anywhere"><strong>{doomed.id}</strong> is deleted for good, and no job can start from it. A job that has started
+          <p className="wrap-anywhere"><strong>{doomed.id}</strong> is permanently deleted, and no job can start from it. A job that has started
             from it needs it until its own first checkpoint.</p>
         </FormDialog>
       )}

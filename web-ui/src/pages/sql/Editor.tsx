@@ -66,7 +66,7 @@ export function Editor({ text, mistake, names, onChange, onRun }: EditorProps) {
       {names.length > 0 && (
         <div className="sqlnames" role="group" aria-label="Completions" aria-live="polite">
           {offered.map((one) => <Button key={one.name} variant="default" size="compact-xs" onClick={() => complete(one)}>{one.name}</Button>)}
-          <span className="dim small">{offered.length > 0 ? "Tab takes the first, and Esc none." : "Type to complete names of the catalog."}</span>
+          <span className="dim small">{offered.length > 0 ? "Tab accepts the first suggestion; Esc dismisses the list." : "Type to complete names from the catalog."}</span>
         </div>
       )}
     </>

@@ -20,7 +20,7 @@ export function ResultChart({ columns, rows }: { columns: readonly SqlColumn[]; 
           <>
             of <NativeSelect aria-label="Values" data={numeric} value={value} onChange={(event) => setValue(event.currentTarget.value)} />
             by <NativeSelect aria-label="Labels" data={all} value={label} onChange={(event) => setLabel(event.currentTarget.value)} />
-            {rows.length > BARS_MAX && <span className="dim small">It has the first {BARS_MAX} rows.</span>}
+            {rows.length > BARS_MAX && <span className="dim small">The chart shows the first {BARS_MAX} rows.</span>}
           </>
         )}
       </div>

@@ -31,7 +31,7 @@ export function Results({ run }: { run: Run }) {
   return (
     <Panel title="Results" aside={aside} flush>
       {run.warnings?.map((warning) => <p key={warning} className="partline wrap-anywhere">Warning: {warning}</p>)}
-      {inserts ? <JobState job={job}>The job goes on when you leave this page.</JobState> : <Outcome run={run} />}
+      {inserts ? <JobState job={job}>The job keeps running when you leave this page.</JobState> : <Outcome run={run} />}
       {inserts && !description.bounded && (
         <p className="partline dim small">
           Running the script again starts a second job. To resume this one, stop it with a savepoint, and begin the script

@@ -12,7 +12,7 @@ export function Rows({ columns, rows }: { columns: readonly SqlColumn[]; rows: r
   const looks = columns.map(({ type }) => (isNumeric(type) ? "num" : undefined));
   return (
     <>
-      <div className="tall" tabIndex={0} role="group" aria-label="Rows: scrolls">
+      <div className="tall" tabIndex={0} role="group" aria-label="Rows (scrollable)">
         <table className="table sqlrows" aria-label="Rows">
           <thead>
             <tr>{columns.map(({ name, type }, at) => <th key={at} scope="col" className={looks[at]}><strong>{name}</strong> {type}</th>)}</tr>

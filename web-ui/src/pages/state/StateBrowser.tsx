@@ -32,8 +32,8 @@ export function StateBrowser({ of, route }: { of: string; route: Route }) {
     gcTime: 0,
     retry: false,
   });
-  if (!mayRead) return <Panel title="State"><Notice title="State is not shown">Reading it needs the role developer.</Notice></Panel>;
-  const reload = <Button size="compact-sm" variant="default" loading={report.isFetching} onClick={() => void report.refetch()}>Read again</Button>;
+  if (!mayRead) return <Panel title="State"><Notice title="State is not shown">Reading state requires the developer role.</Notice></Panel>;
+  const reload = <Button size="compact-sm" variant="default" loading={report.isFetching} onClick={() => void report.refetch()}>Refresh</Button>;
   return (
     <Panel title={operator === null ? "State" : `State of ${operator}`} aside={reload}>
       <div className="stack">
@@ -45,7 +45,7 @@ export function StateBrowser({ of, route }: { of: string; route: Route }) {
               <p className="dim small">
                 At checkpoint {found.checkpoint}, {formatDateTime(found.takenAt)}.
                 {found.keyCount != null && ` Keys with state: ${found.keyCount}.`}
-                {found.truncated && " This is only a part: the export has everything."}
+                {found.truncated && " This view is truncated. Export the state to see all of it."}
               </p>
             </>
           )}

@@ -28,7 +28,7 @@ export function DeleteDialog({ name, onClose }: { name: string; onClose: () => v
   };
   return (
     <FormDialog title="Delete the stream?" confirm="Delete the stream" danger send={send} onClose={onClose}>
-      <p>All records of <strong>{name}</strong> are deleted for good, and jobs that read it fail. The next post to this name makes a new stream.</p>
+      <p>All records of <strong>{name}</strong> are permanently deleted, and jobs that read it fail. The next post to this name creates a new stream.</p>
     </FormDialog>
   );
 }

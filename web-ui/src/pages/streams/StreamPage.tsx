@@ -59,8 +59,8 @@ function Stream({ name }: { name: string }) {
         </div>
         <Panel title="With curl">
           <div className="stack">
-            {mayPost && <Copyable what="the command that posts" text={`curl -H "Authorization: Bearer $TOKEN" --data-binary @records.txt ${url}`} />}
-            <Copyable what="the command that follows" text={`curl -H "Authorization: Bearer $TOKEN" -N "${url}?follow=true"`} />
+            {mayPost && <Copyable what="the command to post records" text={`curl -H "Authorization: Bearer $TOKEN" --data-binary @records.txt ${url}`} />}
+            <Copyable what="the command to follow the stream" text={`curl -H "Authorization: Bearer $TOKEN" -N "${url}?follow=true"`} />
           </div>
         </Panel>
       </div>
@@ -75,7 +75,7 @@ function Figures({ stream }: { stream: StreamInfo | undefined }) {
   return (
     <dl className="stats" style={{ margin: 0 }}>
       <Stat label="Records" testid="stat-stored">{formatCount(stream && stream.next - stream.first)}</Stat>
-      <Stat label="Next number">{formatCount(stream?.next)}</Stat>
+      <Stat label="Next record number">{formatCount(stream?.next)}</Stat>
       <Stat label="Size">{formatBytes(stream?.bytes)}</Stat>
       <Stat label="Retention" testid="stat-retention">{stream === undefined ? "–" : writeSpan(stream["retention-ms"])}</Stat>
     </dl>

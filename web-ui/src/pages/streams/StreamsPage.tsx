@@ -27,7 +27,7 @@ export default function StreamsPage() {
   usePageTitle("Streams");
   const found = usePath<StreamList>("/streams");
   const [naming, setNaming] = useState(false);
-  const empty = <Notice title="No stream yet">A stream holds records that you post over HTTP, or that a job writes. It is made by its first use.</Notice>;
+  const empty = <Notice title="No streams yet">A stream holds records that you post over HTTP, or that a job writes. It is created on first use.</Notice>;
   return (
     <>
       <div className="pagehead"><h1>Streams</h1></div>
@@ -47,7 +47,7 @@ function NameDialog({ onClose }: { onClose: () => void }) {
     <FormDialog title="New stream" confirm="Open the stream" disabled={!isStreamName(name)} send={async () => navigate(href(["stream", name]))} onClose={onClose}>
       <TextInput label="Name" description={NAME_RULE} value={name} error={name !== "" && !isStreamName(name) && "This is not a valid name."} data-autofocus
         onChange={(event) => setName(event.currentTarget.value)} />
-      <p className="dim">The stream is made when you post its first record.</p>
+      <p className="dim">The stream is created when you post its first record.</p>
     </FormDialog>
   );
 }

@@ -77,7 +77,7 @@ export function BundleForm({ bundle, savepoint }: { bundle: BundleFile; savepoin
           <Select label="Entry" description="The component with the builder" data={entries} value={form.entry} placeholder={entries[0] ?? "the bundle's own"} onChange={(entry) => change({ entry })} clearable clearButtonProps={{ "aria-label": "The bundle's own" }} />
           <NumberInput label="Parallelism" description="For operators that do not set their own" placeholder="the cluster's default" min={1} allowDecimal={false} value={form.parallelism ?? ""}
             onChange={(value) => change({ parallelism: typeof value === "number" ? value : null })} />
-          <TextInput className="wide" label="Savepoint" description="Folder of a savepoint or retained checkpoint to resume from" placeholder="none: start without state" value={form.savepoint} onChange={(event) => change({ savepoint: event.currentTarget.value })} />
+          <TextInput className="wide" label="Savepoint" description="Directory of a savepoint or retained checkpoint to resume from" placeholder="none: start without state" value={form.savepoint} onChange={(event) => change({ savepoint: event.currentTarget.value })} />
           {form.savepoint.trim() !== "" && <Checkbox className="wide" label="Skip the state of operators that the job does not have" checked={form.skipState} onChange={(event) => change({ skipState: event.currentTarget.checked })} />}
           <Textarea className="wide" label="Options" description="One key=value per line" placeholder="such as execution.checkpointing.interval=10s" autosize minRows={2} maxRows={8} value={form.options}
             error={options === null ? "Each line has to be key=value" : null} onChange={(event) => change({ options: event.currentTarget.value })} />

@@ -24,10 +24,10 @@ import { readSample } from "./sample";
 const ROWS_POLL_MS = 3000;
 
 const EFFECTS = {
-  Suspend: "Its job stops. The table keeps its rows, and still answers.",
-  Resume: "Its job goes on where it has stopped.",
-  Swap: "The changed query takes over once it has caught up. The rows of the current one are then deleted.",
-  Drop: "It leaves the catalog. Rows that the cluster stores for it are deleted for good; data in other systems stays.",
+  Suspend: "Stops the job that refreshes the table. The table keeps its rows and can still be queried.",
+  Resume: "Resumes the job that refreshes the table from where it stopped.",
+  Swap: "The changed query takes over once it has caught up. The rows of the current query are then deleted.",
+  Drop: "Removes the object from the catalog and permanently deletes its stored rows. Data in external systems is not affected.",
 } as const;
 
 type Action = keyof typeof EFFECTS;
@@ -44,7 +44,7 @@ export default function TablePage({ name }: { name: string }) {
         <span className="spread" />
         {item && <Actions item={item} />}
       </div>
-      <Shown of={catalog} what="The catalog">{() => (item ? <Details item={item} /> : <Notice title="The catalog has nothing of this name" />)}</Shown>
+      <Shown of={catalog} what="The catalog">{() => (item ? <Details item={item} /> : <Notice title="No table, view or function has this name" />)}</Shown>
     </>
   );
 }
@@ -82,7 +82,7 @@ function Details({ item }: { item: Item }) {
         <div className="stack">
           <KeyValues entries={[["Uses", <Names key="uses" names={declared?.uses ?? []} />], ["Used by", <Names key="users" names={usedBy} />]]} />
           {declared && <pre className="log sqlplan" tabIndex={0}>{declared.statement}</pre>}
-          {stored && <Copyable what="the command that reads" text={`curl -H "Authorization: Bearer $TOKEN" ${publicUrl(pathOf("tables", stored.name))}`} />}
+          {stored && <Copyable what="the command to read the table" text={`curl -H "Authorization: Bearer $TOKEN" ${publicUrl(pathOf("tables", stored.name))}`} />}
         </div>
       </Panel>
     </div>
@@ -98,18 +98,18 @@ function Stored({ table: { name, columns, key, job, change, suspended } }: { tab
       {failure && <div className="banner tone-bad" role="alert"><FailureText text={failure} /></div>}
       <dl className="stats">
         <Stat label="Job"><FillingJob job={job} suspended={suspended} /></Stat>
-        {change && <Stat label="Changed query" note={change.held ? "Waits for your swap" : "Catching up"}><FillingJob job={change.job} /></Stat>}
+        {change && <Stat label="Changed query" note={change.held ? "Waiting for a manual swap" : "Catching up"}><FillingJob job={change.job} /></Stat>}
         <Stat label="Refreshed"><Freshness job={job} /></Stat>
         <Stat label="Size">{formatBytes(sample.data?.bytes)}</Stat>
         <Stat label="Key">{key.join(", ") || "None"}</Stat>
       </dl>
       <Panel title="Rows" flush>
-        {!hasRows ? <Notice title="No rows yet">They come with the job's first checkpoint.</Notice> : (
+        {!hasRows ? <Notice title="No rows yet">Rows appear after the job's first checkpoint.</Notice> : (
           <Shown of={sample} what="Rows">
             {({ rows, isWhole }) => (
               <>
                 <Rows columns={columns} rows={rows.map((row, id) => ({ id, cells: columns.map((column) => cellOf(row[column.name] ?? null)) }))} />
-                <p className="partline dim small">{isWhole ? "All" : "Only"} {formatCount(rows.length)} of its rows, in no order.</p>
+                <p className="partline dim small">{isWhole ? "All" : "Only"} {formatCount(rows.length)} of its rows, unordered.</p>
               </>
             )}
           </Shown>

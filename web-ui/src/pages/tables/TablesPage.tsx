@@ -18,7 +18,7 @@ const COLUMNS: TableColumn<Item>[] = [
 
 export default function TablesPage() {
   usePageTitle("Tables");
-  const empty = <Notice title="No table yet">A materialized table keeps the result of a query current, and answers dashboards and programs.</Notice>;
+  const empty = <Notice title="No tables yet">A materialized table keeps the result of a query up to date, for dashboards and applications to read.</Notice>;
   const create = <ActionButton label="New table" least="developer" look="primary" opensDialog={false} onClick={() => navigate(href(["sql", "table"]))} />;
   return (
     <>

@@ -11,7 +11,7 @@ export interface Item {
 
 const KINDS: Record<CatalogObject["kind"], string> = { "table": "Table", "materialized-table": "Materialized table", "view": "View", "function": "Function" };
 
-export const kindOf = ({ declared }: Item): string => (declared === undefined ? "Table of a job" : KINDS[declared.kind]);
+export const kindOf = ({ declared }: Item): string => (declared === undefined ? "Table written by a job" : KINDS[declared.kind]);
 
 function itemsOf({ objects }: CatalogList, { tables }: TableList): Item[] {
   const names = new Set([...objects, ...tables].map(({ name }) => name));

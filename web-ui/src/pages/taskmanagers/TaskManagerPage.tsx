@@ -35,7 +35,7 @@ export default function TaskManagerPage({ id, route }: { id: string; route: Rout
         <h1 className="wrap-anywhere">{id}</h1>
         <Link to={["taskmanagers"]} className="small">All TaskManagers</Link>
       </div>
-      <RouteTabs label="Parts of the TaskManager" tabs={tabs} value={tab} onChange={(value) => navigate(href(["taskmanager", id, value]))}>
+      <RouteTabs label="TaskManager sections" tabs={tabs} value={tab} onChange={(value) => navigate(href(["taskmanager", id, value]))}>
         {tab === "overview" && <Shown of={found} what={`TaskManager ${id}`}>{(details) => <Details details={details} />}</Shown>}
         {tab === "metrics" && <Panel title="Metrics" flush><MetricCharts path={`${path}/metrics`} wanted={WANTED} what="Metrics" /></Panel>}
         {tab === "log" && <LogFiles path={path} />}

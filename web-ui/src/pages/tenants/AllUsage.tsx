@@ -33,7 +33,7 @@ export function AllUsage() {
     <Panel title="Usage of all tenants" flush aside={<CsvButton path="/cluster/usage.csv" name="usage.csv" />}>
       <Shown of={found} what="Usage">
         {(usage) => <Table label="Usage of all tenants" columns={COLUMNS} rows={rowsOf(usage)} rowKey={({ tenant, removedAt, month }) => `${tenant} ${removedAt} ${month}`}
-          empty={<Notice title="Nothing is used yet" />} />}
+          empty={<Notice title="No usage recorded yet" />} />}
       </Shown>
     </Panel>
   );

@@ -14,7 +14,7 @@ export function AddDialog({ onClose }: { onClose: () => void }) {
     <FormDialog title="New tenant" confirm="Add the tenant" disabled={name === ""} send={() => sendJson("POST", "/tenants", { name } satisfies NewTenant)} onClose={onClose}>
       <TextInput label="Name" description="Up to 40 lower-case letters, digits and hyphens, beginning with a letter" value={name} data-autofocus
         onChange={(event) => setName(event.currentTarget.value.trim())} />
-      <p className="dim">A new tenant has no limits, grants or tokens. Its row in the list leads to them.</p>
+      <p className="dim">A new tenant has no limits, grants or tokens. Add them through the links in the tenant list.</p>
     </FormDialog>
   );
 }
@@ -40,17 +40,17 @@ const CHANGES = {
   },
   Remove: {
     verb: "Remove",
-    effect: "This needs a tenant without jobs and bundles. Its tokens, secrets, quotas and grants are deleted. Its files, streams, savepoints and usage stay.",
+    effect: "The tenant must have no jobs or bundles. Its tokens, secrets, quotas and grants are deleted. Its files, streams, savepoints and usage stay.",
     send: (name: string) => remove(name, false),
   },
   Purge: {
     verb: "Purge",
-    effect: "Its jobs are cancelled, it is removed, and all its data is deleted for good, including its folder in each file root. Only its usage stays.",
+    effect: "Its jobs are cancelled, it is removed, and all its data is permanently deleted, including its directory in each file root. Only its usage stays.",
     send: (name: string) => remove(name, true),
   },
-  "Forget usage": {
-    verb: "Forget the usage of",
-    effect: "The usage of all removed tenants of this name is deleted for good. Download it first if you still have to bill it.",
+  "Delete usage": {
+    verb: "Delete the usage of",
+    effect: "The usage of all removed tenants of this name is permanently deleted. Download it first if you still have to bill it.",
     send: (name: string) => sendJson("DELETE", pathOf("tenants", name, "usage")),
   },
 };

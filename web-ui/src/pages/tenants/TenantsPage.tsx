@@ -17,8 +17,8 @@ export default function TenantsPage({ route }: { route: Route }) {
   return (
     <>
       <div className="pagehead"><h1>Tenants</h1></div>
-      {!isAdmin ? <Notice title="This page is for the cluster's operator">It requires the role admin.</Notice> : (
-        <RouteTabs label="Parts of the tenants" tabs={TABS} value={tab} onChange={(value) => navigate(href(["tenants", value]))}>
+      {!isAdmin ? <Notice title="This page is for the cluster's operator">Requires the admin role.</Notice> : (
+        <RouteTabs label="Tenant sections" tabs={TABS} value={tab} onChange={(value) => navigate(href(["tenants", value]))}>
           {tab === "list" && <TenantsTab />}
           {tab === "jobs" && <AllJobs />}
           {tab === "usage" && <AllUsage />}

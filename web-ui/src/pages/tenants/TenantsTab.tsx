@@ -26,7 +26,7 @@ const TENANTS: TableColumn<TenantInfo>[] = [
 const REMOVED: TableColumn<RemovedTenant>[] = [
   { label: "Name", cell: ({ name }) => name },
   { label: "Removed", cell: (tenant) => <span className="nowrap">{formatDateTime(tenant["removed-at"])}</span> },
-  { label: "What is left", cell: ({ purged }) => (purged ? "Its usage" : "Its data and usage; no new tenant can have the name") },
+  { label: "Remaining data", cell: ({ purged }) => (purged ? "Its usage" : "Its data and usage; no new tenant can have the name") },
 ];
 
 export function TenantsTab() {
@@ -45,7 +45,7 @@ export function TenantsTab() {
           {removed.length > 0 && (
             <Panel title="Removed tenants" flush>
               <Table label="Removed tenants" columns={REMOVED} rows={removed} rowKey={(tenant) => `${tenant.name} ${tenant["removed-at"]}`}
-                actions={({ name, purged }) => (purged || tenants.some((tenant) => tenant.name === name) ? buttons(name, "Forget usage") : buttons(name, "Purge", "Forget usage"))} />
+                actions={({ name, purged }) => (purged || tenants.some((tenant) => tenant.name === name) ? buttons(name, "Delete usage") : buttons(name, "Purge", "Delete usage"))} />
             </Panel>
           )}
           {adding && <AddDialog onClose={() => setAdding(false)} />}

@@ -62,8 +62,9 @@ impl TenantDispatcher {
             && repeats_output(&self.services.options, &RunSettings::parse(&run.version.options)?, graph)?
         {
             return Err(DispatcherError::Conflict(format!(
-                "job {} has failed without periodic checkpoints, so a new job would repeat its output: set generation = {} \
-                 to accept that, with start-from if `millrace savepoints list` shows a state to begin with",
+                "job {} has failed without periodic checkpoints, so a new job would repeat its output: set generation \
+                 = {} to accept duplicates, and set start-from if `millrace savepoints list` shows a savepoint to \
+                 resume from",
                 run.job,
                 run.version.generation.saturating_add(1)
             )));
@@ -111,12 +112,13 @@ impl TenantDispatcher {
                 && began.location == folder
             {
                 let why = format!(
-                    "job {} has gone on from {folder}, and this job could repeat its output",
+                    "job {} has already resumed from {folder}, and this job could repeat its output",
                     other.submission.id
                 );
                 return Err(refused(
                     why,
-                    "the savepoint with which that job stops, or to this one if it has committed nothing",
+                    "the savepoint that you get by stopping that job, or to this savepoint if that job has committed \
+                     nothing",
                 ));
             }
         }
@@ -129,8 +131,8 @@ impl TenantDispatcher {
             Ok(_) => Ok(()),
             Err(error @ (DispatcherError::Unavailable(_) | DispatcherError::NotLeading(_))) => Err(error),
             Err(error) => Err(DispatcherError::Conflict(format!(
-                "the job could not go back to the version that runs: {error}\nMend that, or apply the job with stopped = \
-                 true first, to change it without a way back"
+                "a rollback to the running version would fail: {error}\nFix that error. To change the job without the \
+                 option of a rollback, first apply it with stopped = true"
             ))),
         }
     }
@@ -149,12 +151,12 @@ impl TenantDispatcher {
         if other.submission.settings.get(DECLARATION) == Some(&name.to_string()) {
             // Another request may have started it since the declaration was read.
             return Err(DispatcherError::Unavailable(format!(
-                "job {job} runs as {name}, but the declaration does not have it: try again, or else stop that job"
+                "job {job} is running as {name}, but is not recorded in that declaration: try again, or stop the job"
             )));
         }
         Err(DispatcherError::Conflict(format!(
-            "job {job} is also called {}, and is not this declaration's: choose another name, or take over its state \
-             with `millrace stop {job}` and start-from",
+            "job {job} is also called {}, but does not belong to this declaration: choose another name, or take over \
+             its state with `millrace stop {job}` and start-from",
             name.name
         )))
     }

@@ -34,8 +34,8 @@ fn check_types(code: &JobCode, checkpoint: &CompletedCheckpoint) -> Result<(), D
             let [old, new] = [old, &state.fingerprint].map(|text| text.trim_start_matches("expiring-"));
             if !fingerprint_accepts(old, new) {
                 return Err(DispatcherError::Conflict(format!(
-                    "the state \"{}\" of \"{uid}\" has the type {old}, and the new code declares {new}: keep the type, or \
-                     give the state another name, or the operator another uid",
+                    "the state \"{}\" of \"{uid}\" has the type {old}, and the new code declares {new}: keep the \
+                     type, rename the state, or give the operator another uid",
                     state.name
                 )));
             }

@@ -109,8 +109,8 @@ impl TenantDispatcher {
                 && began.location == state.location
             {
                 return Err(DispatcherError::Conflict(format!(
-                    "job {id} has gone on from {from}, and another job would repeat its output: upgrade that one, and \
-                     start no other from this state"
+                    "job {id} has already resumed from {from}, and another job would repeat its output: upgrade that \
+                     one instead of starting a second job from this state"
                 )));
             }
         }

@@ -94,16 +94,16 @@ pub(crate) async fn begin_epoch(
         _ if marker.is_some() => Some(restore(&own, blobs, &ledger).await?),
         Verdict::Current if !is_outdated => None,
         Verdict::Current | Verdict::Behind => {
-            tracing::warn!("the metadata is older than the storage: jobs go on from their newest checkpoints");
+            tracing::warn!("the metadata is older than the storage: jobs resume from their newest checkpoints");
             catching_up::run(&own, blobs, &ledger).await?;
             let newest = ledger.listing.newest_epoch().map_or(epoch, |newest| newest.max(epoch));
             Some(LeaderEpoch(newest.0.saturating_add(SKIPPED_EPOCHS)))
         }
         Verdict::Foreign if ledger.is_in_use() && !options.may_start_anew => {
-            let text = "this cluster is empty, but its storage has the jobs, streams or tenants of an earlier one, so it \
-                        accepts nothing. To go on with those, stop it and run `millrace cluster restore`. To leave them \
-                        behind, start it once with -D high-availability.start-anew=true, or with another \
-                        high-availability.storageDir";
+            let text = "this cluster is empty, but its storage has the jobs, streams or tenants of an earlier \
+                 cluster, so it rejects requests. To recover them, stop the cluster and run `millrace cluster \
+                 restore`. To abandon them, start it once with -D high-availability.start-anew=true, or use another \
+                 high-availability.storageDir";
             tracing::error!("{text}");
             progress.set_foreign(text);
             return Ok((epoch, progress));
@@ -114,8 +114,8 @@ pub(crate) async fn begin_epoch(
         }
         Verdict::Replaced => {
             let text = "this metadata is from before a `millrace cluster restore` or `recover`. If the restored group \
-                        runs, empty this member's data folder, so that it can join. Otherwise run `millrace cluster \
-                        recover` on it";
+                 is running, empty this member's data directory, so that it can join. Otherwise run `millrace \
+                 cluster recover` on it";
             tracing::error!("{text}");
             tokio::time::sleep(REPLACED_PAUSE).await;
             return Err(DispatcherError::Conflict(text.to_owned()));
@@ -139,10 +139,10 @@ pub(crate) async fn begin_epoch(
 /// Catches up after an explicit restore, and returns the start of the new era. What is left of the old group finds that
 /// era in the ledger, and does not lead.
 async fn restore(own: &MetadataHandle, blobs: &BlobStore, ledger: &Contents) -> Result<LeaderEpoch, DispatcherError> {
-    tracing::warn!("the metadata was restored: jobs go on from their newest checkpoints");
+    tracing::warn!("the metadata was restored: jobs resume from their newest checkpoints");
     let state = own.state();
     if ledger.listing.names.is_empty() && state.unfinished_jobs().next().is_some() {
-        tracing::warn!("the storage has no ledger of this cluster: jobs go on from the checkpoints in the backup");
+        tracing::warn!("the storage has no ledger of this cluster: jobs resume from the checkpoints in the backup");
     }
     let epoch = ledger.listing.next_era();
     let name = Name { epoch, kind: Kind::Restored(ledger.listing.founded) };

@@ -156,7 +156,7 @@ async fn spec_of(
     let starts = match starts_of(resumer, &spec, &folder).await {
         // As with the savepoint, the job needs these only until it has a checkpoint of its own.
         Err(failure) if !spec.restored.is_empty() => {
-            tracing::info!(job = %spec.job, %failure, "the starts of the job's sources cannot be read");
+            tracing::info!(job = %spec.job, %failure, "the start positions of the job's sources cannot be read");
             spec.start_from = None;
             SourceStarts::default()
         }

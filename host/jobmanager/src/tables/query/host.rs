@@ -82,7 +82,7 @@ impl QueryHost {
         let bytes = self.backend.total_bytes() + self.timers.bytes() + self.output_bytes;
         self.total_bytes.fetch_add(bytes, Ordering::Relaxed);
         self.total_bytes.fetch_sub(std::mem::replace(&mut self.own_bytes, bytes), Ordering::Relaxed);
-        if self.is_full() { Err(refused("the query has no more memory")) } else { Ok(()) }
+        if self.is_full() { Err(refused("the query ran out of memory")) } else { Ok(()) }
     }
 }
 

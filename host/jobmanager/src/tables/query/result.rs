@@ -76,7 +76,7 @@ impl QueryResult {
     /// Returns the rows in the query's order, without the values that are only for that order.
     pub fn rows(&self, query: &SqlDescription) -> Result<Vec<String>, DispatcherError> {
         if let Some((row, _)) = self.counts.iter().find(|(_, count)| **count < 0) {
-            return Err(unreadable(format_args!("it removes the row {row:.200}, which it never added")));
+            return Err(unreadable(format_args!("it retracts the row {row:.200}, which it never added")));
         }
         let rows = self.counts.iter().flat_map(|(row, count)| (0..*count).map(move |_| &**row));
         let sorted = cells::sorted(rows, &query.columns, &query.sort_types, &query.order).map_err(unreadable)?;

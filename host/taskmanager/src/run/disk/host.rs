@@ -65,8 +65,10 @@ impl TaskDisk {
         self.waiter.check().map_err(refused)?;
         let earlier_bytes = self.downloaded_bytes.fetch_add(blob.byte_len(), Ordering::Relaxed);
         if earlier_bytes.saturating_add(blob.byte_len()) > self.options.disk_bytes_max {
-            let why =
-                format!("the files exceed {STATE_DISK_OPTION}; a job with periodic checkpoints leaves them in S3");
+            let why = format!(
+                "the local state files exceed {STATE_DISK_OPTION}; enable periodic checkpoints so that the job \
+                     can keep them in S3"
+            );
             return Err(refused(io::Error::other(why)));
         }
         Ok(Arc::new(BlobReader::open(store, blob)?))

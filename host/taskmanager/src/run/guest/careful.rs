@@ -253,7 +253,7 @@ impl GuestSegment {
         let bytes = search.output_bytes.max(deferred_bytes);
         if bytes > limit {
             let message = format!("the records of one call output {bytes} bytes, limit {limit}");
-            let remedy = "emit less for one input, or raise taskmanager.sandbox.output-per-call";
+            let remedy = "emit less data per input record, or raise taskmanager.sandbox.output-per-call";
             return Err(Failure::new(FailureKind::OutputLimit, message).with_remedy(remedy).into());
         }
         Ok(())

@@ -44,7 +44,7 @@ impl GuestSegment {
             }
             if failures > 0 {
                 let text =
-                    format!("the fold fails in {failures} open windows: their records are stored as they have come");
+                    format!("the fold fails in {failures} open windows, so their records are stored unaggregated");
                 self.shared.line(Level::Warn, &operator.name, &text);
             }
             // The instance has the records in its cache, and would fold them again.
@@ -169,8 +169,8 @@ impl GuestSegment {
         }
         let Some(difference) = difference else { return Ok(()) };
         let message = format!("the code would no longer find the state of the operator \"{uid}\": {difference}");
-        let remedy = "keep the type of the keys, and start again from the checkpoint or savepoint. To leave the state of the \
-                      stored keys behind, add --allow-non-restored-state";
+        let remedy = "keep the key type, and start again from the checkpoint or savepoint. To abandon the state of \
+             the existing keys, add --allow-non-restored-state";
         Err(Failure::new(FailureKind::InvalidApplication, message).with_remedy(remedy).into())
     }
 }

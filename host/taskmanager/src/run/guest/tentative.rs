@@ -91,7 +91,8 @@ impl GuestSegment {
     /// Undoes a call. If that is impossible, the task fails as `failure` says.
     pub(super) async fn undo(&mut self, failure: &Failure) -> Result<EntryKeys, TaskError> {
         self.opened.clear();
-        let remedy = "repair the code: the call has changed too much state to be undone, so no record can be skipped";
+        let remedy =
+            "fix the code: the record cannot be skipped, because the failed call changed too much state to be undone";
         let read = self.host().undo().await?.ok_or_else(|| failure.clone().with_remedy(remedy))?;
         self.shared.take_turns().await;
         Ok(read)

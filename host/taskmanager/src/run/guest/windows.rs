@@ -277,7 +277,7 @@ impl GuestSegment {
         let why = match self.instance().stored_state() {
             None => match legacy::edit(&name.fingerprint, &entry.value, edit) {
                 Some(value) => return Ok(value),
-                None => "it may have left a mark on its window, which a bundle of this SDK cannot tell".to_owned(),
+                None => "it may already have affected its window, and the bundle's SDK is too old to check".to_owned(),
             },
             Some(mut stored) => match stored.edit(name, &entry.value, edit).await {
                 Ok(value) => return Ok(value),
@@ -286,7 +286,8 @@ impl GuestSegment {
             },
         };
         let remedy = format!(
-            "repair the function, and upgrade the job with --from-checkpoint: the record cannot be skipped any more, since {why}"
+            "fix the function, and upgrade the job with --from-checkpoint: the record cannot be skipped any more, \
+             since {why}"
         );
         Err(failure.clone().with_remedy(remedy).into())
     }

@@ -12,7 +12,7 @@ export interface DialogProps {
   onClose: () => void;
 }
 
-export const FOLDER_HINT = "A folder that all processes can access. If empty: your own, which the page Savepoints lists.";
+export const FOLDER_HINT = "A directory that all processes can access. Defaults to your tenant's directory, which the Savepoints page lists.";
 
 export function CancelDialog({ job, opened, onClose }: DialogProps) {
   const cancel = () => runOperation(
@@ -22,8 +22,7 @@ export function CancelDialog({ job, opened, onClose }: DialogProps) {
   return (
     <ConfirmDialog opened={opened} onClose={onClose} title="Cancel the job?" confirm="Cancel the job" danger onConfirm={cancel}>
       <p>All tasks of <strong>{job.name}</strong> end at once, without a savepoint. Output produced since the last
-        checkpoint is not committed. Its checkpoints are deleted, unless its configuration retains them, it has failed
-        lately, or only they lead to some of its rows. Those that stay are listed under Savepoints.</p>
+        checkpoint is not committed. Its checkpoints are deleted, unless its configuration retains them, it failed recently, or they are needed to recover some of its rows. Retained checkpoints are listed under Savepoints.</p>
       <p className="dim">To resume the job later, stop it with a savepoint instead.</p>
     </ConfirmDialog>
   );
@@ -41,7 +40,7 @@ export function StopDialog({ job, opened, onClose }: DialogProps) {
     <ConfirmDialog opened={opened} onClose={onClose} title="Stop with a savepoint?" confirm="Stop the job" danger onConfirm={stop}>
       <p><strong>{job.name}</strong> takes a savepoint, processes no more records, commits its results up to the savepoint and
         finishes. A new run can resume from the savepoint. If the savepoint fails, the job continues to run.</p>
-      <TextInput label="Folder of the savepoint" description={FOLDER_HINT} value={target} onChange={(event) => setTarget(event.currentTarget.value)} />
+      <TextInput label="Savepoint directory" description={FOLDER_HINT} value={target} onChange={(event) => setTarget(event.currentTarget.value)} />
       <Checkbox label="Drain: first end the sources, as if all their data had been read" checked={drain} onChange={(event) => setDrain(event.currentTarget.checked)}
         description="All windows and timers fire. Only for jobs that will not be resumed." />
     </ConfirmDialog>
@@ -57,9 +56,9 @@ export function SavepointDialog({ job, opened, onClose }: DialogProps) {
   );
   return (
     <ConfirmDialog opened={opened} onClose={onClose} title="Take a savepoint?" confirm="Take the savepoint" onConfirm={take}>
-      <p><strong>{job.name}</strong> writes all of its state into a new folder and continues to run. The savepoint is never deleted
+      <p><strong>{job.name}</strong> writes all of its state into a new directory and continues to run. The savepoint is never deleted
         automatically, and you may move it.</p>
-      <TextInput label="Folder of the savepoint" description={FOLDER_HINT} value={target} onChange={(event) => setTarget(event.currentTarget.value)} />
+      <TextInput label="Savepoint directory" description={FOLDER_HINT} value={target} onChange={(event) => setTarget(event.currentTarget.value)} />
     </ConfirmDialog>
   );
 }

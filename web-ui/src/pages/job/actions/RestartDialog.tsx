@@ -46,9 +46,8 @@ export function RestartDialog({ job, restart, onClose }: RestartDialogProps) {
       onConfirm={() => restart !== null && void run(restart.request)}>
       <p>The new code cannot take over while <strong>{job.name}</strong> runs: {restart?.reason}.</p>
       <p>Instead, the job stops with a savepoint, and a new job runs the new code from it. State is kept and nothing is lost or processed
-        twice; no records flow in between. If the savepoint fails, the job continues to run. If the new code reaches no checkpoint,
-        the old code goes on from the savepoint.</p>
-      <TextInput label="Folder of the savepoint" description={FOLDER_HINT} value={target} onChange={(event) => setTarget(event.currentTarget.value)} />
+        twice; no records flow in between. If the savepoint fails, the job continues to run. If the new code completes no checkpoint, the old code resumes from the savepoint.</p>
+      <TextInput label="Savepoint directory" description={FOLDER_HINT} value={target} onChange={(event) => setTarget(event.currentTarget.value)} />
     </ConfirmDialog>
   );
 }

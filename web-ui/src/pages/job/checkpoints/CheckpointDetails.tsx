@@ -25,7 +25,7 @@ export function CheckpointDetails({ job, checkpoint }: CheckpointDetailsProps) {
       {checkpoint.failure_message != null && <pre className="log">{checkpoint.failure_message}</pre>}
       <Shown of={details} what="Details">
         {() => (
-          <div className="scroll-x" tabIndex={0} role="group" aria-label="By vertex: scrolls">
+          <div className="scroll-x" tabIndex={0} role="group" aria-label="By vertex (scrollable)">
             <table className="table inner" aria-label={`Checkpoint ${checkpoint.id} by vertex`}>
               <thead>
                 <tr><th scope="col">Vertex</th><th scope="col" className="num">Acknowledged</th><th scope="col" className="num">Last at</th><th scope="col" className="num">Duration</th>

@@ -19,7 +19,7 @@ export function CheckpointHistory({ job, history }: { job: JobDetails; history: 
   if (current !== undefined && current !== chosen) setChosen(current);
   const shown = chosen === null || current !== undefined ? history : [...history, chosen];
   return (
-    <div className="scroll-x" tabIndex={0} role="group" aria-label="History: scrolls">
+    <div className="scroll-x" tabIndex={0} role="group" aria-label="History (scrollable)">
       <table className="table checkpoints" aria-label="Checkpoints">
         <thead>
           <tr>

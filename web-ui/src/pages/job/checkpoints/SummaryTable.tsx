@@ -19,7 +19,7 @@ const COLUMNS: { key: keyof Spread; label: string; className: string }[] = [
 
 export function SummaryTable({ summary }: { summary: CheckpointStatistics["summary"] }) {
   return (
-    <div className="scroll-x" tabIndex={0} role="group" aria-label="Summary: scrolls">
+    <div className="scroll-x" tabIndex={0} role="group" aria-label="Summary (scrollable)">
       <table className="table summary" aria-label="Completed checkpoints">
         <thead>
           <tr>

@@ -12,7 +12,7 @@ export function AccumulatorsPart(props: PartProps) {
       {({ "user-accumulators": found }) => found.length === 0
         ? <Notice title="No accumulators">The operators of this vertex do not define any.</Notice>
         : (
-          <div className="scroll-x" tabIndex={0} role="group" aria-label="Accumulators: scrolls">
+          <div className="scroll-x" tabIndex={0} role="group" aria-label="Accumulators (scrollable)">
             <table className="table" aria-label="Accumulators">
               <thead><tr><th scope="col">Name</th><th scope="col">Type</th><th scope="col">Value</th><th scope="col">By subtask</th></tr></thead>
               <tbody>

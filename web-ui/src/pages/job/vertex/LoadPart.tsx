@@ -35,7 +35,7 @@ export function LoadPart({ vertex, history, node }: LoadPartProps) {
         { label: "out", color: "accent", values: of("bytesOutPerSecond"), area: true },
       ]} />
       {watermarks.some((lag) => lag !== null) && (
-        <Chart title="Watermark behind the clock" x={x} axis="time" format={(value) => (value === null ? "–" : `${value.toFixed(1)} s`)} height={100}
+        <Chart title="Watermark lag" x={x} axis="time" format={(value) => (value === null ? "–" : `${value.toFixed(1)} s`)} height={100}
           series={[{ label: "lag", color: "accent", values: watermarks }]} />
       )}
       <KeyValues entries={[

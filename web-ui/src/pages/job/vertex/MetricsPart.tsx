@@ -17,7 +17,7 @@ export function MetricsPart(props: PartProps) {
   return (
     <>
       <div className="partline row">
-        <span className="dim small" id="over-subtasks">Over subtasks</span>
+        <span className="dim small" id="over-subtasks">Aggregate over subtasks</span>
         <SegmentedControl size="xs" aria-labelledby="over-subtasks" value={aggregation} onChange={(value) => setAggregation(value as Aggregation)}
           data={[{ value: "sum", label: "sum" }, { value: "avg", label: "average" }, { value: "max", label: "largest" }]} />
       </div>

@@ -22,7 +22,7 @@ export function PeekPart(props: PartProps) {
     <div className="stack part">
       <div className="row" style={{ alignItems: "flex-end" }}>
         {outputs.length > 0 && <Select label="Edge to" data={outputs} value={output} onChange={setOutput} allowDeselect={false} style={{ flex: 1, minWidth: 180 }} />}
-        <Button onClick={() => void peek.refetch()} loading={peek.isFetching}>Look at records</Button>
+        <Button onClick={() => void peek.refetch()} loading={peek.isFetching}>Sample records</Button>
       </div>
       <div aria-live="polite" aria-busy={peek.isFetching}>
         {peek.isFetching ? <Loading label="Waiting for records" /> : <Answer answer={peek.data} error={peek.error} />}

@@ -58,7 +58,7 @@ function Attempts({ task, ...props }: PartProps & { task: SubtaskDetails }) {
   return (
     <Shown of={found} what="Attempts">
       {({ attempts }) => (
-        <div className="scroll-x" tabIndex={0} role="group" aria-label="Attempts: scrolls">
+        <div className="scroll-x" tabIndex={0} role="group" aria-label="Attempts (scrollable)">
           <table className="table" aria-label="Attempts">
             <thead><tr><th scope="col">Attempt</th><th scope="col">State</th><th scope="col">TaskManager</th><th scope="col" className="num">Duration</th></tr></thead>
             <tbody>

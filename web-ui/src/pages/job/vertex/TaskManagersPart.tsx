@@ -13,7 +13,7 @@ export function TaskManagersPart(props: PartProps) {
   return (
     <Shown of={found} what="TaskManagers">
       {({ taskmanagers }) => taskmanagers.length === 0 ? <Notice title="Not running yet">The subtasks are waiting for slots.</Notice> : (
-        <div className="scroll-x" tabIndex={0} role="group" aria-label="TaskManagers: scrolls">
+        <div className="scroll-x" tabIndex={0} role="group" aria-label="TaskManagers (scrollable)">
           <table className="table" aria-label="TaskManagers of the vertex">
             <thead>
               <tr><th scope="col">TaskManager</th><th scope="col">State</th><th scope="col">Subtasks</th><th scope="col" className="num">Records in</th><th scope="col" className="num">Records out</th><th scope="col" className="num">Duration</th></tr>

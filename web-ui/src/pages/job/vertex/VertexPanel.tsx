@@ -59,7 +59,7 @@ export function VertexPanel({ job, vertex, history, panel, onPanel, onClose }: V
         <StateBadge state={vertex.status} />
         <ActionIcon variant="subtle" color="gray" aria-label="Close the vertex" onClick={onClose}><Icon name="close" /></ActionIcon>
       </header>
-      <RouteTabs label="Parts of the vertex" tabs={TABS} value={tab} onChange={onPanel}>
+      <RouteTabs label="Vertex sections" tabs={TABS} value={tab} onChange={onPanel}>
         {tab === "load" && <LoadPart vertex={vertex} history={history} node={node} />}
         {tab === "subtasks" && <SubtasksPart job={job} vertex={vertex} />}
         {tab === "flamegraph" && <Suspense fallback={<Loading label="Loading the flame graph" />}><FlamePart job={job} vertex={vertex} /></Suspense>}

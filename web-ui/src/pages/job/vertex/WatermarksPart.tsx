@@ -26,7 +26,7 @@ export function WatermarksPart(props: PartProps) {
         const least = Math.min(...rows.map((row) => row.watermark));
         return (
           <div className="stack">
-            <div className="partline"><KeyValues entries={[["Lowest", formatWatermark(least)], ["Highest is ahead by", lead(rows, least)]]} /></div>
+            <div className="partline"><KeyValues entries={[["Lowest", formatWatermark(least)], ["Watermark skew", lead(rows, least)]]} /></div>
             <VirtualTable label="Watermarks of subtasks" className="watermarks" rowHeight={34} rows={rows} rowKey={(row) => String(row.subtask)}
               columns={[
                 { key: "index", label: "#", cell: (row) => row.subtask },
