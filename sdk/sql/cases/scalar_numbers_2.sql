@@ -1,5 +1,5 @@
 -- Arithmetic, rounding, casts and common types of numbers.
--- "id NOT IN" leaves out rows with a difference that docs/sql/functions.md lists.
+-- "id NOT IN" leaves out rows with a difference that docs/sql/differences.md lists.
 CREATE TABLE t (
   id INT, y TINYINT, h SMALLINT, i INT, l BIGINT, r FLOAT, f DOUBLE, d DECIMAL(10, 2), w DECIMAL(38, 18),
   z DECIMAL(38, 0), n INT, b BOOLEAN

@@ -1,5 +1,5 @@
 -- String functions and patterns.
--- "id NOT IN" leaves out rows with a difference that docs/sql/functions.md lists.
+-- "id NOT IN" leaves out rows with a difference that docs/sql/differences.md lists.
 CREATE TABLE t (
   id INT, s STRING, p STRING, v VARCHAR(20), n INT, k INT
 ) WITH ('connector' = 'filesystem', 'path' = 'data/scalar_strings.json', 'format' = 'json');

@@ -1,5 +1,5 @@
 -- Parts, arithmetic and formats of dates and times.
--- "id NOT IN" leaves out rows with a difference that docs/sql/functions.md lists.
+-- "id NOT IN" leaves out rows with a difference that docs/sql/differences.md lists.
 CREATE TABLE t (
   id INT, d DATE, c TIME(0), t TIMESTAMP(3), u TIMESTAMP(9), z TIMESTAMP_LTZ(3), l BIGINT, n INT, s STRING
 ) WITH ('connector' = 'filesystem', 'path' = 'data/scalar_times.json', 'format' = 'json');

@@ -1,5 +1,5 @@
 -- URLs and addresses.
--- "id NOT IN" leaves out rows with a difference that docs/sql/functions.md lists.
+-- "id NOT IN" leaves out rows with a difference that docs/sql/differences.md lists.
 CREATE TABLE t (
   id INT, s STRING
 ) WITH ('connector' = 'filesystem', 'path' = 'data/scalar_urls.json', 'format' = 'json');

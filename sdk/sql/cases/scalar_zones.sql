@@ -1,5 +1,5 @@
 -- Instants around the changes of the clocks.
--- "id NOT IN" leaves out rows with a difference that docs/sql/functions.md lists.
+-- "id NOT IN" leaves out rows with a difference that docs/sql/differences.md lists.
 SET 'table.local-time-zone' = 'Europe/Berlin';
 CREATE TABLE t (
   id INT, d DATE, c TIME(0), t TIMESTAMP(3), u TIMESTAMP(9), z TIMESTAMP_LTZ(3), l BIGINT, n INT, s STRING

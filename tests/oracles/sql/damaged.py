@@ -49,7 +49,7 @@ FIRST_GREGORIAN_SECOND = -12_219_292_800
 
 
 def is_listed(expression: str, text: str, flink: object, found: dict[str, object], intact: list[str]) -> bool:
-    """Returns whether docs/sql/functions.md lists this difference."""
+    """Returns whether docs/sql/differences.md lists this difference."""
     own = found[text]
     if expression == "s IS JSON":
         return flink is True and has_more_than_json(text)
