@@ -89,7 +89,7 @@ fn describe(name: String, option: &Value, required: bool) -> OptionDescription {
     let kind = match (first_type(meant), text(meant, "title")) {
         ("array", _) if !choices.is_empty() => "list",
         (_, title) if !title.is_empty() => title,
-        ("array", _) => "list of texts",
+        ("array", _) => "list of strings",
         ("integer", _) => "number",
         ("string", _) => "text",
         ("object", _) => "table",

@@ -5,9 +5,18 @@ use crate::describe::{ConnectorDescription, OptionDescription, connectors};
 const BEGIN: &str = "\
 # Connectors
 
-The sources, operators and sinks that Millrace includes, with all their options. In an application, set an option by its name,
-`FileSource::csv(paths, columns).option(\"delimiter\", \";\")`. A job of connectors alone needs no code. This is its whole
-`millrace.toml`:
+This page lists every built-in source, operator and sink with its options. How you set an option depends on the
+interface:
+
+| interface | how to set an option |
+| --- | --- |
+| an SDK | by name, as in Rust's `FileSource::csv(paths, columns).option(\"delimiter\", \";\")` |
+| `millrace.toml` | in the node's `options`, as in the example below |
+| [`millrace mirror`](mirror.md) | with `--source KEY=VALUE` or `--sink KEY=VALUE` |
+| SQL | in the `WITH` clause, which uses [Flink's option names](../sql/tables.md) instead of those on this page |
+
+A job that consists only of connectors needs no code. This complete `millrace.toml` copies JSON lines from one
+directory to another:
 
 ```toml
 [application]
@@ -27,15 +36,17 @@ native-sink = { connector = \"file\", options = { path = \"/data/out\" } }
 from = \"events\"
 to = \"parts\"
 partitioning = \"forward\"
-format = \"json\"  # the source's: raw, json or fields
+format = \"json\"  # the format that the source emits: raw, json or fields
 ```
 
-Millrace checks options when the application is submitted, and also whether services can be reached. Files and folders have to be
-in a folder that the cluster allows (`--file-root DIR`). Graphs never contain passwords and keys. An option refers to a secret by
-name, `{ secret = \"kafka-password\" }`, which [`millrace secret set`](../start/hosted.md#secrets) stores. For the tenant
-`default`, each machine may provide it instead: as a file of that name in the folder
-`secrets.dir`, the way Kubernetes mounts secrets, or as the environment variable `MILLRACE_SECRET_KAFKA_PASSWORD`.
-[kafka-access.md](kafka-access.md) explains passwords, certificates and proxies for Kafka and HTTP.
+When you submit an application, Millrace validates the options and checks that the external services are reachable.
+Local paths must be inside a directory that the cluster allows with `--file-root DIR`.
+
+Job graphs never contain passwords or keys. Store them with [`millrace secret set`](../start/hosted.md#secrets), and
+refer to them by name: `{ secret = \"kafka-password\" }`. For the `default` tenant, each machine can provide the secret
+instead, either as a file of that name in the `secrets.dir` directory (as Kubernetes mounts secrets) or as the
+environment variable `MILLRACE_SECRET_KAFKA_PASSWORD`. See [kafka-access.md](kafka-access.md) for passwords,
+certificates and proxies for Kafka and HTTP.
 
 <!-- Generated from the types of the options by `MILLRACE_WRITE_DOCS=1 cargo test -p millrace-catalog manual`. -->
 ";

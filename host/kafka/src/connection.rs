@@ -215,7 +215,7 @@ impl Connection {
         let header_version = C::Response::header_version(version);
         let header = ResponseHeader::decode(&mut answer, header_version).map_err(|error| malformed(&error))?;
         if header.correlation_id != correlation {
-            return Err(KafkaError::Malformed("it is the response to another request".to_owned()));
+            return Err(KafkaError::Malformed("its correlation id does not match the request".to_owned()));
         }
         self.is_busy = false;
         self.used_at = Instant::now();
@@ -270,7 +270,7 @@ fn room_for(length: usize, spares: &mut VecDeque<Spare>) -> Spare {
 }
 
 fn silence() -> io::Error {
-    io::Error::new(io::ErrorKind::TimedOut, "it does not answer")
+    io::Error::new(io::ErrorKind::TimedOut, "it did not respond")
 }
 
 fn malformed(reason: &dyn std::fmt::Display) -> KafkaError {

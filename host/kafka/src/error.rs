@@ -21,7 +21,7 @@ pub enum KafkaError {
         reason: String,
     },
     /// The broker refuses the credentials.
-    #[error("the Kafka broker {address} refuses the credentials: {reason}")]
+    #[error("the Kafka broker {address} rejected the credentials: {reason}")]
     Authentication {
         /// `HOST:PORT`.
         address: String,
@@ -29,7 +29,7 @@ pub enum KafkaError {
         reason: String,
     },
     /// One side refuses the other's certificate, or the two have no version of TLS in common.
-    #[error("no TLS connection to the Kafka broker {address}: {reason}")]
+    #[error("cannot establish a TLS connection to the Kafka broker {address}: {reason}")]
     Tls {
         /// `HOST:PORT`.
         address: String,

@@ -101,8 +101,8 @@ impl fmt::Display for Lost {
                 let at = at.map_or_else(String::new, |at| format!(" at offset {at}"));
                 write!(
                     f,
-                    "{place} was truncated{at} after the job had reached offset {offset}: its leader lacks records \
-                     that an earlier leader had, as after an unclean election"
+                    "{place} was truncated{at} after the job had reached offset {offset}: the new leader is missing \
+                     records, probably because of an unclean leader election"
                 )
             }
             Cause::Recreated => write!(

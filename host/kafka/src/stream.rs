@@ -49,7 +49,7 @@ pub(crate) fn broken(address: &str, error: &io::Error) -> KafkaError {
             alert @ (AlertDescription::HandshakeFailure
             | AlertDescription::ProtocolVersion
             | AlertDescription::InsufficientSecurity),
-        )) => refusal(address, format!("it refuses the handshake ({alert:?})")),
+        )) => refusal(address, format!("it rejected the handshake ({alert:?})")),
         _ if error.kind() == io::ErrorKind::UnexpectedEof => {
             KafkaError::Unreachable { address: address.to_owned(), reason: "it closed the connection".to_owned() }
         }

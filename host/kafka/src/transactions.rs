@@ -59,9 +59,9 @@ impl Client {
         let gap = match self.describe_transaction(&prepared.transaction.id).await? {
             Some(found) => match found.outcome_of(prepared) {
                 Some(outcome) => return Ok(outcome),
-                None => "its id has a later epoch",
+                None => "its transactional id has a later epoch",
             },
-            None => "the brokers have forgotten its id",
+            None => "the brokers have forgotten its transactional id",
         };
         Ok(match self.outcome_in_log(prepared).await? {
             Outcome::Unknown(reason) => Outcome::Unknown(format!("{gap}, and {reason}")),

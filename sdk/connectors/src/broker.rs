@@ -43,7 +43,10 @@ pub enum Lost {
 impl Lost {
     pub fn report(self, context: &ConnectorContext, what: &str) -> Result<()> {
         if self == Self::Fail {
-            return Err(Error::msg(format_args!("{what}. To go on without them, set \"lost-messages\" to \"skip\"")));
+            return Err(Error::msg(format_args!(
+                "{what}. To continue without the lost messages, set \"lost-messages\" to \"skip\" (SQL: \
+                 'scan.lost-messages')"
+            )));
         }
         context.log(Level::Warn, what);
         Ok(())

@@ -54,8 +54,12 @@ impl Envelope {
             };
             Ok((envelope, payload))
         };
-        let wrong =
-            || format!("the sink has no fixed topic or subject, and the record {} is no envelope", shown(record));
+        let wrong = || {
+            format!(
+                "the sink has no fixed topic or subject, and the record {} is not an envelope that specifies one",
+                shown(record)
+            )
+        };
         opened().map_err(|error| error.context(wrong()))
     }
 }

@@ -92,7 +92,9 @@ impl Webhook {
         match (REJECTIONS.contains(&status), &self.options.rejected) {
             (true, Rejected::Skip) => self.context.log(Level::Warn, &format!("{refusal}; the request is skipped")),
             (true, Rejected::Fail) => {
-                return Err(Error::msg(refusal + ". To drop such requests, set \"rejected\" to \"skip\""));
+                return Err(Error::msg(
+                    refusal + ". To drop such requests, set \"rejected\" to \"skip\" (SQL: 'sink.rejected')",
+                ));
             }
             (false, _) => {
                 return Err(Error::msg(refusal + ". Check the URL and the headers; redirects are not followed"));
@@ -141,7 +143,7 @@ impl Webhook {
             }
             let wait = pause.max(Duration::from_secs(asked.unwrap_or(0).into()));
             let wait = wait.min(Duration::from_millis(left_ms.unsigned_abs()));
-            self.context.log(Level::Warn, &format!("trying the webhook again in {} ms: {reason}", wait.as_millis()));
+            self.context.log(Level::Warn, &format!("retrying the webhook in {} ms: {reason}", wait.as_millis()));
             self.context.sleep(wait);
             pause = (pause * 2).min(PAUSE_MAX);
         }
@@ -156,7 +158,7 @@ impl SinkWriter for Webhook {
             return records.into_iter().try_for_each(|record| self.post(transaction, record));
         }
         if let Some(record) = records.iter().find(|record| !is_json(record)) {
-            return Err(Error::msg(format_args!("\"batch\" needs records of JSON, but got {}", shown(record))));
+            return Err(Error::msg(format_args!("\"batch\" requires JSON records, but got {}", shown(record))));
         }
         self.post(transaction, [b"[", records.join(&b',').as_slice(), b"]"].concat())
     }

@@ -272,7 +272,8 @@ impl CsvParser {
         } else {
             (
                 "a quote is not closed before the line ends",
-                "set \"multiline\" to true if quoted fields contain line ends; else close the quote, or double it",
+                "set \"multiline\" to true (SQL: 'csv.multiline') if quoted fields contain line breaks; otherwise \
+                 close the quote, or double it",
             )
         };
         Malformed::new(offset, reason, remedy)
@@ -280,7 +281,13 @@ impl CsvParser {
 }
 
 fn unescaped(next: Option<&u8>, position: u64) -> Result<u8, Malformed> {
-    let at_end = || Malformed::new(position, "it ends with the escape character", "write a line end as that and n");
+    let at_end = || {
+        Malformed::new(
+            position,
+            "it ends with the escape character",
+            "write a line break as the escape character followed by n",
+        )
+    };
     Ok(match next.ok_or_else(at_end)? {
         b'0' => 0,
         b'n' => b'\n',
@@ -292,7 +299,7 @@ fn unescaped(next: Option<&u8>, position: u64) -> Result<u8, Malformed> {
 
 fn not_doubled(offset: u64) -> Malformed {
     let reason = "a quote inside of a quoted field is not doubled, and so it is not clear where the field ends";
-    Malformed::new(offset, reason, "write each quote inside of a quoted field twice")
+    Malformed::new(offset, reason, "double each quote inside a quoted field")
 }
 
 fn too_many_fields(offset: u64, limit: usize) -> Malformed {
@@ -302,7 +309,8 @@ fn too_many_fields(offset: u64, limit: usize) -> Malformed {
 /// Returns the error for a record with a wrong number of fields.
 pub fn bad_field_count(offset: u64, found: &str) -> Malformed {
     let reason = format!("it has {found} expected from the first record of the file");
-    let remedy = "correct the record, or \"delimiter\", in SQL 'csv.field-delimiter'; a field that contains the delimiter needs quotes";
+    let remedy = "correct the record or the \"delimiter\" (SQL: 'csv.field-delimiter'); a field that contains the \
+                  delimiter must be quoted";
     Malformed::new(offset, reason, remedy)
 }
 

@@ -39,7 +39,7 @@ impl Steps {
     pub fn take(&mut self, count: usize) -> Result<(), String> {
         self.taken = self.taken.saturating_add(count);
         if self.taken > self.allowed {
-            return Err(format!("its schema needs more than {} steps for it", self.allowed));
+            return Err(format!("processing it with its schema needs more than {} steps", self.allowed));
         }
         Ok(())
     }

@@ -48,7 +48,7 @@ impl Malformed {
     }
 
     pub fn too_long(position: u64) -> Self {
-        let remedy = "check that the file is text of this format; split longer records first";
+        let remedy = "check that the file has the declared format, and split records that exceed the limit";
         Self::new(position, format!("it is longer than {RECORD_BYTES_MAX} bytes"), remedy)
     }
 }

@@ -120,7 +120,7 @@ impl Schema {
 
     fn find(&self, name: &str) -> Result<usize, String> {
         let found = find_named(&self.messages, name, |declared| declared.message.full_name());
-        found.ok_or_else(|| format!("its schema has no message \"{}\", or several", shortened(name)))
+        found.ok_or_else(|| format!("the schema has no message \"{}\", or has several with that name", shortened(name)))
     }
 
     /// Reads the indexes of a message: their count, then one for each level. A single 0 means the first message.

@@ -100,7 +100,7 @@ impl Schema {
     pub fn row_type(&self) -> Result<RowType, String> {
         match &self.codec {
             Codec::Avro(schema) => schema.row_type(),
-            Codec::Protobuf(_) | Codec::Json(_) => Err("it is not a schema of Avro".to_owned()),
+            Codec::Protobuf(_) | Codec::Json(_) => Err("it is not an Avro schema".to_owned()),
         }
     }
 

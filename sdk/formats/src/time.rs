@@ -36,8 +36,9 @@ pub fn from_unit(count: i64, digits: u8) -> (i64, u32) {
 pub fn in_unit(seconds: i64, nanos: u32, digits: u8) -> Result<i64, String> {
     let unit_ns = unit_ns(unit_digits(digits));
     let count = i128::from(seconds) * i128::from(SECOND_NS / unit_ns) + i128::from(nanos / unit_ns);
-    i64::try_from(count)
-        .map_err(|_| "it is too far from 1970 for 64 bits: declare fewer digits of a fraction".to_owned())
+    i64::try_from(count).map_err(|_| {
+        "the timestamp is out of range for 64 bits at this precision; declare fewer fractional digits".to_owned()
+    })
 }
 
 #[inline]

@@ -212,7 +212,7 @@ async fn passwords_and_certificates_are_checked_while_the_user_waits() -> Result
         Ok(cluster.run(&bundle, Run::default()).await.err().context("it was accepted")?.to_string())
     };
     let wrong = refused(&properties("wrong", &authority)).await?;
-    assert!(wrong.contains("refuses the credentials") && !wrong.contains("guessed-3"), "{wrong}");
+    assert!(wrong.contains("rejected the credentials") && !wrong.contains("guessed-3"), "{wrong}");
     let missing = refused(&properties("none", &authority)).await?;
     assert!(missing.contains("no secret \"none\""), "{missing}");
     let stranger = refused(&properties("right", "")).await?;

@@ -19,7 +19,7 @@ pub async fn visible(sink: &Value, reach: &Reach) -> Result<Vec<u64>> {
     let format = if sink["format"].is_null() { &json!("json-lines") } else { &sink["format"] };
     let rows = match read(&json!({ "paths": [sink["path"]], "format": format, "s3": sink["s3"] }), reach, 0).await {
         Err(error)
-            if ["no files to read", "no file or folder", "no object"]
+            if ["no files to read", "no file or directory", "no object"]
                 .iter()
                 .any(|it| error.to_string().contains(it)) =>
         {

@@ -130,7 +130,7 @@ async fn partitions_are_those_of_pyarrow_and_duckdb() -> Result<()> {
     ensure!(rows == expected, "{rows:?}");
     refused(
         read(&with(&options, &json!({ "partitions": "town STRING" })), &reach, 0).await,
-        "no folder has its value",
+        "no directory for this partition",
     )?;
 
     let rows = [

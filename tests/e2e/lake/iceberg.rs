@@ -215,7 +215,7 @@ async fn what_cannot_be_known_is_an_error(lake: &mut Lake) -> Result<()> {
         lake.oracle.call("iceberg.properties", json!([name]))?.to_string().matches("millrace.committed.").count()
             == 1_000
     );
-    refused(job.start_anew(1, &old).await, "it no longer says whether it has the files of checkpoint 1")?;
+    refused(job.start_anew(1, &old).await, "no longer records whether it contains the files of checkpoint 1")?;
     job.start_anew(1, &new).await?;
     ensure!(ids(&mut lake.oracle, name)? == [0, 1]);
     lake.oracle.call("iceberg.drop", json!([name]))?;

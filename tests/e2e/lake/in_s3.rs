@@ -192,7 +192,7 @@ async fn an_aborted_upload_is_reported(lake: &mut Lake) -> Result<()> {
     lake.oracle.call("servers.abort_uploads", json!([folder]))?;
     refused(job.notify(&checkpoint, || true).await, "its pending file is missing")?;
     job.start(1, Some(&checkpoint)).await?;
-    ensure!(job.log.text().contains("is part of the restored checkpoint and is not there"));
+    ensure!(job.log.text().contains("is part of the restored checkpoint but is missing"));
 
     // With a journal it is certain that the file was never published, and the journal has to stay.
     let mut job = Job::new(&json!({ "path": folder, "s3": lake.s3(), "roll-interval": "100000 h" }), &lake.reach);

@@ -23,7 +23,7 @@ fn wrong_options_are_named() -> Result<()> {
         (&parquet, json!({ "format": "avro", "schema": "`a b` INT" }), "Avro allows only"),
         (&parquet, json!({ "partition-by": ["tags"] }), "is an array"),
         (&parquet, json!({ "partition-by": ["day(id)"] }), "not a date or a timestamp"),
-        (&parquet, json!({ "partition-by": ["at", "at"] }), "as a field or other folders are"),
+        (&parquet, json!({ "partition-by": ["at", "at"] }), "conflicts with a field or another"),
         (&parquet, json!({ "path": "s3://a", "s3": { "endpoint": "http://localhost/bucket" } }), "without a path"),
         (&parquet, json!({ "path": "s3://a", "s3": { "region": "a.example.com/" } }), "s3.region"),
         (&parquet, json!({ "path": "s3://a", "s3": { "access-key": "inline" } }), "must not be written inline"),
@@ -34,8 +34,8 @@ fn wrong_options_are_named() -> Result<()> {
     ] {
         refused(sink(&with(options, &further)), words)?;
     }
-    refused(source(&json!({ "paths": ["s3://a/b"], "follow": true })), "only local text can grow")?;
-    refused(source(&json!({ "paths": ["/a"], "format": "avro", "compression": "gzip" })), "name their own")
+    refused(source(&json!({ "paths": ["s3://a/b"], "follow": true })), "only local text files")?;
+    refused(source(&json!({ "paths": ["/a"], "format": "avro", "compression": "gzip" })), "specify their own")
 }
 
 #[tokio::test]

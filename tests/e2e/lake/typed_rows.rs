@@ -60,7 +60,7 @@ fn a_value_that_does_not_fit_is_refused_with_its_place() -> Result<()> {
         ("INT NOT NULL", "null", "NOT NULL"),
         ("ROW<b INT NOT NULL>", "{}", "\"a\": \"b\": it is missing"),
         ("ARRAY<ROW<b INT>>", r#"[null, {"c": 1}]"#, "\"a\": item 1: \"c\": the schema has no such field"),
-        ("MAP<INT, INT>", r#"{"1": 1, "01": 2}"#, "\"1\": it is there twice"),
+        ("MAP<INT, INT>", r#"{"1": 1, "01": 2}"#, "\"1\": it occurs twice"),
         ("INT", r#"1, "a": 2"#, "twice"),
         ("ARRAY<INT>", "[1,]", "but found ']}'"),
         ("INT", "1} {", "but found '{}'"),

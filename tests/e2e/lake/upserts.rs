@@ -165,12 +165,12 @@ async fn a_description_extends_its_table(lake: &mut Lake) -> Result<()> {
     }
     refused(
         job.write(0, &[describe(&["BIGINT", "STRING"], false).replace("\"v\"", "\"V\"")]).await,
-        "could not tell it",
+        "differs only in case",
     )?;
 
     let late =
         describe(&["INT"], false).replace("grown", "dropped").replace(r#""first""#, r#""continues":true,"first""#);
-    refused(job.write(0, &[late]).await, "its source has sent rows before")?;
+    refused(job.write(0, &[late]).await, "the rows that the source has already sent")?;
     let columns = json!([{ "name": "gone", "type": "", "typed": "INT", "continues": true }]);
     let late = json!({ "op": "s", "source": source, "key": [], "continues": true, "columns": columns });
     refused(job.write(0, &[late.to_string()]).await, "lacks the column \"gone\"")?;

@@ -33,10 +33,10 @@ pub const DESCRIBES: char = 's';
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum RecordFormat {
-    /// objects whose fields are columns
+    /// JSON objects with one field per column
     #[default]
     Json,
-    /// change events, such as those of the source `postgres`
+    /// Debezium change events, such as those from the `postgres` source
     DebeziumJson,
 }
 
@@ -99,8 +99,8 @@ pub struct DescribedColumn {
 }
 
 /// What to do if the copy of a table or a column that [continues](Description::continues) is missing.
-pub const COPY_AGAIN: &str =
-    "run `millrace mirror` with --overwrite, or once with --exclude for this table. Another job needs a new snapshot";
+pub const COPY_AGAIN: &str = "take a new snapshot of the table. With `millrace mirror`, use --overwrite to copy all \
+                              tables again, or run once with --exclude for this table and then without it";
 
 impl DescribedColumn {
     fn kind(&self) -> Result<millrace_formats::typed::Type, String> {
@@ -113,9 +113,9 @@ impl Description {
     /// Fails if the copy of the table has lost a column with values that the source will not send again.
     pub fn check_kept(&self, copy: &str, has_column: impl Fn(&str) -> bool) -> Result<(), String> {
         match self.columns.iter().find(|column| column.continues && !has_column(&column.name)) {
-            Some(DescribedColumn { name, .. }) => {
-                Err(format!("{copy} lacks the column {name:?}, and its source has sent values for it before"))
-            }
+            Some(DescribedColumn { name, .. }) => Err(format!(
+                "{copy} lacks the column {name:?}; adding it now would miss the values that the source has already sent"
+            )),
             None => Ok(()),
         }
     }
@@ -155,7 +155,7 @@ impl<'a> Event<'a> {
             ('t', ..) => Change::Truncate,
             (DESCRIBES, ..) => Change::Describe(serde_json::from_slice(record).map_err(wrong)?),
             ('m', ..) => return Ok(None),
-            _ => return Err("it has an unknown \"op\", or lacks its row".to_owned()),
+            _ => return Err("the change event has an unknown \"op\" or no row".to_owned()),
         };
         Ok(Some(Self { source: source.unwrap_or_default(), change }))
     }

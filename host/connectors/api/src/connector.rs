@@ -108,7 +108,7 @@ pub trait SourceConnector: Send + Sync {
     /// # Errors
     /// If it has no schema, or cannot be read.
     async fn schema(&self, _reach: &Reach) -> Result<InputSchema, ConnectorError> {
-        Err(ConnectorError::no_schema("this connector's input has no schema"))
+        Err(ConnectorError::no_schema("this connector cannot infer them from its input"))
     }
 
     /// Returns how often to look for new splits while the job runs, or `None` if splits are listed only once.
@@ -159,7 +159,9 @@ pub trait SourceConnector: Send + Sync {
     /// # Errors
     /// Why it would not.
     async fn check_replay(&self, _reach: &Reach) -> Result<(), ConnectorError> {
-        Err(ConnectorError::no_replay("only streams and Kafka topics can be read from their beginning by two jobs"))
+        Err(ConnectorError::no_replay(
+            "only streams and Kafka topics can be replayed from the beginning by a second job",
+        ))
     }
 
     /// Returns the name of each input, as in a message, with an id that a later input of that name does not have.
@@ -284,7 +286,7 @@ pub trait SinkConnector: Send + Sync {
     /// If the table cannot be read.
     async fn read_back(&self, _: &Source<'_>, _: &Description, _: &Reach, _: EachRow) -> Result<(), ConnectorError> {
         Err(ConnectorError::Service {
-            message: "this sink cannot read what it has written".to_owned(),
+            message: "this sink does not support reading its output back".to_owned(),
             remedy: "compare the rows with another client",
         })
     }

@@ -98,7 +98,7 @@ impl Endpoints {
             Grant { scheme: scheme.to_owned(), host: host.chars().take(300).collect(), port, is_private: false };
         Err(ConnectorError::NotGranted {
             wanted: Box::new(wanted),
-            allowed: if allowed.is_empty() { "none are granted".to_owned() } else { allowed },
+            allowed: if allowed.is_empty() { "no endpoints have been granted".to_owned() } else { allowed },
         })
     }
 }

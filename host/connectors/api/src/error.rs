@@ -20,7 +20,7 @@ pub enum ConnectorError {
         known: String,
     },
     /// The options are wrong.
-    #[error("the options of the native {kind} \"{connector}\" are wrong: {reason}")]
+    #[error("invalid options for the native {kind} \"{connector}\": {reason}")]
     Options {
         /// `source`, `operator` or `sink`.
         kind: &'static str,
@@ -29,7 +29,7 @@ pub enum ConnectorError {
         reason: String,
     },
     /// The path lies outside the folders that connectors may reach.
-    #[error("the path \"{path}\" is outside of the folders that file connectors may reach here ({roots})")]
+    #[error("the path \"{path}\" is outside the directories that file connectors may access ({roots})")]
     OutsideRoots {
         /// The path, as given.
         path: String,
@@ -63,7 +63,7 @@ pub enum ConnectorError {
         remedy: &'static str,
     },
     /// The file was changed after its splits were planned.
-    #[error("the file \"{path}\" changed while the job read it: {detail}")]
+    #[error("the file \"{path}\" changed while the job was reading it: {detail}")]
     Changed {
         path: String,
         /// What differs.
@@ -91,7 +91,7 @@ pub enum ConnectorError {
     #[error("the header of \"{path}\" does not match the options: {reason}")]
     Header { path: String, reason: String },
     /// No value of a stored type can be converted to the declared one.
-    #[error("the types of {what} do not fit those that are declared: {reason}")]
+    #[error("the types of {what} do not match the declared types: {reason}")]
     Types { what: String, reason: String },
     /// The compressed file cannot be decompressed.
     #[error("cannot decompress \"{path}\": {reason}")]
@@ -146,7 +146,7 @@ pub enum ConnectorError {
     #[error("a request to {service} failed: {reason}")]
     Request { service: String, reason: String },
     /// No request can be made for a record.
-    #[error("no request to {service} can be made for a record: {reason}")]
+    #[error("cannot build a request to {service} from a record: {reason}")]
     BadRow {
         service: String,
         /// What is wrong with the record.
@@ -181,7 +181,7 @@ impl ConnectorError {
     pub fn no_schema(reason: impl std::fmt::Display) -> Self {
         Self::Service {
             message: format!("the table has no columns, and {reason}"),
-            remedy: "list them in parentheses, as in (id BIGINT, name STRING)",
+            remedy: "declare the columns, as in (id BIGINT, name STRING)",
         }
     }
 
@@ -189,7 +189,8 @@ impl ConnectorError {
     pub fn no_replay(reason: impl std::fmt::Display) -> Self {
         Self::Service {
             message: format!("the input cannot be read again: {reason}"),
-            remedy: "create a table of another name, or DROP this one to begin anew with what the input still has",
+            remedy: "create a table with another name, or DROP this table and recreate it from the input that is \
+                     still available",
         }
     }
 
@@ -211,27 +212,37 @@ impl ConnectorError {
             | Self::BadRecord { remedy, .. }
             | Self::NotText { remedy, .. }
             | Self::Service { remedy, .. } => remedy,
-            Self::Options { .. } => "correct the options where the application's graph is built",
+            Self::Options { .. } => {
+                "correct the connector's options in the application, the SQL table's WITH clause, or the mirror's \
+                 --source or --sink; `millrace connectors` lists the options"
+            }
             Self::OutsideRoots { .. } => {
-                "use files://PATH or a path inside one of these folders, or start the process with --file-root DIR for another one"
+                "use files://PATH or a path inside one of these directories, or allow another directory by starting \
+                 the cluster with --file-root DIR"
             }
             Self::NotFound { .. } => {
-                "check the path: `millrace files ls` lists those that begin with files://, and others are looked up on the cluster's machine"
+                "check the path: `millrace files ls` lists the files:// paths, and local paths are resolved on the \
+                 cluster's machines"
             }
-            Self::Path { .. } => "give another path",
+            Self::Path { .. } => "use a different path",
             Self::Io { source, .. } => match source.kind() {
-                io::ErrorKind::PermissionDenied => "give the user that runs the cluster access to it",
+                io::ErrorKind::PermissionDenied => {
+                    "give the operating system user that runs the cluster access to this path"
+                }
                 io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-                    "free space, or write to another file system"
+                    "make sure that the disk has free space, or write to another file system"
                 }
                 io::ErrorKind::InvalidData => "correct the file, or convert it to UTF-8",
                 _ => "check the file system",
             },
             Self::Changed { .. } | Self::FileLost { .. } => {
-                "bring the file back, on every machine of the job; or set \"lost-files\" to \"skip\" to go on without \
-                 the rest of it; or run the job again from the beginning"
+                "restore the file on every machine that runs the job; or set \"lost-files\" to \"skip\" (SQL: \
+                 'source.lost-files') to skip its unread records; or rerun the job from the beginning"
             }
-            Self::Header { .. } => "correct \"columns\", \"header\" or \"delimiter\", or the file",
+            Self::Header { .. } => {
+                "correct the file, or the options \"columns\", \"header\" and \"delimiter\" (SQL: the table's \
+                 columns, 'csv.header' and 'csv.field-delimiter')"
+            }
             Self::Types { .. } => "declare the stored type, and convert the value in the query or the application",
             Self::Compression { .. } => {
                 "check the file with `gzip -t` or `zstd -t`; set \"compression\" to \"none\" if it is not compressed"
@@ -241,16 +252,20 @@ impl ConnectorError {
             Self::NoLeader(_) => "check `millrace cluster status`, and the cluster's storage",
             Self::Origin { .. } | Self::Endpoint(_) => "write https://HOST or http://HOST:PORT",
             Self::Request { .. } => "check that the service responds; the job resumes from its last checkpoint",
-            Self::BadRow { .. } => "correct the record before the request, or the URL's placeholders",
+            Self::BadRow { .. } => {
+                "correct the placeholders in the URL, or fix or filter out the record before the lookup"
+            }
             Self::Timeout { .. } => {
-                "check that the service responds; if it does, raise the timeout or lower the capacity"
+                "check that the service responds; if it is only slow, raise the lookup's timeout or lower its \
+                 capacity (SQL: 'lookup.timeout' and 'lookup.capacity')"
             }
             Self::BadCommittable { .. } | Self::BadSnapshot => {
                 "if the uid belonged to another connector, give this one a new uid; otherwise restore the job with the \
                  version of Millrace that took the checkpoint"
             }
             Self::PreparedLost { .. } => {
-                "make sure that only the job removes files from its output folder; the job resumes from its checkpoint"
+                "make sure that no other process removes files from the job's output directory; the job resumes from \
+                 its checkpoint"
             }
             Self::BadSplit { .. } | Self::Uncommitted { .. } | Self::CollectClosed { .. } | Self::Interrupted => {
                 return None;
@@ -265,7 +280,7 @@ fn how_to_grant(wanted: &Grant) -> String {
         true => (format!("http={wanted}"), ", or start all processes of the cluster with --http-origin"),
         false => (format!("{}={}", wanted.scheme, wanted.authority()), ""),
     };
-    format!("use one of these, or ask an admin to allow it with `millrace tenant allow TENANT {grant}`{or_else}")
+    format!("use an allowed endpoint, or ask an admin to run `millrace tenant allow TENANT {grant}`{or_else}")
 }
 
 impl From<ConnectorError> for Failure {

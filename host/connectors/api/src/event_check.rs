@@ -10,10 +10,12 @@ use crate::sink::TaskLog;
 const TABLES_MAX: usize = 10_000;
 
 /// Events do not say whether their key can change, or whether databases are shards of one. So these only warn, once each.
-const UNKNOWN_KEY: &str = "an update has no old row. Unless \"key\" is the key of the source's table, a change of it leaves \
-                           the old row behind: give that table REPLICA IDENTITY FULL";
-const SEVERAL_DATABASES: &str = "the events come from several databases, whose tables of one name share a copy. Rows with \
-                                 equal keys replace each other there: give each database a sink of its own";
+const UNKNOWN_KEY: &str = "an update has no old row. If \"key\" differs from the source table's key, an update of \
+                           those columns leaves a stale row in the target. Set REPLICA IDENTITY FULL on the source \
+                           table";
+const SEVERAL_DATABASES: &str = "the events come from several databases. Source tables with the same name share one \
+                                 target table, where rows with equal keys overwrite each other. Use a separate sink \
+                                 for each database";
 
 pub struct EventCheck {
     /// The key that the sink's options state.
@@ -48,7 +50,8 @@ impl EventCheck {
             Change::Update { before: None, .. } if !self.key.is_empty() => {
                 if !self.keyed_otherwise.is_empty() && self.keyed_otherwise.contains(&table()) {
                     return Err(format!(
-                        "an update of {} has no old row, and \"key\" is not its key: give it REPLICA IDENTITY FULL",
+                        "an update of {} has no old row, and \"key\" is not its key; set REPLICA IDENTITY FULL on the \
+                         source table",
                         table().join(".")
                     ));
                 }

@@ -76,7 +76,7 @@ impl LeaderLink {
     /// Sends a call, and repeats it for at most this long.
     pub async fn call_within(&self, call: LeaderCall, limit: Duration) -> Result<LeaderAnswer, ConnectorError> {
         let Some(leader) = &self.leader else {
-            return Err(ConnectorError::NoLeader("this process belongs to no cluster".to_owned()));
+            return Err(ConnectorError::NoLeader("this process is not part of a cluster".to_owned()));
         };
         let request = LeaderRequest { tenant: self.tenant.clone(), task: self.task, call };
         let deadline = Instant::now() + limit;
@@ -86,7 +86,7 @@ impl LeaderLink {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(CallError::Refused(failure))) => return Err(ConnectorError::Refused(failure)),
                 Ok(Err(CallError::Unavailable(reason))) => reason,
-                Err(_) => format!("it has not answered within {} s", ATTEMPT_TIMEOUT.as_secs()),
+                Err(_) => format!("no response within {} s", ATTEMPT_TIMEOUT.as_secs()),
             };
             if Instant::now() >= deadline {
                 return Err(ConnectorError::NoLeader(reason));
@@ -98,5 +98,5 @@ impl LeaderLink {
 
 /// Returns the error for an answer of the wrong kind, which a leader of this version never sends.
 pub fn unexpected_answer() -> ConnectorError {
-    ConnectorError::NoLeader("its answer does not fit the call".to_owned())
+    ConnectorError::NoLeader("its response does not match the request".to_owned())
 }

@@ -53,11 +53,14 @@ pub fn parse_options<T: DeserializeOwned + JsonSchema>(
 ) -> Result<T, ConnectorError> {
     let refuse = |reason| ConnectorError::Options { kind, connector, reason };
     if options.len() > OPTIONS_BYTES_MAX {
-        return Err(refuse(format!("they have {} bytes, but the limit is {OPTIONS_BYTES_MAX}", options.len())));
+        return Err(refuse(format!(
+            "the options are {} bytes long, but the limit is {OPTIONS_BYTES_MAX}",
+            options.len()
+        )));
     }
     let text = if options.trim().is_empty() { "{}" } else { options };
     if !text.trim_start().starts_with('{') {
-        return Err(refuse("they are not a JSON object".to_owned()));
+        return Err(refuse("the options are not a JSON object".to_owned()));
     }
     let mut json = serde_json::Deserializer::from_str(text);
     let options = serde_path_to_error::deserialize(&mut json).map_err(|error| {
@@ -152,7 +155,7 @@ describe_option!(ByteSize, "bytes, or a size such as `64 MiB`");
 
 impl<'de> Deserialize<'de> for ByteSize {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let size = Self(amount(deserializer, "a number of bytes or a text such as \"64 MiB\"", parse_bytes)?);
+        let size = Self(amount(deserializer, "a number of bytes or a string such as \"64 MiB\"", parse_bytes)?);
         if size.0 == 0 { Err(de::Error::custom("it must not be 0")) } else { Ok(size) }
     }
 }
@@ -178,11 +181,11 @@ impl Serialize for Span {
     }
 }
 
-describe_option!(Span, "milliseconds, or a time such as `10 s`");
+describe_option!(Span, "milliseconds, or a duration such as `10 s`");
 
 impl<'de> Deserialize<'de> for Span {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let ms = amount(deserializer, "a number of milliseconds or a text such as \"10 s\"", parse_duration_ms)?;
+        let ms = amount(deserializer, "a number of milliseconds or a string such as \"10 s\"", parse_duration_ms)?;
         Ok(Self(Duration::from_millis(ms)))
     }
 }

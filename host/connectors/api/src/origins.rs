@@ -40,7 +40,7 @@ impl Origin {
             _ => return Err(format!("\"{authority}\" needs a port from 1 to 65535")),
         };
         if parsed.host().is_empty() {
-            return Err("it names no host".to_owned());
+            return Err("the host is missing".to_owned());
         }
         Ok((Self { scheme, host: parsed.host().to_ascii_lowercase(), port }, rest))
     }
@@ -91,7 +91,10 @@ mod tests {
             assert!(error.to_string().contains("http://127.0.0.1:8080"), "{error}");
         }
         let error = Endpoints::none().check_origin(&origin("http://service.example")).unwrap_err();
-        assert!(error.to_string().contains("none") && error.remedy().unwrap().contains("--http-origin"), "{error}");
+        assert!(
+            error.to_string().contains("no endpoints") && error.remedy().unwrap().contains("--http-origin"),
+            "{error}"
+        );
     }
 
     #[test]

@@ -34,13 +34,14 @@ impl<T: Clone> Pending<T> {
         self.items.push((committable, item));
         let (unit, limit) = match (self.items.len() > ITEMS_MAX, self.bytes > BYTES_MAX) {
             (true, _) => ("parts", ITEMS_MAX),
-            (_, true) => ("bytes to describe", BYTES_MAX),
+            (_, true) => ("bytes of metadata", BYTES_MAX),
             _ => return Ok(()),
         };
         Err(ConnectorError::Limit {
-            what: format!("the uncommitted output for \"{}\" takes too many {unit}", self.target),
+            what: format!("the uncommitted output for \"{}\" has too many {unit}", self.target),
             limit: limit as u64,
-            remedy: "check that checkpoints complete; for files, use fewer partitions or a larger \"roll-size\"",
+            remedy: "check that checkpoints complete; for files, use fewer partitions or a larger \"roll-size\" (SQL: \
+                     'sink.rolling-policy.file-size')",
         })
     }
 

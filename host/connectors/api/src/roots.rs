@@ -109,7 +109,8 @@ impl FileRoots {
         let Some(rest) = path.strip_prefix(OWN_FOLDER_SCHEME) else {
             return Ok((PathBuf::new(), without_scheme(path)));
         };
-        let none = "this cluster has no folder for tenants' files; its operator can set one with --file-root";
+        let none = "this cluster has no directory for tenant files; an administrator can configure one with \
+                    --file-root";
         let own = self.own_folder().ok_or_else(|| refuse(Path::new(path), none))?;
         Ok((own.to_owned(), rest.trim_start_matches('/')))
     }
@@ -166,7 +167,7 @@ impl FileRoots {
     pub fn only(folders: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<Self, ConnectorError> {
         let canonical = |folder: &Path| {
             let path = folder.canonicalize().map_err(ConnectorError::io("use the file root", folder))?;
-            if path.is_dir() { Ok(path) } else { Err(refuse(folder, "a file root has to be a folder")) }
+            if path.is_dir() { Ok(path) } else { Err(refuse(folder, "a file root must be a directory")) }
         };
         let roots: Result<Vec<_>, _> = folders.into_iter().map(|folder| canonical(folder.as_ref())).collect();
         Ok(Self::new(Roots::Only(roots?.into())))
@@ -232,7 +233,7 @@ impl FileRoots {
             }
             let (Some(parent), Some(last)) = (existing.parent(), existing.components().next_back()) else { break };
             if last == Component::ParentDir {
-                return Err(refuse(path, "it has \"..\" after a folder that does not exist"));
+                return Err(refuse(path, "it has \"..\" after a directory that does not exist"));
             }
             missing.push(last.as_os_str());
             existing = parent;
@@ -274,16 +275,16 @@ impl FileRoots {
     pub fn create_folder(&self, path: &str) -> Result<PathBuf, ConnectorError> {
         let planned = self.resolve(path)?;
         let created: Vec<&Path> = planned.ancestors().take_while(|folder| !folder.exists()).collect();
-        std::fs::create_dir_all(&planned).map_err(ConnectorError::io("create the folder", &planned))?;
+        std::fs::create_dir_all(&planned).map_err(ConnectorError::io("create the directory", &planned))?;
         for parent in created.iter().filter_map(|folder| folder.parent()) {
             match File::open(parent).and_then(|parent| parent.sync_all()) {
                 // An unreadable folder cannot be synced. Without the sync, only a machine crash can lose output.
                 Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
-                synced => synced.map_err(ConnectorError::io("write the folder", parent))?,
+                synced => synced.map_err(ConnectorError::io("write to the directory", parent))?,
             }
         }
         let folder = self.resolve_path(&planned)?;
-        if folder.is_dir() { Ok(folder) } else { Err(refuse(&planned, "it is not a folder")) }
+        if folder.is_dir() { Ok(folder) } else { Err(refuse(&planned, "it is not a directory")) }
     }
 
     fn open_checked(&self, path: &Path, flags: OFlags) -> Result<File, ConnectorError> {

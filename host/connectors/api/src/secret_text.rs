@@ -87,7 +87,7 @@ impl<'de> Deserialize<'de> for SecretText {
         let text = match Value::deserialize(deserializer)? {
             Value::String(text) => Self::parse(&text),
             table @ Value::Object(_) => SecretName::of_option(&table).map(Self::from),
-            _ => Err("write a text in quotes, or { secret = \"NAME\" }".to_owned()),
+            _ => Err("expected a quoted string or { secret = \"NAME\" }".to_owned()),
         };
         text.map_err(de::Error::custom)
     }

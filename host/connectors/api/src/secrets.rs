@@ -123,8 +123,8 @@ impl Secrets {
     /// If there is no such secret, or it is not a text.
     pub async fn get(&self, name: &SecretName) -> Result<String, ConnectorError> {
         String::from_utf8(self.read(name, true).await?).map_err(|_| ConnectorError::Service {
-            message: format!("the secret \"{}\" is not a text", name.0),
-            remedy: "store it in UTF-8",
+            message: format!("the secret \"{}\" is not valid UTF-8", name.0),
+            remedy: "store the secret as UTF-8 text",
         })
     }
 
@@ -151,10 +151,11 @@ impl Secrets {
         if self.tenant.is_some() && self.is_provided(name).await {
             return Err(ConnectorError::Service {
                 message: format!(
-                    "the operator provides the secret \"{}\", so it cannot be used where the job could show it",
+                    "the secret \"{}\" is provided by the cluster's operator, so it cannot be used where the job \
+                     could reveal its value",
                     name.0
                 ),
-                remedy: "store a secret of another name with `millrace secret set NAME`",
+                remedy: "store your own secret under another name with `millrace secret set NAME`",
             });
         }
         self.get(name).await
@@ -169,7 +170,8 @@ impl Secrets {
             None if self.leader.is_connected() => self.fetch(name).await?.map(Vec::from),
             found => found,
         };
-        let mut bytes = found.ok_or_else(|| missing(name, "it is not stored, and the operator has not provided it"))?;
+        let mut bytes = found
+            .ok_or_else(|| missing(name, "it has not been stored, and the cluster's operator has not provided it"))?;
         // Editors end files with a line break.
         if is_text && bytes.pop_if(|last| *last == b'\n').is_some() {
             bytes.pop_if(|last| *last == b'\r');
@@ -220,8 +222,9 @@ impl Secrets {
 fn missing(name: &str, reason: &str) -> ConnectorError {
     ConnectorError::Service {
         message: format!("there is no secret \"{name}\" here: {reason}"),
-        remedy: "store it with `millrace secret set NAME`; or on all machines of the cluster as a file of that name in the \
-                 folder secrets.dir, or for the default tenant as MILLRACE_SECRET_NAME in the environment",
+        remedy: "store it with `millrace secret set NAME`. Alternatively, provide it on every machine of the cluster \
+                 as a file of that name in secrets.dir or, for the default tenant, as the environment variable \
+                 MILLRACE_SECRET_NAME",
     }
 }
 

@@ -43,7 +43,7 @@ pub fn check_name(name: &str) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "\"{name:.80}\" cannot be the name of a table: use up to {NAME_BYTES_MAX} letters, digits, _ and -, and begin \
+        "\"{name:.80}\" is not a valid table name: use up to {NAME_BYTES_MAX} letters, digits, _ and -, and begin \
          with a letter"
     ))
 }
@@ -101,7 +101,11 @@ impl Table {
             return Err("the table has no key".to_owned());
         }
         if texts.len() != self.key.len() {
-            return Err(format!("a key has one value for each of {:?}, not {}", self.key(), texts.len()));
+            return Err(format!(
+                "a key needs one value for each of the columns {:?}, but got {}",
+                self.key(),
+                texts.len()
+            ));
         }
         let mut row = Chunk::new(Arc::clone(&self.row_type));
         for (at, text) in self.key.iter().zip(texts) {

@@ -24,26 +24,26 @@ const LENGTH: u32 = 100;
 
 const SEED: u64 = 0;
 
-/// Kind of the records.
+/// The kind of records to generate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
-    /// the numbers from 0
+    /// consecutive numbers, starting at 0
     #[default]
     Sequence,
     /// random hexadecimal digits, like Flink's generator
     Random,
 }
 
-/// Generates records for tests and measurements. Every run generates the same ones.
+/// Generates records for tests and benchmarks. Every run generates the same records.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
-    /// Number of records; unlimited unless set. A job that goes on from state keeps its first value.
+    /// Number of records to generate. Unlimited by default. A restored job keeps the value that it first started with.
     rows: Option<u64>,
-    /// Maximum number of records per second of all subtasks together; unlimited unless set.
+    /// Maximum number of records per second, across all subtasks. Unlimited by default.
     rows_per_second: Option<u64>,
-    /// Kind of the records.
+    /// The kind of records to generate.
     #[serde(default)]
     kind: Kind,
     /// For random records: seed of the generator.

@@ -29,29 +29,29 @@ const IDLE_MS_MAX: u32 = 1_000;
 /// The only split.
 const SPLIT: &[u8] = b"1";
 
-/// Requests a document at regular intervals. Each document that differs from the previous one becomes a record, with
-/// the time of its arrival.
+/// Polls a URL at a fixed interval. Each response body that differs from the previous one becomes a record, timestamped
+/// with its arrival time.
 ///
-/// The cluster has to allow the server, by `--http-origin https://HOST` at its start or `millrace tenant allow` for
-/// one tenant. If a request fails or its status is not 200, the job logs the failure and tries again after the
-/// interval. Redirects are not followed.
+/// The cluster must allow access to the server: start it with `--http-origin https://HOST`, or grant one tenant access
+/// with `millrace tenant allow`. If a request fails or its status is not 200, the job logs the failure and retries
+/// after the interval. Redirects are not followed.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
-    /// `https://HOST/…` or `http://HOST:PORT/…`.
+    /// The URL to poll, `https://HOST/…` or `http://HOST:PORT/…`.
     url: String,
     /// Interval between requests.
     #[serde(default = "Span::seconds::<60>")]
     interval: Span,
-    /// Whether the document has to be JSON.
+    /// Whether the response body must be valid JSON.
     #[serde(default)]
     json: bool,
-    /// Maximum size of the document.
+    /// Maximum size of the response body.
     #[serde(default = "ByteSize::mebibytes::<1>")]
     body_max: ByteSize,
-    /// Further headers of the requests, such as `{ Authorization = "Bearer ${secret:token}" }`.
+    /// Additional request headers, such as `{ Authorization = "Bearer ${secret:token}" }`.
     headers: Option<Headers>,
-    /// Certificates for `https://`.
+    /// TLS settings for `https://` URLs.
     tls: Option<TlsOptions>,
 }
 
@@ -63,7 +63,7 @@ impl Options {
                 (
                     options.body_max.0 > millrace_types::RECORD_BYTES_MAX.into(),
                     "body-max",
-                    "a record has at most 16 MiB",
+                    "it must not exceed the record size limit of 16 MiB",
                 ),
             ])?;
             Ok(options)

@@ -25,12 +25,12 @@ const COLLECT_BYTES_MAX: usize = 256 * 1024;
 #[serde(deny_unknown_fields)]
 pub struct CollectOptions {}
 
-/// Drops records, for measurements.
+/// Discards all records. Useful for benchmarks.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DiscardOptions {}
 
-/// Writes records to the log of the task.
+/// Writes records to the task log.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PrintOptions {}

@@ -10,20 +10,21 @@ use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-/// Fills a [table that the cluster stores](../sql/stored-tables.md), from JSON objects. A record with `"@kind": "-D"` deletes a
-/// row. The job needs periodic checkpoints, since readers see the table as the newest one has it.
+/// Writes JSON objects to a [stored table](../sql/stored-tables.md). A record with `"@kind": "-D"` deletes a row. The
+/// job needs periodic checkpoints, because readers see the table as of the latest completed checkpoint.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Options {
-    /// The table.
+    /// Name of the table.
     name: String,
-    /// Its columns.
+    /// Columns of the table.
     schema: RowType,
-    /// The columns by which a record replaces or deletes a row. Without any, the table can have equal rows, and a delete
-    /// removes one of them.
+    /// Primary key columns, used for upserts and deletes. A table without a key can contain duplicate rows, and a
+    /// delete removes one of them.
     #[serde(default)]
     key: Vec<String>,
-    /// Whether a job that does not go on from the table's rows may replace them. It does so with its first checkpoint.
+    /// Whether the job may replace the table's existing rows when it does not resume from the state that produced them.
+    /// The rows are replaced at the job's first checkpoint.
     #[serde(default)]
     overwrite: bool,
 }
@@ -98,7 +99,8 @@ impl Sink for Writer {
                 Ok((key, value)) => self.changes.push(None, Some(&key), &value),
                 Err(reason) => {
                     let message = format!("a record does not fit the table \"{}\": {reason}", self.name);
-                    let remedy = "correct the record before the sink, or the sink's \"schema\"";
+                    let remedy = "fix the record upstream of the sink, or correct the sink's \"schema\" (SQL: the \
+                                  table's columns)";
                     self.bad_records.add(row.payload, None, ConnectorError::Service { message, remedy })?;
                 }
             }

@@ -64,7 +64,9 @@ impl FileSink {
                 let columns = Columns::without(schema, in_path);
                 let compression = compression.unwrap_or(SinkCompression::Snappy);
                 return match format {
-                    _ if columns.positions.is_empty() => Err("it needs a field besides the partitions".to_owned()),
+                    _ if columns.positions.is_empty() => {
+                        Err("the schema needs at least one field that is not a partition field".to_owned())
+                    }
                     SinkFormat::Avro => Ok(Box::new(AvroOutput::new(columns, compression)?)),
                     _ => Ok(Box::new(ParquetOutput::new(columns, compression)?)),
                 };
@@ -75,7 +77,12 @@ impl FileSink {
             (SinkFormat::Csv, _) => return Err("CSV cannot have arrays, maps or rows".to_owned()),
             (SinkFormat::Lines, Some(schema)) => match schema.fields().first() {
                 Some(first) if first.name == LINE_FIELD && first.of.kind == Kind::String => TextRows::FirstField,
-                _ => return Err(format!("it needs a \"format\" other than \"lines\", or `{LINE_FIELD}` STRING first")),
+                _ => {
+                    return Err(format!(
+                        "the format \"lines\" requires `{LINE_FIELD}` STRING as the first field; add that field or \
+                         choose another \"format\""
+                    ));
+                }
             },
             _ if takes_json || self.0.chunks => TextRows::Json,
             _ => TextRows::Lines,

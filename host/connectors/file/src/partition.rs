@@ -37,7 +37,7 @@ pub fn call_of(text: &str) -> Option<(&str, &str)> {
 }
 
 pub fn position_in(schema: Option<&RowType>, name: &str) -> Result<usize, String> {
-    let schema = schema.ok_or("a partition by a field needs \"schema\"")?;
+    let schema = schema.ok_or("partitioning by a field requires \"schema\"")?;
     schema.position(name).ok_or_else(|| format!("the schema has no field {name:?}"))
 }
 
@@ -66,7 +66,9 @@ impl Folders {
         for text in partition_by {
             let (name, level) = level_of(text, schema)?;
             if name.starts_with(['.', '_']) {
-                return Err(format!("readers would skip the folders of {name:?}: rename the field"));
+                return Err(format!(
+                    "readers would skip the partition directories of {name:?} as hidden; rename the field"
+                ));
             }
             let mut label = Vec::new();
             put_escaped(&mut label, name.as_bytes());
@@ -74,7 +76,8 @@ impl Folders {
             let is_field = matches!(level, Level::Time(..)) && schema.is_some_and(|it| it.position(&name).is_some());
             if is_field || levels.iter().any(|(other, _)| *other == label) {
                 return Err(format!(
-                    "the folders of {text:?} would be named {name:?}, as a field or other folders are"
+                    "the partition directories of {text:?} would be named {name:?}, which conflicts with a field or \
+                     another partition"
                 ));
             }
             levels.push((label, level));
@@ -154,7 +157,7 @@ impl Partitioner for Folders {
                 key.extend_from_slice(&self.null);
             } else if key[start..] == self.null || key[start..] == *NULLS[0].as_bytes() {
                 let value = String::from_utf8_lossy(&key[start..]);
-                return Err(format!("readers would take the partition {value} for null"));
+                return Err(format!("readers would interpret the partition value {value} as null"));
             } else if key[start..].eq_ignore_ascii_case(b"null") || key[start..] == *NULLS[1].as_bytes() {
                 // DuckDB takes the first for null and our source the second, unless it is escaped.
                 key.splice(start..=start, format!("%{:02X}", key[start]).into_bytes());
@@ -164,7 +167,7 @@ impl Partitioner for Folders {
             }
             if label.len() + key.len() - start > NAME_BYTES_MAX {
                 let label = String::from_utf8_lossy(label);
-                return Err(format!("the name of its folder {label}… would have more than {NAME_BYTES_MAX} bytes"));
+                return Err(format!("the partition directory name {label}… would exceed {NAME_BYTES_MAX} bytes"));
             }
             key.push(b'/');
         }
@@ -218,12 +221,13 @@ impl Partition {
                         false => Err(reason),
                     })
                 }
-                _ => Err("no folder has its value".to_owned()),
+                _ => Err("the path has no directory for this partition field".to_owned()),
             };
             cell.and_then(|cell| column.push_from(cell, kind, &field.of, Digits::Drop)).map_err(|reason| {
                 ConnectorError::Service {
                     message: format!("the path \"{path}\" does not fit \"partitions\": {:?}: {reason}", field.name),
-                    remedy: "correct \"partitions\", or leave the file out of \"paths\"",
+                    remedy: "correct \"partitions\" (SQL: PARTITIONED BY), or exclude the file from \"paths\" (SQL: \
+                             'path')",
                 }
             })?;
             let (mut text, mut member) = (Vec::new(), field.label.clone());

@@ -102,16 +102,21 @@ impl SourceConnector for FileSource {
     /// Asks the last file. Names often sort by time, and later files have more columns.
     async fn schema(&self, reach: &Reach) -> Result<InputSchema, ConnectorError> {
         if self.options.format.is_text() {
-            return Err(ConnectorError::no_schema("only files of Parquet and Avro have a schema"));
+            return Err(ConnectorError::no_schema("they can be inferred only from Parquet and Avro files"));
         }
         let lister = self.lister(reach);
         let reading = self.reading(reach);
         blocking(move || {
             let files = lister.find(Need::Paths)?;
-            let last = files.last().ok_or_else(|| ConnectorError::no_schema("its path has no file"))?;
+            let last =
+                files.last().ok_or_else(|| ConnectorError::no_schema("its path has no file to infer them from"))?;
             let row_type = TypedReader::open(&reading, (last, 0..0), Wanted::default(), None)?.rows.stored_type();
-            let unusable =
-                |why| ConnectorError::no_schema(format!("the schema of \"{}\" gives none: {why}", last.path));
+            let unusable = |why| {
+                ConnectorError::no_schema(format!(
+                    "they cannot be inferred from the schema of \"{}\": {why}",
+                    last.path
+                ))
+            };
             Ok(InputSchema { row_type: row_type.map_err(unusable)?, key: Vec::new() })
         })
         .await

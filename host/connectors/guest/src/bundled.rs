@@ -9,37 +9,37 @@ use serde_json::{Map, Value};
 
 use crate::spec::{Options, Place, Spec};
 
-/// Reads with a source that a component of the bundle implements. The SDKs set these options themselves; see
-/// [writing-connectors.md](writing-connectors.md).
+/// Runs a custom source implemented by a Wasm component in the application's bundle. The SDKs set these options for
+/// you; see [writing-connectors.md](writing-connectors.md).
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct SourceOptions {
     /// The source's name in its component.
     name: String,
-    /// The component; the one with the builder unless set.
+    /// The component that implements the connector. Defaults to the component that builds the job graph.
     component: Option<String>,
-    /// Passed to the source.
+    /// Options passed to the custom source.
     options: Option<Map<String, Value>>,
     /// The names of the secrets that the source may read.
     #[serde(default)]
     secrets: Vec<String>,
-    /// Whether all splits end. Otherwise a subtask starts all its splits at once.
+    /// Whether every split is finite. If `false`, a subtask reads all of its splits concurrently.
     #[serde(default)]
     bounded: bool,
-    /// How often to ask for new splits; only when the job is submitted unless set.
+    /// How often to discover new splits. By default, splits are listed only when the job is submitted.
     discovery_interval: Option<Span>,
 }
 
-/// Writes with a sink that a component of the bundle implements. The SDKs set these options themselves; see
-/// [writing-connectors.md](writing-connectors.md).
+/// Runs a custom sink implemented by a Wasm component in the application's bundle. The SDKs set these options for you;
+/// see [writing-connectors.md](writing-connectors.md).
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct SinkOptions {
     /// The sink's name in its component.
     name: String,
-    /// The component; the one with the builder unless set.
+    /// The component that implements the connector. Defaults to the component that builds the job graph.
     component: Option<String>,
-    /// Passed to the sink.
+    /// Options passed to the custom sink.
     options: Option<Map<String, Value>>,
     /// The names of the secrets that the sink may read.
     #[serde(default)]

@@ -88,7 +88,7 @@ impl JobComponents<'_> {
         };
         let described = described.ok_or_else(|| {
             let known = self.components.keys().cloned().collect::<Vec<_>>().join(", ");
-            invalid(format!("set the option \"component\" to a component of the bundle; it has: {known}"))
+            invalid(format!("set the option \"component\" to one of the bundle's components: {known}"))
         })?;
         Ok(Code {
             component: self.loader.load(self.tenant, described.digest).await.map_err(failed)?,

@@ -49,7 +49,8 @@ impl Outside {
 
     fn check_listed(&self, name: &SecretName) -> Result<(), ConnectorError> {
         let message = format!("the connector does not list the secret \"{}\"", name.as_str());
-        let unlisted = ConnectorError::Service { message, remedy: "add it to its `secrets`" };
+        let unlisted =
+            ConnectorError::Service { message, remedy: "add the secret's name to the connector's `secrets`" };
         if self.secrets.contains(name) { Ok(()) } else { Err(unlisted) }
     }
 
@@ -65,14 +66,14 @@ impl Outside {
 
 async fn connect(host: &str, port: u16, network: Network) -> Result<TcpStream, String> {
     let found = timeout(CONNECT_TIMEOUT, lookup_host((without_brackets(host), port))).await;
-    let found = found.map_err(|_| "resolving its name timed out")?.map_err(|error| error.to_string())?;
+    let found = found.map_err(|_| "the DNS lookup timed out")?.map_err(|error| error.to_string())?;
     let is_allowed = |address: &SocketAddr| network == Network::Any || millrace_http::is_public(address.ip());
     let mut reason = format!("it has no public address: ask an admin to grant it as private:{host}:{port}");
     for address in found.filter(is_allowed).collect::<Vec<_>>() {
         match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(error)) => reason = error.to_string(),
-            Err(_) => reason = format!("it has not answered within {} s", CONNECT_TIMEOUT.as_secs()),
+            Err(_) => reason = format!("no response within {} s", CONNECT_TIMEOUT.as_secs()),
         }
     }
     Err(reason)

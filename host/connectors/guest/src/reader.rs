@@ -182,7 +182,10 @@ impl SourceReader for GuestReader {
             }
         }
         if polled.offset.len() > OFFSET_BYTES_MAX {
-            return Err(broken(format!("the offset has {} bytes, limit {OFFSET_BYTES_MAX}", polled.offset.len())));
+            return Err(broken(format!(
+                "the offset has {} bytes, but the limit is {OFFSET_BYTES_MAX}",
+                polled.offset.len()
+            )));
         }
         let status = match polled.status {
             GuestStatus::More => PollStatus::More,

@@ -196,7 +196,8 @@ impl Sink for Writer {
                     self.pending.items().len()
                 ),
                 limit: PENDING_BYTES_MAX as u64,
-                remedy: "keep the rows in the target and return only where they are, or find out why checkpoints fail",
+                remedy: "stage the rows in the target system and return only a reference from `prepare`, and check \
+                         that checkpoints complete",
             });
         }
         Ok(self.pending.prepare())

@@ -117,7 +117,7 @@ impl SourceConnector for GuestSource {
                 return Err(ConnectorError::Limit {
                     what,
                     limit: limit as u64,
-                    remedy: "cut the input into fewer splits",
+                    remedy: "divide the input into fewer splits",
                 });
             }
         }

@@ -77,8 +77,9 @@ fn short_json(body: &[u8]) -> Value {
 pub fn unusable(table: &str, reason: impl std::fmt::Display) -> ConnectorError {
     ConnectorError::Service {
         message: format!("cannot write to the Iceberg table \"{table}\": {reason}"),
-        remedy: "check the table, and the option \"catalog\". To go on without the files of the checkpoint, give the sink a \
-                 new uid and run the job with --allow-non-restored-state",
+        remedy: "check the table and the catalog options. To discard the checkpoint's uncommitted files, give the \
+                 sink a new uid and run the job with --allow-non-restored-state (SQL: start a new job; mirror: \
+                 --overwrite)",
     }
 }
 
@@ -123,7 +124,9 @@ impl Catalog {
     pub fn failed(&self, table: &str, reason: &str) -> ConnectorError {
         ConnectorError::Service {
             message: format!("a request to the catalog {} about \"{table}\" failed: {reason}", self.options.url),
-            remedy: "check the catalog, and the options \"catalog\" and \"table\"; \"schema\" creates a table that is missing",
+            remedy: "check that the catalog is running, and check the options \"catalog\" and \"table\" (SQL: 'uri', \
+                     'catalog-database' and 'catalog-table'; mirror: --to and --sink catalog.*). An application must \
+                     set \"schema\" to create a missing table",
         }
     }
 
@@ -142,10 +145,14 @@ impl Catalog {
         let Some(body) = self.ask(table, &path, None, StatusCode::NOT_FOUND)? else { return Ok(None) };
         let loaded: Result<Loaded, _> = serde_json::from_slice(&body);
         let metadata =
-            loaded.map_err(|error| unusable(table, format!("its metadata is not understood: {error}")))?.metadata;
+            loaded.map_err(|error| unusable(table, format!("cannot parse the table metadata: {error}")))?.metadata;
         match metadata.format_version {
             FORMAT_VERSION => Ok(Some(metadata)),
-            other => Err(unusable(table, format!("its format has version {other}, and not {FORMAT_VERSION}")).into()),
+            other => Err(unusable(
+                table,
+                format!("the table has format version {other}, but only version {FORMAT_VERSION} is supported"),
+            )
+            .into()),
         }
     }
 
@@ -165,7 +172,7 @@ impl Catalog {
     pub fn update(&mut self, table: &str, requirements: &Value, updates: &[Value]) -> Result<(), Setback> {
         let body = json!({ "requirements": requirements, "updates": updates });
         let answer = self.ask(table, &path_of(table), Some(&body), StatusCode::CONFLICT)?;
-        answer.map(drop).ok_or_else(|| Setback::Passing("other writers keep changing the table".to_owned()))
+        answer.map(drop).ok_or_else(|| Setback::Passing("the commit keeps conflicting with other writers".to_owned()))
     }
 
     /// Posts a body, or else gets a path. Returns `None` for the status `expected`.

@@ -108,8 +108,8 @@ impl Tables {
         // The history may be too long to load, which must not stop the job.
         let snapshot = self.catalog.load_with(name, "all").ok()??.rolled_back(has_batch)?;
         Some(format!(
-            "the table {name} lacks the last rows of the restored checkpoint, since it was rolled back to before their \
-             snapshot. To have them, make the snapshot {snapshot} the current one, and restore the job again"
+            "the table {name} was rolled back and lacks the last rows of the restored checkpoint. To recover them, \
+             make snapshot {snapshot} the current snapshot and restore the job again"
         ))
     }
 }
@@ -156,7 +156,7 @@ impl Commit<'_> {
                 if live.has_equality_deletes() && keys().any(|key| !key.is_unique) {
                     return Err(unusable(
                         self.name,
-                        "it has equality deletes and no key: compact it with another engine",
+                        "the table has equality deletes but no key; compact it with another engine, such as Spark",
                     )
                     .into());
                 }

@@ -111,11 +111,12 @@ impl Sink for Committer {
         if self.sets_bytes + self.pending.byte_len() > PENDING_BYTES_MAX {
             return Err(ConnectorError::Limit {
                 what: format!(
-                    "the uncommitted files of the Iceberg table \"{}\" take too many bytes to list",
+                    "the list of uncommitted files for the Iceberg table \"{}\" has too many bytes",
                     self.table
                 ),
                 limit: PENDING_BYTES_MAX as u64,
-                remedy: "use fewer partitions or key the stream by them, and check that checkpoints complete",
+                remedy: "use fewer partitions or key the stream by the partition fields, and check that checkpoints \
+                         complete",
             });
         }
         Ok(())

@@ -65,8 +65,13 @@ pub fn find_table(
         }
         if !options.evolve {
             let message =
-                format!("the Iceberg table \"{name}\" lacks a column of its source, or has it with a narrower type");
-            return Err(ConnectorError::Service { message, remedy: "alter the table, or set evolve = true" }.into());
+                format!("a source column is missing from the Iceberg table \"{name}\" or has a narrower type there");
+            return Err(ConnectorError::Service {
+                message,
+                remedy: "alter the table, or enable schema evolution with evolve = true (SQL: 'sink.evolve-schema' = \
+                         'true')",
+            }
+            .into());
         }
         grown["schema-id"] =
             json!(table.schemas.iter().filter_map(|it| it["schema-id"].as_i64()).max().unwrap_or(0) + 1);
@@ -90,9 +95,10 @@ fn check_float_keys(schemas: [&Value; 2], key: &[String]) -> Result<(), String> 
     let [old, new] = schemas.map(|schema| schema["fields"].as_array().into_iter().flatten());
     let mut widened = old.zip(new).filter(|(old, new)| old["type"] == "float" && new["type"] == "double");
     match widened.find(|(old, _)| key.iter().any(|name| old["name"] == **name)) {
-        Some((old, _)) => {
-            Err(format!("its key {} cannot become a double, which would not find the stored floats", old["name"]))
-        }
+        Some((old, _)) => Err(format!(
+            "the key column {} cannot become a double, because new keys would not match the stored floats",
+            old["name"]
+        )),
         None => Ok(()),
     }
 }
@@ -117,8 +123,8 @@ fn release_dropped(schema: &mut Value, source: &RowType) {
 
 fn misfit(table: &str, reason: &str) -> ConnectorError {
     ConnectorError::Service {
-        message: format!("the Iceberg table \"{table}\" cannot follow its source: {reason}"),
-        remedy: "rename or drop that column of the Iceberg table, and the sink adds what is missing",
+        message: format!("cannot apply the source's schema change to the Iceberg table \"{table}\": {reason}"),
+        remedy: "rename or drop that column in the Iceberg table; the sink then adds the missing column",
     }
 }
 
@@ -138,7 +144,10 @@ impl Growth {
             }
             let mut names = fields.iter().filter_map(|known| known["name"].as_str());
             if let Some(twin) = names.find(|known| known.to_lowercase() == field.name.to_lowercase()) {
-                return Err(within(format!("Spark and DuckDB could not tell it from the column {twin:?}")));
+                return Err(within(format!(
+                    "its name differs only in case from the column {twin:?}, so Spark and DuckDB could not \
+                     distinguish them"
+                )));
             }
             self.last_id += 1;
             let id = self.last_id;

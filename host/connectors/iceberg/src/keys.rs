@@ -20,7 +20,7 @@ const OTHER: u8 = 3;
 pub fn positions(schema: &RowType, names: &[String]) -> Result<Vec<usize>, String> {
     names
         .iter()
-        .map(|name| schema.position(name).ok_or_else(|| format!("it has no field {name:?} for its key")))
+        .map(|name| schema.position(name).ok_or_else(|| format!("the key field {name:?} does not exist")))
         .collect()
 }
 

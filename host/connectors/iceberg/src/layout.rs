@@ -27,7 +27,7 @@ pub fn layout(
     let canonical = |folder: &str| {
         if !folder.starts_with(S3_SCHEME) && !folder.starts_with("file:/") && !folder.starts_with('/') {
             return Err(wrong(format!(
-                "its files are in \"{folder}\", and only s3:// and local folders are supported"
+                "the table's location is \"{folder}\", but only s3:// and local directories are supported"
             )));
         }
         systems.of(folder).folder(folder)

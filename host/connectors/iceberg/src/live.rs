@@ -102,7 +102,7 @@ pub fn scan(
 ) -> Result<Vec<String>, Setback> {
     let DataFile { path, rows: stated, .. } = file;
     if !format.eq_ignore_ascii_case("parquet") {
-        return Err(unusable(name, format!("\"{path}\" is not in Parquet: rewrite it with another engine")).into());
+        return Err(unusable(name, format!("\"{path}\" is not a Parquet file; rewrite it with another engine")).into());
     }
     let system = systems.of(path);
     let found = system.look(path)?.ok_or_else(|| Setback::Passing(format!("\"{path}\" does not exist")))?;
@@ -210,7 +210,9 @@ impl Live {
                 }
             })?;
             if !lacking.is_empty() {
-                return Err(unusable(name, format!("\"{}\" has no positions", live.file.path)).into());
+                return Err(
+                    unusable(name, format!("the delete file \"{}\" has no row positions", live.file.path)).into()
+                );
             }
             locked().1.insert(live.file.path.clone());
             Ok(())

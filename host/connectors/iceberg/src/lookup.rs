@@ -71,8 +71,8 @@ impl Lookup<'_> {
         let field =
             |id: &i32| self.schemas.iter().flat_map(RowType::fields).find(|field| field.of.id == Some(*id)).cloned();
         let fields: Option<Vec<Field>> = key.field_ids.iter().map(field).collect();
-        let fields =
-            fields.ok_or_else(|| unusable(self.name, "a field by which changes find their rows was dropped"))?;
+        let fields = fields
+            .ok_or_else(|| unusable(self.name, "a field that identifies the rows to update or delete was dropped"))?;
         let range = fields.first().and_then(|field| range_of(field, wanted));
         let may_match = |file: &&mut Candidate<'_>| {
             let left = file.file.rows.saturating_sub(file.deleted.map_or(0, |it| it.count) + file.removed.count);
@@ -103,7 +103,7 @@ impl Lookup<'_> {
                 // Such a file has its partition's values only in its manifest.
                 match lacking.first().filter(|_| key.is_unique && !file.partition.is_empty()) {
                     Some(field) => {
-                        Err(unusable(self.name, format!("\"{}\" lacks the key's field {field:?}", file.path)).into())
+                        Err(unusable(self.name, format!("\"{}\" lacks the key field {field:?}", file.path)).into())
                     }
                     None => Ok(()),
                 }
@@ -113,7 +113,7 @@ impl Lookup<'_> {
         if !key.is_unique && missing > 0 {
             return Err(unusable(
                 self.name,
-                format!("it has no key, and lacks {missing} of the rows that were changed"),
+                format!("the table has no key, and lacks {missing} of the rows to update or delete"),
             )
             .into());
         }

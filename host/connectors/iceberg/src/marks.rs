@@ -56,8 +56,8 @@ impl Marks<'_> {
         let is_covered = has_ended || committed >= Some(batch.checkpoint);
         if !is_covered && self.forgotten_until_ms() >= Some(batch.made_at_ms) && committed.is_none() {
             return Err(format!(
-                "it no longer says whether it has the files of checkpoint {}, since {MARKS_MAX} later attempts of jobs have \
-                 committed to it",
+                "the table no longer records whether it contains the files of checkpoint {}, because {MARKS_MAX} \
+                 later job attempts have committed to it",
                 batch.checkpoint
             ));
         }

@@ -14,71 +14,74 @@ use serde::Deserialize;
 
 use super::types::new_table;
 
-/// Appends, upserts and deletes typed rows in tables of Apache Iceberg, exactly once, through a REST catalog. One committer commits the
-/// files of all subtasks. [iceberg.md](iceberg.md) says when it does so, and what the table needs.
+/// Appends, upserts and deletes typed rows in Apache Iceberg tables, exactly once, through a REST catalog. A single
+/// committer commits the files of all subtasks. See [iceberg.md](iceberg.md) for commit timing and table requirements.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
     /// The REST catalog.
     pub catalog: CatalogOptions,
-    /// The table, as `NAMESPACE.NAME`. Unless set, each change event goes to the table that has the name of its own.
+    /// Target table, as `NAMESPACE.NAME`. If omitted, each change event goes to a table named after its source table.
     pub table: Option<String>,
-    /// The namespace for the tables of the schema `public`; those of another go to `NAMESPACE_SCHEMA`. Unless set, a
-    /// namespace has the name of the schema.
+    /// Target namespace for source tables in the schema `public`. Tables in other schemas go to `NAMESPACE_SCHEMA`. By
+    /// default, each namespace is named after the source schema.
     pub namespace: Option<String>,
-    /// What the records are.
+    /// Format of the input records.
     #[serde(default)]
     pub format: RecordFormat,
-    /// The fields by which rows are [replaced and deleted](iceberg.md#changes). Unless set, rows are appended, and change
-    /// events use the key of their table.
+    /// Key fields for [upserts and deletes](iceberg.md#changes). If omitted, plain rows are appended, and change events
+    /// use the source table's key.
     #[serde(default)]
     pub key: Vec<String>,
-    /// Whether the table gets the [new fields and wider types](iceberg.md#new-columns) of `schema`, or of the source's table.
+    /// Whether to enable [schema evolution](iceberg.md#new-columns): the sink adds columns and widens types to match
+    /// `schema` or the source table.
     #[serde(default)]
     pub evolve: bool,
-    /// The fields with which the table is created if it does not exist. An existing table has its own.
+    /// Schema used to create the table if it does not exist. An existing table keeps its schema unless `evolve` is set.
     pub schema: Option<RowType>,
-    /// Whether records may be [chunks of columns](typed-rows.md#columns). The stream's format is then `raw`.
+    /// Whether records may be [columnar chunks](typed-rows.md#columns) of many rows. The stream's format is then `raw`.
     #[serde(default)]
     pub chunks: bool,
-    /// The partitions of a table that is created: the name of a field, `year(FIELD)`, `month(FIELD)`, `day(FIELD)`,
-    /// `hour(FIELD)`, `bucket(N, FIELD)` or `truncate(N, FIELD)`.
+    /// Partition spec used when the sink creates the table. Each entry is a field name, `year(FIELD)`, `month(FIELD)`,
+    /// `day(FIELD)`, `hour(FIELD)`, `bucket(N, FIELD)` or `truncate(N, FIELD)`.
     #[serde(default)]
     pub partition_by: Vec<String>,
-    /// Time between commits. A commit waits for the next checkpoint, and comes earlier if a file is full.
+    /// Time between commits. The sink commits at the first checkpoint after this interval, or at an earlier checkpoint
+    /// if a file reaches `roll-size`.
     #[serde(default = "Span::seconds::<60>")]
     pub commit_interval: Span,
-    /// Size at which a file is full.
+    /// Target size of a data file.
     #[serde(default = "ByteSize::mebibytes::<128>")]
     pub roll_size: ByteSize,
     /// Compression of the Parquet files.
     #[serde(default = "default_compression")]
     pub compression: SinkCompression,
-    /// Access to the table's files, if they are in S3.
+    /// Endpoint and credentials for tables stored in S3.
     pub s3: Option<S3Options>,
 }
 
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct CatalogOptions {
-    /// Its address, without `/v1`. The cluster has to allow it.
+    /// URL of the catalog, without `/v1`. The cluster must allow access to it.
     pub url: String,
     /// The warehouse, if the catalog has several.
     pub warehouse: Option<String>,
     /// A bearer token.
     pub token: Option<SecretName>,
-    /// The id for OAuth's client credentials.
+    /// Client id for the OAuth client credentials flow.
     pub client_id: Option<String>,
-    /// Its secret.
+    /// OAuth client secret.
     pub client_secret: Option<SecretName>,
-    /// The scope of the tokens.
+    /// OAuth scope to request.
     #[serde(default = "default_scope")]
     pub scope: String,
-    /// Where tokens come from; the catalog's `/v1/oauth/tokens` unless set.
+    /// OAuth token endpoint. Defaults to the catalog's `/v1/oauth/tokens`.
     pub token_url: Option<String>,
-    /// The service of AWS for which requests are signed with the key and the region in `s3`: `glue` or `s3tables`.
+    /// AWS service name for SigV4 request signing: `glue` or `s3tables`. Requests are signed with the credentials and
+    /// region in `s3`.
     pub signing_name: Option<String>,
-    /// Certificates for `https://`.
+    /// TLS settings for `https://` URLs.
     pub tls: Option<TlsOptions>,
 }
 
@@ -110,12 +113,15 @@ impl Options {
         }
         if is_wrong(table) || table.contains('.') || schema.contains('.') {
             return Err(format!(
-                "{table:?} in {schema:?} cannot be the name of a table: leave it out, or set \"table\""
+                "{table:?} in {schema:?} is not a valid Iceberg table name; exclude the table (mirror: --exclude), or \
+                 set \"table\""
             ));
         }
         match (&self.namespace, &**schema) {
             (Some(namespace), "" | "public") => Ok(format!("{namespace}.{table}")),
-            (_, schema) if is_wrong(schema) => Err("the event names no schema: set \"namespace\"".to_owned()),
+            (_, schema) if is_wrong(schema) => {
+                Err("the change event has no source schema name; set \"namespace\"".to_owned())
+            }
             (Some(namespace), _) => Ok(format!("{namespace}_{schema}.{table}")),
             (None, _) => Ok(format!("{schema}.{table}")),
         }
@@ -138,19 +144,24 @@ impl Options {
         let lacks_schema = self.schema.is_none() && !self.partition_by.is_empty();
         first_fault([
             (!self.table.iter().all(is_table) || !has_table && !has_events, "table", "write NAMESPACE.NAME"),
-            (!self.namespace.iter().all(is_namespace), "namespace", "write a name, and leave \"table\" out"),
+            (
+                !self.namespace.iter().all(is_namespace),
+                "namespace",
+                "it must be a valid namespace name, and cannot be combined with \"table\"",
+            ),
             (!has_table && self.schema.is_some(), "schema", "it needs \"table\""),
             (self.key.iter().any(lacks), "key", "it names a field that \"schema\" lacks"),
-            (self.chunks && has_events, "chunks", "change events are JSON"),
+            (self.chunks && has_events, "chunks", "it cannot be used with change events, which are always JSON"),
             (self.evolve && self.schema.is_none() && !has_events, "evolve", "it needs \"schema\", or change events"),
             (
                 !signing_name.iter().all(can_sign),
                 "catalog.signing-name",
-                "write a name such as glue, give \"s3\" a key or a role, and set no token or client",
+                "it must be a service name such as glue, requires an access key or role in \"s3\", and cannot be \
+                 combined with a token or OAuth client",
             ),
             (url.contains(['?', '#']), "catalog.url", "it cannot have a query or a fragment"),
             (is_mixed, "catalog", "set either \"token\", or \"client-id\" and \"client-secret\""),
-            (lacks_schema, "partition-by", "it needs \"schema\"; an existing table has its own"),
+            (lacks_schema, "partition-by", "it requires \"schema\", and applies only when the sink creates the table"),
         ])?;
         self.schema.iter().try_for_each(|schema| new_table(schema, &self.partition_by, &self.key).map(drop))?;
         check_options(self.s3.as_ref())

@@ -59,7 +59,7 @@ impl Table {
             .iter()
             .find(|it| it.snapshot_id == id)
             .map(Some)
-            .ok_or_else(|| format!("it lacks its snapshot {id}"))
+            .ok_or_else(|| format!("snapshot {id} is missing from the table metadata"))
     }
 
     pub fn name_mapping(&self) -> Result<Vec<MappedField>, String> {

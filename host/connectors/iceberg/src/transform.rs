@@ -59,7 +59,7 @@ impl Transform {
             Self::Hour if is_timestamp => Kind::Int,
             _ => {
                 return Err(format!(
-                    "the partition {} is not supported for {source}",
+                    "the partition transform {} is not supported for {source}",
                     format!("{self:?}").to_lowercase()
                 ));
             }
@@ -69,7 +69,7 @@ impl Transform {
 
     /// Appends the partition's value in Avro. `result` is its type.
     pub fn put(self, result: &Type, cell: Cell<'_>, out: &mut Vec<u8>) -> Result<(), String> {
-        let out_of_range = || format!("the value of its partition does not fit the type {}", result.kind);
+        let out_of_range = || format!("the partition value does not fit the type {}", result.kind);
         let value = match (self, cell) {
             (Self::Void, _) | (_, Cell::Null) => Cell::Null,
             (Self::Identity, _) => cell,
@@ -121,7 +121,7 @@ fn hash(cell: Cell<'_>) -> Result<u32, String> {
             murmur3(&digits.to_be_bytes()[repeated_sign_bits as usize / 8..])
         }
         Cell::Bytes(bytes) => murmur3(bytes),
-        _ => return Err("its type has no buckets".to_owned()),
+        _ => return Err("the bucket transform does not support this type".to_owned()),
     })
 }
 

@@ -137,5 +137,7 @@ pub fn described(kind: &Kind, last_id: &mut usize) -> Result<Value, String> {
         other => other,
     };
     let found = PRIMITIVES.into_iter().find(|(_, known)| known == widened);
-    found.map(|(name, _)| json!(name)).ok_or_else(|| format!("Iceberg has no type for {kind}: declare {DIGITS} digits"))
+    found
+        .map(|(name, _)| json!(name))
+        .ok_or_else(|| format!("Iceberg has no type for {kind}: declare {DIGITS} digits of precision"))
 }

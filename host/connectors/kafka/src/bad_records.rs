@@ -119,7 +119,8 @@ impl BadRecords {
         for (row, reason) in rejected {
             let unknown = || ConnectorError::Service {
                 message: format!(
-                    "the application cannot decode row {row} of a batch, whose record is unknown: {reason}"
+                    "the application cannot decode row {row} of a batch, and the Kafka record cannot be identified: \
+                     {reason}"
                 ),
                 remedy: "this is a bug in Millrace; please report it",
             };
@@ -148,10 +149,11 @@ impl BadRecords {
 
     fn remedy(&self) -> &'static str {
         if self.are_skipped() {
-            "build the application again: with its earlier SDK, \"undecodable\" does not cover its own types"
+            "rebuild the application with the current SDK; with older SDKs, \"undecodable\" does not cover records \
+             that fail to convert to the application's types"
         } else {
-            "skip such records with \"undecodable\", correct the format or the application's type, or start from a \
-             later offset"
+            "skip such records with \"undecodable\" (SQL: 'scan.dead-letter-topic', or the format's \
+             'ignore-parse-errors'), correct the format or the declared types, or start from a later offset"
         }
     }
 
@@ -163,8 +165,8 @@ impl BadRecords {
         };
         ConnectorError::Service {
             message: format!("cannot write {letters} to the dead-letter topic: {error}"),
-            remedy: "check that the topic of \"undecodable\" exists, that the job may write to it, that it is not \
-                     compacted, and that its max.message.bytes is above that of the source's topics",
+            remedy: "check that the dead-letter topic exists, is writable by the job, is not compacted, and has a \
+                     larger max.message.bytes than the source topics",
         }
     }
 }

@@ -46,14 +46,19 @@ impl ChangeTopics {
                 return Ok(None);
             }
         };
-        let names = self.keys.get(&topic).ok_or("its table was not described: set describe = true in the source")?;
+        let names = self
+            .keys
+            .get(&topic)
+            .ok_or("the source has not sent the table's schema; set describe = true in the source")?;
         if names.is_empty() {
             return Ok(Some((topic, Route::First)));
         }
         let mut members: BTreeMap<String, &RawValue> = serde_json::from_str(row).map_err(|error| error.to_string())?;
         members.retain(|name, _| names.contains(name));
-        let key =
-            serde_json::to_vec(&members).ok().filter(|_| members.len() == names.len()).ok_or("it lacks its key")?;
+        let key = serde_json::to_vec(&members)
+            .ok()
+            .filter(|_| members.len() == names.len())
+            .ok_or("the change event has no key")?;
         Ok(Some((topic, Route::Keyed { key, is_delete })))
     }
 }

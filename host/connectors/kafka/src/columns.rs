@@ -18,8 +18,8 @@ pub enum Column {
     Key,
     /// the value
     Value,
-    /// the headers, as a list of fields in which names and values alternate; if values are null, a last field lists
-    /// the positions of those headers, such as `0,2`
+    /// the headers, as a list of alternating names and values. If any values are null, a final entry lists the
+    /// positions of those headers, such as `0,2`
     Headers,
     /// the topic
     Topic,
@@ -122,7 +122,12 @@ fn read_headers(field: &[u8]) -> Result<Vec<Header<'_>>, String> {
         for position in String::from_utf8_lossy(nulls).split(',') {
             match position.parse().ok().and_then(|position: usize| headers.get_mut(position)) {
                 Some((_, value)) if value.is_none_or(<[u8]>::is_empty) => *value = None,
-                _ => return Err("its headers end with a name without a value, or with wrong positions of nulls".into()),
+                _ => {
+                    return Err(
+                        "its header list ends with a name that has no value, or with invalid positions of null values"
+                            .into(),
+                    );
+                }
             }
         }
     }

@@ -19,7 +19,7 @@ use crate::sasl_names::{CLIENT_ID, CLIENT_SECRET, ENDPOINT, EXTENSIONS, PASSWORD
 /// Authentication method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 pub enum Mechanism {
-    /// user name and password, which the broker sees
+    /// user name and password; the password is sent to the broker
     #[serde(rename = "PLAIN")]
     Plain,
     /// user name and password; the password is never sent
@@ -28,7 +28,7 @@ pub enum Mechanism {
     /// like `SCRAM-SHA-256`, with a longer hash
     #[serde(rename = "SCRAM-SHA-512")]
     ScramSha512,
-    /// a token of an identity provider
+    /// an OAuth token from an identity provider
     #[serde(rename = "OAUTHBEARER")]
     OauthBearer,
 }
@@ -139,7 +139,7 @@ pub fn extensions(text: &str) -> Result<Vec<(String, String)>, String> {
     let pairs = marked.split(',').filter(|pair| !pair.trim().is_empty());
     let parsed = pairs.map(extension).collect::<Option<_>>().filter(|_| !text.contains(char::is_control));
     parsed.ok_or_else(|| {
-        format!("option \"properties.{EXTENSIONS}\": write NAME=VALUE,NAME=VALUE, with letters as names")
+        format!("option \"properties.{EXTENSIONS}\": expected NAME=VALUE,NAME=VALUE, where names contain only letters")
     })
 }
 

@@ -24,8 +24,8 @@ impl GroupOffsets {
                 let offsets = newest.borrow_and_update().clone();
                 if let Err(error) = client.commit_offsets(&group, &offsets).await {
                     log.line(&format!(
-                        "cannot commit offsets for group \"{group}\", so its lag is stale, and a job that starts at its \
-                         offsets reads records again: {error}"
+                        "cannot commit offsets for group \"{group}\": {error}. The group's reported lag is stale, and \
+                         a job that starts from its offsets will reread records"
                     ));
                 }
             }

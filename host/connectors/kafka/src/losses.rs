@@ -66,14 +66,17 @@ pub fn failure(losses: &[Loss], topic: Option<&str>, parallelism: u32) -> Connec
         parts.push("Other subtasks report their own transactions.".to_owned());
     }
     let remedy = if losses.iter().all(|loss| loss.doubt.is_some()) {
-        "if the job that took the snapshot was stopped with it, or completed a later checkpoint, the records were \
-         committed: set \"lost\" to \"log-unknown\" to continue"
+        "if the original job stopped with this savepoint or completed a later checkpoint, the records were committed. \
+         In that case, set \"lost\" to \"log-unknown\" (SQL: 'sink.lost-transactions'; mirror: --sink \
+         lost=log-unknown)"
     } else if !losses.iter().all(Loss::can_be_rewritten) {
-        "restore an earlier checkpoint or savepoint, or set \"lost\" to \"log\" to continue without these records"
+        "restore an earlier checkpoint or savepoint, or set \"lost\" to \"log\" to continue without these records \
+         (SQL: 'sink.lost-transactions'; mirror: --sink lost=log)"
     } else {
-        "set \"lost\" to \"rewrite\" to write these records again from Kafka's log, or to \"log\" to continue without \
-         them; or restore an earlier checkpoint. A transaction is aborted when a job goes back to an earlier \
-         checkpoint, or after \"transaction-timeout-ms\""
+        "set \"lost\" to \"rewrite\" to recover these records from Kafka's log, or to \"log\" to continue without \
+         them (SQL: 'sink.lost-transactions'; mirror: --sink lost=rewrite); or restore an earlier checkpoint. A \
+         transaction is aborted after \"transaction-timeout-ms\", or when a job is restored from an earlier \
+         checkpoint"
     };
     ConnectorError::Service { message: parts.join("\n"), remedy }
 }

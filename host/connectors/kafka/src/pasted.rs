@@ -53,7 +53,11 @@ fn translate(side: Side, mut options: Table) -> Result<(Table, Vec<String>), Str
     let properties = match options.get_mut("properties").map(|given| std::mem::replace(given, Table::new().into())) {
         Some(Value::String(text)) => text::parse(&text),
         Some(Value::Object(table)) => flatten("", table),
-        Some(_) => return Err("option \"properties\": write a table, or the text of a properties file".to_owned()),
+        Some(_) => {
+            return Err(
+                "option \"properties\": expected a map of properties or the contents of a properties file".to_owned()
+            );
+        }
         None => Vec::new(),
     };
     let of_registry = take_foreign_registry_options(&mut options);

@@ -73,7 +73,8 @@ impl Plan {
         let is_same_stop = seen.stop == options.stop_text();
         for (of, end) in &seen.partitions {
             if !is_named(&of.topic) {
-                let note = format!("the options do not name topic \"{}\": its positions are dropped", of.topic);
+                let note =
+                    format!("the source no longer reads topic \"{}\", so its saved offsets are dropped", of.topic);
                 plan.notes.insert(note);
                 continue;
             }
@@ -123,10 +124,13 @@ impl Plan {
         // The source was bounded. A partition without a split is finished, unless the options have changed.
         for of in existing.keys().filter(|of| !reading.contains_key(of)) {
             partitions.insert(of.clone(), None);
-            self.notes.insert(format!("the partitions of topic \"{}\" without a position count as read", of.topic));
+            self.notes.insert(format!(
+                "partitions of topic \"{}\" that have no saved offset are treated as fully read",
+                of.topic
+            ));
         }
         if has_dropped && partitions.len() > reading.len() {
-            return Err(unknown_position("the topics that the options name now"));
+            return Err(unknown_position("the currently configured topics"));
         }
         let stop = Some(options.stop_text().unwrap_or_default());
         Ok(Seen { subscription: options.subscription(), stop, partitions })
@@ -189,7 +193,8 @@ fn in_mirror(position: Position, now: Option<&LogId>, options: &SourceOptions) -
 fn unknown_position(topics: &str) -> ConnectorError {
     ConnectorError::Service {
         message: format!("the savepoint does not record how far the source had read {topics}"),
-        remedy: "keep \"topics\" and \"stop\" as they were, or give the source a new uid, set \"start\", and run the \
-                 job with --allow-non-restored-state",
+        remedy: "restore the previous \"topics\" and \"stop\" (SQL: 'topic' and 'scan.bounded.mode'). To discard the \
+                 source's state instead, give it a new uid, set \"start\", and run the job with \
+                 --allow-non-restored-state (SQL: start without the savepoint)",
     }
 }

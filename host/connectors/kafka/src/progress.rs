@@ -76,7 +76,7 @@ impl Progress {
         // The records up to the end of a bounded split were all in the log that is gone.
         if let Some(end) = self.split.end.filter(|_| lost.cause != Cause::OutOfRange) {
             self.position.offset = end;
-            return Ok(Some(format!("{lost}; the job reads no more of this partition")));
+            return Ok(Some(format!("{lost}; the job stops reading this partition")));
         }
         let was_logged = std::mem::replace(&mut self.is_deletion_logged, lost.remains.is_none());
         let Some((first, end)) = &lost.remains else {

@@ -28,7 +28,7 @@ const PROBE_PATIENCE: Duration = Duration::from_secs(8);
 /// Encryption and authentication of connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 pub enum Protocol {
-    /// neither
+    /// no encryption or authentication
     #[default]
     #[serde(rename = "PLAINTEXT")]
     Plaintext,
@@ -43,14 +43,14 @@ pub enum Protocol {
     SaslSsl,
 }
 
-/// Whether a broker's certificate has to name its host.
+/// Whether to verify a broker's host name against its certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Identification {
-    /// it has to
+    /// verify the host name
     #[default]
     Https,
-    /// not if it is from an authority in `ssl.truststore.certificates`
+    /// skip the check if the certificate is signed by a CA in `ssl.truststore.certificates`
     None,
 }
 
@@ -58,10 +58,10 @@ pub enum Identification {
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Properties {
-    /// Some of the cluster's brokers, `HOST:PORT`, separated by commas.
+    /// Brokers for the initial connection, as a comma-separated list of `HOST:PORT`.
     #[serde(rename = "bootstrap.servers")]
     pub bootstrap_servers: String,
-    /// Name of the job in the brokers' logs and quotas.
+    /// Client id that identifies the job in broker logs and quotas.
     #[serde(rename = "client.id")]
     #[schemars(extend("default" = "millrace"))]
     pub client_id: Option<String>,
@@ -81,58 +81,59 @@ pub struct Properties {
     /// Password of the user.
     #[serde(rename = "sasl.password")]
     pub sasl_password: Option<SecretName>,
-    /// A login module with its options, as for Java's client. A text is accepted too, with `${secret:NAME}` as the
-    /// password.
+    /// JAAS login module and its options, as in the Java client. It can also be written inline, with `${secret:NAME}`
+    /// as the password.
     #[serde(rename = "sasl.jaas.config")]
     pub sasl_jaas: Option<SecretName>,
-    /// Token for `OAUTHBEARER`, which another program renews.
+    /// Token for `OAUTHBEARER`. Another program must keep it up to date.
     #[serde(rename = "sasl.oauthbearer.token")]
     pub sasl_token: Option<SecretName>,
-    /// Instead of a token: the token endpoint of an identity provider. The cluster has to allow it, as for `http-lookup`.
+    /// OAuth token endpoint, as an alternative to a fixed token. The cluster must allow access to it, as for
+    /// `http-lookup`.
     #[serde(rename = "sasl.oauthbearer.token.endpoint.url")]
     pub oauth_endpoint: Option<String>,
-    /// The client's id at the identity provider.
+    /// OAuth client id.
     #[serde(rename = "sasl.oauthbearer.client.id")]
     pub oauth_client_id: Option<SecretText>,
-    /// The client's secret at the identity provider.
+    /// OAuth client secret.
     #[serde(rename = "sasl.oauthbearer.client.secret")]
     pub oauth_client_secret: Option<SecretName>,
-    /// The scope to ask the identity provider for.
+    /// OAuth scope to request.
     #[serde(rename = "sasl.oauthbearer.scope")]
     pub oauth_scope: Option<String>,
-    /// Values to send to the broker with a token: `logicalCluster=lkc-1,identityPoolId=pool-1`.
+    /// SASL extensions to send to the broker with the token, such as `logicalCluster=lkc-1,identityPoolId=pool-1`.
     #[serde(rename = "sasl.oauthbearer.extensions")]
     pub oauth_extensions: Option<String>,
-    /// Certificates of the identity provider's authorities; those of the machine unless set.
+    /// CA certificates for the identity provider. Defaults to the system trust store.
     #[serde(rename = "https.ca.location")]
     pub oauth_authorities: Option<Location>,
-    /// Certificates of trusted authorities, in PEM, PKCS #12 or JKS; those of the machine unless set. Also called
+    /// Trusted CA certificates, in PEM, PKCS #12 or JKS. Defaults to the system trust store. Aliases:
     /// `ssl.truststore.location` and `ssl.ca.location`.
     #[serde(rename = "ssl.truststore.certificates")]
     pub truststore: Option<Location>,
-    /// Password of the file with the authorities.
+    /// Password of the truststore that holds the CA certificates.
     #[serde(rename = "ssl.truststore.password")]
     pub truststore_password: Option<SecretName>,
-    /// Whether a broker's certificate has to name its host.
+    /// Whether to verify a broker's host name against its certificate.
     #[serde(rename = "ssl.endpoint.identification.algorithm", default)]
     pub identification: Identification,
     /// Client certificate with its chain, in PEM, PKCS #12 or JKS. Also called `ssl.keystore.location` and
     /// `ssl.certificate.location`.
     #[serde(rename = "ssl.keystore.certificate.chain")]
     pub keystore: Option<Location>,
-    /// Password of the file with the client certificate.
+    /// Password of the keystore that holds the client certificate.
     #[serde(rename = "ssl.keystore.password")]
     pub keystore_password: Option<SecretName>,
-    /// Private key of the client certificate, in PEM, unless it is in the same file.
+    /// Private key of the client certificate, in PEM. Not needed if the certificate file includes the key.
     #[serde(rename = "ssl.keystore.key")]
     pub keystore_key: Option<SecretName>,
-    /// Instead of `ssl.keystore.key`: a file with the key.
+    /// File containing the private key, as an alternative to `ssl.keystore.key`.
     #[serde(rename = "ssl.key.location")]
     pub key_location: Option<Location>,
     /// Password of the key, if it differs from that of the keystore.
     #[serde(rename = "ssl.key.password")]
     pub key_password: Option<SecretName>,
-    /// Time limit of a request, in milliseconds.
+    /// Request timeout, in milliseconds.
     #[serde(rename = "request.timeout.ms")]
     #[schemars(extend("default" = 30_000))]
     pub request_timeout_ms: Option<u64>,
@@ -150,7 +151,7 @@ impl Properties {
     pub fn check(&self) -> Result<(), String> {
         let has_servers = self.servers().count() > 0 && self.servers().all(|server| host_and_port(&server).is_some());
         let is_wrong = |timeout: u64| !TIMEOUTS_MS.contains(&timeout);
-        let range = format!("it has to be from {} to {}", TIMEOUTS_MS.start(), TIMEOUTS_MS.end());
+        let range = format!("it must be between {} and {}", TIMEOUTS_MS.start(), TIMEOUTS_MS.end());
         first_fault([
             (!has_servers, "properties.bootstrap.servers", "specify brokers as HOST:PORT, separated by commas"),
             (self.request_timeout_ms.is_some_and(is_wrong), "properties.request.timeout.ms", &range),

@@ -223,7 +223,9 @@ impl KafkaReader {
         };
         payload.clear();
         let written = columns::write(columns, &parts, payload);
-        written.map_err(|reason| unreadable(of, record, &reason, "set \"start\" to a later offset"))?;
+        written.map_err(|reason| {
+            unreadable(of, record, &reason, "set \"start\" (SQL: 'scan.startup.mode') to a later offset")
+        })?;
         out.push(timestamp, None, payload);
         Ok(())
     }

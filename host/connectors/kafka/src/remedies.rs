@@ -14,14 +14,15 @@ pub fn explain(error: KafkaError) -> ConnectorError {
             "check that the brokers are running and that their advertised.listeners are reachable from this \
                  machine"
         }
-        KafkaError::Authentication { .. } => "check properties.sasl.* and the secret, and the user's rights in Kafka",
+        KafkaError::Authentication { .. } => "check properties.sasl.*, the secret, and the user's Kafka ACLs",
         KafkaError::Tls { .. } => {
             "put the brokers' CA certificate in properties.ssl.truststore.certificates and, if they require one, the \
                  client's in properties.ssl.keystore.*; or correct properties.security.protocol"
         }
         KafkaError::Credentials { remedy, .. } => *remedy,
         KafkaError::Unsupported { .. } => {
-            "use Kafka 3.0 or later; sources, and sinks with guarantee = \"at-least-once\", work from 2.4 on"
+            "use Kafka 3.0 or later. Sources, and sinks with guarantee = \"at-least-once\", need only 2.4 (SQL: \
+             'sink.delivery-guarantee'; mirror: --sink guarantee=at-least-once)"
         }
         KafkaError::Forbidden(_) => {
             "ask an admin to allow every broker with `millrace tenant allow TENANT kafka=HOST:PORT`; a host may \
@@ -29,12 +30,16 @@ pub fn explain(error: KafkaError) -> ConnectorError {
         }
         KafkaError::NoTopic { .. } => "create the topic, or correct its name",
         KafkaError::Lost(lost) if matches!(lost.cause, Cause::OtherCluster { .. }) => {
-            "correct properties.bootstrap.servers; or start from a savepoint or checkpoint, with \"mirrored\" if \
-                 the topics are copies with the same offsets, or else with \"missing\" set to \"earliest\" or \"latest\""
+            "correct properties.bootstrap.servers. To switch clusters, start from a savepoint or checkpoint with \
+             \"mirrored\" (SQL: 'scan.mirrored') if the topics have identical offsets, or else with \"missing\" (SQL: \
+             'scan.missing-offsets') set to \"earliest\" or \"latest\""
         }
-        KafkaError::Lost(_) => "set \"missing\" to \"earliest\" or \"latest\" to continue without the lost records",
+        KafkaError::Lost(_) => {
+            "set \"missing\" to \"earliest\" or \"latest\" (SQL: 'scan.missing-offsets') to continue without the lost \
+             records"
+        }
         KafkaError::Refused { .. } => "look up the error name in Kafka's documentation; the user may lack a permission",
-        _ => "see the log of the brokers",
+        _ => "check the broker logs",
     };
     ConnectorError::Service { message: error.to_string(), remedy }
 }

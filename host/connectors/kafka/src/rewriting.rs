@@ -30,7 +30,8 @@ pub async fn rewrite(client: &Client, producer: &Producer, loss: &Loss) -> Resul
     }
     Err(ConnectorError::Service {
         message: format!("{}. They cannot be written again: only {copied} were found in the log", loss.describe(None)),
-        remedy: "restore an earlier checkpoint or savepoint, or set \"lost\" to \"log\" to continue without them",
+        remedy: "restore an earlier checkpoint or savepoint, or set \"lost\" to \"log\" to continue without these \
+                 records (SQL: 'sink.lost-transactions'; mirror: --sink lost=log)",
     })
 }
 

@@ -22,10 +22,10 @@ const TRANSACTION_TIMEOUT_MS: u64 = 900_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Guarantee {
-    /// readers of committed records see each record once, after the next checkpoint
+    /// `read_committed` consumers see each record once, after the next checkpoint
     #[default]
     ExactlyOnce,
-    /// readers see records at once, and may see some twice after a failure
+    /// consumers see records immediately, and may see duplicates after a failure
     AtLeastOnce,
 }
 
@@ -57,35 +57,36 @@ pub enum Partitioner {
     Fixed,
 }
 
-/// Handling of a transaction that a checkpoint covers, and that Kafka has aborted or whose outcome is unknown.
+/// What to do if a checkpointed transaction cannot be committed, because Kafka aborted it or its outcome is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Lost {
-    /// the job fails and names the records
+    /// fail the job and report the affected records
     #[default]
     Fail,
-    /// the job continues and logs the loss
+    /// log the loss and continue
     Log,
-    /// the job continues and logs it if the outcome is unknown, and fails if the transaction was aborted
+    /// log and continue if the outcome is unknown, but fail if the transaction was aborted
     LogUnknown,
-    /// the job copies the aborted records from Kafka's log into its next transaction, and fails if it cannot
+    /// copy the aborted records from Kafka's log into the next transaction, and fail if that is not possible
     Rewrite,
 }
 
-/// Writes records to topics of Apache Kafka.
+/// Writes records to Apache Kafka topics.
 ///
 /// Each record becomes the value of a Kafka record, unless `fields` is set. To see each record exactly once, consumers
-/// have to set `isolation.level=read_committed`.
+/// must set `isolation.level=read_committed`.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct SinkOptions {
-    /// Topic to write to. Required unless the records name their topics. Brokers may create it.
+    /// Topic to write to. Required unless each record specifies its topic. The brokers may create it automatically.
     pub topic: Option<String>,
-    /// Instead of `topic`: records are change events, and go to the topic `PREFIX.SCHEMA.TABLE` with their rows' keys, as
-    /// those of Debezium do. The source has to [describe](postgres.md#following-a-database) its tables.
+    /// Alternative to `topic` for change data capture. As in Debezium, each change event goes to the topic
+    /// `PREFIX.SCHEMA.TABLE`, keyed by the row's key. The source must have
+    /// [`describe`](postgres.md#following-a-database) enabled.
     pub topic_prefix: Option<String>,
-    /// Kafka's client properties, as a table or as the text of a properties file. Besides those below, the properties of
-    /// other clients are [understood](kafka-access.md#pasting-a-configuration).
+    /// Kafka client properties, as a table or as the contents of a properties file. In addition to those below, you can
+    /// [paste the configuration](kafka-access.md#pasting-a-configuration) of another Kafka client.
     pub properties: Properties,
     /// Delivery guarantee.
     #[serde(default)]
@@ -93,25 +94,25 @@ pub struct SinkOptions {
     /// Format of the values.
     #[serde(default)]
     pub format: WrittenFormat,
-    /// Registry with the schemas of the formats `*-confluent`. When the job starts, it fetches the subject's newest schema.
+    /// Schema registry for the `*-confluent` formats. The sink fetches the subject's latest schema when the job starts.
     pub schema_registry: Option<RegistryOptions>,
-    /// Subject of the schema in the registry; `TOPIC-value` unless set.
+    /// Registry subject of the value schema. Defaults to `TOPIC-value`.
     pub subject: Option<String>,
-    /// The schema that is registered if the subject has none. The format `avro` requires it.
+    /// Value schema, which the sink registers if the subject has none. Required for the format `avro`.
     pub schema: Option<String>,
-    /// Format of the keys, if `fields` has them.
+    /// Format of the keys, if `fields` includes `key`.
     #[serde(default)]
     pub key_format: WrittenFormat,
-    /// Subject of the keys' schema; `TOPIC-key` unless set.
+    /// Registry subject of the key schema. Defaults to `TOPIC-key`.
     pub key_subject: Option<String>,
-    /// As `schema`, for the keys.
+    /// Like `schema`, but for keys.
     pub key_schema: Option<String>,
-    /// Avro: the fields of the values with their types.
-    /// Records are then typed rows, which are converted to the types of the schema.
+    /// Avro: field names and types of the input. Records are then typed rows, which the sink converts to the Avro
+    /// schema's types.
     pub row_type: Option<RowType>,
-    /// As `row-type`, for the keys.
+    /// Like `row-type`, but for keys.
     pub key_row_type: Option<RowType>,
-    /// Protobuf: the message type of records that do not name one by `"@type"`; the schema's first unless set.
+    /// Protobuf: the message type for records without a `"@type"` field. Defaults to the first message in the schema.
     pub message: Option<String>,
     /// `json-confluent`: whether records are checked against the schema.
     #[schemars(extend("default" = true))]
@@ -125,14 +126,15 @@ pub struct SinkOptions {
     /// Compression of batches.
     #[serde(default)]
     pub compression: CompressionType,
-    /// Prefix of the transactional ids; `millrace-` and the job's id unless set. Kafka's access rules may refer to it.
-    /// A job is refused while another job of its tenant runs with the same prefix.
+    /// Prefix of the transactional ids, which Kafka ACLs can refer to. Defaults to `millrace-` followed by the job id.
+    /// A job is rejected if another running job of the same tenant uses the same prefix.
     pub transactional_id_prefix: Option<String>,
-    /// Maximum duration of a transaction, in milliseconds. It has to exceed the time for a checkpoint plus any downtime
-    /// of the job. Brokers limit it by `transaction.max.timeout.ms`.
+    /// Transaction timeout, in milliseconds. It must exceed the time for a checkpoint plus any downtime of the job, and
+    /// cannot exceed the brokers' `transaction.max.timeout.ms`.
     #[schemars(extend("default" = TRANSACTION_TIMEOUT_MS))]
     pub transaction_timeout_ms: Option<u64>,
-    /// Handling of a transaction that a checkpoint covers, and that Kafka has aborted or whose outcome is unknown.
+    /// What to do if a checkpointed transaction cannot be committed, because Kafka aborted it or its outcome is
+    /// unknown.
     #[serde(default)]
     pub lost: Lost,
 }
@@ -164,11 +166,11 @@ impl Part<'_> {
                 Err(format!("option \"{prefix}schema\" is missing: the format \"avro\" needs it"))
             }
             (format, _) if format != WrittenFormat::Raw && !is_written => {
-                Err(format!("option \"{prefix}format\": it applies to the {name}, which \"fields\" does not name"))
+                Err(format!("option \"{prefix}format\": it applies to the {name}, which \"fields\" does not include"))
             }
-            _ if has_registry && fields.contains(&Column::Topic) && self.subject.is_none() => {
-                Err(format!("option \"{prefix}subject\" is missing: records that name their topics all get its schema"))
-            }
+            _ if has_registry && fields.contains(&Column::Topic) && self.subject.is_none() => Err(format!(
+                "option \"{prefix}subject\" is missing: it is required when records specify their own topics"
+            )),
             _ if !has_registry && self.subject.is_some() => {
                 Err(format!("option \"{prefix}subject\": it applies only to formats with a registry"))
             }
@@ -220,7 +222,7 @@ impl SinkOptions {
             (!is_protobuf && self.message.is_some(), "message", "it needs \"format\": \"protobuf-confluent\""),
             (!is_json && self.validate.is_some(), "validate", "it needs \"format\": \"json-confluent\""),
             (self.fields.contains(&Column::Offset), "fields", "a sink cannot set offsets, because Kafka assigns them"),
-            (self.transaction_timeout_ms.is_some_and(is_wrong), "transaction-timeout-ms", "it has to be at least 1000"),
+            (self.transaction_timeout_ms.is_some_and(is_wrong), "transaction-timeout-ms", "it must be at least 1000"),
         ])
     }
 

@@ -58,7 +58,8 @@ impl KafkaSource {
             let is_used = stated(offsets).any(|(of, _)| existing.contains_key(&of));
             let is_wrong = |of: &TopicPartition| !existing.contains_key(of) && (!is_used || topics.contains(&of.topic));
             if let Some((TopicPartition { topic, partition }, _)) = stated(offsets).find(|(of, _)| is_wrong(of)) {
-                let reason = format!("option \"{option}\": the source reads no partition {partition} of \"{topic}\"");
+                let reason =
+                    format!("option \"{option}\": the source does not read partition {partition} of \"{topic}\"");
                 return Err(ConnectorError::Options { kind: "source", connector: "kafka", reason });
             }
         }
@@ -165,8 +166,8 @@ async fn check_starts(
                 message: format!(
                     "partition {partition} of \"{topic}\" ends at offset {end}, before the start at {offset}"
                 ),
-                remedy: "the partition was truncated or created again, or the offset is another cluster's: reset the \
-                         group's offsets, or set another \"start\"",
+                remedy: "reset the group's offsets, or change \"start\" (SQL: 'scan.startup.mode'). The partition was \
+                         truncated or recreated, or the offset comes from another cluster",
             });
         }
     }
@@ -254,14 +255,16 @@ impl SourceConnector for KafkaSource {
         let subject = match (subject, topics.as_slice()) {
             (Some(subject), _) => subject.clone(),
             (None, [topic]) => format!("{topic}-value"),
-            (None, _) => return Err(ConnectorError::no_schema("it names no single topic")),
+            (None, _) => {
+                return Err(ConnectorError::no_schema("they can be inferred only if it reads exactly one topic"));
+            }
         };
         Ok(InputSchema { row_type: format.row_type(schema_registry.as_ref(), &subject, reach).await?, key: Vec::new() })
     }
 
     async fn check_replay(&self, reach: &Reach) -> Result<(), ConnectorError> {
         if self.options.start != Start::Earliest {
-            return Err(ConnectorError::no_replay("the source does not begin with the earliest offset"));
+            return Err(ConnectorError::no_replay("the source does not start at the earliest offset"));
         }
         match self.offsets_at(Place::Earliest, reach).await?.into_iter().find(|(_, first)| *first > 0) {
             Some((TopicPartition { topic, partition }, first)) => Err(ConnectorError::no_replay(format!(

@@ -38,9 +38,9 @@ pub enum Start {
     Committed,
     /// like `committed`, but partitions without an offset use `latest`
     CommittedOrLatest,
-    /// at the first record of this time or later, in milliseconds since 1970
+    /// at the first record with this timestamp or a later one, in milliseconds since 1970
     Timestamp(i64),
-    /// at these offsets, by `TOPIC:PARTITION`, and at the first available record of other partitions
+    /// at these offsets, keyed by `TOPIC:PARTITION`; other partitions start at their first available record
     Offsets(Offsets),
 }
 
@@ -56,7 +56,7 @@ impl Start {
 pub enum Stop {
     /// after the last record that exists when the job is submitted
     Latest,
-    /// before the first record of this time or later
+    /// before the first record with this timestamp or a later one
     Timestamp(i64),
     /// before these offsets; other partitions are not read
     Offsets(Offsets),
@@ -66,12 +66,12 @@ pub enum Stop {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Undecodable {
-    /// the job fails and names the record
+    /// fail the job and report the record
     #[default]
     Fail,
-    /// the record is skipped and counted in `numRecordsInErrors`
+    /// skip the record and count it in `numRecordsInErrors`
     Skip,
-    /// the record is counted and written to this topic, with the headers `millrace.*` for its origin and the reason
+    /// count the record and write it to this dead-letter topic, with its origin and the error in `millrace.*` headers
     Topic(String),
 }
 
@@ -90,75 +90,76 @@ pub enum IsolationLevel {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Missing {
-    /// the job fails and reports the missing offsets
+    /// fail the job and report the missing offsets
     #[default]
     Fail,
-    /// the job continues with the first available record and logs the gap
+    /// log the gap and continue at the first available record
     Earliest,
-    /// the job continues with the next new record and logs the gap
+    /// log the gap and continue at the next new record
     Latest,
 }
 
-/// Reads topics of Apache Kafka. Each partition is a split, and its offset is part of the job's checkpoints.
+/// Reads Apache Kafka topics. Each partition is a split, and its offset is stored in the job's checkpoints.
 ///
-/// A watermark strategy can use Kafka's timestamps directly. The watermark follows the slowest partition. A record
-/// contains only the Kafka value by default, and Kafka records without a value are skipped. Set `fields` to get other
-/// parts.
+/// A watermark strategy can use Kafka's timestamps directly. The watermark follows the slowest partition. By default, a
+/// record contains only the Kafka value, and tombstones (records without a value) are skipped. Set `fields` to read
+/// keys, headers and metadata.
 ///
-/// The cluster has to allow the brokers, by `--kafka-broker HOST:PORT` at its start or `millrace tenant allow` for one
-/// tenant. A standalone cluster that listens on loopback allows any broker by default.
+/// The cluster must allow access to the brokers: start it with `--kafka-broker HOST:PORT`, or grant one tenant access
+/// with `millrace tenant allow`. A standalone cluster that listens on loopback allows any broker by default.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct SourceOptions {
     /// Topics to read.
     #[serde(default)]
     pub topics: Vec<String>,
-    /// Instead of `topics`: a pattern for their names, in which `*` stands for any text and `?` for any character.
+    /// Pattern of topic names, as an alternative to `topics`. `*` matches any text, and `?` matches one character.
     pub topic_pattern: Option<String>,
-    /// Kafka's client properties, as a table or as the text of a properties file. Besides those below, the properties of
-    /// other clients are [understood](kafka-access.md#pasting-a-configuration).
+    /// Kafka client properties, as a table or as the contents of a properties file. In addition to those below, you can
+    /// [paste the configuration](kafka-access.md#pasting-a-configuration) of another Kafka client.
     pub properties: Properties,
     /// Where reading begins, unless the job resumes from a checkpoint.
     #[serde(default)]
     pub start: Start,
     /// Where reading ends. By default, the source is unbounded.
     pub stop: Option<Stop>,
-    /// Interval between searches for new partitions, and for new topics that match the pattern. They are read from
-    /// their first record. 0 disables the search, and so does `stop`.
+    /// How often to discover new partitions, and new topics that match the pattern. They are read from their first
+    /// record. Discovery is disabled if this is 0 or `stop` is set.
     #[serde(default = "Span::seconds::<300>")]
     pub discovery_interval: Span,
     /// Format of the values. The application gets JSON, except for `raw` and `csv`.
     #[serde(default)]
     pub format: ValueFormat,
-    /// The schema of the format `avro`, with which the values were written.
+    /// The writer schema of the values, for the format `avro`.
     pub schema: Option<String>,
-    /// Format of the keys, if `fields` has them. It cannot be `csv`.
+    /// Format of the keys, if `fields` includes `key`. It cannot be `csv`.
     #[serde(default)]
     pub key_format: ValueFormat,
-    /// As `schema`, for the keys.
+    /// Like `schema`, but for keys.
     pub key_schema: Option<String>,
-    /// Avro and Debezium: the fields of the values with their types.
-    /// Records are then typed rows, converted from the types of each value's schema.
+    /// Avro and Debezium: field names and types to read. Records are then typed rows, converted from each value's
+    /// writer schema.
     pub row_type: Option<RowType>,
-    /// As `row-type`, for the keys.
+    /// Like `row-type`, but for keys.
     pub key_row_type: Option<RowType>,
-    /// CSV: the field delimiter, one ASCII character; `,` unless set.
+    /// CSV: the field delimiter, one ASCII character. Defaults to `,`.
     pub delimiter: Option<String>,
-    /// Registry with the schemas of the formats whose names end with `-confluent`.
+    /// Schema registry for the `*-confluent` formats.
     pub schema_registry: Option<RegistryOptions>,
-    /// Avro and Protobuf: whether older records get the fields that the subject's newest schema has added, with their
-    /// defaults.
+    /// Avro and Protobuf schema evolution: whether to fill in default values for fields that are in the subject's
+    /// latest schema but missing from older records.
     #[schemars(extend("default" = true))]
     pub defaults: Option<bool>,
-    /// Avro and Protobuf: the subject for `defaults`; `TOPIC-value` unless set.
+    /// Avro and Protobuf: the subject that `defaults` uses. Defaults to `TOPIC-value`.
     pub subject: Option<String>,
-    /// Avro and Protobuf: whether all values that could have another type get `"@type"`, and not only ambiguous ones.
+    /// Avro and Protobuf: whether to add `"@type"` to every value whose schema allows several types, instead of only to
+    /// ambiguous values.
     #[serde(default)]
     pub type_names: bool,
     /// Whether Debezium's `VariableScaleDecimal` and Protobuf's `confluent.type.Decimal` become strings such as `12.30`.
     #[serde(default)]
     pub decimal_strings: bool,
-    /// Handling of records that cannot be decoded, or that do not fit the application's type.
+    /// What to do with records that cannot be decoded or do not match the application's type.
     #[serde(default)]
     pub undecodable: Undecodable,
     /// Parts of a Kafka record to read; by default only the value. If set, the stream's format is `fields`.
@@ -167,12 +168,12 @@ pub struct SourceOptions {
     /// Visibility of records in transactions.
     #[serde(default)]
     pub isolation: IsolationLevel,
-    /// Handling of a position that is no longer valid: its records have expired or were truncated, its topic was
-    /// deleted or created again, or it belongs to another cluster.
+    /// What to do if an offset is no longer valid: its records have expired or were truncated, its topic was deleted or
+    /// recreated, or it belongs to another Kafka cluster.
     #[serde(default)]
     pub missing: Missing,
-    /// Whether a job that starts from a savepoint of another Kafka cluster keeps the offsets. Set it only if the topics
-    /// are copies with the same offsets.
+    /// Whether to keep the offsets from a savepoint that was taken against a different Kafka cluster. Enable this only
+    /// if the topics are replicas with identical offsets.
     #[serde(default)]
     pub mirrored: bool,
 }
@@ -245,7 +246,10 @@ impl SourceOptions {
         self.topics.iter().try_for_each(|topic| check_topic_name("topics", topic))?;
         letters.map_or(Ok(()), |topic| check_topic_name("undecodable", topic))?;
         if let Some(topic) = letters.filter(|topic| self.topics.contains(topic)) {
-            return Err(format!("option \"undecodable\": the source would read \"{topic}\" again: name another topic"));
+            return Err(format!(
+                "option \"undecodable\": the dead-letter topic \"{topic}\" is also an input of this source; choose \
+                 another topic"
+            ));
         }
         for (option, offsets) in self.stated_offsets() {
             let wrong = offsets.iter().find(|(key, at)| partition_of(key).is_none() || **at < 0);
@@ -305,8 +309,8 @@ mod tests {
             (r#""topics": ["a"], "format": "json", "type-names": true"#, "\"type-names\""),
             (r#""topics": ["a"], "delimiter": ";""#, "\"csv\""),
             (r#""topics": ["a"], "format": "csv", "delimiter": "::""#, "one ASCII character"),
-            (r#""topics": ["a, b"]"#, "\"a, b\" cannot be"),
-            (r#""topics": ["a"], "undecodable": {"topic": "a/dead"}"#, "\"a/dead\" cannot be"),
+            (r#""topics": ["a, b"]"#, "\"a, b\" is not a valid"),
+            (r#""topics": ["a"], "undecodable": {"topic": "a/dead"}"#, "\"a/dead\" is not a valid"),
             (r#""topics": ["a"], "undecodable": {"topic": "a"}"#, "another topic"),
             (r#""topic": "a""#, "did you mean \"topics\"?"),
         ] {

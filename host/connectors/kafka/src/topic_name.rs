@@ -9,7 +9,7 @@ pub fn check_topic_name(option: &str, topic: &str) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "option \"{option}\": \"{topic:.CHARS_MAX$}\" cannot be a topic's name: write up to {CHARS_MAX} ASCII letters, \
+        "option \"{option}\": \"{topic:.CHARS_MAX$}\" is not a valid topic name: use up to {CHARS_MAX} ASCII letters, \
          digits, dots, underscores and dashes"
     ))
 }

@@ -269,7 +269,8 @@ fn time_of(row: &Row<'_>) -> Option<i64> {
 fn bad_record(reason: &str) -> ConnectorError {
     ConnectorError::Service {
         message: format!("a record cannot be written to Kafka: {reason}"),
-        remedy: "correct the records before the sink, its option \"fields\", or the schema of its topic",
+        remedy: "fix the records upstream of the sink, or correct the topic's schema or the option \"fields\" (SQL: \
+                 the table's columns)",
     }
 }
 

@@ -37,17 +37,17 @@ pub enum ValueFormat {
     Json,
     /// a CSV record; the stream's format is `fields`
     Csv,
-    /// a change of a database row, as Debezium writes it in JSON
+    /// a Debezium change event in JSON
     DebeziumJson,
     /// Avro, preceded by the id of its schema, as Confluent's serializers write it
     AvroConfluent,
     /// Protobuf, preceded by the id of its schema
     ProtobufConfluent,
-    /// a change of a database row, as Debezium writes it in Avro
+    /// a Debezium change event in Avro
     DebeziumAvroConfluent,
     /// JSON, preceded by the id of its JSON Schema
     JsonConfluent,
-    /// Avro of the option `schema`, without an id
+    /// Avro without a schema id, decoded with the option `schema`
     Avro,
 }
 
@@ -75,7 +75,9 @@ impl ValueFormat {
         reach: &Reach,
     ) -> Result<RowType, ConnectorError> {
         let Some((options, language)) = registry.zip(self.language()) else {
-            return Err(ConnectorError::no_schema("its format has no schema in a registry"));
+            return Err(ConnectorError::no_schema(
+                "they cannot be inferred because its format does not use a schema registry",
+            ));
         };
         let (_, schema) = Registry::open(options, language, reach).await?.newest(subject).await?;
         let row_type = schema.and_then(|schema| schema.row_type()).and_then(|row| {
@@ -85,7 +87,9 @@ impl ValueFormat {
                 _ => Ok(row),
             }
         });
-        row_type.map_err(|why| ConnectorError::no_schema(format!("the schema of \"{subject}\" gives none: {why}")))
+        row_type.map_err(|why| {
+            ConnectorError::no_schema(format!("they cannot be inferred from the schema of \"{subject}\": {why}"))
+        })
     }
 
     /// Returns whether values are Avro or Protobuf, which need their schemas to become JSON.
@@ -119,7 +123,7 @@ impl ReadOptions {
         self.own_schema()?;
         let has_types = matches!(format, ValueFormat::Avro | ValueFormat::DebeziumJson);
         if self.row_type.is_some() && !has_types && format.language() != Some(Language::Avro) {
-            return Err("option \"row-type\": it is for Avro and Debezium".to_owned());
+            return Err("option \"row-type\": it applies only to Avro and Debezium formats".to_owned());
         }
         let set = [
             ("defaults", self.defaults.is_some()),
@@ -241,7 +245,7 @@ impl Decoder {
         };
         registry.newest(subject).await?.1.map(Some).map_err(|reason| ConnectorError::Service {
             message: format!("values cannot be read with the defaults of \"{subject}\": {reason}"),
-            remedy: "register a schema of this format for the subject, or name another \"subject\"",
+            remedy: "register a schema of this format under the subject, or choose another \"subject\"",
         })
     }
 

@@ -12,7 +12,7 @@ use super::registry::{Registry, RegistryOptions};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum WrittenFormat {
-    /// as the application returns them
+    /// the application's bytes, unchanged
     #[default]
     Raw,
     /// the application's JSON as Avro, preceded by the id of its schema, as Confluent's deserializers read it
@@ -21,7 +21,7 @@ pub enum WrittenFormat {
     ProtobufConfluent,
     /// the application's JSON, preceded by the id of its JSON Schema
     JsonConfluent,
-    /// the application's JSON as Avro of the option `schema`, without an id
+    /// the application's JSON as Avro without a schema id, encoded with the option `schema`
     Avro,
 }
 
@@ -78,13 +78,13 @@ impl Encoder {
         let id = id.unwrap_or_default();
         let schema = schema.map_err(|reason| ConnectorError::Service {
             message: format!("values cannot be written with the schemas of \"{subject}\": {reason}"),
-            remedy: "register a schema of this format for the subject, or name another \"subject\"",
+            remedy: "register a schema of this format under the subject, or choose another \"subject\"",
         })?;
         let schema = schema.write_with(options).map_err(|reason| ConnectorError::Service {
             message: format!("values cannot be written with schema {id} of \"{subject}\": {reason}"),
             remedy: match options.message {
-                Some(_) => "set \"message\" to the full name of one of its messages",
-                None => "simplify the schema, or write values unchecked with \"validate\": false",
+                Some(_) => "set \"message\" to the full name of a message type in the schema",
+                None => "simplify the schema; an application can also disable validation with \"validate\": false",
             },
         })?;
         Ok(Self { schema, prefix: [&[0][..], &id.to_be_bytes()].concat() })

@@ -76,7 +76,7 @@ impl HttpClient {
         limit: Duration,
     ) -> Result<Response<Bytes>, NoResponse> {
         let request = request.map_err(|error| malformed(&error))?;
-        let late = |_| NoResponse::Unreached(format!("it has not answered within {} s", limit.as_secs()));
+        let late = |_| NoResponse::Unreached(format!("no response within {} s", limit.as_secs()));
         tokio::time::timeout(limit, self.send(&request)).await.map_err(late)?
     }
 
@@ -161,7 +161,7 @@ pub fn escaped(text: &str) -> String {
 }
 
 fn malformed(error: &http::Error) -> ConnectorError {
-    ConnectorError::Service { message: format!("no request can be made: {error}"), remedy: "correct the URL" }
+    ConnectorError::Service { message: format!("cannot build the request: {error}"), remedy: "correct the URL" }
 }
 
 #[cfg(test)]

@@ -109,7 +109,7 @@ async fn a_client_certificate_comes_from_secrets_or_allowed_files_and_may_be_ren
     let tls = json!({ "authorities": path, "certificate": { "secret": "crt" }, "key": "${secret:key}" });
     install(Party::new("client", Some(&authority), 2001));
     let error = get(&client(&server.reach(), json!({}), tls.clone()), &server).await.unwrap_err();
-    assert!(error.contains("outside of the folders"), "{error}");
+    assert!(error.contains("outside the directories"), "{error}");
 
     let reach = Reach { files: FileRoots::only([folder.path()]).unwrap(), ..server.reach() };
     let client = client(&reach, json!({}), tls);

@@ -41,7 +41,7 @@ impl TryFrom<BTreeMap<String, SecretText>> for Headers {
         }
         let check = |(name, value): (String, SecretText)| {
             // The name is not repeated, since it may be a whole header with its value.
-            let name = HeaderName::try_from(name).map_err(|_| "a header's name has characters that it cannot have")?;
+            let name = HeaderName::try_from(name).map_err(|_| "a header name contains invalid characters")?;
             if RESERVED.contains(&name.as_str()) {
                 return Err(format!("the header \"{name}\" cannot be set"));
             }
@@ -82,4 +82,4 @@ fn invalid(name: &HeaderName) -> String {
     format!("the value of the header \"{name}\" has a line break or another control character")
 }
 
-millrace_connector_api::describe_option!(Headers, "table of texts, in which `${secret:NAME}` stands for a secret");
+millrace_connector_api::describe_option!(Headers, "table of strings, in which `${secret:NAME}` stands for a secret");

@@ -153,7 +153,7 @@ impl Tokens {
 }
 
 fn no_token(url: &str, reason: &str, is_transient: bool) -> NoToken {
-    NoToken { message: format!("the identity provider {url} gives no token: {reason}"), is_transient }
+    NoToken { message: format!("the identity provider {url} did not issue a token: {reason}"), is_transient }
 }
 
 #[cfg(test)]

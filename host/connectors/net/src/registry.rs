@@ -85,7 +85,7 @@ impl Registry {
     pub async fn newest(&self, subject: &str) -> Result<(Option<u32>, Result<Schema, String>), ConnectorError> {
         match self.client.get::<Registered>(&format!("/subjects/{}/versions/latest", escaped(subject))).await? {
             Some(found) => Ok((Some(found.id), self.complete(found.id, found).await?)),
-            None => Ok((None, Err("the schema registry has none".to_owned()))),
+            None => Ok((None, Err("the schema registry has no schema for this subject".to_owned()))),
         }
     }
 
@@ -104,8 +104,8 @@ impl Registry {
         let answer =
             self.client.post(&format!("/subjects/{}/versions", escaped(subject)), document.to_string().into()).await?;
         answer.map(|Answer { id }| id).ok_or_else(|| ConnectorError::Service {
-            message: format!("the schema registry takes no schema for \"{subject}\""),
-            remedy: "register the schema by hand",
+            message: format!("the schema registry did not accept a schema for \"{subject}\""),
+            remedy: "register the schema manually",
         })
     }
 
@@ -138,11 +138,15 @@ impl Registry {
                 fetched.insert(reference.clone(), self.version(&reference.0, version).await?);
             }
             if steps > STEPS_MAX || fetched.len() > REFERENCES_MAX {
-                return Ok(Err(format!("schema {id} refers to more than {REFERENCES_MAX} others, or in a circle")));
+                return Ok(Err(format!(
+                    "schema {id} has more than {REFERENCES_MAX} references, or a circular reference"
+                )));
             }
             let Some(referred) = fetched.get(&reference).cloned().flatten() else {
                 let subject = reference.0;
-                return Ok(Err(format!("schema {id} refers to version {version} of \"{subject}\", which is gone")));
+                return Ok(Err(format!(
+                    "schema {id} refers to version {version} of \"{subject}\", which no longer exists"
+                )));
             };
             // A schema that several others refer to moves to the end, so that it is parsed before all of them.
             let found = (name, referred.schema);

@@ -127,8 +127,9 @@ impl RegistryClient {
             if Instant::now() >= deadline {
                 return Err(ConnectorError::Service {
                     message: format!("the schema registry {url} was unavailable for {} s: {reason}", limit.as_secs()),
-                    remedy: "check the registry, its URL, and its authority in schema-registry.tls; the job resumes from \
-                             its last checkpoint, and \"retry-timeout\" makes it wait longer",
+                    remedy: "check the registry, its URL, and its CA certificate in schema-registry.tls (SQL: the \
+                             format's 'ssl.*' options). The job resumes from its last checkpoint; an application can \
+                             raise \"retry-timeout\" to wait longer",
                 });
             }
             tokio::time::sleep_until(deadline.min(Instant::now() + backoff.pause().max(wanted.unwrap_or_default())))
@@ -179,7 +180,8 @@ impl RegistryClient {
                     Ok(token) => format!("Bearer {token}"),
                     Err(failure) if failure.is_transient => return Err(Failed::ForNow(failure.message, None)),
                     Err(failure) => {
-                        let remedy = "check schema-registry.oauth and its secret";
+                        let remedy = "check schema-registry.oauth (SQL: the format's 'bearer-auth.*' options) and the \
+                                      client secret";
                         return Err(ConnectorError::Service { message: failure.message, remedy }.into());
                     }
                 }
@@ -202,7 +204,7 @@ fn judge<T: DeserializeOwned>(url: &str, response: &Response<Bytes>) -> Result<O
             let message: String = message.as_deref().unwrap_or_default().chars().take(MESSAGE_CHARS_MAX).collect();
             format!("it responded with {status} (error {error_code}: {message})")
         }
-        None => format!("it responded with {status}, but not as a schema registry does"),
+        None => format!("it responded with {status}, but the body is not a schema registry response"),
     };
     match (status, refusal) {
         (StatusCode::NOT_FOUND, Some(refusal)) if NOT_FOUND.contains(&refusal.error_code) => Ok(None),
@@ -218,7 +220,8 @@ fn judge<T: DeserializeOwned>(url: &str, response: &Response<Bytes>) -> Result<O
 fn refused(url: &str, reason: &str) -> ConnectorError {
     ConnectorError::Service {
         message: format!("a request to the schema registry {url} failed: {reason}"),
-        remedy: "check the credentials in \"schema-registry\", and the user's rights in the registry",
+        remedy: "check the credentials in \"schema-registry\" (SQL: the format's 'basic-auth.*' or 'bearer-auth.*' \
+                 options), and the user's permissions in the registry",
     }
 }
 

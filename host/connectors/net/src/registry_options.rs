@@ -21,22 +21,22 @@ const RETRY_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct RegistryOptions {
-    /// Address of the registry, `https://HOST` or `http://HOST:PORT`, or several, separated by commas. The cluster has
-    /// to allow them, as for `http-lookup`.
+    /// Registry URL, `https://HOST` or `http://HOST:PORT`, or a comma-separated list of URLs. The cluster must allow
+    /// access to them, as for `http-lookup`.
     pub url: String,
     /// User name, if the registry requires one.
     pub username: Option<SecretText>,
     /// Password of the user.
     pub password: Option<SecretName>,
-    /// Instead of `username` and `password`: `USER:PASSWORD`.
+    /// Credentials as `USER:PASSWORD`, instead of `username` and `password`.
     pub user_info: Option<SecretText>,
-    /// Instead of a password: a bearer token.
+    /// Bearer token, as an alternative to a password.
     pub token: Option<SecretName>,
-    /// Instead of a password: an identity provider that issues bearer tokens.
+    /// OAuth identity provider that issues bearer tokens, as an alternative to a password.
     pub oauth: Option<OauthOptions>,
-    /// Further headers of the requests.
+    /// Additional request headers.
     pub headers: Option<Headers>,
-    /// Certificates for `https://`.
+    /// TLS settings for `https://` URLs.
     pub tls: Option<TlsOptions>,
     /// How long a request is retried while the registry is unavailable, at most an hour. After that the task fails.
     #[serde(default = "Span::seconds::<60>")]
@@ -47,15 +47,15 @@ pub struct RegistryOptions {
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct OauthOptions {
-    /// The provider's token endpoint. The cluster has to allow it.
+    /// OAuth token endpoint. The cluster must allow access to it.
     pub url: String,
-    /// The client's id.
+    /// OAuth client id.
     pub client_id: SecretText,
-    /// The client's secret.
+    /// OAuth client secret.
     pub client_secret: SecretName,
-    /// The scope to ask for.
+    /// OAuth scope to request.
     pub scope: Option<String>,
-    /// Certificates of the provider's authorities; those of the machine unless set.
+    /// CA certificates for the identity provider. Defaults to the system trust store.
     pub authorities: Option<Location>,
 }
 
@@ -76,7 +76,7 @@ impl RegistryOptions {
             (has_user, "schema-registry.url", inline),
             (shows_password, "schema-registry.user-info", inline),
             (ways.into_iter().filter(|is_set| *is_set).count() > 1, "schema-registry.password", only_one),
-            (self.retry_timeout.0 > RETRY_TIMEOUT_MAX, "schema-registry.retry-timeout", "it may be at most an hour"),
+            (self.retry_timeout.0 > RETRY_TIMEOUT_MAX, "schema-registry.retry-timeout", "it must not exceed one hour"),
         ])
     }
 

@@ -50,7 +50,7 @@ async fn a_schema_comes_with_those_that_it_refers_to() {
     assert_eq!(read(1, b"\x02x").await.unwrap(), "\"x\"");
     assert_eq!(read(2, &[4, 0]).await.unwrap(), "[{},{}]");
     assert_eq!(read(5, b"").await.unwrap(), "{}");
-    for (id, wrong) in [(3, "has the type Protobuf"), (4, "no type \"Item\""), (6, "in a circle")] {
+    for (id, wrong) in [(3, "has the type Protobuf"), (4, "no type \"Item\""), (6, "circular reference")] {
         let error = read(id, b"").await.unwrap_err();
         assert!(error.contains(wrong), "{error}");
     }
@@ -71,5 +71,5 @@ async fn the_newest_schema_of_a_subject_has_its_number() {
     let mut value = Vec::new();
     schema.unwrap().write(br#"{"item": {"count": 3}}"#, &mut value).unwrap();
     assert_eq!((id, value.as_slice()), (Some(17), &[0, 0x0a, 2, 8, 3][..]));
-    assert!(registry.newest("others").await.unwrap().1.unwrap_err().contains("none"));
+    assert!(registry.newest("others").await.unwrap().1.unwrap_err().contains("has no schema"));
 }

@@ -27,22 +27,22 @@ pub enum Location {
     Secret(SecretName),
 }
 
-/// Certificates for `https://`.
+/// TLS settings for `https://` URLs.
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct TlsOptions {
-    /// Certificates of the trusted authorities, in PEM, PKCS #12 or JKS; those of the machine unless set.
+    /// Trusted CA certificates, in PEM, PKCS #12 or JKS. Defaults to the system trust store.
     pub authorities: Option<Location>,
-    /// Password of the file with the authorities.
+    /// Password of the truststore that holds the CA certificates.
     pub authorities_password: Option<SecretName>,
-    /// Whether a certificate from `authorities` is accepted whichever host it names.
+    /// Whether to skip host name verification for certificates signed by a CA in `authorities`.
     #[serde(default)]
     pub accept_any_name: bool,
     /// Client certificate with its chain, in PEM, PKCS #12 or JKS.
     pub certificate: Option<Location>,
-    /// Password of the file with the client certificate.
+    /// Password of the keystore that holds the client certificate.
     pub password: Option<SecretName>,
-    /// Private key of the client certificate, in PEM, unless it is in the same file.
+    /// Private key of the client certificate, in PEM. Not needed if the certificate file includes the key.
     pub key: Option<Location>,
     /// Password of the key, if it differs from `password`.
     pub key_password: Option<SecretName>,
@@ -89,7 +89,7 @@ impl TlsFiles {
         blocking(move || {
             let authorities = self.authorities.as_ref().map(|bytes| {
                 let store = keystore::read(bytes, Passwords { store: &self.authorities_password, key: None });
-                store.map_err(|reason| unusable(&format!("the file of CA certificates cannot be used: {reason}")))
+                store.map_err(|reason| unusable(&format!("the CA certificate file cannot be used: {reason}")))
             });
             let authorities = authorities.transpose()?.map(|store| store.certificates);
             let identity = self.identity().map_err(|message| unusable(&message))?;
@@ -103,7 +103,7 @@ impl TlsFiles {
             Passwords { store: &self.password, key: Some(self.key_password.as_ref().unwrap_or(&self.password)) };
         let read = |what: &str, bytes: Option<&[u8]>| {
             let store = bytes.map(|bytes| keystore::read(bytes, passwords)).transpose();
-            store.map_err(|reason| format!("the file of the client's {what} cannot be used: {reason}"))
+            store.map_err(|reason| format!("the client's {what} file cannot be used: {reason}"))
         };
         let (chain, key) = match (read("certificate", self.certificate.as_deref())?, read("key", self.key.as_deref())?)
         {
@@ -121,7 +121,7 @@ impl TlsFiles {
 
 /// Returns the error for certificates or keys that cannot be used.
 pub fn unusable(message: &impl ToString) -> ConnectorError {
-    let remedy = "correct the options for TLS, or the files and secrets that they name";
+    let remedy = "correct the TLS options, or the files and secrets that they refer to";
     ConnectorError::Service { message: message.to_string(), remedy }
 }
 
@@ -139,15 +139,15 @@ async fn read_location(location: Option<&Location>, reach: &Reach) -> Result<Opt
         let mut file = roots.open_file(path)?.take(FILE_BYTES_MAX + 1);
         file.read_to_end(&mut bytes).map_err(ConnectorError::io("read", path))?;
         if bytes.len() as u64 > FILE_BYTES_MAX {
-            let reason = format!("a file of certificates may have at most {FILE_BYTES_MAX} bytes");
+            let reason = format!("a certificate file must not exceed {FILE_BYTES_MAX} bytes");
             return Err(ConnectorError::Path { path: path.display().to_string(), reason });
         }
         Ok(Some(bytes))
     });
     read.await.map_err(|error| ConnectorError::Service {
         message: format!("a certificate or key cannot be read: {error}"),
-        remedy: "put the file into the folder secrets.dir of all machines and write { secret = \"FILE\" } in place of \
-                 the path, or put it below a --file-root",
+        remedy: "put the file in the secrets.dir directory on every machine and replace the path with { secret = \
+                 \"FILE\" } (SQL and mirror: '${secret:FILE}'), or put it under a --file-root",
     })
 }
 

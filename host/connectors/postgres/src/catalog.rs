@@ -152,7 +152,10 @@ impl Table {
             let Column { name, kind, declared_type, .. } = &self.columns[self.position(&field.name)?];
             kind.check(&field.of.kind).map_err(|reason| {
                 let message = format!("the column {name:?} of {} is a {declared_type}: {reason}", self.name);
-                Error::unusable(message, "declare its own type or STRING, and convert the value in the query")
+                Error::unusable(
+                    message,
+                    "declare the column with its PostgreSQL type or as STRING, and convert the value in the query",
+                )
             })
         })
     }
@@ -237,7 +240,7 @@ impl Table {
             let known: Vec<&str> = self.columns.iter().map(|column| column.name.as_str()).collect();
             let (name, known) = (shortened(name), shortened(&known.join(", ")));
             let message = format!("the table {} has no column {name:?}; its columns are {known}", self.name);
-            Error::unusable(message, "add the column, or correct the name; upper and lower case differ")
+            Error::unusable(message, "add the column, or correct the name; column names are case-sensitive")
         })
     }
 }

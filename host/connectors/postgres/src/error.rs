@@ -9,9 +9,9 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 /// Maximum length of a user's or a server's text in an error, in characters.
 const SHOWN_CHARS_MAX: usize = 500;
 
-pub const PUBLICATION_TOO_YOUNG: &str = "the publication has to be older than the changes in the slot: name such a one in \
-                                         \"publication\"; or drop the slot, and run the job with a snapshot and without its savepoint, \
-                                         as `millrace mirror --overwrite` does";
+pub const PUBLICATION_TOO_YOUNG: &str = "set \"publication\" (SQL: 'debezium.publication.name') to a publication that \
+                                         is older than the changes in the slot; or drop the slot and run the job \
+                                         without its savepoint to take a new snapshot (`millrace mirror --overwrite`)";
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -22,7 +22,7 @@ pub enum Error {
     InCombinedRows(ServerError),
     #[error("the connection failed: {0}")]
     Connection(#[from] std::io::Error),
-    #[error("the server's answer is not understood: {0}")]
+    #[error("unexpected response from the server: {0}")]
     Protocol(&'static str),
     #[error("{message}")]
     Unusable { message: String, remedy: &'static str },
@@ -58,19 +58,24 @@ impl ServerError {
     fn remedy(&self) -> &'static str {
         match self.code.as_str() {
             "22021" | "22P05" => {
-                "a row has text that is not valid as UTF-8: correct it, and take a new snapshot if it was a change"
+                "correct the row that contains invalid UTF-8; if the row came from the WAL, also take a new snapshot \
+                 (mirror: --overwrite)"
             }
-            "28P01" => "check the user in \"url\", and the secret that \"password\" names",
-            "28000" => "check the user in \"url\", and that pg_hba.conf admits this machine with or without TLS",
-            "3D000" => "correct the database in \"url\"",
-            "42501" => "give the user the rights that docs/connect/postgres.md lists",
+            "28P01" => "check the user name, and the secret that \"password\" refers to",
+            "28000" => {
+                "check the user name, and that pg_hba.conf allows connections from this machine with the TLS mode in \
+                 use"
+            }
+            "3D000" => "correct the database name in the URL (for postgres-cdc in SQL: 'database-name')",
+            "42501" => "grant the user the privileges listed in docs/connect/postgres.md",
             "42704" if self.message.contains("publication") => PUBLICATION_TOO_YOUNG,
             "53300" => "raise max_connections or max_wal_senders",
-            "53400" => {
-                "drop the slots of jobs that have ended with pg_drop_replication_slot, or raise max_replication_slots"
+            "53400" => "drop unused replication slots with pg_drop_replication_slot, or raise max_replication_slots",
+            "55006" => {
+                "stop the other consumer of the replication slot, or choose another \"slot\" (SQL: 'slot.name'; \
+                 mirror: --source slot=NAME)"
             }
-            "55006" => "stop the other reader of the slot, or choose another \"slot\"",
-            code if code.starts_with("57P") => "the job goes on when the server is back",
+            code if code.starts_with("57P") => "the job resumes when the server is available again",
             _ => "see the log of the server",
         }
     }
@@ -85,7 +90,7 @@ impl fmt::Display for ServerError {
 
 impl From<bytes::TryGetError> for Error {
     fn from(_: bytes::TryGetError) -> Self {
-        Self::Protocol("a message ends too early")
+        Self::Protocol("a message is truncated")
     }
 }
 
@@ -109,8 +114,12 @@ impl Error {
         let remedy = match self {
             Self::Other(error) => return error,
             Self::Server(error) | Self::InCombinedRows(error) => error.remedy(),
-            Self::Connection(_) => "check that the server runs, and that this machine reaches the host in \"url\"",
-            Self::Protocol(_) => "check that \"url\" names a PostgreSQL server, not a pool or another service",
+            Self::Connection(_) => {
+                "check that the server is running, and that its host and port are reachable from this machine"
+            }
+            Self::Protocol(_) => {
+                "check that the host and port belong to a PostgreSQL server, not a connection pooler or another service"
+            }
             Self::Unusable { remedy, .. } => remedy,
         };
         ConnectorError::Service { message, remedy }

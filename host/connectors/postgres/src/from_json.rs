@@ -46,7 +46,7 @@ pub fn to_text<'a>(kind: &Kind, declared: Option<&typed::Kind>, value: &'a RawVa
             amount(*money, json)?.into()
         }
         (Some(b'"'), Kind::Bytes) => {
-            let bytes = STANDARD.decode(&*string(json)?).map_err(|_| "bytes have to be in base64")?;
+            let bytes = STANDARD.decode(&*string(json)?).map_err(|_| "binary values must be in base64")?;
             format!("\\x{}", hex::encode(bytes)).into()
         }
         (Some(b'"'), _) if kind.is_time() => time(kind, string(json)?)?,
@@ -54,11 +54,11 @@ pub fn to_text<'a>(kind: &Kind, declared: Option<&typed::Kind>, value: &'a RawVa
         (Some(b'['), Kind::Array { element, delimiter }) => {
             array((element, declared), *delimiter, json, DIMENSIONS_MAX)?.into()
         }
-        (_, Kind::Bytes) => return Err("bytes have to be a string in base64".to_owned()),
-        (_, Kind::Array { .. }) => return Err("an array has to be a list".to_owned()),
+        (_, Kind::Bytes) => return Err("a binary value must be a string in base64".to_owned()),
+        (_, Kind::Array { .. }) => return Err("an array value must be a JSON array".to_owned()),
         // The server would read 20260131 as a date, and nothing says whether 5 means days or microseconds.
         _ if kind.is_time() => {
-            return Err("a date, time or interval has to be a string in ISO 8601".to_owned());
+            return Err("a date, time or interval must be a string in ISO 8601".to_owned());
         }
         // Some languages write every number with a fraction.
         (_, Kind::Integer) => json.strip_suffix(".0").unwrap_or(json).into(),
@@ -78,10 +78,10 @@ fn of_declared(kind: &Kind, declared: &typed::Kind, json: &str) -> Result<Option
             Some(format!("\\x{}", hex::encode(text)))
         }
         (Kind::Text, typed::Kind::Bytes) => {
-            let bytes = STANDARD.decode(&*string(json)?).map_err(|_| "bytes have to be in base64")?;
+            let bytes = STANDARD.decode(&*string(json)?).map_err(|_| "binary values must be in base64")?;
             Some(String::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or("its bytes are not text")?)
         }
-        (_, typed::Kind::Bytes) => return Err("the column takes no bytes".to_owned()),
+        (_, typed::Kind::Bytes) => return Err("the column does not accept binary values".to_owned()),
         _ if kind.is_time() && declared.is_temporal() => {
             let days = match parse_text(declared, &string(json)?, &mut bytes)? {
                 Cell::Integer(days) => days,
@@ -98,7 +98,7 @@ fn of_declared(kind: &Kind, declared: &typed::Kind, json: &str) -> Result<Option
 fn amount(money: Money, json: &str) -> Result<String, String> {
     let exact = parse_scaled(&json.replace(['"', '$', ','], ""), money.digits).filter(|scaled| scaled.is_exact);
     let mut text = Vec::new();
-    let too_fine = || format!("this database's money has {} digits after the point", money.digits);
+    let too_fine = || format!("the money type has {} decimal places in this database", money.digits);
     write_plain(exact.ok_or_else(too_fine)?.truncated, money.digits.into(), &mut text);
     Ok(String::from_utf8_lossy(&text).replace('.', &money.point.to_string()))
 }
@@ -134,7 +134,7 @@ fn time<'a>(kind: &Kind, text: Cow<'a, str>) -> Result<Cow<'a, str>, String> {
             .and_then(|rest| rest.split_once('-'))
             .map(|(_, rest)| rest),
     };
-    let time = time.ok_or("a date or time has to be in ISO 8601, such as 2026-01-31T08:00:00")?;
+    let time = time.ok_or("a date or time must be in ISO 8601, such as 2026-01-31T08:00:00")?;
     let zone =
         time.trim_end_matches(" BC").trim_start_matches(|char| matches!(char, '0'..='9' | ':' | '.' | 'T' | ' '));
     if *kind != Kind::TimestampWithZone && !["", "Z", "+00", "+00:00", "+0000"].contains(&zone) {

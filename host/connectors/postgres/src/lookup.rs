@@ -29,12 +29,13 @@ use crate::error::{Error, shortened};
 use crate::from_json::Object;
 use crate::names::Names;
 
-/// Looks up the rows of a PostgreSQL table or view for each JSON object, and emits `{"input": …, "rows": […]}` in the order
-/// of the records. One query asks for all keys that wait. After a failure, a record may get other rows.
+/// Looks up matching rows in a PostgreSQL table or view for each JSON object, and emits `{"input": …, "rows": […]}` in
+/// input order. Pending keys are batched into one query. A record that is replayed after a failure may get different
+/// rows.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
-    /// The database. It may end with libpq's parameters, such as `?sslmode=verify-full`.
+    /// Connection URL of the database. It may include libpq parameters, such as `?sslmode=verify-full`.
     url: Url,
     /// The user's password.
     password: Option<SecretName>,
@@ -42,25 +43,25 @@ pub struct Options {
     table: String,
     /// The columns to search by. They should have an index.
     key: Names,
-    /// The record's fields that have the key's values; those with the names of the columns unless set. `after.customer`
-    /// is a field within a field. Null finds no row.
+    /// The record fields that hold the key values. Defaults to the fields named like the `key` columns. Use dots for
+    /// nested fields, as in `after.customer`. A null key matches no row.
     fields: Option<Names>,
-    /// The columns of the results; all unless set.
+    /// The columns to return. Defaults to all columns.
     columns: Option<Names>,
     /// Columns with their [declared types](postgres.md#declared-types), to which their values are converted.
     row_type: Option<RowType>,
-    /// Whether a key that is missing, or does not fit the type of its column, finds no row. Otherwise the job fails.
+    /// Whether a key that is missing or does not fit its column's type matches no row, instead of failing the job.
     #[serde(default)]
     ignore_invalid_keys: bool,
-    /// How long a result is used again, also an empty one. Unless set, there is no cache.
+    /// How long to cache a result, including an empty one. Caching is disabled by default.
     cache_ttl: Option<Span>,
     /// Size limit of a subtask's cache, at most 256 MiB.
     #[serde(default = "ByteSize::mebibytes::<16>")]
     cache_size: ByteSize,
-    /// Maximum number of records of a subtask that wait for their rows.
+    /// Maximum number of pending lookups per subtask.
     #[serde(default = "default_capacity")]
     capacity: NonZeroU16,
-    /// How long a record may wait.
+    /// Timeout for one record's lookup.
     #[serde(default = "Span::seconds::<60>")]
     timeout: Span,
     /// Certificates for TLS.
@@ -80,7 +81,7 @@ impl Options {
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
         let options: Self = parse_options("operator", "postgres-lookup", text)?;
         let reason = if options.key.0.is_empty() || options.fields().len() != options.key.0.len() {
-            "\"key\" must name a column, and \"fields\" as many fields as it names columns"
+            "\"key\" must list at least one column, and \"fields\" must have the same number of entries"
         } else if options.cache_size.0 > CACHE_BYTES_MAX {
             "\"cache-size\" may be at most 256 MiB"
         } else {
@@ -182,7 +183,8 @@ impl AsyncFunction for Lookup {
     }
 
     async fn invoke(&self, row: AsyncRow) -> Result<Vec<Bytes>, ConnectorError> {
-        let bad = |reason| Error::unusable(reason, "choose fewer \"columns\", or a narrower \"key\"").at(&self.service);
+        let bad =
+            |reason| Error::unusable(reason, "look up fewer columns, or use a more selective key").at(&self.service);
         let (requests, _) = self.running.get_or_init(|| {
             let (sender, requests) = mpsc::channel(self.options.capacity.get().into());
             let mut task = JoinSet::new();
@@ -200,7 +202,7 @@ impl AsyncFunction for Lookup {
         let result = [br#"{"input":"#, &row.payload[..], br#","rows":["#, &rows, b"]}"].concat();
         if result.len() > RECORD_BYTES_MAX as usize {
             return Err(bad(format!(
-                "with its rows a record has {} bytes, and the limit is {RECORD_BYTES_MAX}",
+                "a record and its matching rows total {} bytes, but the limit is {RECORD_BYTES_MAX}",
                 result.len()
             )));
         }

@@ -16,4 +16,4 @@ impl<'de> Deserialize<'de> for Names {
     }
 }
 
-millrace_connector_api::describe_option!(Names, "text, or list of texts");
+millrace_connector_api::describe_option!(Names, "text, or list of strings");

@@ -92,7 +92,9 @@ impl SourceConnector for PostgresSource {
 
     async fn schema(&self, reach: &Reach) -> Result<InputSchema, ConnectorError> {
         let [name] = self.0.tables.as_slice() else {
-            return Err(ConnectorError::no_schema("it names no single table"));
+            return Err(ConnectorError::no_schema(
+                "they can be inferred only if it reads exactly one PostgreSQL table",
+            ));
         };
         let database = self.0.database();
         database.probe(async { describing::schema(&mut database.connect(reach, Mode::Sql).await?, name).await }).await

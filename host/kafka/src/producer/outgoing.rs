@@ -219,7 +219,7 @@ impl Outgoing {
         let Partition { of, stored, .. } = &mut self.partitions[batch.number];
         if is_transactional && stored.as_ref().is_some_and(|span| (0..=span.last).contains(&first)) {
             let action = format!(
-                "continue the transaction in partition {} of \"{}\", which was made anew or truncated",
+                "continue the transaction in partition {} of \"{}\", which was recreated or truncated",
                 of.partition, of.topic
             );
             return Err(KafkaError::refused(action, ResponseError::OutOfOrderSequenceNumber));

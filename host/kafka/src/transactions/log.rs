@@ -58,7 +58,7 @@ fn unless_unreadable(result: Result<Outcome, KafkaError>) -> Result<Outcome, Kaf
             Ok(unknown("its records are no longer in the log"))
         }
         Err(KafkaError::Refused { code: ResponseError::TopicAuthorizationFailed, .. }) => {
-            Ok(unknown("this user may not read its topic"))
+            Ok(unknown("the user is not authorized to read its topic"))
         }
         other => other,
     }
@@ -137,14 +137,17 @@ impl Client {
         let mut search = Search { transaction, has_records: false };
         while *budget > 0 {
             let (batches, _) = self.batches(of, offset, Isolation::ReadUncommitted).await?;
-            let Some(last) = batches.last() else { return Ok(unknown("its marker is not in the log")) };
+            let Some(last) = batches.last() else { return Ok(unknown("its commit or abort marker is not in the log")) };
             offset = last.end;
             if let Some(outcome) = batches.iter().find_map(|batch| search.step(batch)) {
                 return Ok(outcome);
             }
             *budget = budget.saturating_sub(batches.iter().map(|batch| batch.bytes.len()).sum());
         }
-        Ok(Outcome::Unknown(format!("its marker is not within {} MiB of the log", SEARCH_BYTES_MAX >> 20)))
+        Ok(Outcome::Unknown(format!(
+            "no commit or abort marker was found within {} MiB of the log",
+            SEARCH_BYTES_MAX >> 20
+        )))
     }
 }
 

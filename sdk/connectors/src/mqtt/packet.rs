@@ -199,12 +199,12 @@ pub fn explain(reason: u8) -> String {
         0x04 | 0x86 => "the user or the password is wrong",
         0x05 | 0x87 => "the client is not authorized",
         0x03 | 0x88 | 0x89 | 0x8b => "it is not available",
-        0x8d => "the client was silent for too long",
+        0x8d => "the keep-alive timeout expired",
         0x8e => "another client has connected with the same id",
         0x8f | 0x90 => "the topic is not valid",
         0x95 => "the message is too large",
         0x96 | 0x97 => "a quota is exceeded",
-        0x9a => "it does not retain messages",
+        0x9a => "it does not support retained messages",
         _ => "see the broker's log",
     };
     format!("{meaning} (reason code 0x{reason:02x})")

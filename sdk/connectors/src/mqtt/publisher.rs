@@ -51,7 +51,7 @@ impl Publisher {
     fn publish(&mut self, topic: String, retain: bool, payload: &[u8]) -> Result<()> {
         if topic.is_empty() || topic.contains(|c: char| c.is_control() || matches!(c, '+' | '#')) {
             return Err(Error::msg(format_args!(
-                "a record has the topic {topic:?}, to which nothing can be published"
+                "a record has the topic {topic:?}, which is not valid for publishing"
             )));
         }
         let usual = if self.options.version == Version::V3 { IN_FLIGHT_V3 } else { IN_FLIGHT_MAX };
@@ -73,7 +73,7 @@ impl Publisher {
             return Err(self
                 .session
                 .wire
-                .error(format_args!("takes {limit} bytes, but a message to {topic:?} has {bytes}")));
+                .error(format_args!("accepts at most {limit} bytes, but a message to {topic:?} has {bytes}")));
         }
         self.in_flight.insert(self.last_id, topic);
         Ok(())
@@ -91,7 +91,7 @@ impl Publisher {
         let Packet::PubAck { id, reason } = *packet else { return Ok(()) };
         let topic = self.in_flight.remove(&id).unwrap_or_default();
         if reason >= packet::FAILURES {
-            return Err(self.session.wire.error(format_args!("refuses a message to {topic:?}: {}", explain(reason))));
+            return Err(self.session.wire.error(format_args!("rejected a message to {topic:?}: {}", explain(reason))));
         }
         Ok(())
     }

@@ -67,8 +67,8 @@ impl Session {
             Self { wire, version, context, is_resumed: false, numbers: Vec::new(), pinged_ms, unanswered: 0 };
         let answer = session.answer();
         if answer.is_err() && login.expiry_s.is_some() {
-            let warning = "the login got no answer, and may have begun a new session: if the broker had lost the old one, \
-                           the next attempt cannot notice the missing messages";
+            let warning = "the broker did not answer the connection request, but may have started a new session. If \
+                           it had lost the old session, the next attempt cannot detect the missing messages";
             session.context.log(Level::Warn, warning);
         }
         match answer? {
@@ -92,7 +92,8 @@ impl Session {
         loop {
             match packet::sizes(self.wire.unread()) {
                 Some((_, body)) if body > MESSAGE_BYTES_MAX => {
-                    let remedy = "With MQTT 5, it drops such messages if you set \"lost-messages\" to \"skip\"";
+                    let remedy = "With MQTT 5, the broker drops such messages if you set \"lost-messages\" to \
+                                  \"skip\" (SQL: 'scan.lost-messages')";
                     return Err(self
                         .wire
                         .error(format_args!("has sent a message of more than {MESSAGE_BYTES_MAX} bytes. {remedy}")));
@@ -105,7 +106,7 @@ impl Session {
                         Some(Packet::Disconnect { reason }) => {
                             return Err(self.wire.error(format_args!("has ended the connection: {}", explain(reason))));
                         }
-                        None => return Err(self.wire.error("has sent a packet that is not valid in MQTT")),
+                        None => return Err(self.wire.error("sent an invalid MQTT packet")),
                         packet => return Ok(packet),
                     }
                 }

@@ -72,7 +72,7 @@ impl Subscriber {
         };
         let session = Session::open(&self.context, broker, &login)?;
         if !offset.is_empty() && !session.is_resumed {
-            let lost = format!("the broker has lost the session of {client_id:?}, and perhaps messages");
+            let lost = format!("the broker has lost the session of {client_id:?}, so messages may be missing");
             if let Err(error) = lost_messages.report(&self.context, &lost) {
                 // Otherwise the next attempt would resume this session, and see no loss.
                 session.forget(broker, &login)?;
@@ -107,8 +107,8 @@ impl Subscriber {
         match self.subscription.take() {
             None => self.subscribe(offset, false),
             Some(old) if old.has_gap && old.is_empty() && self.unacknowledged.is_empty() => {
-                let warning = "the broker has skipped messages: connecting again to get them. They are lost if its queue \
-                               was full, which in Mosquitto is max_queued_messages";
+                let warning = "the broker has skipped messages; reconnecting to fetch them. They are lost if the \
+                               broker's queue was full (max_queued_messages in Mosquitto)";
                 self.context.log(Level::Warn, warning);
                 // The old connection stays open meanwhile, so that the broker never takes the client for absent.
                 self.subscribe(offset, old.is_granted())
@@ -154,7 +154,8 @@ impl SourceReader for Subscriber {
             if !is_wanted {
                 if subscription.unsubscribe(&message.topic)? {
                     let warning = format!(
-                        "dropping the messages of {:?}, which \"topics\" does not select; see \"other-topics\"",
+                        "dropping the messages of {:?}, which matches no topic filter; set \"other-topics\" (SQL: \
+                         'scan.other-topics') to keep them",
                         message.topic
                     );
                     self.context.log(Level::Warn, &warning);
@@ -166,8 +167,8 @@ impl SourceReader for Subscriber {
                 && !std::mem::replace(&mut self.has_warned_of_qos, true)
             {
                 let warning = format!(
-                    "a message of {:?} has QoS 0, so a failure can lose such messages. Its publisher has chosen that, or an earlier \
-                     subscription of the session",
+                    "a message of {:?} has QoS 0, so a failure can lose such messages. The QoS was set by the \
+                     publisher or by an earlier subscription in this session",
                     message.topic
                 );
                 self.context.log(Level::Warn, &warning);
@@ -181,7 +182,7 @@ impl SourceReader for Subscriber {
         let offset = self.offset(&subscription);
         self.subscription = Some(subscription);
         let (usual_max, remedy) = match self.options.version {
-            Version::V3 => (IN_FLIGHT_V3, "raise its limit of messages in flight, or use MQTT 5"),
+            Version::V3 => (IN_FLIGHT_V3, "raise the broker's limit on in-flight messages, or use MQTT 5"),
             Version::V5 => (u16::MAX.into(), "take checkpoints more often"),
         };
         if !self.context.checkpointed {

@@ -64,7 +64,7 @@ impl Client {
     pub fn open(context: &ConnectorContext, broker: &Broker) -> Result<Self> {
         let mut client = Self { wire: Wire::open(broker)?, max_payload: 0, inbox: String::new(), requests: 0 };
         let Some(Received::Info(info)) = client.receive(ANSWER_TIMEOUT)? else {
-            return Err(client.wire.error("has not greeted as a NATS server does"));
+            return Err(client.wire.error("did not send a NATS greeting"));
         };
         let info: Info = serde_json::from_str(&info)?;
         if broker.uses_tls {
@@ -137,7 +137,7 @@ impl Client {
             let unread = self.wire.unread();
             let Some(end) = unread.iter().take(LINE_BYTES_MAX).position(|byte| *byte == b'\n') else {
                 if unread.len() >= LINE_BYTES_MAX {
-                    return Err(self.wire.error("does not speak the protocol of NATS"));
+                    return Err(self.wire.error("does not speak the NATS protocol"));
                 }
                 if self.wire.fill(timeout)? { continue } else { return Ok(None) }
             };
@@ -153,7 +153,7 @@ impl Client {
                 "INFO" => return Ok(Some(Received::Info(rest.to_owned()))),
                 "+OK" => {}
                 "-ERR" => return Err(self.wire.error(format_args!("reports {rest}"))),
-                _ => return Err(self.wire.error("does not speak the protocol of NATS")),
+                _ => return Err(self.wire.error("does not speak the NATS protocol")),
             }
         }
     }
@@ -206,6 +206,6 @@ pub fn decode<T: DeserializeOwned>(payload: &[u8]) -> Result<Result<T, ApiError>
         Ok(Failed { error }) => Ok(Err(error)),
         Err(_) => serde_json::from_slice(payload)
             .map(Ok)
-            .map_err(|error| Error::from(error).context("the answer is not JetStream's")),
+            .map_err(|error| Error::from(error).context("the response is not a JetStream response")),
     }
 }

@@ -78,7 +78,8 @@ impl Consumer {
         if may_wait && created.as_ref().is_err_and(|error| error.err_code == TOO_MANY) {
             return Ok(None);
         }
-        let refused = |reason: String| Error::msg(format_args!("the stream {stream} refuses a consumer: {reason}"));
+        let refused =
+            |reason: String| Error::msg(format_args!("cannot create a consumer for the stream {stream}: {reason}"));
         let info = created.map_err(|error| refused(error.description))?;
         let batch = info.config.max_batch.unwrap_or(BATCH).clamp(1, BATCH);
         Ok(Some(Self { name: format!("{stream}.{}", info.name), delivered: 0, batch, is_next_large: false }))

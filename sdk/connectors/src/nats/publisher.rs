@@ -90,7 +90,7 @@ impl Publisher {
             return Err(self
                 .client
                 .wire
-                .error(format_args!("takes {limit} bytes, but a message to {subject} has {bytes}")));
+                .error(format_args!("accepts at most {limit} bytes, but a message to {subject} has {bytes}")));
         }
         if self.in_flight.len() >= IN_FLIGHT_MAX {
             self.wait_until_at_most(IN_FLIGHT_MAX / 2)?;
@@ -126,7 +126,7 @@ impl Publisher {
             }
             (None, Err(_)) => return Ok(()),
         };
-        Err(self.client.wire.error(format_args!("refuses a message to {subject}: {reason}")))
+        Err(self.client.wire.error(format_args!("rejected a message to {subject}: {reason}")))
     }
 }
 

@@ -144,8 +144,8 @@ impl Reader {
         match info.config.retention.as_str() {
             "limits" => Ok(info),
             other => Err(Error::msg(format_args!(
-                "the stream {name} has the retention \"{other}\", so its messages cannot be read again after a failure: \
-                 read a stream with the retention \"limits\", which may have this one as its source"
+                "the stream {name} has the retention \"{other}\", so its messages cannot be read again after a \
+                 failure. Read a stream with the retention \"limits\", which can use this stream as its source"
             ))),
         }
     }
@@ -157,7 +157,7 @@ impl Reader {
             return Ok(());
         }
         let (name, first, last) = (&place.stream, place.next, until - 1);
-        let lost = format!("the stream {name} has dropped its messages {first} to {last} before the job has read them");
+        let lost = format!("the stream {name} has dropped its messages {first} to {last} before the job read them");
         self.options.lost_messages.report(&self.context, &lost)
     }
 
@@ -182,12 +182,14 @@ impl Reader {
         if place.stream != self.options.stream {
             let (saved, wanted) = (&place.stream, &self.options.stream);
             return Err(Error::msg(format_args!(
-                "the saved state is of the stream {saved}, not {wanted}: give the source a new uid"
+                "the saved state belongs to the stream {saved}, not {wanted}; give the source a new uid (SQL: start \
+                 without the savepoint)"
             )));
         }
         let stream = self.stream()?;
         if stream.state.last_seq.saturating_add(1) < place.next || !place.is_in(&stream) {
-            let lost = format!("the stream {} was created again or set back, and may have lost messages", place.stream);
+            let lost =
+                format!("the stream {} was created again or rolled back, and may have lost messages", place.stream);
             self.options.lost_messages.report(&self.context, &lost)?;
             *place = Place { read: None, next: 0, last: stream.state.last_seq, ..place.clone() };
         }
@@ -208,7 +210,10 @@ impl Reader {
             self.refused_ms = Some(now_ms);
             self.context.log(
                 Level::Warn,
-                &format!("the stream {} has no room for a consumer: waiting for one to go", place.stream),
+                &format!(
+                    "the stream {} has reached its consumer limit; waiting for a consumer to be removed",
+                    place.stream
+                ),
             );
         }
         Ok(consumer)
@@ -287,8 +292,12 @@ impl SourceReader for Reader {
     }
 
     fn poll(&mut self, split: &str, offset: &str, _bytes_max: usize) -> Result<Polled<Vec<u8>>> {
-        let mut place: Place = serde_json::from_str(if offset.is_empty() { split } else { offset })
-            .map_err(|_| Error::msg("the saved state is not that of a nats source: give the source a new uid"))?;
+        let mut place: Place = serde_json::from_str(if offset.is_empty() { split } else { offset }).map_err(|_| {
+            Error::msg(
+                "the saved state does not belong to a nats source; give the source a new uid (SQL: start without the \
+                 savepoint)",
+            )
+        })?;
         let Some(mut consumer) = self.consumer.take().map_or_else(|| self.seek(&mut place), |known| Ok(Some(known)))?
         else {
             return Ok(Polled::idle(Vec::new(), serde_json::to_string(&place)?, ROOM_PAUSE));

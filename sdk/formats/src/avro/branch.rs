@@ -118,7 +118,7 @@ impl Writer<'_> {
     }
 
     fn none_fits(&self, union: &Union, value: &Json<'_>) -> String {
-        format!("{value} is none of the types of its union: {}", self.listed(union))
+        format!("{value} matches none of the types in its union: {}", self.listed(union))
     }
 
     fn both_fit(&self, union: &Union, first: usize, second: usize) -> String {

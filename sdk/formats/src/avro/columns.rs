@@ -279,7 +279,7 @@ impl<'a> ColumnReader<'a> {
                 self.count(record.fields.len())?;
                 record.fields.iter().try_for_each(|field| self.skip(field.of, depth + 1))
             }
-            Type::Union(_) => Err("a union has another as a branch".to_owned()),
+            Type::Union(_) => Err("a union directly contains another union".to_owned()),
         }
     }
 }

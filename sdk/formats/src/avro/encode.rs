@@ -28,7 +28,9 @@ pub fn record_of<'a>(fields: impl Iterator<Item = &'a Field>, named: &mut u32) -
     let name = new_name("Row", named);
     let described = |Field { name, of, .. }: &Field| {
         if !is_name(name) {
-            return Err(format!("Avro allows only letters, digits and '_' in a name, and no digit first: {name:?}"));
+            return Err(format!(
+                "Avro allows only letters, digits and '_' in a name, which must not start with a digit: {name:?}"
+            ));
         }
         let mut field = json!({ "name": name, "type": schema_of(of, named)? });
         if of.is_nullable {

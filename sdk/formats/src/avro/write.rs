@@ -29,7 +29,9 @@ impl Origin {
     pub fn bytes(self, text: &str) -> Result<Vec<u8>, String> {
         let bytes = match self {
             Self::Record => STANDARD.decode(text).map_err(|_| "bytes in base64"),
-            Self::Default => text.chars().map(u8::try_from).collect::<Result<_, _>>().map_err(|_| "a default of bytes"),
+            Self::Default => {
+                text.chars().map(u8::try_from).collect::<Result<_, _>>().map_err(|_| "a valid default for bytes")
+            }
         };
         bytes.map_err(|expected| format!("{:?} is not {expected}", shortened(text)))
     }
@@ -189,7 +191,7 @@ impl<'a> Writer<'a> {
 /// Returns the value inside `{"@type": …, "value": …}`.
 pub fn unwrapped<'v, 'j>(value: &'v Json<'j>) -> Result<&'v Json<'j>, String> {
     let inner = value.get(VALUE_KEY).filter(|_| value.entries().is_some_and(|entries| entries.len() == 2));
-    inner.ok_or_else(|| format!("beside \"{TYPE_KEY}\" it needs \"{VALUE_KEY}\", and nothing else"))
+    inner.ok_or_else(|| format!("an object with \"{TYPE_KEY}\" must have \"{VALUE_KEY}\" and no other field"))
 }
 
 /// Joins the first of `count` alternatives.

@@ -86,7 +86,7 @@ impl<'a, D> Reader<'a, D> {
         let mut unescaped = String::new();
         loop {
             let rest = self.rest();
-            let length = memchr::memchr2(b'"', b'\\', rest).ok_or_else(|| self.expected("a string that ends"))?;
+            let length = memchr::memchr2(b'"', b'\\', rest).ok_or_else(|| self.expected("a terminated string"))?;
             let piece = &self.text[self.position..self.position + length];
             if self.is_strict && piece.bytes().fold(false, |any, byte| any | (byte < b' ')) {
                 return Err(self.expected("a string without control characters"));
@@ -97,7 +97,8 @@ impl<'a, D> Reader<'a, D> {
             }
             let is_whole = |(letter, _): &_| !self.is_strict || *letter != '?' || self.rest()[1..].starts_with(b"003");
             let escape = json_escape(self.rest()).filter(is_whole);
-            let (letter, length) = escape.ok_or_else(|| self.expected("an escape, and no half of a surrogate pair"))?;
+            let (letter, length) =
+                escape.ok_or_else(|| self.expected("a valid escape sequence that is not half of a surrogate pair"))?;
             self.position += length;
             unescaped.push_str(piece);
             unescaped.push(letter);

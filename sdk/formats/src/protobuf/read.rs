@@ -48,9 +48,9 @@ impl Reader<'_> {
                 of.fields().try_for_each(|field| self.value(&field.kind(), &message.get_field(&field), depth))
             }
             Some(Special::Value) => match message.fields().next() {
-                Some((_, Value::F64(number))) if !number.is_finite() => {
-                    Err(format!("a google.protobuf.Value holds {number}, which its JSON cannot tell from a string"))
-                }
+                Some((_, Value::F64(number))) if !number.is_finite() => Err(format!(
+                    "a google.protobuf.Value holds {number}, which cannot be distinguished from a string in JSON"
+                )),
                 Some((field, value)) => self.value(&field.kind(), value, depth),
                 None => {
                     self.out.extend_from_slice(b"null");

@@ -203,7 +203,7 @@ impl Writer<'_> {
         self.delimited(2, |writer| match (Special::of(&packed), value.get(VALUE_KEY)) {
             (None, _) | (Some(Special::Empty), None) => writer.fields(&packed, entries, true, depth + 1),
             (Some(_), Some(inner)) if entries.len() == 2 => writer.message(&packed, inner, depth + 1),
-            (Some(_), _) => Err(format!("beside \"{TYPE_KEY}\" it needs \"{VALUE_KEY}\", and nothing else")),
+            (Some(_), _) => Err(format!("an object with \"{TYPE_KEY}\" must have \"{VALUE_KEY}\" and no other field")),
         })
     }
 

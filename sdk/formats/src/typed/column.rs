@@ -200,7 +200,7 @@ impl Column {
                 self.push_null();
                 return Ok(());
             }
-            _ => return Err("it is not of its column's type".to_owned()),
+            _ => return Err("the value does not match its column's type".to_owned()),
         }
         self.end_row(true);
         Ok(())

@@ -82,7 +82,8 @@ pub fn check_pair(from: &Kind, to: &Kind) -> Result<(), String> {
     }
 }
 
-pub const IS_AMBIGUOUS: &str = "several stored fields have this name in another letter case: declare one exactly";
+pub const IS_AMBIGUOUS: &str =
+    "several stored fields match this name in another letter case; declare it with the exact case";
 
 /// Refuses a declared name that could mean several stored fields.
 pub fn check_name(stored: &RowType, name: &str) -> Result<(), String> {

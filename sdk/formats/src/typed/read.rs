@@ -63,7 +63,7 @@ impl Values {
             let (field, column) = (&fields[position], &mut rows.children[position]);
             match column.len > row {
                 true if column.is_null(row) => column.truncate(row),
-                true => return Err(within(&field.name, "it is there twice")),
+                true => return Err(within(&field.name, "it occurs twice")),
                 false => given += 1,
             }
             next = position + 1;

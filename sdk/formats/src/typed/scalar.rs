@@ -165,7 +165,8 @@ pub(super) fn misfit(text: &str, kind: &Kind) -> String {
 }
 
 fn hint(kind: &Kind) -> String {
-    let time = |example: &str, digits: &u8| format!(": write {example}, with at most {digits} digits of a fraction");
+    let time =
+        |example: &str, digits: &u8| format!(": write {example}, with at most {digits} digits after the seconds");
     match kind {
         Kind::Decimal { .. } => ", and decimals are never rounded".to_owned(),
         Kind::Bytes | Kind::Binary(_) => ": write base64".to_owned(),

@@ -81,7 +81,7 @@ impl Column {
             let mut key = Vec::new();
             self.get(entry).put_text(kind, &mut key);
             if let Some(key) = keys.replace(key) {
-                return Err(within(&String::from_utf8_lossy(&key), "it is there twice"));
+                return Err(within(&String::from_utf8_lossy(&key), "it occurs twice"));
             }
         }
         Ok(())

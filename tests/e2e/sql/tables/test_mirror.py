@@ -79,7 +79,7 @@ def test_the_first_mirror_of_the_manual(sql: Sql, postgres: Postgres) -> None:
         run(BINARY, "mirror", "--from", shop, "--to", copy, "--table=lists", "--verify", "--wait=0s")
     run(BINARY, "mirror", "-m", sql.address, "--from", shop, "--to", copy, "--remove")
     onto_itself = ["mirror", "-m", sql.address, "--from", shop, "--to", shop.replace("127.0.0.1", "localhost")]
-    with pytest.raises(RuntimeError, match="to that very table"):
+    with pytest.raises(RuntimeError, match="to the same table"):
         run(BINARY, *onto_itself, "-d", "--overwrite")
     run(BINARY, *onto_itself, "--remove")
 

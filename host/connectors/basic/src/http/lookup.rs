@@ -135,7 +135,7 @@ impl AsyncFunction for HttpLookup {
         let result = format!("{{\"input\":{input},\"status\":{},\"body\":{body}}}", status.as_u16());
         if result.len() > millrace_types::RECORD_BYTES_MAX as usize {
             return Err(bad(format!(
-                "together with the response it has {} bytes, which exceeds the record size limit",
+                "the record and its response total {} bytes, which exceeds the record size limit",
                 result.len()
             )));
         }

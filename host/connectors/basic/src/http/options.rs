@@ -40,7 +40,7 @@ const BODY_BYTES: u64 = 256 * 1024;
 /// Highest body limit that a user can set, in bytes. The body has to fit into a record after JSON encoding.
 const BODY_BYTES_MAX: u64 = 2 * 1024 * 1024;
 
-/// Method of the requests.
+/// HTTP method of the requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 pub enum Method {
     /// the record is used in the URL only
@@ -55,23 +55,24 @@ pub enum Method {
 #[derive(Debug, Clone, Copy, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Mode {
-    /// in the order of the records
+    /// results keep the order of the input records
     #[default]
     Ordered,
-    /// as they arrive, but never after a later watermark
+    /// results are emitted as they arrive, but never after a later watermark
     Unordered,
 }
 
 /// Sends an HTTP request for each record, and emits the response as JSON: `{"input": …, "status": 200, "body": "…"}`.
 ///
-/// The cluster has to allow the service, by `--http-origin https://HOST` at its start or `millrace tenant allow`
-/// for one tenant. Responses may be compressed with gzip or deflate. Redirects are not followed.
+/// The cluster must allow access to the service: start it with `--http-origin https://HOST`, or grant one tenant access
+/// with `millrace tenant allow`. Responses may be compressed with gzip or deflate. Redirects are not followed.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
-    /// `https://HOST/…` or `http://HOST:PORT/…`, where `{}` stands for the record and `{name}` for one of its fields.
+    /// URL template, `https://HOST/…` or `http://HOST:PORT/…`. `{}` is replaced by the whole record, and `{name}` by
+    /// the field of that name.
     url: String,
-    /// Method of the requests.
+    /// HTTP method of the requests.
     #[serde(default)]
     method: Method,
     /// Format of the records.
@@ -80,21 +81,22 @@ pub struct Options {
     /// Order of the results.
     #[serde(default)]
     mode: Mode,
-    /// Maximum number of concurrent requests of a subtask, up to 10000.
+    /// Maximum number of concurrent requests per subtask, up to 10000.
     #[schemars(extend("default" = CAPACITY))]
     capacity: Option<usize>,
-    /// Time limit for a record, including all attempts, in milliseconds. At most an hour.
+    /// Timeout for one record, including retries, in milliseconds. At most one hour.
     #[schemars(extend("default" = TIMEOUT_MS))]
     timeout_ms: Option<u64>,
-    /// Number of retries of a GET if the service is unavailable or responds with 429, at most 100. A POST is not retried.
+    /// How many times to retry a GET if the service is unavailable or responds with 429, at most 100. A POST is not
+    /// retried.
     #[schemars(extend("default" = GET_RETRIES))]
     retries: Option<u32>,
     /// Maximum size of a response's body after decompression, up to 2 MiB.
     #[schemars(extend("default" = ByteSize(BODY_BYTES)))]
     body_max: Option<ByteSize>,
-    /// Further headers of the requests, such as `{ Authorization = "Bearer ${secret:token}" }`.
+    /// Additional request headers, such as `{ Authorization = "Bearer ${secret:token}" }`.
     headers: Option<Headers>,
-    /// Certificates for `https://`.
+    /// TLS settings for `https://` URLs.
     tls: Option<TlsOptions>,
 }
 
@@ -117,10 +119,12 @@ impl HttpLookupPlan {
     }
 
     fn new(options: Options) -> Result<Self, String> {
-        let range = |max: u64| format!("it has to be from 1 to {max}");
+        let range = |max: u64| format!("it must be between 1 and {max}");
         let url = UrlTemplate::parse(&options.url).map_err(|reason| format!("option \"url\": {reason}"))?;
         if let Some(field) = url.fields().next().filter(|_| options.format == RecordFormat::Raw) {
-            return Err(format!("option \"url\": raw records have no field \"{field}\"; {{}} is the record"));
+            return Err(format!(
+                "option \"url\": raw records have no field \"{field}\"; use {{}} to insert the whole record"
+            ));
         }
         let capacity = NonZeroUsize::new(options.capacity.unwrap_or(CAPACITY)).filter(|at| at.get() <= CAPACITY_MAX);
         let capacity = capacity.ok_or_else(|| format!("option \"capacity\": {}", range(CAPACITY_MAX as u64)))?;

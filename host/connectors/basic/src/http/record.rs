@@ -15,7 +15,7 @@ pub enum RecordFormat {
     Raw,
     /// a JSON value
     Json,
-    /// a list of texts, such as a CSV row
+    /// a list of strings, such as a CSV row
     Fields,
 }
 

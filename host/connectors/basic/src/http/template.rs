@@ -45,7 +45,7 @@ impl UrlTemplate {
         let template = Self { text: text.to_owned(), origin, parts };
         match template.fill(|_| Ok("x".to_owned())) {
             Ok(url) if url.parse::<http::Uri>().is_ok() => Ok(template),
-            _ => Err("it has characters that a URL cannot have".to_owned()),
+            _ => Err("it contains characters that are not allowed in a URL".to_owned()),
         }
     }
 

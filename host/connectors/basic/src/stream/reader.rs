@@ -121,7 +121,7 @@ impl StreamReader {
     fn undecodable(&self, number: u64, reason: &str) -> ConnectorError {
         ConnectorError::Service {
             message: format!("record {number} of the stream \"{}\" cannot be decoded: {reason}", self.name),
-            remedy: "set \"undecodable\" to \"skip\" to go on without such records",
+            remedy: "set \"undecodable\" to \"skip\" to skip such records",
         }
     }
 

@@ -27,12 +27,13 @@ const PARTS_PER_CALL: usize = 16;
 
 const UNREADABLE: ConnectorError = ConnectorError::BadCommittable { connector: "stream" };
 
-/// Appends text or JSON to a stream that the cluster stores. With checkpoints, each record appears exactly once, when
-/// its checkpoint completes. Without them, records appear at once, and again if the job starts over.
+/// Appends text or JSON records to a [stream](streams.md) stored in the cluster. With checkpoints, each record becomes
+/// visible exactly once, when its checkpoint completes. Without checkpoints, records are visible immediately, and are
+/// written again if the job restarts.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SinkOptions {
-    /// The stream. It is created if there is none.
+    /// Name of the stream. It is created if it does not exist.
     name: String,
 }
 
@@ -74,8 +75,9 @@ impl SinkConnector for StreamSink {
         for (target, parts) in by_stream(&restored)? {
             match leader.call(LeaderCall::Commit { stream: target.clone(), parts }).await {
                 Err(ConnectorError::Refused(failure)) if target != stream => context.log.line(&format!(
-                    "the restored state has output for a stream \"{}\" that was deleted or belongs to another cluster; \
-                     it is there only if it was committed there ({})",
+                    "the restored state has pending output for a stream \"{}\" that was deleted or belongs to another \
+                     cluster; this job cannot commit that output, so it is lost unless the original job committed it \
+                     ({})",
                     target.name, failure.message
                 )),
                 answer => drop(answer?),
@@ -127,7 +129,7 @@ impl Writer {
         };
         if record.len() > STREAM_RECORD_BYTES_MAX {
             let what = format!("has {} bytes, but the limit is {STREAM_RECORD_BYTES_MAX}", record.len());
-            return refuse(what, "split it, or write it to a file");
+            return refuse(what, "split the record, or write it to a file");
         }
         if let Err(error) = std::str::from_utf8(record) {
             return refuse(format!("is not UTF-8: {error}"), "write text or JSON");
@@ -137,7 +139,10 @@ impl Writer {
             // In JSON, a line end can only stand between tokens.
             Some(_) if self.takes_json => self.buffer.extend(record.iter().filter(|byte| !b"\r\n".contains(byte))),
             Some(at) => {
-                return refuse(format!("has a line break at byte {at}"), "write JSON, or one record for each line");
+                return refuse(
+                    format!("has a line break at byte {at}"),
+                    "write JSON, or emit each line as a separate record",
+                );
             }
         }
         self.buffer.push(b'\n');

@@ -16,19 +16,20 @@ use super::open::{Opened, open, parse_name};
 use super::reader::StreamReader;
 use super::split::Split;
 
-/// Reads a stream that the cluster stores, as text or as JSON. A record's timestamp is the time of its append. JSON
-/// skips blank lines.
+/// Reads a [stream](streams.md) stored in the cluster, as text or JSON. A record's timestamp is the time at which it
+/// was appended. Blank lines are skipped when reading JSON.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct SourceOptions {
-    /// The stream. It is created if there is none.
+    /// Name of the stream. It is created if it does not exist.
     name: String,
-    /// Where a job begins that has no state, or whose next record has expired; by default with the oldest record.
+    /// Where to start reading if the job has no saved position, or if the record at that position has expired. A new
+    /// job starts at the oldest record by default.
     start: Option<Start>,
-    /// Whether the source ends with the last record that the stream has when the job is submitted.
+    /// Whether to stop after the last record that exists when the job is submitted.
     #[serde(default)]
     bounded: bool,
-    /// Handling of records that are not JSON, or that do not fit the application's type.
+    /// What to do with records that are not valid JSON or do not match the application's type.
     #[serde(default)]
     undecodable: Undecodable,
 }
@@ -49,20 +50,20 @@ impl<'de> Deserialize<'de> for Start {
             (text, number) => number
                 .or_else(|| text?.parse().ok())
                 .map(Self::At)
-                .ok_or_else(|| D::Error::custom("write \"earliest\", \"latest\" or the number of a record")),
+                .ok_or_else(|| D::Error::custom("expected \"earliest\", \"latest\" or a record number")),
         }
     }
 }
 
-millrace_connector_api::describe_option!(Start, "`\"earliest\"`, `\"latest\"` or the number of a record");
+millrace_connector_api::describe_option!(Start, "`\"earliest\"`, `\"latest\"` or a record number");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 enum Undecodable {
-    /// the job fails and names the record
+    /// fail the job and report the record
     #[default]
     Fail,
-    /// they are counted and skipped
+    /// count and skip the record
     Skip,
 }
 
@@ -126,7 +127,7 @@ impl SourceConnector for StreamSource {
         let mut notes = Vec::new();
         let start = if opened.stream != split.stream {
             notes.push(format!(
-                "the stream \"{}\" is not the one that the saved job has read, so it is read from its oldest record",
+                "the stream \"{}\" is not the one in the restored state, so the source starts at its oldest record",
                 self.name
             ));
             None
@@ -136,8 +137,13 @@ impl SourceConnector for StreamSource {
                 Start::Earliest | Start::Latest => position,
                 Start::At(stated) => stated,
             };
-            self.check_position(&opened, stated, "records have expired: set \"start\" to the number to go on from")?;
-            notes.push(format!("records {position} to {} of the stream \"{}\" are left out", stated - 1, self.name));
+            self.check_position(
+                &opened,
+                stated,
+                "records have expired; set \"start\" (SQL: 'scan.startup.offset') to the record number at which to \
+                 resume",
+            )?;
+            notes.push(format!("records {position} to {} of the stream \"{}\" are skipped", stated - 1, self.name));
             Some(stated)
         } else {
             position
@@ -163,7 +169,9 @@ impl SourceConnector for StreamSource {
             Start::Earliest => 0,
             Start::At(start) => start,
             Start::Latest => {
-                return Err(ConnectorError::no_replay(format!("it begins at the end of the stream \"{name}\"")));
+                return Err(ConnectorError::no_replay(format!(
+                    "the source starts at the end of the stream \"{name}\""
+                )));
             }
         };
         match open(&reach.leader, name).await?.first {

@@ -58,7 +58,11 @@ pub trait FileSystem: Send + Sync {
         let Some(file) = self.look(path)? else { return Ok(None) };
         if file.bytes > bytes_max {
             let what = format!("\"{path}\" has {} bytes", file.bytes);
-            return Err(ConnectorError::Limit { what, limit: bytes_max, remedy: "check who has written the file" });
+            return Err(ConnectorError::Limit {
+                what,
+                limit: bytes_max,
+                remedy: "check whether another program wrote this file",
+            });
         }
         self.open(&file)?.read_at(0, file.bytes as usize).map(Some)
     }

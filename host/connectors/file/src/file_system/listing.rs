@@ -79,10 +79,10 @@ pub fn list_files(paths: &[String], roots: &FileRoots, need: Need) -> Result<Vec
                 continue;
             }
             if !found.exists() {
-                return Err(ConnectorError::NotFound { what: format!("there is no file or folder \"{path}\"") });
+                return Err(ConnectorError::NotFound { what: format!("there is no file or directory \"{path}\"") });
             }
             listing.add(found, Path::new(path), 0)?;
-            listing.some_since(before, || format!("the folder \"{path}\" has no files to read"))?;
+            listing.some_since(before, || format!("the directory \"{path}\" has no files to read"))?;
         }
         let found = listing.files.split_off(before);
         listing.files.extend(sorted_as_written(found, |file| &file.path, |file| file.stamp.modified_ns));
@@ -134,17 +134,16 @@ impl Listing<'_> {
     /// Returns the sorted names in a folder.
     fn names(&mut self, folder: &Path, depth: usize) -> Result<Vec<std::ffi::OsString>, ConnectorError> {
         if depth > DEPTH_MAX {
-            let what = format!("the folder \"{}\" is nested too deeply", folder.display());
-            let remedy = "list the folders to read; a symbolic link may form a loop";
+            let what = format!("the directory \"{}\" is nested too deeply", folder.display());
+            let remedy = "check for a loop of symbolic links, or specify the subdirectories to read";
             return Err(ConnectorError::Limit { what, limit: DEPTH_MAX as u64, remedy });
         }
-        let list = || ConnectorError::io("list the folder", folder);
+        let list = || ConnectorError::io("list the directory", folder);
         let mut names = Vec::new();
         for entry in folder.read_dir().map_err(list())? {
             self.entries += 1;
             if self.entries > ENTRIES_MAX {
-                let what =
-                    format!("there are too many files and folders, the last of them in \"{}\"", folder.display());
+                let what = format!("found too many files and directories while listing \"{}\"", folder.display());
                 return Err(ConnectorError::Limit { what, limit: ENTRIES_MAX, remedy: "read fewer or larger files" });
             }
             names.push(entry.map_err(list())?.file_name());
@@ -317,7 +316,7 @@ mod tests {
     fn what_is_missing_is_named() {
         let (_temp, base) = tree(&["a.txt", "empty/.hidden"]);
         for (path, message) in [
-            ("none.txt", "there is no file or folder"),
+            ("none.txt", "there is no file or directory"),
             ("*.csv", "no file matches"),
             ("none/*.csv", "no file matches"),
             ("empty", "has no files to read"),

@@ -61,7 +61,9 @@ fn found(path: &Path, stamp: FileStamp) -> Result<Found, ConnectorError> {
 
 fn sync_folder_of(file: &Path) -> Result<(), ConnectorError> {
     let Some(folder) = file.parent() else { return Ok(()) };
-    File::open(folder).and_then(|folder| folder.sync_all()).map_err(ConnectorError::io("write the folder", folder))
+    File::open(folder)
+        .and_then(|folder| folder.sync_all())
+        .map_err(ConnectorError::io("write to the directory", folder))
 }
 
 impl FileSystem for Local {
@@ -128,7 +130,7 @@ impl FileSystem for Local {
     fn paths_in(&self, folder: &str, is_deep: bool) -> Result<Vec<String>, ConnectorError> {
         let (mut paths, mut folders) = (Vec::new(), vec![self.roots.resolve(folder)?]);
         while let Some(folder) = folders.pop().filter(|folder| folder.exists()) {
-            let failed = || ConnectorError::io("list the folder", &folder);
+            let failed = || ConnectorError::io("list the directory", &folder);
             for entry in folder.read_dir().map_err(failed())? {
                 match entry.map_err(failed())? {
                     entry if entry.file_type().is_ok_and(|it| it.is_dir()) => {

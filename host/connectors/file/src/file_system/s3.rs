@@ -77,10 +77,10 @@ impl S3 {
         let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
         let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte);
         if !bucket.starts_with(|first: char| first.is_ascii_alphanumeric()) || !bucket.bytes().all(is_plain) {
-            return Err(refuse("the name of a bucket has lower-case letters, digits, '-' and '.'"));
+            return Err(refuse("a bucket name may contain only lower-case letters, digits, '-' and '.'"));
         }
         if key.split('/').any(|name| matches!(name, "." | "..")) {
-            return Err(refuse("no URL can name a key with the folder \".\" or \"..\""));
+            return Err(refuse("an object key with a \".\" or \"..\" segment cannot be addressed by URL"));
         }
         if self.is_reserved(path) {
             return Err(refuse("the cluster keeps its own files there"));
@@ -147,16 +147,16 @@ impl Object {
                 }
                 // Each counts once more for every kilobyte, since only a hostile server sends more than one.
                 objects += 1 + (key.len() + e_tag.len()) / 1024;
-                let below = key
-                    .strip_prefix(prefix)
-                    .ok_or_else(|| self.client.failed(&request, "its answer has other keys"))?;
+                let below = key.strip_prefix(prefix).ok_or_else(|| {
+                    self.client.failed(&request, "the listing contains keys outside the requested prefix")
+                })?;
                 if !take(below, Found { path: self.path_of(&key), bytes: size, version: e_tag, is_fresh: false }) {
                     return Ok(());
                 }
             }
             match (page.next_continuation_token.filter(|token| !token.is_empty()), page.is_truncated) {
                 (None, Some(true)) => {
-                    return Err(self.client.failed(&request, "its answer does not say how to get the rest"));
+                    return Err(self.client.failed(&request, "the listing is truncated but has no continuation token"));
                 }
                 (None, _) | (_, Some(false)) => return Ok(()),
                 _ if objects > OBJECTS_MAX => break,
@@ -164,7 +164,7 @@ impl Object {
             }
         }
         let what = format!("there are too many objects below \"{}\"", self.path_of(prefix));
-        Err(ConnectorError::Limit { what, limit: OBJECTS_MAX as u64, remedy: "name longer prefixes" })
+        Err(ConnectorError::Limit { what, limit: OBJECTS_MAX as u64, remedy: "use a more specific path prefix" })
     }
 
     fn head(&self) -> Result<Result<Option<Found>, Box<Refusal>>, ConnectorError> {
@@ -174,7 +174,7 @@ impl Object {
             Ok(response) => response,
         };
         let bytes = header_of(&response, header::CONTENT_LENGTH).parse();
-        let bytes = bytes.map_err(|_| self.client.failed(&request, "its answer has no length"))?;
+        let bytes = bytes.map_err(|_| self.client.failed(&request, "the response has no content length"))?;
         let version = header_of(&response, header::ETAG).to_owned();
         Ok(Ok(Some(Found { path: self.path_of(&self.key), bytes, version, is_fresh: false })))
     }
@@ -216,7 +216,7 @@ impl FileSystem for S3 {
         match object.key.strip_prefix('/').unwrap_or(&object.key).trim_end_matches('/') {
             _ if is_glob(path) => refuse("it has a wildcard"),
             key if key.contains("//") || key.contains(char::is_control) => {
-                refuse("it has an empty name or a control character")
+                refuse("it has an empty path segment or a control character")
             }
             key => Ok(object.path_of(key).trim_end_matches('/').to_owned()),
         }
@@ -337,7 +337,7 @@ impl Input for S3Input {
             pieces.push(match object.client.send(&request)? {
                 Ok(piece) if piece.body().len() as u64 == wanted => piece.into_body(),
                 Ok(piece) if piece.status() == StatusCode::OK => {
-                    return Err(object.client.failed(&request, "the server ignores ranges"));
+                    return Err(object.client.failed(&request, "the server does not support range requests"));
                 }
                 Ok(_) => return Err(lost("it was replaced")),
                 Err(refusal) => match refusal.status.as_u16() {

@@ -98,7 +98,8 @@ impl Client {
                 "cannot {} \"{S3_SCHEME}{}/{}{prefix}\": {words}",
                 request.action, self.bucket, request.key
             ),
-            remedy: "check the bucket, the endpoint and region in \"s3\", and what its key may do",
+            remedy: "check the bucket name, the options s3.endpoint and s3.region, and the permissions of the access \
+                     key or role",
         }
     }
 
@@ -106,7 +107,7 @@ impl Client {
     pub fn ask<T: DeserializeOwned>(&self, request: &Request<'_>) -> Result<T, ConnectorError> {
         let body = self.send(request)??.into_body();
         quick_xml::de::from_reader(&body[..])
-            .map_err(|error| self.failed(request, &format!("its answer is damaged: {error}")))
+            .map_err(|error| self.failed(request, &format!("the response is malformed: {error}")))
     }
 
     /// Sends a request until it gets a lasting answer. Each may be repeated: at worst that begins an unused upload.

@@ -73,8 +73,11 @@ impl Key {
         let Some(name) = name else { return Ok(None) };
         let value = self.secrets.get(name).await?;
         if !value.bytes().all(|byte| byte.is_ascii_graphic()) {
-            let message = "a secret of the option \"s3\" has blanks or characters other than ASCII".to_owned();
-            return Err(ConnectorError::Service { message, remedy: "store it again" });
+            let message = "a secret in the s3.* options contains whitespace or non-ASCII characters".to_owned();
+            return Err(ConnectorError::Service {
+                message,
+                remedy: "store the correct value with `millrace secret set NAME`",
+            });
         }
         Ok(Some(value))
     }
@@ -87,7 +90,7 @@ impl Key {
         let signature = AwsAuthorizer::new(&key, service, self.options.region()).try_authorize(&mut signed, None);
         signature.map_err(|error| ConnectorError::Service {
             message: format!("a request cannot be signed: {error}"),
-            remedy: "check the option \"s3\"",
+            remedy: "check the s3.* options",
         })?;
         Ok(signed.map(|_| body))
     }
@@ -97,8 +100,9 @@ impl Key {
         if self.options.role {
             let key = async { role()?.get_credential().await.map_err(|error| error.to_string()) };
             return key.await.map(Some).map_err(|reason| ConnectorError::Service {
-                message: format!("this process gets no key of a role: {reason}"),
-                remedy: "give the machines or pods of the JobManagers and TaskManagers a role, or set \"access-key\"",
+                message: format!("cannot obtain credentials for an IAM role: {reason}"),
+                remedy: "assign an IAM role to the machines or pods of the JobManagers and TaskManagers, or set \
+                         s3.access-key and s3.secret-key",
             });
         }
         let mut cached = self.cached.lock().await;

@@ -12,24 +12,26 @@ pub const S3_SCHEME: &str = "s3://";
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct S3Options {
-    /// The server, as `https://HOST` or `http://HOST:PORT`; Amazon's for the region unless set. The cluster has to allow
-    /// that address.
+    /// The S3 endpoint, as `https://HOST` or `http://HOST:PORT`. Defaults to the AWS endpoint for the region. The
+    /// cluster must allow access to this address.
     pub endpoint: Option<String>,
     /// The region of the buckets.
     #[schemars(extend("default" = REGION))]
     region: Option<String>,
-    /// Whether requests name the bucket in the path instead of the host name. Unless set: whether `endpoint` is set.
+    /// Whether to use path-style requests, which put the bucket in the URL path instead of the host name. Defaults to
+    /// `true` if `endpoint` is set.
     pub path_style: Option<bool>,
-    /// Id of the key. Without one and without `role`, requests are anonymous.
+    /// Access key id. If neither this nor `role` is set, requests are anonymous.
     pub access_key: Option<SecretName>,
-    /// The key.
+    /// Secret access key.
     pub secret_key: Option<SecretName>,
-    /// The token of a temporary key.
+    /// Session token, for temporary credentials.
     pub session_token: Option<SecretName>,
-    /// Whether to use the role of the TaskManager's machine or pod. The address needs a grant `aws-role=HOST:PORT` as well.
+    /// Whether to use the IAM role of the TaskManager's machine or pod. Requires an additional grant for the endpoint,
+    /// `aws-role=HOST:PORT`.
     #[serde(default)]
     pub role: bool,
-    /// Certificates for `https://`.
+    /// TLS settings for `https://` URLs.
     pub tls: Option<TlsOptions>,
 }
 
@@ -56,7 +58,7 @@ pub fn check_options(options: Option<&S3Options>) -> Result<(), String> {
     let (has_origin, has_key) = (options.endpoint.as_deref().is_none_or(is_origin), options.access_key.is_some());
     let is_partial = has_key != options.secret_key.is_some() || (options.session_token.is_some() && !has_key);
     first_fault([
-        (!is_region, "s3.region", "write a name such as eu-west-1"),
+        (!is_region, "s3.region", "expected a region name such as eu-west-1"),
         (!has_origin, "s3.endpoint", "write https://HOST or http://HOST:PORT, without a path"),
         (is_partial, "s3", "set both \"access-key\" and \"secret-key\""),
         (has_key && options.role, "s3", "\"role\" replaces \"access-key\""),

@@ -20,7 +20,7 @@ impl<'a> Pattern<'a> {
         let literal = path.split_inclusive('/').take_while(|name| !is_glob(name)).map(str::len).sum();
         let (base, rest) = path.split_at(literal);
         if base == S3_SCHEME {
-            return Err(wrong_pattern(path, "it needs the name of a bucket, without wildcards".to_owned()));
+            return Err(wrong_pattern(path, "it must include a bucket name without wildcards".to_owned()));
         }
         let matcher = |text: &str| matcher(path, text);
         let rest = rest.trim_end_matches('/');

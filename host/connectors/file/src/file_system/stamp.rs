@@ -36,7 +36,7 @@ impl FileStamp {
             return (self.modified_ns != now.modified_ns).then(|| "its modification time has changed".to_owned());
         }
         let grown = self.length < now.length && self.inode.is_some() && self.inode == now.inode;
-        (!grown).then(|| format!("it had {} bytes, and the file of this name now has {}", self.length, now.length))
+        (!grown).then(|| format!("its size changed from {} to {} bytes", self.length, now.length))
     }
 }
 

@@ -49,10 +49,10 @@ pub fn follow_own_folder(
             if known.missed.is_none() && !has(copy, &known.fingerprint, roots) {
                 return Err(ConnectorError::Service {
                     message: format!(
-                        "files://{} is not the file that the saved job has read",
+                        "files://{} is not the file that the job was reading when its state was saved",
                         relative(copy, own).unwrap_or(own).display()
                     ),
-                    remedy: "upload that file, or rename this one to have it read from its beginning",
+                    remedy: "upload the original file, or rename this file so that it is read from the beginning",
                 });
             }
             known.name = name_of(&copy.path);
@@ -80,6 +80,7 @@ fn missing(name: &Path) -> ConnectorError {
             "the savepoint has unread rows of files://{}, and this tenant has no copy of it",
             name.display()
         ),
-        remedy: "upload the file under that path, or give the source a new uid and run the job with --allow-non-restored-state",
+        remedy: "upload the file under that path. To discard the source's state instead, give it a new uid and run \
+                 the job with --allow-non-restored-state (SQL: start without the savepoint)",
     }
 }

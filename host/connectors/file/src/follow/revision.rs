@@ -32,8 +32,10 @@ pub fn revise(
     let is_monitored = options.monitor_interval.is_some();
     if is_monitored && !matches!(seen, Some(Seen::Files(_))) {
         return Err(ConnectorError::Service {
-            message: "the state was saved without \"monitor-interval\", and does not say which files were read".into(),
-            remedy: "run the job without \"monitor-interval\", or start it without the saved state",
+            message: "the state was saved without \"monitor-interval\", so it does not record which files were read"
+                .into(),
+            remedy: "run the job without \"monitor-interval\" (SQL: 'source.monitor-interval'), or start it without \
+                     the saved state",
         });
     }
     let by_path: HashMap<&Path, &FoundFile> = listed.iter().map(|file| (file.path.as_path(), file)).collect();
@@ -58,8 +60,8 @@ pub fn revise(
     if let (None, Some(first)) = (&seen, dropped.first()) {
         return Err(ConnectorError::Service {
             message: format!("the savepoint has unread rows of \"{}\", outside of \"paths\"", first.display()),
-            remedy: "keep \"paths\" as it was, or give the source a new uid and run the job with \
-                     --allow-non-restored-state",
+            remedy: "restore the previous \"paths\" (SQL: 'path'). To discard the source's state instead, give it a \
+                     new uid and run the job with --allow-non-restored-state (SQL: start without the savepoint)",
         });
     }
     let mut revised = Saved { splits: Vec::new(), seen: saved.seen.clone() };
@@ -72,7 +74,7 @@ pub fn revise(
         revised.seen = Some(Seen::Paths(options.paths.clone()).encode(options, roots)?);
     }
     let missing = list_files(&options.paths, roots, Need::Paths).err().filter(|_| is_monitored);
-    let missing = missing.map(|error| format!("{error}: the job waits for it"));
+    let missing = missing.map(|error| format!("{error}: the job waits for it to appear"));
     if replaced.is_empty() && moved.is_none() && revised.seen == saved.seen && missing.is_none() {
         return Ok(None);
     }
@@ -108,5 +110,7 @@ fn note(dropped: &[&Path]) -> Option<String> {
     let named: Vec<_> = dropped.iter().take(NAMED_MAX).map(|path| format!("\"{}\"", path.display())).collect();
     let more =
         if dropped.len() > NAMED_MAX { format!(" and {} more", dropped.len() - NAMED_MAX) } else { String::new() };
-    (!dropped.is_empty()).then(|| format!("\"paths\" no longer name {}{more}: the rest is not read", named.join(", ")))
+    (!dropped.is_empty()).then(|| {
+        format!("\"paths\" no longer includes {}{more}; the remaining records there are skipped", named.join(", "))
+    })
 }

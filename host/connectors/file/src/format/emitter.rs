@@ -142,7 +142,7 @@ impl Emitter {
     pub fn set_aside(&mut self, json: &[u8], origin: String, reason: &str) -> Result<(), ConnectorError> {
         let error = ConnectorError::Service {
             message: format!("cannot read {origin}: {reason}"),
-            remedy: "declare a type that holds the value, or skip the record: docs/write/failed-records.md",
+            remedy: "declare a type that can hold the value, or skip such records (see docs/write/failed-records.md)",
         };
         self.has_skipped = true;
         self.wanted.bad_records.add(json, Some(origin), error)

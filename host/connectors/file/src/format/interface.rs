@@ -25,7 +25,7 @@ impl Piece {
     pub fn unreadable(&self, format: &str, reason: impl std::fmt::Display) -> ConnectorError {
         ConnectorError::Service {
             message: format!("cannot read \"{}\" as {format}: {reason}", self.path),
-            remedy: "check \"format\"; replace or remove the file, or leave it out of \"paths\"",
+            remedy: "check \"format\"; or replace the file, remove it, or exclude it from \"paths\" (SQL: 'path')",
         }
     }
 

@@ -43,7 +43,8 @@ impl FieldIds {
                     "the restored checkpoint has rows for the column {:?}, and another column now has that name",
                     path.join(".")
                 ),
-                remedy: "give the columns their earlier names, and stop the job with a savepoint before you rename them",
+                remedy: "restore the previous column names, then stop the job with a savepoint before renaming the \
+                         columns",
             }),
         }
     }

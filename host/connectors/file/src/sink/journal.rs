@@ -48,13 +48,14 @@ impl Segments {
     ) -> Result<(), ConnectorError> {
         for path in self.paths() {
             let lost = |reason: &str| ConnectorError::Service {
-                message: format!("\"{path}\" has rows of the restored checkpoint, and {reason}"),
-                remedy: "start from the job's newest checkpoint, or from a savepoint. To go on without these rows, give \
-                         the sink a new uid and run the job with --allow-non-restored-state",
+                message: format!("\"{path}\" holds rows of the restored checkpoint, but {reason}"),
+                remedy: "start from the job's newest checkpoint or from a savepoint. To continue without these rows, \
+                         give the sink a new uid and run the job with --allow-non-restored-state (SQL: start a new \
+                         job)",
             };
             let stored = systems.of(&path).read(&path, SEGMENT_BYTES_MAX)?;
             let stored =
-                stored.ok_or_else(|| lost("is not there: a later checkpoint has published them, or it was removed"))?;
+                stored.ok_or_else(|| lost("is missing: a later checkpoint has published them, or it was removed"))?;
             let mut batches = Vec::new();
             let decoder = zstd::Decoder::with_buffer(&stored[..]);
             let read = decoder.and_then(|decoder| decoder.take(SEGMENT_BYTES_MAX).read_to_end(&mut batches));

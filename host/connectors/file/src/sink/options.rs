@@ -12,16 +12,16 @@ use crate::file_system::s3_options::{S3_SCHEME, S3Options};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SinkFormat {
-    /// one record per line. JSON loses its line ends; any other record with line ends becomes several lines
+    /// one record per line. Line breaks are removed from JSON; any other record with line breaks becomes several lines
     #[default]
     Lines,
-    /// typed rows as CSV, with the names of the columns in the first line
+    /// typed rows as CSV, with a header line of column names
     Csv,
     /// one JSON value per line, checked against `schema` if that is set
     JsonLines,
     /// typed rows as Apache Parquet
     Parquet,
-    /// typed rows as Avro's container files
+    /// typed rows as Avro container files
     Avro,
 }
 
@@ -39,50 +39,52 @@ pub enum SinkCompression {
     Snappy,
 }
 
-/// Writes part files into a folder. Readers see a part file when it is complete. If the job takes checkpoints, that is
-/// after the checkpoint that follows its last row, so that each record appears exactly once.
+/// Writes part files to a local directory or to S3. A part file becomes visible only when it is complete. With
+/// checkpoints, it is published after the checkpoint that covers its last row, so each record appears exactly once.
 ///
-/// [object-storage.md](object-storage.md) is about S3, the formats of typed rows, partitions and rolling.
+/// See [object-storage.md](object-storage.md) for S3, typed formats, partitioning and file rolling.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct FileSinkOptions {
-    /// Folder of the part files, local or `s3://BUCKET/PREFIX`. It is created if it does not exist.
+    /// Output directory, local or `s3://BUCKET/PREFIX`. It is created if it does not exist.
     pub path: String,
     /// Format of the files.
     #[serde(default)]
     pub format: SinkFormat,
-    /// The fields of the rows. Needed for CSV, Parquet and Avro, and to partition by fields.
-    /// With `lines`, the first field is the `STRING` `@line`, and only that is written.
+    /// Field names and types of the rows. Required for CSV, Parquet and Avro, and for partitioning by fields. With the
+    /// format `lines`, the first field must be a `STRING` named `@line`, and only that field is written.
     pub schema: Option<RowType>,
-    /// Compression of the files. Unless set: `snappy` for Parquet and Avro, otherwise `none`.
+    /// Compression codec. Defaults to `snappy` for Parquet and Avro, and to `none` for other formats.
     pub compression: Option<SinkCompression>,
-    /// Folders for the rows, outermost first: the name of a field, or `year`, `month`, `day` or `hour` with a field in
-    /// parentheses. `day()` stands for the record's timestamp.
+    /// Partition directories, outermost first. Each entry is a field name, or `year(FIELD)`, `month(FIELD)`,
+    /// `day(FIELD)` or `hour(FIELD)`. Omit the field, as in `day()`, to use the record's timestamp.
     #[serde(default)]
     pub partition_by: Vec<String>,
-    /// The name of the folder for null, after `NAME=`.
+    /// The `VALUE` that represents null in a partition directory `NAME=VALUE`.
     #[serde(default = "default_partition_null")]
     pub partition_null: String,
-    /// With `schema`: whether records may be [chunks of columns](typed-rows.md#columns). The stream's format is then `raw`.
+    /// Whether records may be [columnar chunks](typed-rows.md#columns) of many rows. Requires `schema`. The stream's
+    /// format is then `raw`.
     #[serde(default)]
     pub chunks: bool,
     /// First line of each part file, such as the names of the columns.
     pub header: Option<String>,
-    /// Beginning of the part files' names: 1 to 100 bytes without `/`, not starting with `.` or `_`.
+    /// Prefix of part file names: 1 to 100 bytes without `/`, not starting with `.` or `_`.
     #[serde(default = "default_prefix")]
     pub prefix: String,
-    /// End of the part files' names, such as `.csv`. If empty: the usual one of a format other than `lines`. The ending
-    /// of compressed text is added.
+    /// Suffix of part file names, such as `.csv`. If empty, formats other than `lines` use their usual extension.
+    /// Compressed text files also get the codec's extension.
     #[serde(default)]
     pub suffix: String,
-    /// Size at which a part file is completed and the next one begins.
+    /// Size at which the sink closes a part file and starts the next.
     #[serde(default = "ByteSize::mebibytes::<128>")]
     pub roll_size: ByteSize,
-    /// Time for which part files stay open across checkpoints. Unless set, each checkpoint completes them.
+    /// How long a part file may stay open across checkpoints. By default, files roll at every checkpoint.
     pub roll_interval: Option<Span>,
-    /// Name of an empty file, such as `_SUCCESS`, that a subtask puts into each folder in which it has published files.
+    /// Name of an empty marker file, such as `_SUCCESS`, that a subtask writes to each directory where it has published
+    /// files.
     pub success_file: Option<String>,
-    /// Access to a path that begins with `s3://`.
+    /// Endpoint and credentials for an `s3://` path.
     pub s3: Option<S3Options>,
 }
 
@@ -105,13 +107,13 @@ impl FileSinkOptions {
         let lacks_schema = schema.is_none() && (!is_text || *format == SinkFormat::Csv);
         first_fault([
             (is_misnamed, "prefix", "use 1 to 100 bytes without \"/\" that do not begin with \".\" or \"_\""),
-            (is_long(&options.suffix), "suffix", "at most 100 bytes without \"/\""),
+            (is_long(&options.suffix), "suffix", "use at most 100 bytes, without \"/\""),
             (is_visible, "success-file", "use up to 100 bytes without \"/\" that begin with \"_\", which readers skip"),
             (header.as_ref().is_some_and(|header| header.contains('\n')), "header", "it must be a single line"),
             (lacks_schema, "schema", "this format needs it, such as \"id BIGINT, name STRING\""),
             (schema.is_none() && options.chunks, "chunks", "it needs \"schema\""),
-            (is_long(&options.partition_null), "partition-null", "at most 100 bytes without \"/\""),
-            (header.is_some() && !is_text, "header", "it is for text"),
+            (is_long(&options.partition_null), "partition-null", "use at most 100 bytes, without \"/\""),
+            (header.is_some() && !is_text, "header", "it applies only to text formats"),
             (
                 *compression == Some(SinkCompression::Snappy) && is_text,
                 "compression",

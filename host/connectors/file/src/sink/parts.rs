@@ -280,6 +280,7 @@ fn too_many_parts(layout: &Layout) -> ConnectorError {
     ConnectorError::Limit {
         what: format!("a subtask of the sink to \"{}\" has too many uncommitted files", layout.base),
         limit: PARTS_MAX as u64,
-        remedy: "use fewer partitions or key the stream by them, increase \"roll-size\", and check that checkpoints complete",
+        remedy: "use fewer partitions or key the stream by the partition fields, increase \"roll-size\" (SQL: \
+                 'sink.rolling-policy.file-size'), and check that checkpoints complete",
     }
 }

@@ -10,7 +10,7 @@ use crate::format::Records;
 pub fn unwritable(layout: &Layout, reason: &str) -> ConnectorError {
     ConnectorError::Service {
         message: format!("a record cannot be written to \"{}\": {reason}", layout.base),
-        remedy: "make the application's records and the schema agree",
+        remedy: "change the records or the sink's schema so that they match",
     }
 }
 

@@ -95,8 +95,8 @@ pub fn commit(
                     message: format!(
                         "cannot publish \"{file}\": its upload or staged file is gone, and its rows are only in \"{path}\""
                     ),
-                    remedy: "start from a checkpoint before this one, which writes the rows again. If the file was published \
-                             and then moved away, delete that journal",
+                    remedy: "restore an earlier checkpoint to write the rows again. If the file was published and \
+                             later moved, delete the journal file that holds the rows instead",
                 });
             }
         }

@@ -91,8 +91,8 @@ impl Writer {
         own.retain(|it| !matches!(it, Committable::File(file) if missing.contains(&file.path)));
         for path in missing {
             context.log.line(&format!(
-                "\"{path}\" is part of the restored checkpoint and is not there: it was moved away or removed after it \
-                 had been published, its staged file or upload was removed before, or it lies in the folder of another \
+                "\"{path}\" is part of the restored checkpoint but is missing. It was moved or deleted after \
+                 publication, its staged file or upload was deleted before publication, or it belongs to another \
                  tenant or cluster"
             ));
         }

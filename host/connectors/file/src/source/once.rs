@@ -116,12 +116,13 @@ impl Lister {
     pub fn revise(&self, saved: Saved) -> Result<Option<Revision>, ConnectorError> {
         let refuse = |reason: &str| ConnectorError::Service {
             message: format!(
-                "the saved state of the file source does not say which of these files were read: {reason}"
+                "the saved state of the file source does not record which of these files were read: {reason}"
             ),
-            remedy: "give the source a new uid and only the unread files, and run the job with --allow-non-restored-state",
+            remedy: "point the source at the unread files only, give it a new uid, and run the job with \
+                     --allow-non-restored-state (SQL: start without the savepoint)",
         };
         let seen: Option<Seen> = saved.seen.as_deref().and_then(stored::decode);
-        let seen = seen.ok_or_else(|| refuse("it was saved while the source followed its files"))?;
+        let seen = seen.ok_or_else(|| refuse("it was saved with \"follow\" enabled"))?;
         if seen.own_folder != self.own_folder && seen.paths.iter().any(|path| path.starts_with(OWN_FOLDER_SCHEME)) {
             return Err(refuse("it is from another tenant or cluster"));
         }
@@ -135,7 +136,7 @@ impl Lister {
             let path = FileSplit::decode(&split)?.path().display().to_string();
             if named.contains(path.as_str()) { splits.push((split, offset)) } else { dropped.push(path) }
         }
-        let note = |first| format!("\"paths\" no longer name \"{first}\": {} splits are not read", dropped.len());
+        let note = |first| format!("\"paths\" no longer includes \"{first}\"; {} splits are skipped", dropped.len());
         let notes = dropped.first().map(note).into_iter().collect();
         let listing = self.plan(files, seen, 1)?;
         splits.extend(listing.splits.into_iter().map(|split| (split, Vec::new())));

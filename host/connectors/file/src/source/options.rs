@@ -29,7 +29,7 @@ pub enum FileFormat {
     JsonLines,
     /// Apache Parquet, as typed rows
     Parquet,
-    /// Avro's container files, as typed rows
+    /// Avro container files, as typed rows
     Avro,
 }
 
@@ -43,7 +43,7 @@ impl FileFormat {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Compression {
-    /// by the file name: `.gz`, `.gzip`, `.zst` or `.zstd`
+    /// detect the codec from the file extension: `.gz`, `.gzip`, `.zst` or `.zstd`
     #[default]
     Auto,
     /// none
@@ -58,103 +58,111 @@ pub enum Compression {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum LostFiles {
-    /// the job fails
+    /// fail the job
     Fail,
-    /// the job names the file in its log, and goes on
+    /// log the file's name and continue
     Skip,
 }
 
-/// Reads local files and objects in S3. By default it reads the files that exist when the job starts, up to their length
-/// at that time. [object-storage.md](object-storage.md) is about S3, Parquet, Avro and partitions.
+/// Reads local files and S3 objects. By default, the source reads the files that exist when the job starts, up to their
+/// length at that time, and then finishes. See [object-storage.md](object-storage.md) for S3, Parquet, Avro and
+/// partitioning.
 ///
-/// Text is UTF-8, or UTF-16 with a byte order mark. Lines end with a line feed, optionally after a carriage return; in
-/// a file without line feeds they end with a carriage return. Several subtasks share a large file. Compressed files,
-/// UTF-16 and CSV with `multiline` are read by one subtask each.
+/// Text must be UTF-8, or UTF-16 with a byte order mark. Lines end with LF or CRLF, or with CR in a file that contains
+/// no LF. Large files are split among subtasks, except for compressed files, UTF-16 files and CSV with `multiline`.
 ///
-/// Other programs may append to a followed file while the job reads it. The job does not read what they append, except for the
-/// rest of an unfinished last line. If a file is replaced, shortened or changed in another way, `lost-files` applies.
+/// When `follow` is enabled, other programs may append to a file while the job reads it. Without `monitor-interval`,
+/// the job ignores the appended data, except for the rest of an unfinished last line. If a file is replaced, truncated
+/// or otherwise modified, `lost-files` decides what happens.
 ///
-/// With `monitor-interval` the job does not end: it also reads new files, and what is appended to followed ones. Logs may
-/// be rotated by renaming or by copying, and be compressed. [files.md](files.md) says what the job does for each thing
-/// that can happen to a file.
+/// With `monitor-interval`, the source is unbounded: it also reads new files and data appended to followed files. It
+/// supports log rotation by renaming or copying, including compression of rotated files. See [files.md](files.md) for
+/// details.
 ///
-/// A quote inside a quoted CSV field has to be doubled. An undoubled quote is kept as text if it clearly does not end
-/// the field, like the middle quote in `"5" pipe"`. If that is ambiguous, the record is refused.
+/// A quote inside a quoted CSV field must be doubled. An undoubled quote is kept as text if it clearly does not end the
+/// field, like the middle one in `"5" pipe"`. Ambiguous records are rejected.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct FileSourceOptions {
-    /// Files, folders and globs, local or `s3://BUCKET/KEY`. Folders and wildcards skip names that begin with `.` or `_`.
+    /// Files, directories and globs, local or `s3://BUCKET/KEY`. Directory listings and wildcards skip names that begin
+    /// with `.` or `_`.
     pub paths: Vec<String>,
     /// Format of the files.
     #[serde(default)]
     pub format: FileFormat,
-    /// CSV: the columns to read, in this order; unless set, all of them in each file's own order. The header may have
-    /// them in another letter case. In files without a header: the names of all columns. Parquet: the columns to read.
+    /// CSV and Parquet: the columns to read. CSV columns are emitted in this order, and may differ in case from the
+    /// header; by default, all columns are read in each file's own order. For CSV without a header, list every column.
     pub columns: Option<Vec<String>>,
-    /// As `columns`, with their types. Records are then typed rows. In Parquet and Avro, each value is converted to its type,
-    /// and a column that a file lacks is null.
+    /// Alternative to `columns` that also declares types, so that records are typed rows. Parquet and Avro values are
+    /// converted to the declared types, and a column missing from a file is read as null.
     pub schema: Option<RowType>,
-    /// CSV with `schema`: the text that stands for null. Unless set, an empty field is null if it is not a `STRING`. With
-    /// `escape`: a field that is not unescaped, such as `\N`.
+    /// CSV with `schema`: the text that represents null. By default, an empty field is null unless its type is
+    /// `STRING`. With `escape`, a field equal to this text, such as `\N`, is not unescaped.
     pub null_literal: Option<String>,
-    /// Fields that are added to each row, from the folders `NAME=VALUE` in its file's path.
-    /// With `lines`, a record is then JSON, and has the line in `@line`.
+    /// Partition fields to add to each row, taken from the `NAME=VALUE` directories in the file's path. With the format
+    /// `lines`, each record becomes a JSON object with the line in `@line`.
     pub partitions: Option<RowType>,
-    /// The `VALUE` that stands for null, besides those of Hive and Flink.
+    /// A partition value that represents null, in addition to the Hive and Flink defaults.
     pub partition_null: Option<String>,
-    /// A condition on `partitions` and `schema`. Partitions and row groups in which no row can meet it are not read.
+    /// A predicate on the fields of `partitions` and `schema`. The source skips partitions and row groups that cannot
+    /// contain a matching row.
     pub filter: Option<Filter>,
-    /// With `schema`: whether records may be [chunks of columns](typed-rows.md#columns). The stream's format is then `raw`.
+    /// Whether records may be [columnar chunks](typed-rows.md#columns) of many rows. Requires `schema`. The stream's
+    /// format is then `raw`.
     #[serde(default)]
     pub chunks: bool,
-    /// JSON lines: whether a line is passed on without a check, for a reader that checks it and reports a bad one.
+    /// JSON lines: whether to skip JSON validation, for use when the downstream operator validates each line itself.
     #[serde(default)]
     pub unchecked: bool,
-    /// Whether files may grow and be rotated, or are written once. Unless set: whether they are local text without `partitions`.
+    /// Whether files may grow and be rotated, as logs do. If `false`, files are treated as immutable. Defaults to
+    /// `true` for local text files without `partitions`.
     follow: Option<bool>,
     /// CSV: the field delimiter, one ASCII character.
     #[schemars(extend("default" = char::from(DELIMITER)))]
     delimiter: Option<String>,
-    /// CSV: the quote, one ASCII character, or an empty text for none.
+    /// CSV: the quote character (ASCII), or an empty string to disable quoting.
     #[schemars(extend("default" = "\""))]
     quote: Option<String>,
-    /// CSV: an ASCII character after which the next one is data; `0`, `n`, `r` and `t` then stand for control characters.
+    /// CSV: the escape character (ASCII). The character after it is read literally, except that `0`, `n`, `r` and `t`
+    /// stand for control characters.
     escape: Option<char>,
-    /// CSV: whether a line that begins with `#` is left out.
+    /// CSV: whether to skip lines that begin with `#`.
     #[serde(default)]
     comments: bool,
-    /// CSV: whether the first record has the names of the columns.
+    /// CSV: whether the first record contains the column names.
     #[schemars(extend("default" = HEADER))]
     header: Option<bool>,
-    /// CSV: whether quoted fields may contain line ends.
+    /// CSV: whether quoted fields may contain line breaks.
     #[schemars(extend("default" = MULTILINE))]
     multiline: Option<bool>,
-    /// CSV with a header: the number of lines above it, such as a title.
+    /// CSV with a header: the number of lines to skip before the header, such as a title.
     #[serde(default)]
     pub skip_lines: u16,
-    /// CSV: whether a line that has only delimiters, as spreadsheets save an empty row, is left out like an empty line.
-    /// Files named `part-…` keep it: that is how sinks write a row of nulls.
+    /// CSV: whether to skip lines that contain only delimiters, which is how spreadsheets save empty rows. Such lines
+    /// are kept in files named `part-…`, because sinks write a row of nulls that way.
     #[serde(default)]
     pub skip_empty_rows: bool,
-    /// Whether a folder or glob without files is an empty input. Otherwise it is an error, unless it is monitored.
+    /// Whether to treat a directory or glob with no files as empty input instead of an error. Empty input is always
+    /// allowed with `monitor-interval`.
     #[serde(default)]
     pub may_be_empty: bool,
     /// Compression of the files.
     #[serde(default)]
     pub compression: Compression,
-    /// Interval between searches for new files and lines; no searches unless set.
+    /// How often to check for new files and appended lines. By default, the source does not monitor its paths.
     pub monitor_interval: Option<Span>,
-    /// With `monitor-interval`: time without writes after which a last line without a line end is read. Unless set,
-    /// a stop with `--drain` reads it; in compressed files, UTF-16 and CSV with `multiline`, the time is 5 s.
+    /// With `monitor-interval`: how long a file must be idle before the source reads a last line that has no line
+    /// ending. By default, that line is read only when the job stops with `--drain`. For compressed files, UTF-16 and
+    /// CSV with `multiline`, the default is 5 s.
     pub last_line_timeout: Option<Span>,
-    /// What to do if a file is removed or rewritten before the job has read it. Unless set: `skip` with
-    /// `monitor-interval`, otherwise `fail`.
+    /// What to do if a file is removed or rewritten before the job has read it. Defaults to `skip` with
+    /// `monitor-interval`, and to `fail` otherwise.
     pub lost_files: Option<LostFiles>,
-    /// Maximum size of the part of a file that one subtask reads at a time. Parts may be smaller to keep all subtasks
-    /// busy.
+    /// Maximum size of a split, the part of a file that one subtask reads at a time. Splits may be smaller to keep all
+    /// subtasks busy.
     #[serde(default = "ByteSize::mebibytes::<64>")]
     pub split_size: ByteSize,
-    /// Access to the paths that begin with `s3://`.
+    /// Endpoint and credentials for `s3://` paths.
     pub s3: Option<S3Options>,
 }
 
@@ -258,16 +266,32 @@ impl FileSourceOptions {
             |fields: &Option<RowType>| fields.iter().flat_map(RowType::fields).any(|it| !it.of.kind.is_scalar());
         let is_useless = self.null_literal.is_some() && self.schema.is_none() && self.escape.is_none();
         first_fault([
-            (self.follows() && !self.is_local_text(), "follow", "only local text can grow"),
-            (self.unchecked && self.format != FileFormat::JsonLines, "unchecked", "it is for JSON lines"),
+            (self.follows() && !self.is_local_text(), "follow", "only local text files can be followed"),
+            (
+                self.unchecked && self.format != FileFormat::JsonLines,
+                "unchecked",
+                "it applies only to the format \"json-lines\"",
+            ),
             (self.chunks && self.schema.is_none(), "chunks", "it needs \"schema\""),
             (self.partition_null.is_some() && self.partitions.is_none(), "partition-null", "it needs \"partitions\""),
             (self.s3.is_some() && in_s3 == 0, "s3", "no path begins with s3://"),
-            (self.schema.is_some() && self.columns.is_some(), "columns", "\"schema\" names the columns already"),
-            (self.skip_lines > 0 && !self.header(), "skip-lines", "it needs a header"),
+            (
+                self.schema.is_some() && self.columns.is_some(),
+                "columns",
+                "it cannot be combined with \"schema\", which already lists the columns",
+            ),
+            (self.skip_lines > 0 && !self.header(), "skip-lines", "it requires a header line"),
             (is_useless, "null-literal", "it needs \"schema\" or \"escape\""),
-            (self.compression != Compression::Auto && !is_text, "compression", "such files name their own"),
-            (self.last_line_timeout.is_some() && !self.follows(), "last-line-timeout", "it needs followed files"),
+            (
+                self.compression != Compression::Auto && !is_text,
+                "compression",
+                "Parquet and Avro files specify their own compression",
+            ),
+            (
+                self.last_line_timeout.is_some() && !self.follows(),
+                "last-line-timeout",
+                "it applies only when \"follow\" is enabled",
+            ),
             (is_text && is_nested(&self.schema), "schema", "it cannot have arrays, maps or rows"),
             (is_nested(&self.partitions), "partitions", "it cannot have arrays, maps or rows"),
         ])

@@ -139,7 +139,9 @@ impl FileReader {
             let reader =
                 blocking(move || TypedReader::open(&reading, (&file, split.start..split.end), wanted, resumed)).await?;
             for name in reader.rows.lacking().into_iter().filter(|name| self.lacking.insert(name.clone())) {
-                self.log.warn(&format!("\"{path}\" has no column {name:?}: it is null there, and in other such files"));
+                self.log.warn(&format!(
+                    "\"{path}\" has no column {name:?}; the column is read as null from every file that lacks it"
+                ));
             }
             return Ok(Some(Open::Typed(reader)));
         }
@@ -148,8 +150,8 @@ impl FileReader {
                 .await?;
         if reader.begins_late {
             self.give_up(&format!(
-                "a line of \"{}\" was continued after a pause: if the job had read it by then, the rest of it is \
-                 skipped; raise \"last-line-timeout\"",
+                "a line of \"{}\" was continued after a pause. If the job had already read the partial line, the rest \
+                 is skipped; raise \"last-line-timeout\" (SQL: 'source.last-line-timeout')",
                 split.path().display()
             ));
         }
@@ -202,7 +204,9 @@ impl FileReader {
             }
             Stopped::End if reader.opened().is_short_copy => {
                 let path = reader.opened().found.path.display();
-                self.give_up(&format!("\"{path}\" lacks lines that were written between the copy and the truncation"));
+                self.give_up(&format!(
+                    "log rotation of \"{path}\" lost lines that were written between the copy and the truncation"
+                ));
                 PollStatus::Finished
             }
             Stopped::End => PollStatus::Finished,
@@ -240,7 +244,7 @@ impl FileReader {
             return Err(self.with_line(&split, error).await);
         }
         self.give_up(&format!(
-            "{error}; the job goes on without the unread part of its former bytes {} to {}",
+            "{error}; the job skips the unread part of its former bytes {} to {}",
             split.start, split.end
         ));
         Ok(PollStatus::Finished)
@@ -291,7 +295,8 @@ impl SourceReader for FileReader {
     }
 
     async fn explain_rejected(&mut self, row: u32, reason: &str) -> Option<ConnectorError> {
-        let remedy = "correct the record or the declared types, or skip it: docs/write/failed-records.md";
+        let remedy = "correct the record or the declared types, or skip such records (see \
+                      docs/write/failed-records.md)";
         if !self.reading.options.format.is_text() {
             let message = format!("a record of {} cannot be decoded: {reason}", self.origin(row)?);
             return Some(ConnectorError::Service { message, remedy });

@@ -73,7 +73,7 @@ fn has_next_member(source: &mut impl BufRead) -> io::Result<bool> {
         return Ok(true);
     }
     match source.bytes().find(|byte| !matches!(byte, Ok(0))).transpose()? {
-        Some(_) => Err(io::Error::other("it has zeros where a member should begin")),
+        Some(_) => Err(io::Error::other("found zeros where a gzip member should begin")),
         None => Ok(false),
     }
 }

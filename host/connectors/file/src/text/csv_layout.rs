@@ -25,7 +25,8 @@ impl CsvLayout {
         let has_return = |name: &[u8]| name.split(|byte| *byte == b'\r').skip(1).any(|rest| !rest.starts_with(b"\n"));
         if options.header() && (0..fields).any(|at| has_return(first.field(at))) {
             return Err(refuse(
-                "its lines end with carriage returns, and some with line feeds; use one kind".to_owned(),
+                "some lines end with carriage returns and others with line feeds; use one kind of line ending"
+                    .to_owned(),
             ));
         }
         let wanted = match &options.columns {
@@ -34,7 +35,7 @@ impl CsvLayout {
                 let names: Vec<&[u8]> = (0..fields).map(|at| first.field(at)).collect();
                 let is_title = !columns.iter().any(|column| find(&names, column).is_ok());
                 let hint = if is_title {
-                    "; if the header comes later, set \"skip-lines\", in SQL 'csv.skip-lines'"
+                    "; if the header is not the first line, set \"skip-lines\" (SQL: 'csv.skip-lines')"
                 } else {
                     ""
                 };

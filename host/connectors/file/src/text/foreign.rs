@@ -25,7 +25,7 @@ const KINDS: [Kind; 26] = [
     (0, b"\x82SNAPPY\0", "compressed with Snappy", "decompress it first"),
     (0, b"Rar!\x1a\x07", "a compressed RAR archive", "unpack it first"),
     (0, b"PK\x05\x06", "a compressed zip archive", "unpack it first"),
-    (0, b"7z\xbc\xaf\x27\x1c", "a compressed archive of 7-Zip", "unpack it first"),
+    (0, b"7z\xbc\xaf\x27\x1c", "a compressed 7-Zip archive", "unpack it first"),
     (0, b"PK\x03\x04", "a compressed zip archive", "unpack it first; if it is an Excel workbook, save it as CSV"),
     (257, b"ustar\0", "a tar archive", "unpack it first"),
     (257, b"ustar  \0", "a tar archive", "unpack it first"),

@@ -95,9 +95,14 @@ impl Records {
             let text = String::from_utf8_lossy(object);
             let read =
                 Reader::new(&text, ()).members(|reader, name| reader.skip().map(|_| names.push(name.to_owned())));
-            let remedy = "correct the line, or read it as \"lines\"";
+            let remedy = "correct the line, or read the file with the format \"lines\" (SQL: 'raw')";
             read.map_err(|_| {
-                ConnectorError::bad_record(path, line.position, "it is not an object, as \"partitions\" needs", remedy)
+                ConnectorError::bad_record(
+                    path,
+                    line.position,
+                    "it is not a JSON object, which \"partitions\" requires",
+                    remedy,
+                )
             })?;
             row.extend_from_slice(if names.is_empty() { b"{}" } else { object });
             partition.add_to(row, |name| names.iter().any(|own| own == name));
@@ -161,7 +166,8 @@ impl CsvRecords {
         let wanted = &self.layout.wanted;
         if let Some(schema) = &self.schema {
             put_typed(schema, self.null_literal.as_deref(), &record, wanted, row).map_err(|reason| {
-                let remedy = "correct the record, \"schema\" or \"null-literal\"";
+                let remedy = "correct the record, or the options \"schema\" and \"null-literal\" (SQL: the column \
+                              types and 'csv.null-literal')";
                 ConnectorError::bad_record(path, record.position, reason, remedy)
             })?;
             partition.add_to(row, |name| schema.position(name).is_some());

@@ -99,8 +99,8 @@ impl Wait {
             format!("\"{path}\" is truncated: the job has read its complete records, and waits for the rest")
         } else {
             format!(
-                "the last line of \"{path}\" has no line end: the job reads it when it gets one, or at a drain; if \
-                 such files are complete, set \"last-line-timeout\""
+                "the last line of \"{path}\" has no line ending, so it is not read until one is appended or the job \
+                 is drained; if such files are complete, set \"last-line-timeout\" (SQL: 'source.last-line-timeout')"
             )
         })
     }

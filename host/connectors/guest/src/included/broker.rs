@@ -13,10 +13,10 @@ use crate::spec::{Place, Spec};
 #[derive(Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Reaction {
-    /// Fails the job.
+    /// fail the job
     #[default]
     Fail,
-    /// Logs a warning, and goes on.
+    /// log a warning and continue
     Skip,
 }
 

@@ -22,7 +22,7 @@ enum Version {
     #[default]
     #[serde(rename = "5")]
     V5,
-    /// for brokers that lack it; see its [limits](messaging.md#version-311)
+    /// MQTT 3.1.1, for brokers without MQTT 5; see its [limits](messaging.md#version-311)
     #[serde(rename = "3.1.1")]
     V3,
 }
@@ -30,7 +30,9 @@ enum Version {
 impl Version {
     fn check_login(&self, user: Option<&String>, password: Option<&SecretName>) -> Result<(), String> {
         match (self, user, password) {
-            (Self::V3, None, Some(_)) => Err("option \"password\": in MQTT 3.1.1, it needs a \"user\"".to_owned()),
+            (Self::V3, None, Some(_)) => {
+                Err("option \"password\": MQTT 3.1.1 requires a user name with a password".to_owned())
+            }
             _ => Ok(()),
         }
     }
@@ -49,23 +51,25 @@ pub(crate) struct SourceOptions {
     password: Option<SecretName>,
     /// Certificates for TLS.
     tls: Option<TlsOptions>,
-    /// The version of the protocol.
+    /// MQTT protocol version.
     #[serde(default)]
     version: Version,
-    /// The topic filters, which may have `+` and `#`.
+    /// Topic filters to subscribe to. They may contain the wildcards `+` and `#`.
     topics: Vec<String>,
-    /// Whether to emit the messages that no filter selects, as from a broker that renames topics or subscribes by itself.
+    /// Whether to emit messages that match none of the filters, for brokers that rewrite topics or add subscriptions
+    /// automatically.
     #[serde(default)]
     other_topics: bool,
-    /// Names the session in which the broker keeps messages while the job is away. No other client may use it.
+    /// Client id of the persistent session in which the broker queues messages while the job is disconnected. No other
+    /// client may use this id.
     client_id: String,
-    /// How long the broker keeps the session of a job that is away.
+    /// How long the broker keeps the session while the job is disconnected.
     #[serde(default = "Span::seconds::<{ 7 * 24 * 60 * 60 }>")]
     session_expiry: Span,
-    /// What to do if the broker has lost the session, and with it perhaps messages.
+    /// What to do if the broker has lost the session, which means that messages may be missing.
     #[serde(default)]
     lost_messages: Reaction,
-    /// What to do with a message that is not JSON in a stream of JSON, or that the application cannot decode.
+    /// What to do with a message that the application cannot decode, or that is not valid JSON when JSON is expected.
     #[serde(default)]
     undecodable: Reaction,
     /// Whether to emit `{"topic": …, "payload": …, "retain": …}` instead of the payload.
@@ -85,14 +89,14 @@ pub(crate) struct SinkOptions {
     password: Option<SecretName>,
     /// Certificates for TLS.
     tls: Option<TlsOptions>,
-    /// The version of the protocol.
+    /// MQTT protocol version.
     #[serde(default)]
     version: Version,
-    /// The beginning of the subtasks' client ids, which end with `-0`, `-1` and so on. The broker chooses them unless set.
+    /// Prefix of the client ids. Subtasks append `-0`, `-1` and so on. By default, the broker assigns the ids.
     client_id: Option<String>,
-    /// The topic of all records. Unless it is set, each record is an envelope: `{"topic": …, "payload": …}`.
+    /// Topic to publish to. If omitted, each record must be an envelope: `{"topic": …, "payload": …}`.
     topic: Option<String>,
-    /// Whether the broker keeps the last message of each topic for new subscribers. An envelope may set its own.
+    /// Whether the broker retains the last message of each topic for new subscribers. An envelope can override this.
     #[serde(default)]
     retain: bool,
 }
@@ -112,7 +116,7 @@ fn check_filter(filter: &str) -> Result<(), String> {
     if filter == "#" || levels.all(|level| level == "+" || !level.contains(['+', '#'])) {
         return Ok(());
     }
-    Err(format!("option \"topics\": in {filter:?}, + must be a whole level, and # the last one"))
+    Err(format!("option \"topics\": in {filter:?}, + must occupy a whole topic level, and # must be the last level"))
 }
 
 impl Options for SourceOptions {
@@ -135,7 +139,7 @@ impl Options for SourceOptions {
         } = self;
         version.check_login(user.as_ref(), password.as_ref())?;
         if topics.is_empty() {
-            return Err("option \"topics\": name at least one".to_owned());
+            return Err("option \"topics\": at least one topic is required".to_owned());
         }
         topics.iter().try_for_each(|filter| check_filter(filter))?;
         check_text("client-id", &client_id)?;
@@ -162,7 +166,7 @@ impl Options for SinkOptions {
         client_id.iter().try_for_each(|id| check_text("client-id", id))?;
         topic.iter().try_for_each(|topic| check_text("topic", topic))?;
         if topic.as_ref().is_some_and(|topic| topic.contains(['+', '#'])) {
-            return Err("option \"topic\": only a subscription may have + or #".to_owned());
+            return Err("option \"topic\": the wildcards + and # are allowed only in subscriptions".to_owned());
         }
         Broker { url, user, password, tls }
             .spec(&SCHEMES, json!({ "version": version, "client-id": client_id, "topic": topic, "retain": retain }))

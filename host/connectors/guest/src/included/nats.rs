@@ -12,7 +12,7 @@ use crate::spec::{Options, Spec};
 pub(crate) const NAME: &str = "nats";
 const SCHEMES: Schemes = Schemes { plain: (NAME, 4222), tls: ("tls", 4222) };
 
-/// Reads a stream of NATS JetStream, and emits the payloads as text or JSON. With checkpoints, each message is read
+/// Reads a NATS JetStream stream, and emits the payloads as text or JSON. With checkpoints, each message is read
 /// exactly once. See [messaging.md](messaging.md#nats-jetstream).
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -21,24 +21,24 @@ pub(crate) struct SourceOptions {
     url: String,
     /// The user to log in as.
     user: Option<String>,
-    /// The user's password. Without `user`, it is a token.
+    /// The user's password, or an authentication token if `user` is not set.
     password: Option<SecretName>,
     /// Certificates for TLS.
     tls: Option<TlsOptions>,
-    /// The stream.
+    /// Name of the JetStream stream.
     stream: String,
-    /// Reads only the messages of this subject, which may have `*` and `>`.
+    /// Read only messages that match this subject. It may contain the wildcards `*` and `>`.
     subject: Option<String>,
-    /// Where a job without a savepoint begins.
+    /// Where to start reading if the job has no saved position.
     #[serde(default)]
     start: Start,
-    /// Whether the source ends with the message that was the last one when the job was submitted.
+    /// Whether to stop after the last message that exists when the job is submitted.
     #[serde(default)]
     bounded: bool,
     /// What to do if the stream has dropped messages before the job has read them.
     #[serde(default)]
     lost_messages: Reaction,
-    /// What to do with a message that is not JSON in a stream of JSON, or that the application cannot decode.
+    /// What to do with a message that the application cannot decode, or that is not valid JSON when JSON is expected.
     #[serde(default)]
     undecodable: Reaction,
     /// Whether to emit `{"subject": …, "payload": …, "headers": …, "sequence": …, "timestamp": …}` instead of the payload.
@@ -49,14 +49,14 @@ pub(crate) struct SourceOptions {
 #[derive(Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 enum Start {
-    /// With the first message that the stream has.
+    /// at the oldest message in the stream
     #[default]
     Earliest,
-    /// With the messages that arrive after the job was submitted.
+    /// at the first message that arrives after the job is submitted
     Latest,
 }
 
-/// Publishes text or JSON to a stream of NATS JetStream, at least once. See [messaging.md](messaging.md#nats-jetstream).
+/// Publishes text or JSON to a NATS JetStream stream, at least once. See [messaging.md](messaging.md#nats-jetstream).
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct SinkOptions {
@@ -64,13 +64,13 @@ pub(crate) struct SinkOptions {
     url: String,
     /// The user to log in as.
     user: Option<String>,
-    /// The user's password. Without `user`, it is a token.
+    /// The user's password, or an authentication token if `user` is not set.
     password: Option<SecretName>,
     /// Certificates for TLS.
     tls: Option<TlsOptions>,
-    /// The subject of all records. Unless it is set, each record is an envelope: `{"subject": …, "payload": …}`.
+    /// Subject to publish to. If omitted, each record must be an envelope: `{"subject": …, "payload": …}`.
     subject: Option<String>,
-    /// The field of JSON records that becomes the header `Nats-Msg-Id`, by which the stream drops repeated messages.
+    /// The JSON field to send as the `Nats-Msg-Id` header, which JetStream uses to drop duplicates.
     id_field: Option<String>,
 }
 

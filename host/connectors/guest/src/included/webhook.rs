@@ -17,15 +17,16 @@ pub(crate) const NAME: &str = "webhook";
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct SinkOptions {
-    /// The URL. All or a part of it may be a secret.
+    /// The URL to post to. All or part of it may be a secret.
     url: SecretText,
-    /// Headers to add to each request. `content-type` is `application/json` for a body of JSON, and else `text/plain`.
+    /// Headers to add to each request. `content-type` defaults to `application/json` for JSON bodies, and to
+    /// `text/plain` otherwise.
     headers: Option<Headers>,
-    /// Posts up to this many JSON records as one array. Unless it is set, each record is the body of a request.
+    /// Maximum number of JSON records to post as one array. By default, each record is sent in its own request.
     batch: Option<NonZeroUsize>,
-    /// The field of JSON records that becomes the header `Idempotency-Key`. Not with `batch`.
+    /// The JSON field to send as the `Idempotency-Key` header. Cannot be combined with `batch`.
     id_field: Option<String>,
-    /// What to do if the server rejects a request's content, with 400, 409, 413 or 422.
+    /// What to do if the server rejects a request with status 400, 409, 413 or 422.
     #[serde(default)]
     rejected: Reaction,
 }
@@ -37,7 +38,8 @@ impl Options for SinkOptions {
         let Self { url, headers, batch, id_field, rejected } = self;
         if batch.is_some() && id_field.is_some() {
             return Err(
-                "\"id-field\" cannot be used with \"batch\": after a failure, records form other batches".to_owned()
+                "\"id-field\" cannot be used with \"batch\", because records may be batched differently after a failure"
+                    .to_owned(),
             );
         }
         let options = json!({ "is-batched": batch.is_some(), "id-field": id_field, "rejected": rejected });

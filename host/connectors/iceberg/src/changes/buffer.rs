@@ -75,7 +75,7 @@ impl Buffer {
     /// Checks that a row has its key.
     pub fn check_key(&self, chunk: &Chunk, row: usize) -> Result<(), String> {
         match self.key.iter().find(|at| self.is_unique && chunk.get(**at, row) == Cell::Null) {
-            Some(at) => Err(format!("{:?} is part of the key, and has no value", chunk.schema.fields()[*at].name)),
+            Some(at) => Err(format!("the key field {:?} has no value", chunk.schema.fields()[*at].name)),
             None => Ok(()),
         }
     }

@@ -64,8 +64,13 @@ impl Writer {
                 None => match Committable::decode(committable)? {
                     Committable::Spent(journal) => delete(&journal, &systems)?,
                     _ => {
-                        let message = "the restored checkpoint has appended rows in a journal".to_owned();
-                        return Err(ConnectorError::Service { message, remedy: "start from a savepoint to add a key" });
+                        let message = "the restored checkpoint has uncommitted rows that were written before the sink \
+                                       had a key"
+                            .to_owned();
+                        return Err(ConnectorError::Service {
+                            message,
+                            remedy: "resume the job without the key, stop it with a savepoint, and then add the key",
+                        });
                     }
                 },
             }
@@ -107,7 +112,7 @@ impl Writer {
             return Err(ConnectorError::Limit {
                 what,
                 limit: TABLES_MAX as u64,
-                remedy: "share them among several jobs",
+                remedy: "divide the tables among several jobs",
             });
         }
         if self.cleaned.insert(table.form.name.clone()) {
@@ -121,7 +126,9 @@ impl Writer {
         let copy = format!("the Iceberg table \"{name}\"");
         let lost = |message| ConnectorError::Service { message, remedy: COPY_AGAIN };
         let table = self.catalog.persist(name, |catalog| catalog.load(name))?;
-        let table = table.ok_or_else(|| lost(format!("{copy} is missing, and its source has sent rows before")))?;
+        let table = table.ok_or_else(|| {
+            lost(format!("{copy} is missing; creating it now would miss the rows that the source has already sent"))
+        })?;
         if !self.options.evolve || self.options.schema.is_some() {
             return Ok(());
         }
@@ -146,8 +153,9 @@ impl Writer {
             && self.catalog.persist(name, |_| has_rows(name, &table, &self.systems))?
         {
             return Err(ConnectorError::Service {
-                message: format!("the Iceberg table \"{name}\" has rows already, and is to get a first copy"),
-                remedy: "drop or empty it; or set truncate-first = true in the source, as `millrace mirror --overwrite` does",
+                message: format!("cannot write the initial snapshot: the Iceberg table \"{name}\" has rows already"),
+                remedy: "drop or empty the target table, or replace its rows by setting truncate-first = true in the \
+                         source (`millrace mirror --overwrite`)",
             });
         }
         let mut key =
@@ -192,7 +200,7 @@ impl Writer {
             let message = format!("a record cannot be written to Iceberg: {reason}");
             Ok(Err(ConnectorError::Service {
                 message,
-                remedy: "correct the records before the sink, or its \"format\"",
+                remedy: "fix the records upstream of the sink, or correct the sink's \"format\"",
             }))
         };
         let event = match self.options.format {
@@ -220,7 +228,8 @@ impl Writer {
         let table = self.tables.get_mut(&name).ok_or(ConnectorError::Interrupted)?;
         Ok(apply(table, change.as_ref(), record).map_err(|reason| ConnectorError::Service {
             message: format!("a record cannot be written to the Iceberg table \"{name}\": {reason}"),
-            remedy: "make the records and the schema agree. Run a mirror with --exclude for this table until its value is corrected",
+            remedy: "change the records or the table's schema so that they match. For a mirror, use --exclude for \
+                     this table until the value is corrected",
         }))
     }
 
@@ -287,7 +296,9 @@ fn apply(table: &mut TableWriter, change: Option<&Change<'_>>, record: &[u8]) ->
             (row, false) => table.change(None, Some(&row)),
         },
         Some(Change::Insert(row) | Change::Update { after: row, .. }) if has_unavailable(row) => {
-            Err("a change lacks a large value: give the source's table REPLICA IDENTITY FULL".to_owned())
+            Err("a change event omits a large (TOAST) value that did not change; set REPLICA IDENTITY FULL on the \
+                 source table"
+                .to_owned())
         }
         Some(Change::Insert(row)) => table.change(None, Some(row.as_bytes())),
         Some(Change::Delete(row)) => table.change(Some(row.as_bytes()), None),

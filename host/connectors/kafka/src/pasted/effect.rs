@@ -64,8 +64,8 @@ impl Effect {
     pub fn inline_secret(property: &str) -> Self {
         let form = if property.ends_with("user.info") { "USER:${secret:NAME}" } else { "${secret:NAME}" };
         Self::Refuse(format!(
-            "a secret must not be written inline: write {form} in its place, and store it as the file NAME in the \
-             folder secrets.dir"
+            "a secret must not be written inline: write {form} in its place, and store it with `millrace secret set \
+             NAME` or as the file NAME in secrets.dir"
         ))
     }
 }

@@ -37,17 +37,17 @@ const RULED: &str = "bootstrap.servers security.protocol sasl.mechanism sasl.mec
 /// Reasons, each with the properties that are ignored for it. A final `*` stands for any text.
 const IGNORED: [(&str, &str); 12] = [
     (
-        "it is for consumers",
+        "it applies only to consumers",
         "auto.offset.reset isolation.level partition.discovery.interval.ms commit.offsets.on.checkpoint \
          value.deserializer",
     ),
     (
-        "it is for producers",
+        "it applies only to producers",
         "acks request.required.acks enable.idempotence compression.type compression.codec transaction.timeout.ms \
          transactional.id partitioner partitioner.class partitioner.ignore.keys value.serializer",
     ),
     (
-        "the job assigns partitions itself, and joins no consumer group",
+        "the job assigns partitions itself and does not join a consumer group",
         "session.timeout.ms heartbeat.interval.ms max.poll.interval.ms partition.assignment.strategy \
          group.instance.id group.protocol group.protocol.type group.remote.assignor coordinator.query.interval.ms",
     ),
@@ -86,7 +86,7 @@ const IGNORED: [(&str, &str); 12] = [
          ssl.keymanager.algorithm ssl.trustmanager.algorithm ssl.secure.random.implementation ssl.client.auth",
     ),
     (
-        "the options \"format\" and \"fields\" decide this; a sink uses the newest schema of its subject and registers none",
+        "the options \"format\" and \"fields\" control serialization; a sink uses the newest schema of its subject",
         "key.serializer key.deserializer key.subject.name.strategy specific.avro.reader specific.protobuf.value.type \
          auto.register.schemas use.latest.version latest.compatibility.strict normalize.schemas \
          avro.use.logical.type.converters",
@@ -101,9 +101,9 @@ const IGNORED: [(&str, &str); 12] = [
 
 /// Reasons, each with the properties that are refused for it: ignoring them would change the data or the security.
 const REFUSED: [(&str, &str); 5] = [
-    ("revocation lists are not checked: remove it if you can do without them", "ssl.crl.location"),
+    ("certificate revocation lists are not checked: remove this property if that is acceptable", "ssl.crl.location"),
     (
-        "Java classes and plugins cannot run here: remove it, and do their work in the application",
+        "Java classes and plugins cannot run here: remove this property and implement the logic in the application",
         "interceptor.classes plugin.library.paths ssl.engine.* security.providers",
     ),
     ("write ${secret:NAME} for a value that must not be in the graph", "config.providers*"),

@@ -52,9 +52,9 @@ pub fn effects(given: &Given<'_>) -> Option<Vec<Effect>> {
             vec![Effect::refuse("write STATIC_TOKEN or OAUTHBEARER, and set the other properties bearer.auth.*")]
         }
         ("value.subject.name.strategy" | "use.schema.id", _) => vec![match given.side {
-            Side::Source => Effect::Ignore("each record names its schema"),
+            Side::Source => Effect::Ignore("each record carries its schema id"),
             Side::Sink if given.options.contains_key("subject") => {
-                Effect::Ignore("the option \"subject\" decides this")
+                Effect::Ignore("the option \"subject\" selects the subject")
             }
             Side::Sink => {
                 Effect::refuse("the sink writes with the newest schema of a subject: set the option \"subject\"")

@@ -28,7 +28,7 @@ fn connection(given: &Given<'_>) -> Option<Vec<Effect>> {
         ("default.api.timeout.ms", _) => milliseconds(given, vec!["properties", "default.api.timeout.ms"]),
         ("ssl.endpoint.identification.algorithm", "" | "none") => {
             let note =
-                "a broker's name is not checked if its certificate is from an authority that the properties name";
+                "host name verification is disabled only for certificates signed by a CA that the properties specify";
             return Some(vec![Effect::property("ssl.endpoint.identification.algorithm", "none"), Effect::Note(note)]);
         }
         ("ssl.endpoint.identification.algorithm", _) => Effect::property("ssl.endpoint.identification.algorithm", word),
@@ -74,7 +74,7 @@ fn source(given: &Given<'_>) -> Option<Vec<Effect>> {
         ("partition.discovery.interval.ms", _) if word.starts_with('-') => Effect::option("discovery-interval", 0),
         ("partition.discovery.interval.ms", _) => milliseconds(given, vec!["discovery-interval"]),
         ("commit.offsets.on.checkpoint", "true") => return Some(Vec::new()),
-        ("commit.offsets.on.checkpoint", _) => Effect::refuse("to commit no offsets, remove group.id"),
+        ("commit.offsets.on.checkpoint", _) => Effect::refuse("to disable offset commits, remove group.id"),
         ("value.deserializer", _) => serializer(given),
         _ => return None,
     };
@@ -90,7 +90,7 @@ fn sink(given: &Given<'_>) -> Option<Vec<Effect>> {
             let prefix = Effect::option("transactional-id-prefix", given.value.clone());
             return Some(vec![
                 prefix,
-                Effect::Note("it is the prefix of the transactional ids, since a job needs several"),
+                Effect::Note("it is used as the prefix of the transactional ids, because a job needs several"),
             ]);
         }
         ("acks" | "request.required.acks", "all" | "-1")
@@ -98,13 +98,11 @@ fn sink(given: &Given<'_>) -> Option<Vec<Effect>> {
         | ("partitioner.ignore.keys", "false")
         | ("partitioner", "murmur2" | "murmur2_random")
         | ("partitioner.class", "defaultpartitioner") => return Some(Vec::new()),
-        ("acks" | "request.required.acks", _) => {
-            Effect::Ignore("the sink always waits for all replicas that are in sync")
-        }
+        ("acks" | "request.required.acks", _) => Effect::Ignore("the sink always waits for all in-sync replicas"),
         ("enable.idempotence", _) => Effect::Ignore("the sink is always idempotent"),
         ("partitioner" | "partitioner.class" | "partitioner.ignore.keys", _) => Effect::refuse(
-            "keys would go to other partitions than it says: the sink hashes them as Java's client does; set the option \
-             \"partitioner\", or give each record its partition in \"fields\"",
+            "this partitioner is not supported, because the sink hashes keys like the Java client; set the option \
+             \"partitioner\" (SQL: 'sink.partitioner'), or give each record a partition through \"fields\"",
         ),
         ("value.serializer", _) => serializer(given),
         _ => return None,
@@ -151,8 +149,8 @@ fn login_module(value: &Value) -> Vec<Effect> {
         if [PASSWORD, CLIENT_SECRET].contains(&name) && SecretName::of_option(&value).is_err() {
             let option = if name == PASSWORD { "password" } else { "clientSecret" };
             return Effect::Refuse(format!(
-                "a secret must not be written inline: write {option}=\"${{secret:NAME}}\", and store it as the file NAME \
-                 in the folder secrets.dir"
+                "a secret must not be written inline: write {option}=\"${{secret:NAME}}\", and store it with \
+                 `millrace secret set NAME` or as the file NAME in secrets.dir"
             ));
         }
         Effect::property(name, value)
@@ -168,7 +166,8 @@ fn reset(given: &Given<'_>, place: &'static str) -> Vec<Effect> {
     let mut effects = vec![Effect::Default(vec!["missing"], place.into())];
     if place != "fail" && !given.options.contains_key("missing") {
         effects.push(Effect::Note(
-            "the job also goes on if unread records have been deleted; set the option \"missing\" to \"fail\" to stop it",
+            "the job also continues if unread records have been deleted; set the option \"missing\" to \"fail\" (SQL: \
+             'scan.missing-offsets') to fail instead",
         ));
     }
     match given.options.get("start") {
@@ -188,7 +187,7 @@ fn serializer(given: &Given<'_>) -> Effect {
     let class = given.word();
     let is_plain = ["string", "bytearray", "bytebuffer", "bytes", "json"].iter().any(|plain| class.starts_with(plain));
     if is_plain || given.options.contains_key("format") {
-        return Effect::Ignore("the option \"format\" and the application's types decide this");
+        return Effect::Ignore("the option \"format\" and the application's types control serialization");
     }
     Effect::refuse("Java classes cannot run here: set the option \"format\", for example to \"avro-confluent\"")
 }

@@ -58,7 +58,8 @@ fn derive(mut derivation: Der<'_>, password: &str, key_bytes: usize) -> Result<V
     let mut parameters = derivation.enter(SEQUENCE)?;
     let salt = parameters.take(OCTETS)?;
     let iterations = NonZeroU32::new(parameters.number()?).filter(|count| count.get() <= ITERATIONS_MAX);
-    let iterations = iterations.ok_or_else(|| format!("its password needs more than {ITERATIONS_MAX} iterations"))?;
+    let iterations =
+        iterations.ok_or_else(|| format!("its key derivation needs more than {ITERATIONS_MAX} iterations"))?;
     // The key's length and the hash function are optional.
     let _key_bytes = parameters.number();
     let hash = match parameters.enter(SEQUENCE) {

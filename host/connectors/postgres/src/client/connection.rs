@@ -27,7 +27,7 @@ pub struct Row(Vec<Option<String>>);
 impl Row {
     pub fn optional<T: FromStr>(&self, column: usize) -> Result<Option<T>> {
         let text = self.0.get(column).ok_or(Error::Protocol("a result lacks a column"))?;
-        text.as_deref().map(str::parse).transpose().map_err(|_| Error::Protocol("a value has another type"))
+        text.as_deref().map(str::parse).transpose().map_err(|_| Error::Protocol("a value has an unexpected type"))
     }
 
     pub fn get<T: FromStr>(&self, column: usize) -> Result<T> {

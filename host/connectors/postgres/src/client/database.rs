@@ -119,7 +119,11 @@ impl Database {
         Login { user: &url.user, password, binding }.run(&mut input, &mut output).await?;
 
         let mut connection = Connection::new(input, output);
-        let version = connection.execute(SETTINGS).await?.pop().ok_or(Error::Protocol("it names no version"))?;
+        let version = connection
+            .execute(SETTINGS)
+            .await?
+            .pop()
+            .ok_or(Error::Protocol("the server did not report its version"))?;
         connection.version = version.get(0)?;
         let point = version.get::<String>(2)?.chars().skip_while(|sign| *sign != '1').nth(1).unwrap_or('.');
         connection.money = Money { digits: version.get(1)?, point };

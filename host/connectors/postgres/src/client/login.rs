@@ -30,7 +30,7 @@ impl Login<'_> {
         let offers_binding =
             method == SASL && data.split(|byte| *byte == 0).any(|name| name == SCRAM_SHA_256_PLUS.as_bytes());
         if self.binding.is_some() && !offers_binding {
-            let remedy = "use SCRAM over TLS, or remove channel_binding from \"url\"";
+            let remedy = "use SCRAM over TLS, or remove channel_binding from the connection URL";
             return Err(Error::unusable("the server does not offer channel binding", remedy));
         }
         let mut answer = BytesMut::new();
@@ -44,9 +44,9 @@ impl Login<'_> {
             }
             SASL => self.scram(input, output).await?,
             _ => {
-                let remedy = "admit the user with scram-sha-256 or cert in pg_hba.conf";
+                let remedy = "allow the user to authenticate with scram-sha-256 or cert in pg_hba.conf";
                 return Err(Error::unusable(
-                    "the server asks for a method such as GSSAPI, which is not supported",
+                    "the server asks for an unsupported authentication method, such as GSSAPI",
                     remedy,
                 ));
             }
@@ -56,7 +56,8 @@ impl Login<'_> {
     }
 
     fn password(&self) -> Result<&[u8]> {
-        let remedy = "store it with `millrace secret set NAME`, and set password = { secret = \"NAME\" }";
+        let remedy = "store the password with `millrace secret set NAME`, and set password = { secret = \"NAME\" } \
+                      (SQL: 'password' = '${secret:NAME}'; mirror: --source or --sink 'password=${secret:NAME}')";
         self.password.map(str::as_bytes).ok_or_else(|| Error::unusable("the server asks for a password", remedy))
     }
 
@@ -80,12 +81,12 @@ impl Login<'_> {
 async fn request(input: &mut Input) -> Result<(u32, bytes::Bytes)> {
     let mut message = input.next().await?;
     if message.tag != b'R' {
-        return Err(Error::Protocol("it does not belong to a login"));
+        return Err(Error::Protocol("unexpected message during authentication"));
     }
     Ok((message.body.try_get_u32()?, message.body))
 }
 
 async fn expect(input: &mut Input, expected: u32) -> Result<bytes::Bytes> {
     let (found, data) = request(input).await?;
-    if found == expected { Ok(data) } else { Err(Error::Protocol("the login has skipped a step")) }
+    if found == expected { Ok(data) } else { Err(Error::Protocol("the server skipped an authentication step")) }
 }

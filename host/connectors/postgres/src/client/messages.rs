@@ -49,11 +49,13 @@ impl Input {
     pub fn buffered(&mut self) -> Result<Option<Message>> {
         while let Some(&[tag, ref length @ ..]) = self.buffer.first_chunk::<HEADER_BYTES>() {
             let length = (u32::from_be_bytes(*length) as usize).checked_sub(4);
-            let length = length.filter(|_| tag.is_ascii_alphanumeric()).ok_or(Error::Protocol("it is no message"))?;
+            let length = length
+                .filter(|_| tag.is_ascii_alphanumeric())
+                .ok_or(Error::Protocol("it is not a PostgreSQL protocol message"))?;
             if length > MESSAGE_BYTES_MAX {
                 return Err(Error::unusable(
                     format!("a row has {length} bytes as text, and the limit is {MESSAGE_BYTES_MAX}"),
-                    "leave the large column out",
+                    "exclude the large column",
                 ));
             }
             if self.buffer.len() < HEADER_BYTES + length {
@@ -78,7 +80,7 @@ impl Input {
     pub async fn fill(&mut self) -> Result<()> {
         self.buffer.reserve(READ_BYTES);
         match within(self.timeout, self.stream.read_buf(&mut self.buffer)).await? {
-            0 => Err(io::Error::new(ErrorKind::UnexpectedEof, "the server has closed it").into()),
+            0 => Err(io::Error::new(ErrorKind::UnexpectedEof, "the server closed the connection").into()),
             _ => Ok(()),
         }
     }
@@ -127,7 +129,7 @@ fn server_error(body: &[u8]) -> ServerError {
 
 /// Takes this many bytes from the front.
 pub fn take<'a>(rest: &mut &'a [u8], length: usize) -> Result<&'a [u8]> {
-    rest.split_off(..length).ok_or(Error::Protocol("a message ends too early"))
+    rest.split_off(..length).ok_or(Error::Protocol("a message is truncated"))
 }
 
 /// Takes a text that ends with a zero.

@@ -36,14 +36,21 @@ pub async fn negotiate(
     match socket.read_u8().await? {
         b'S' => {}
         b'N' if mode == SslMode::Prefer => return Ok((Box::new(socket), None)),
-        b'N' => return Err(Error::unusable("the server does not offer TLS", "turn ssl on, or set sslmode=disable")),
-        _ => return Err(Error::Protocol("it is no answer to a request for TLS")),
+        b'N' => {
+            return Err(Error::unusable(
+                "the server does not offer TLS",
+                "enable ssl on the server, or set sslmode=disable in the URL (for postgres-cdc in SQL: \
+                 'debezium.database.sslmode')",
+            ));
+        }
+        _ => return Err(Error::Protocol("unexpected reply to the TLS request")),
     }
     let name = ServerName::try_from(url.bare_host().to_owned()).map_err(|error| unusable(&error))?;
     let connector = TlsConnector::from(Arc::new(config(mode, options, reach).await?));
     let stream = connector.connect(name, socket).await.map_err(|error| {
-        let remedy = "set tls.authorities to the certificate that signed the server's, and use the host that it names. \
-                      A certificate of X.509 version 1 has to be issued again, with a subjectAltName";
+        let remedy = "set tls.authorities to the CA certificate that signed the server's certificate, and connect \
+                      with a host name that the server's certificate lists. An X.509 version 1 certificate must be \
+                      reissued with a subjectAltName";
         Error::unusable(format!("the TLS handshake failed: {error}"), remedy)
     })?;
     let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);

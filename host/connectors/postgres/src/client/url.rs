@@ -8,8 +8,9 @@ use serde::{Deserialize, Deserializer, de};
 
 const DEFAULT_PORT: u16 = 5432;
 
-const NO_PASSWORD: &str = "it must not contain the password: store that with `millrace secret set NAME`, and set \
-                           password = { secret = \"NAME\" }";
+const NO_PASSWORD: &str = "it must not contain the password. Store the password with `millrace secret set NAME`, and \
+                           set password = { secret = \"NAME\" } (SQL: 'password' = '${secret:NAME}'; mirror: --source \
+                           or --sink 'password=${secret:NAME}')";
 
 /// libpq's `sslmode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,7 +68,7 @@ impl Url {
             url.set(name, decode(value)?)?;
         }
         if url.user.is_empty() {
-            return Err("it names no user: write postgres://USER@HOST:PORT/DATABASE".to_owned());
+            return Err("the user is missing; expected postgres://USER@HOST:PORT/DATABASE".to_owned());
         }
         if url.database.is_empty() {
             url.database.clone_from(&url.user);
@@ -86,7 +87,9 @@ impl Url {
             ("sslmode", "require") => self.ssl_mode = Some(SslMode::Require),
             ("sslmode", "verify-ca") => self.ssl_mode = Some(SslMode::VerifyCa),
             ("sslmode", "verify-full") => self.ssl_mode = Some(SslMode::VerifyFull),
-            ("sslmode", _) => return Err("sslmode is disable, prefer, require, verify-ca or verify-full".to_owned()),
+            ("sslmode", _) => {
+                return Err("sslmode must be disable, prefer, require, verify-ca or verify-full".to_owned());
+            }
             ("channel_binding", "disable" | "prefer" | "require") => self.requires_channel_binding = value == "require",
             ("password", _) => return Err(NO_PASSWORD.to_owned()),
             ("sslrootcert" | "sslcert" | "sslkey", _) => {
@@ -94,7 +97,8 @@ impl Url {
             }
             _ => {
                 return Err(
-                    "its parameters may be user, dbname, sslmode, channel_binding, application_name and options"
+                    "the only supported parameters are user, dbname, sslmode, channel_binding, application_name and \
+                     options"
                         .to_owned(),
                 );
             }
@@ -110,7 +114,7 @@ impl Url {
 
 fn decode(text: &str) -> Result<String, String> {
     let decoded = percent_decode_str(text).decode_utf8().ok().filter(|decoded| !decoded.contains('\0'));
-    decoded.map(String::from).ok_or_else(|| "it has a percent sign that does not encode a character".to_owned())
+    decoded.map(String::from).ok_or_else(|| "it contains invalid percent-encoding".to_owned())
 }
 
 impl fmt::Display for Url {

@@ -145,12 +145,13 @@ impl Batches {
         while let Some(row) = connection.next_row().await? {
             let values = fields(&row)?;
             if values.first() == Some(&None) {
-                let message = format!("a column of {} has got another type", self.query.table);
+                let message = format!("a column of {} has changed its type", self.query.table);
                 return Err(Error::unusable(message, "the job uses the new type when it restarts"));
             }
             let number = values.first().and_then(|number| std::str::from_utf8((*number)?).ok()?.parse::<usize>().ok());
-            let out =
-                number.and_then(|number| results.get_mut(number)).ok_or(Error::Protocol("a row belongs to no key"))?;
+            let out = number
+                .and_then(|number| results.get_mut(number))
+                .ok_or(Error::Protocol("a returned row matches none of the requested keys"))?;
             let before = out.len();
             out.extend((before > 0).then_some(b','));
             write_row(&plan.members, &values[1..], out)?;
@@ -159,7 +160,7 @@ impl Batches {
                 let message = format!("the rows of {} keys have more than {RESULT_BYTES_MAX} bytes", keys.len());
                 return Err(Error::unusable(
                     message,
-                    "lower \"capacity\", or choose fewer \"columns\" or a narrower \"key\"",
+                    "lower \"capacity\" (SQL: 'lookup.capacity'), look up fewer columns, or use a more selective key",
                 ));
             }
         }

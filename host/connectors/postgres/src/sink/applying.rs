@@ -27,7 +27,8 @@ const VALUES_PER_STATEMENT: usize = 256;
 const COPIED_ROWS_MIN: usize = 100;
 
 /// What to do about a row that a checkpoint has, so that no new code can change it.
-const STUCK: &str = "correct the table, and the job goes on; or run it from its checkpoint with rejected = \"skip\"";
+const STUCK: &str = "fix the target table so that the job can resume; or run the job from its checkpoint with \
+                     rejected = \"skip\" (SQL: 'sink.rejected' = 'skip'; mirror: --sink rejected=skip)";
 
 /// What happens to changes that fail.
 #[derive(Clone, Copy)]
@@ -124,7 +125,9 @@ impl<'a> Prepared<'a> {
         }
         let mut faults = self.without_row(changes, &changed);
         if rules.may_repeat {
-            faults.by_ref().for_each(|fault| rules.log.line(&format!("skipped, as it may be a repetition: {fault}")));
+            faults.by_ref().for_each(|fault| {
+                rules.log.line(&format!("skipped a change that may already have been applied: {fault}"))
+            });
         }
         faults.next().map_or(Ok(()), |fault| Err(Error::unusable(fault, STUCK)))
     }
@@ -225,7 +228,7 @@ impl<'a> Prepared<'a> {
     fn describe(&self, change: &Change<'_>, reason: &str) -> String {
         let (table, sql) = (&self.part.statements[change.statement].table, shortened(&self.texts[change.statement]));
         let values = shortened(&serde_json::json!(change.values).to_string());
-        format!("a change of {table} failed: {reason}. It was {sql} with {values}")
+        format!("a change of {table} failed: {reason}. The statement was {sql} with {values}")
     }
 }
 

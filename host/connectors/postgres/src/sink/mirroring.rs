@@ -17,7 +17,7 @@ const WIDENINGS: [&[&str]; 3] =
     [&["smallint", "integer", "bigint", "numeric"], &["real", "double precision"], &["character varying", "text"]];
 
 const DENIED: &str =
-    "the sink creates and alters the tables of its source: grant CREATE on the database and the schema";
+    "grant the user CREATE on the target database and schema, so that the sink can create and alter tables";
 
 async fn find(connection: &mut Connection, name: &TableName, options: &Options) -> Result<Option<Table>> {
     let found = match &options.table {
@@ -38,8 +38,8 @@ pub async fn check_rights(connection: &mut Connection, options: &Options) -> Res
         AND NOT EXISTS (SELECT FROM pg_class WHERE relnamespace = pg_namespace.oid AND relname = 'millrace_sink_parts')";
     match connection.query(MISSING, &[options.staging_schema.as_deref().unwrap_or_default()]).await?.pop() {
         Some(row) => Err(Error::unusable(
-            format!("this statement has to run first:\n  {}\n", row.get::<String>(0)?),
-            "run it as an administrator",
+            format!("the target database is not set up; run this statement first:\n  {}\n", row.get::<String>(0)?),
+            "run the statement as a database administrator",
         )),
         None => Ok(()),
     }
@@ -53,8 +53,9 @@ async fn checked_type<'a>(connection: &mut Connection, column: &'a DescribedColu
     if is_plain && connection.query_one("SELECT to_regtype($1) IS NOT NULL", &[text]).await?.is(0) {
         return Ok(text);
     }
-    let message = format!("the server lacks the type {:?} of the column {:?}", shortened(text), column.name);
-    Err(Error::unusable(message, "use a server that is as new as the source"))
+    let message =
+        format!("the target server does not have the type {:?} of the column {:?}", shortened(text), column.name);
+    Err(Error::unusable(message, "use a target server whose PostgreSQL version is at least that of the source"))
 }
 
 /// Makes a table fit its description.
@@ -66,22 +67,30 @@ pub async fn follow(
 ) -> Result<()> {
     let Some(table) = find(connection, name, options).await? else {
         if description.continues {
-            return Err(Error::unusable(format!("{name} is missing, and its source has sent rows before"), COPY_AGAIN));
+            return Err(Error::unusable(
+                format!("{name} is missing; creating it now would miss the rows that the source has already sent"),
+                COPY_AGAIN,
+            ));
         }
         return if options.evolve { create(connection, name, description).await } else { Ok(()) };
     };
     if table.origin(connection).await? == description.origin {
-        let message = format!("the sink would write the changes of {} to that very table", table.name);
-        return Err(Error::unusable(message, "give it another database or table"));
+        let message = format!("the sink would write the changes of {} back to the same table", table.name);
+        return Err(Error::unusable(message, "write to a different database or table"));
     }
     let key = table.primary_key().unwrap_or_default();
     let has_key = key.len() == description.key.len() && key.iter().all(|name| description.key.contains(name));
     if !has_key && options.key.0.is_empty() {
-        let message =
-            format!("{} has the key ({}), and its source ({})", table.name, key.join(", "), description.key.join(", "));
+        let message = format!(
+            "{} has the key ({}), but the source table has the key ({})",
+            table.name,
+            key.join(", "),
+            description.key.join(", ")
+        );
         return Err(Error::unusable(
             message,
-            "give both the same primary key, which is not deferrable; or drop the copy, and the sink creates it again",
+            "give both tables the same non-deferrable primary key; or drop the target table so that the sink \
+             recreates it",
         ));
     }
     if options.evolve {
@@ -104,13 +113,13 @@ pub async fn follow(
                     || holds(&known.type_name, &column.stored) && known.base_modifier < 0 => {}
             Some(Column { declared_type, .. }) => {
                 let message = format!(
-                    "{quoted} of {} is a {declared_type}, and in its source a {}",
+                    "the column {quoted} of {} has the type {declared_type}, but the source column has the type {}",
                     table.name,
                     shortened(&column.stored)
                 );
                 let remedy = match key.contains(&column.name) {
-                    true => "drop the copy of the table, and the sink creates it again; or alter that column's type",
-                    false => "drop that column, and the sink adds it again; or alter its type",
+                    true => "alter the column's type, or drop the target table so that the sink recreates it",
+                    false => "alter the column's type, or drop the column so that the sink adds it again",
                 };
                 return Err(Error::unusable(message, remedy));
             }
@@ -118,16 +127,16 @@ pub async fn follow(
     }
     if !actions.is_empty() {
         let alter = format!("ALTER TABLE {} {}", table.name.quoted(), actions.join(", "));
-        connection
-            .execute(&alter)
-            .await
-            .map_err(|error| error.if_denied("the sink has to own the tables that it alters"))?;
+        connection.execute(&alter).await.map_err(|error| {
+            error.if_denied("make the sink's database user the owner of the tables that it must alter")
+        })?;
     }
     if description.first && !connection.query(&format!("SELECT FROM {} LIMIT 1", table.alone()), &[]).await?.is_empty()
     {
         return Err(Error::unusable(
-            format!("the table {} has rows already, and is to get a first copy", table.name),
-            "drop or empty it; or set truncate-first = true in the source, as `millrace mirror --overwrite` does",
+            format!("cannot write the initial snapshot: the table {} has rows already", table.name),
+            "drop or empty the target table, or replace its rows by setting truncate-first = true in the source \
+             (`millrace mirror --overwrite`)",
         ));
     }
     Ok(())

@@ -13,45 +13,48 @@ use serde::{Deserialize, Serialize};
 use crate::client::{Database, Url, default_timeout};
 use crate::names::Names;
 
-/// Appends, upserts and deletes rows of PostgreSQL tables. With checkpoints, each change is applied exactly once, when
-/// its checkpoint completes. [postgres.md](postgres.md) explains the records, and the two tables that the sink creates.
+/// Appends, upserts and deletes rows in PostgreSQL tables. With checkpoints, each change is applied exactly once, when
+/// its checkpoint completes. See [postgres.md](postgres.md) for the record formats and the two staging tables that the
+/// sink creates.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
-    /// The database. It may end with libpq's parameters, such as `?sslmode=verify-full`.
+    /// Connection URL of the database. It may include libpq parameters, such as `?sslmode=verify-full`.
     pub url: Url,
     /// The user's password.
     pub password: Option<SecretName>,
-    /// The table, `SCHEMA.TABLE` or `TABLE`. Unless set, each change event goes to the table that has the name of its own.
+    /// Target table, `SCHEMA.TABLE` or `TABLE`. If omitted, each change event goes to a table named after its source
+    /// table.
     pub table: Option<String>,
-    /// The columns by which rows are replaced and deleted; they need a unique index. Unless set, JSON objects are
-    /// appended, and change events use the primary key.
+    /// Key columns for upserts and deletes. They need a unique index. If omitted, JSON objects are appended, and change
+    /// events use the primary key.
     #[serde(default)]
     pub key: Names,
-    /// What the records are.
+    /// Format of the input records.
     #[serde(default)]
     pub format: RecordFormat,
-    /// Fields with their [declared types](postgres.md#declared-types), from which their values are converted. Records of the
-    /// format `raw` may then be [chunks of columns](typed-rows.md#columns).
+    /// Input fields and their [declared types](postgres.md#declared-types), which the sink converts to the column
+    /// types. Records in the format `raw` may then be [columnar chunks](typed-rows.md#columns).
     pub row_type: Option<Arc<RowType>>,
-    /// Whether fields without a column are left out. Otherwise the record does not fit.
+    /// Whether to ignore fields that have no matching column, instead of rejecting the record.
     #[serde(default)]
     pub ignore_unknown_fields: bool,
-    /// Whether the tables that the source [describes](postgres.md#following-a-database) are created, and get its new columns and wider types.
+    /// Whether to enable schema evolution: the sink creates tables, adds columns and widens types to match the source.
+    /// The source must have [`describe`](postgres.md#following-a-database) enabled.
     #[serde(default)]
     pub evolve: bool,
-    /// Whether the event of a `TRUNCATE` empties the table.
+    /// Whether a `TRUNCATE` event empties the target table.
     #[serde(default = "default_truncates")]
     pub truncates: bool,
-    /// What happens to a record that does not fit its table.
+    /// What to do with a record that cannot be written to its table.
     #[serde(default)]
     pub rejected: Rejected,
-    /// What a failure may do to the output.
+    /// Delivery guarantee.
     #[serde(default)]
     pub guarantee: Guarantee,
-    /// The schema of the sink's own tables; the first of the user's `search_path` unless set.
+    /// Schema for the sink's staging tables. Defaults to the first schema in the user's `search_path`.
     pub staging_schema: Option<String>,
-    /// How long the server may be silent while an answer is due.
+    /// How long to wait for a response from the server.
     #[serde(default = "default_timeout")]
     pub timeout: Span,
     /// Certificates for TLS.
@@ -61,20 +64,20 @@ pub struct Options {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Rejected {
-    /// the job fails
+    /// fail the job
     #[default]
     Fail,
-    /// the task's log has the record and the reason
+    /// skip the record, and write it to the task log with the reason
     Skip,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Guarantee {
-    /// changes wait for their checkpoint
+    /// changes are applied when their checkpoint completes
     #[default]
     ExactlyOnce,
-    /// changes are applied at once, and again after a failure
+    /// changes are applied immediately, and may be applied again after a failure
     AtLeastOnce,
 }
 

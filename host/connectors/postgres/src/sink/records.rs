@@ -69,15 +69,21 @@ impl<'a> Record<'a> {
             Operation::Insert(row) => {
                 let values = target.values(row, !is_plain)?;
                 if values.is_partial {
-                    let message =
-                        format!("a new row of {} has the placeholder of a value that was not sent", target.table.name);
-                    return Err(Error::unusable(message, "give the source's table REPLICA IDENTITY FULL"));
+                    let message = format!(
+                        "a new row of {} has the placeholder for a TOAST value that the source did not send",
+                        target.table.name
+                    );
+                    return Err(Error::unusable(message, "set REPLICA IDENTITY FULL on the source table"));
                 }
                 vec![insert(target, values)?]
             }
             Operation::Delete(_) if is_plain && !has_key => {
                 let message = format!("a record deletes a row of {}, but the sink only appends", target.table.name);
-                return Err(Error::unusable(message, "set \"key\", or set rejected = \"skip\""));
+                return Err(Error::unusable(
+                    message,
+                    "set \"key\" (SQL: declare a PRIMARY KEY), or set rejected = \"skip\" (SQL: 'sink.rejected' = \
+                     'skip')",
+                ));
             }
             Operation::Delete(row) => vec![delete(target, &target.values(row, true)?)?],
             Operation::Describe(_) => Vec::new(),
@@ -144,8 +150,10 @@ fn update<'a>(target: &Target, before: Option<&Values<'a>>, after: Values<'a>) -
         }
         if columns.is_empty() {
             let has_moved = !target.key.is_empty() && target.key_of(old)? != target.key_of(&after)?;
-            let message =
-                format!("a record changes the identity of a row of {}, and lacks its large values", target.table.name);
+            let message = format!(
+                "a record changes the identity of a row of {}, but omits the row's large (TOAST) values",
+                target.table.name
+            );
             return if has_moved { Err(Error::unusable(message, MISFIT)) } else { Ok(Vec::new()) };
         }
         values.extend(found_by);

@@ -46,8 +46,8 @@ impl Staging {
                      PRIMARY KEY (writer, number));
                  ALTER TABLE {parts} ALTER changes SET STORAGE EXTERNAL"
             );
-            let remedy =
-                "the sink creates two tables of its own: grant CREATE on that schema, or set \"staging-schema\"";
+            let remedy = "grant CREATE on the schema so that the sink can create its two staging tables, or choose \
+                          another \"staging-schema\" (SQL: 'sink.staging-schema'; mirror: --sink staging-schema=NAME)";
             connection.execute(&create).await.map_err(|error| error.if_denied(remedy))?;
         }
         let register = format!("INSERT INTO {writers} (job, sink, subtask) VALUES ($1, $2, $3) RETURNING id");
@@ -97,7 +97,8 @@ impl Staging {
         };
         if committed > end {
             rules.log.line(
-                "the tables have changes from after the restored savepoint or checkpoint, which are applied again",
+                "the target tables already contain changes made after the restored savepoint or checkpoint; these \
+                 changes are applied again",
             );
         }
         let take = format!("DELETE FROM {parts} WHERE writer = $1::text::uuid AND number = $2 RETURNING changes");
@@ -118,9 +119,14 @@ impl Staging {
 
     fn lost(&self, fault: &str) -> Error {
         Error::unusable(
-            format!("a checkpoint has output of the writer {} in {}, but {fault}", self.writer, self.tables().0),
-            "correct \"url\", or restore the sink's tables. To go on without that output, give the sink a new uid and run \
-             with --allow-non-restored-state. `millrace mirror` needs --overwrite instead",
+            format!(
+                "a checkpoint refers to output that writer {} staged in {}, but {fault}",
+                self.writer,
+                self.tables().0
+            ),
+            "correct the database URL, or restore the sink's staging tables. To continue without that output, give \
+             the sink a new uid and run with --allow-non-restored-state. In SQL, start a new job; with `millrace \
+             mirror`, use --overwrite",
         )
     }
 

@@ -71,7 +71,7 @@ impl Target {
         let may_insert = "SELECT has_any_column_privilege($1::oid, 'INSERT')";
         if !connection.query_one(may_insert, &[&table.oid.to_string()]).await?.is(0) {
             let remedy = "run GRANT SELECT, INSERT, UPDATE, DELETE on it";
-            return Err(Error::unusable(format!("the user may not insert into {}", table.name), remedy));
+            return Err(Error::unusable(format!("the user lacks the INSERT privilege on {}", table.name), remedy));
         }
         // A partition may have triggers of its own. And a skipped upsert must leave the one before it in place.
         let is_plain = table.kind == 'r' && !table.has_triggers && table.indexes.len() == 1;
@@ -92,7 +92,7 @@ impl Target {
         match self.table.columns.iter().find(has_changed) {
             Some(column) => Err(Error::unusable(
                 format!("the type of the column \"{}\" of {} has just changed", column.name, now.name),
-                "the job converts its records again when it restarts",
+                "the job converts its records to the new type when it restarts",
             )),
             None => Ok(()),
         }
@@ -166,11 +166,12 @@ impl Target {
 }
 
 /// What to do about a record that does not fit.
-pub const MISFIT: &str = "correct the record or the table, or set rejected = \"skip\"";
+pub const MISFIT: &str = "correct the record or the table, or set rejected = \"skip\" (SQL: 'sink.rejected' = 'skip'; \
+                          mirror: --sink rejected=skip)";
 
 fn check_key<'a>(column: &Column, text: Text<'a>) -> Result<Text<'a>, String> {
     if text.as_ref().is_some_and(|text| is_rounded(column, text)) {
-        return Err("the server would round it, and so take different keys for one".to_owned());
+        return Err("the server would round the value, so distinct keys could collide".to_owned());
     }
     Ok(text)
 }
@@ -203,7 +204,7 @@ fn check_length<'a>(column: &Column, text: Text<'a>) -> Result<Text<'a>, String>
         usize::try_from(column.type_modifier - HEADER_BYTES).ok().filter(|_| LIMITED_TEXTS.contains(&column.type_oid));
     match limit.zip(text.as_deref()) {
         Some((limit, text)) if text.len() > limit && text.trim_end_matches(' ').chars().count() > limit => {
-            Err(format!("it takes at most {limit} characters"))
+            Err(format!("the column allows at most {limit} characters"))
         }
         _ => Ok(text),
     }

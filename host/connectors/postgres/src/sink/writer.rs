@@ -185,7 +185,7 @@ impl Writer {
         };
         let Some(name) = self.options.table.as_ref().map(|_| TableName::default()).or_else(|| record.table.clone())
         else {
-            return self.reject(Error::unusable("a change event names no table", "set \"table\""), payload);
+            return self.reject(Error::unusable("a change event has no table name", "set \"table\""), payload);
         };
         if let Operation::Describe(mut description) = record.operation {
             self.flush().await?;
@@ -244,7 +244,7 @@ impl Writer {
         let Some(declared) = self.options.row_type.as_ref().filter(|_| Chunk::rows_of(record).is_some()) else {
             return Ok(None);
         };
-        let remedy = "give the chunks the fields of \"row-type\"";
+        let remedy = "make the fields of the chunks match \"row-type\"";
         let chunk = Chunk::decode_as(record, declared).map_err(|reason| Error::unusable(reason, remedy))?;
         let json = |row| {
             let mut json = Vec::new();
@@ -302,7 +302,9 @@ async fn watched<T>(log: Arc<dyn TaskLog>, call: impl Future<Output = T>) -> T {
     if let Ok(done) = tokio::time::timeout(SLOW, &mut call).await {
         return done;
     }
-    log.line(&format!("the server has been busy for {SLOW:?}: pg_stat_activity shows whether it waits for a lock"));
+    log.line(&format!(
+        "the server has been busy for {SLOW:?}; check pg_stat_activity to see whether it is waiting for a lock"
+    ));
     call.await
 }
 

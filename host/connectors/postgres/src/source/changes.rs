@@ -23,10 +23,11 @@ use super::status::Status;
 use crate::client::{Input, Session};
 use crate::error::{Error, Result};
 
-const GAP_REMEDY: &str = "run the job from its checkpoint with gaps = \"copy\", which empties the table's copy and fills it again; \
-                          or with \"ignore\" if the copy is right as it is. In SQL, start a new job, or set 'scan.gaps' = 'ignore'";
+const GAP_REMEDY: &str = "run the job from its checkpoint with gaps = \"copy\" to truncate and backfill the target \
+                          table, or with \"ignore\" if the target is already correct (mirror: --source gaps=copy). In \
+                          SQL, start a new job, or set 'scan.gaps' = 'ignore'";
 
-const OTHER_IDENTITY: &str = "it had another replica identity, which hides changes of its key";
+const OTHER_IDENTITY: &str = "it had another replica identity, under which key changes are not logged";
 
 const CATALOG_PAUSE_MAX: Duration = Duration::from_secs(30);
 
@@ -114,7 +115,7 @@ impl<'a> Changes<'a> {
                         return self.chunks.send(&self.offset, false).await.map(|()| self.offset);
                     }
                 }
-                Some(_) => return Err(std::io::Error::other("the server has ended the replication").into()),
+                Some(_) => return Err(std::io::Error::other("the server closed the replication stream").into()),
             }
         }
     }
@@ -167,7 +168,8 @@ impl<'a> Changes<'a> {
                 Some(Reshaped::Revalued(gap)) => self.handle_gap(at, &gap).await?,
                 Some(Reshaped::Altered(gap)) if self.options.gaps == OnGap::Copy => self.handle_gap(at, gap).await?,
                 Some(Reshaped::Altered(how)) => self.log.warn(&format!(
-                    "in the table {}, {how}. The server sends no rows for that: alter the copy in the same way",
+                    "in the table {}, {how}. PostgreSQL sends no change events for this, so alter the target table in \
+                     the same way",
                     self.tables[at].table.name
                 )),
                 Some(Reshaped::Extended(names)) if self.options.describe => {
@@ -189,7 +191,7 @@ impl<'a> Changes<'a> {
             OnGap::Copy => {
                 // The copy should not be empty while the snapshot waits.
                 copying::await_running_transactions(self.session.connection().await?, self.options.timeout.0).await?;
-                self.log.warn(&format!("{message}. It is copied again"));
+                self.log.warn(&format!("{message}. The table is copied again"));
                 if self.options.describe {
                     // The truncate follows the new description, which the sink may refuse.
                     self.offset.note_stale(name);
@@ -260,7 +262,8 @@ impl<'a> Changes<'a> {
                 }
             }
             Frame::Change(change) => {
-                let (transaction, count) = self.open.ok_or(Error::Protocol("a change has no transaction"))?;
+                let (transaction, count) =
+                    self.open.ok_or(Error::Protocol("a change arrived outside a transaction"))?;
                 self.open = Some((transaction, count + 1));
                 let partition = self.relations.take_partition(change.table_of_row());
                 if count >= self.position()?.changes {
@@ -330,10 +333,12 @@ impl<'a> Changes<'a> {
                 || now.zip(&relation.names).any(|(now, then)| now.name != *then)
                 || relation.has_other_types
             {
-                self.unfit = Some((relation.at, "it had other columns for a while"));
+                self.unfit = Some((relation.at, "its columns were temporarily different"));
             } else if self.options.typed && new.is_some_and(|new| new.contains(&Value::Unchanged)) {
-                self.unfit =
-                    Some((relation.at, "an update lacks a large value, which REPLICA IDENTITY FULL would send"));
+                self.unfit = Some((
+                    relation.at,
+                    "an update omits a large (TOAST) value, which REPLICA IDENTITY FULL would include",
+                ));
             }
             if self.unfit.is_some() {
                 return Ok(());
@@ -358,8 +363,8 @@ impl<'a> Changes<'a> {
         let lacks_values = new.is_some_and(|new| new.contains(&Value::Unchanged)) && !had[1];
         if lacks_values && old.is_some() && had[0] {
             let message = format!(
-                "while the snapshot of {name} was interrupted, a row has moved to a key that was copied already, and the server \
-                 does not send its large values without REPLICA IDENTITY FULL"
+                "while the snapshot of {name} was interrupted, a row has moved to a key that was copied already, and \
+                 the server does not send its TOAST values without REPLICA IDENTITY FULL"
             );
             return Err(Error::unusable(message, START_ANEW));
         }

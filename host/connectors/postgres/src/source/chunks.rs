@@ -100,8 +100,9 @@ impl Chunks {
         if self.event.len() > RECORD_BYTES_MAX as usize {
             let (name, bytes) = (&events.name, self.event.len());
             let message = format!("an event of {name} has {bytes} bytes, and the limit is {RECORD_BYTES_MAX}");
-            let remedy =
-                "name a \"publication\" that leaves the large column out, and run the job without its savepoint";
+            let remedy = "set \"publication\" (SQL: 'debezium.publication.name') to a publication that excludes the \
+                          large column, and run the job without its savepoint (mirror: --source publication=NAME \
+                          --overwrite)";
             return Err(Error::unusable(message, remedy));
         }
         self.transaction_room = self.transaction_room.and_then(|room| room.checked_sub(self.event.len() as u64));

@@ -47,8 +47,9 @@ async fn wait(connection: &mut Connection, (condition, value): (&str, &str), lim
     let deadline = Instant::now() + limit;
     while !connection.query_one(condition, &[value]).await?.is(0) {
         if Instant::now() > deadline {
-            let remedy =
-                "end it, or raise \"timeout\": pg_stat_activity and pg_prepared_xacts show the open transactions";
+            let remedy = "find the open transaction in pg_stat_activity or pg_prepared_xacts, and commit or roll it \
+                          back. An application or mirror can also raise the source's \"timeout\" (--source \
+                          timeout=TIME)";
             return Err(Error::unusable(format!("the snapshot has waited {limit:?} for a transaction to end"), remedy));
         }
         sleep(WAIT_PAUSE).await;
@@ -72,15 +73,18 @@ pub async fn begin(connection: &mut Connection, tables: &[&Table]) -> Result<Sna
     let mut tries = 1;
     while let Some(at) = try_to_lock(connection, &names).await? {
         if tries == LOCK_TRIES_MAX {
-            let message =
-                format!("the snapshot has tried {tries} times to lock its tables, and {} is locked again", names[at]);
+            let message = format!(
+                "the snapshot failed to lock its tables after {tries} attempts, because another session holds a lock \
+                 on {}",
+                names[at]
+            );
             return Err(Error::unusable(message, "run the job when its tables are not being altered"));
         }
         names.swap(0, at);
         tries += 1;
     }
     let row = connection.query_one(SNAPSHOT, &[]).await?;
-    Snapshot::parse(&row.get::<String>(0)?, row.get(1)?).ok_or(Error::Protocol("the snapshot has another form"))
+    Snapshot::parse(&row.get::<String>(0)?, row.get(1)?).ok_or(Error::Protocol("the snapshot has an unexpected format"))
 }
 
 /// Begins a transaction with locks on all tables, or returns the position of a table that is locked. It waits only for the first:
@@ -117,7 +121,7 @@ pub async fn copy(
                 Member::new(&column.name, column.kind.clone(), table.row_type.as_ref()).keeping_bounds(options.describe)
             });
             let events = Events::new(&options.url.database, &table.table.name, members.collect(), Vec::new());
-            let verb = if offset.tables[at].ranges.is_empty() { "begins" } else { "goes on" };
+            let verb = if offset.tables[at].ranges.is_empty() { "begins" } else { "resumes" };
             log.line(&format!("the snapshot of {} {verb}", events.name));
             let declared = table.row_type.as_ref().filter(|_| options.chunks && chunks.may_combine);
             chunks.columns = declared.and_then(|declared| Columns::new(declared, &table.columns));

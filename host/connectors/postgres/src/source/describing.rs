@@ -45,7 +45,12 @@ pub async fn schema(connection: &mut Connection, name: &str) -> Result<InputSche
 }
 
 fn row_type_of(table: &Table, description: &Description) -> Result<RowType> {
-    let untyped = |reason| Error::unusable(format!("{} has no typed rows: {reason}", table.name), "leave it out");
+    let untyped = |reason| {
+        Error::unusable(
+            format!("the columns of {} cannot be mapped to Millrace types: {reason}", table.name),
+            "exclude the table (mirror: --exclude)",
+        )
+    };
     description.row_type().map_err(untyped)
 }
 

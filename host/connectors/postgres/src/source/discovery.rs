@@ -88,10 +88,13 @@ pub async fn matching(connection: &mut Connection, options: &Options, publicatio
         [&*include, &exclude, publication].into_iter().chain(flags.iter().map(String::as_str)).collect();
     let rows = connection.query(MATCHING, &parameters).await?;
     if rows.len() > TABLES_MAX {
-        let message = format!("{} tables match \"include\", and a source reads at most {TABLES_MAX}", rows.len());
+        let message = format!(
+            "{} tables match \"include\" (mirror: --table), but a source can read at most {TABLES_MAX}",
+            rows.len()
+        );
         return Err(Error::unusable(
             message,
-            "select fewer tables, or share them among several jobs with slots of their own",
+            "select fewer tables, or divide them among several jobs, each with its own replication slot",
         ));
     }
     let found = rows.iter().map(|row| {
@@ -105,7 +108,7 @@ impl Match {
     /// Returns why the source cannot begin to read the table.
     pub async fn obstacle(&self, connection: &mut Connection, options: &Options) -> Result<Option<String>> {
         if !self.missing.is_empty() {
-            return Ok(Some(format!("it needs {}", self.missing.replace('\n', " "))));
+            return Ok(Some(format!("it requires this SQL to be run: {}", self.missing.replace('\n', " "))));
         }
         if options.snapshot == SnapshotMode::InitialOnly {
             return Ok(None);
@@ -130,7 +133,7 @@ pub async fn check(connection: &mut Connection, options: &Options) -> Result<Vec
         if pattern != "*" && matching(connection, &alone, publication).await?.is_empty() {
             return Err(Error::unusable(
                 format!("no table matches {pattern:?}"),
-                "write SCHEMA.TABLE, with * for any text",
+                "use the form SCHEMA.TABLE, where * matches any text",
             ));
         }
     }
@@ -150,7 +153,10 @@ pub async fn check(connection: &mut Connection, options: &Options) -> Result<Vec
     statements.truncate(STATEMENTS_SHOWN_MAX);
     let more = if more > 0 { format!("  -- and {more} more\n") } else { String::new() };
     Err(Error::unusable(
-        format!("these statements have to run first:\n  {}\n{more}", statements.join("\n  ")),
-        "run them as an administrator, or exclude those tables",
+        format!(
+            "some tables are not set up for change data capture; run these statements first:\n  {}\n{more}",
+            statements.join("\n  ")
+        ),
+        "run the statements as a database administrator, or exclude those tables (mirror: --exclude)",
     ))
 }

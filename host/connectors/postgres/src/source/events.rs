@@ -99,7 +99,7 @@ impl Events {
             return Ok(());
         };
         if row.len() != self.members.len() {
-            return Err(Error::Protocol("a row has other columns than its table"));
+            return Err(Error::Protocol("a row's columns do not match its table"));
         }
         out.push(b'{');
         for (member, value) in self.members.iter().zip(row) {

@@ -45,7 +45,7 @@ const HAD_ENDED: &str = "age(xmin) NOT BETWEEN 0 AND age($1::xid) AND xmin <> AL
 pub async fn find(connection: &mut Connection, tables: &[SourceTable]) -> Result<Vec<Storage>> {
     let unfinished = connection.query(UNFINISHED, &[]).await?;
     let mut running: Vec<u32> = unfinished.iter().take(RUNNING_MAX + 1).map(|row| row.get(0)).collect::<Result<_>>()?;
-    let next = running.pop().ok_or(Error::Protocol("a snapshot has no end"))?;
+    let next = running.pop().ok_or(Error::Protocol("a transaction snapshot has no upper bound"))?;
     let empty = Storage { files: Vec::new(), next, running, placed_by: 0, rows: None, is_truncated: false };
     let mut storages: BTreeMap<u32, Storage> = tables.iter().map(|table| (table.table.oid, empty.clone())).collect();
     let oids = array(storages.keys());
@@ -124,7 +124,7 @@ pub async fn examine(
     let history = connection.query_one(HISTORY, &[&oid, &table.table.oid.to_string()]).await?;
     // To this snapshot, a newer file would look empty.
     if !history.is(1) {
-        return Err(Error::Protocol("a table was rewritten just now"));
+        return Err(Error::Protocol("a table was rewritten while it was being checked"));
     }
     let altered = format!(
         "SELECT attname FROM pg_attribute WHERE attrelid = $3 AND attnum > 0 AND NOT attisdropped AND NOT atthasmissing \

@@ -106,8 +106,14 @@ impl<'a> Gaps<'a> {
                     session.close();
                     self.failures += 1;
                     if self.failures >= FAILURES_MAX && self.options.gaps != OnGap::Ignore {
-                        let message = format!("the source cannot check whether its tables have gaps: {error}");
-                        return Err(Error::unusable(message, "remove the cause, or set gaps = \"ignore\""));
+                        let message = format!(
+                            "the source cannot check its tables for changes that bypass logical replication: {error}"
+                        );
+                        return Err(Error::unusable(
+                            message,
+                            "fix the cause, or set gaps = \"ignore\" (SQL: 'scan.gaps' = 'ignore'; mirror: --source \
+                             gaps=ignore)",
+                        ));
                     }
                 }
             }
@@ -161,7 +167,10 @@ impl<'a> Gaps<'a> {
         connection.execute("COMMIT").await?;
         self.locked = locked.map_or(0, |_| self.locked + 1);
         if let Some(name) = locked.filter(|_| self.locked.is_multiple_of(FAILURES_MAX)) {
-            self.log.warn(&format!("the table {name} has new files, and is checked for a gap when its lock ends"));
+            self.log.warn(&format!(
+                "the table {name} has new data files but is locked; the source will check it for missed changes when \
+                 the lock is released"
+            ));
         }
         if changed.is_empty() {
             return Ok(None);
@@ -256,7 +265,9 @@ fn finding(table: &SourceTable, before: &Storage, file: &File, evidence: &Eviden
         _ if !can_change_unseen(table) || keeps_toast && table.table.kind == 'r' => return None,
         _ if before.is_truncated && evidence.is_empty && before.rows == Some(0) => return None,
         // Only the rows tell a truncate's file from a later one.
-        _ if !evidence.is_readable => Finding::Gap("has a new file, which the source cannot check without SELECT"),
+        _ if !evidence.is_readable => {
+            Finding::Gap("has a new data file, which the source cannot check without the SELECT privilege")
+        }
         _ if before.is_truncated && (keeps_toast || evidence.is_empty) => return None,
         _ if before.is_truncated && old.toast == 0 && !evidence.has_rewritten_row => return None,
         _ if evidence.is_empty => Finding::MayRemove("was emptied"),
@@ -284,9 +295,9 @@ fn judge(table: &SourceTable, before: &Storage, Changed { storage, evidence }: &
         }
     }
     match counts {
-        Some((sent, found)) if sent != found => {
-            Some(removal.or(addition).unwrap_or_else(|| format!("it has {found} rows, and {sent} were sent")))
-        }
+        Some((sent, found)) if sent != found => Some(
+            removal.or(addition).unwrap_or_else(|| format!("it has {found} rows, but replication accounts for {sent}")),
+        ),
         Some(_) => addition.and(removal),
         None => removal.or(addition),
     }

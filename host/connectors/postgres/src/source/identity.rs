@@ -32,7 +32,7 @@ pub async fn check(connection: &mut Connection, options: &Options, table: &Table
         // The user's own publication may be one of inserts only.
         Some(_) if options.publication.is_none() => Err(Error::unusable(
             format!(
-                "the table {name} has no key: once it is published, the server refuses to update or delete its rows"
+                "the table {name} has no key, so publishing it would make PostgreSQL reject updates and deletes on it"
             ),
             "add a primary key, or run ALTER TABLE … REPLICA IDENTITY FULL",
         )),
@@ -46,17 +46,19 @@ fn fault(options: &Options, table: &Table, version: u32) -> Option<(&'static str
     let mut in_identity = table.columns.iter().filter(|column| identity.contains(&column.name));
     Some(if !table.is_logged || !matches!(table.kind, 'r' | 'p') {
         (
-            "is a view, or unlogged or foreign: its changes are not logged",
-            "name an ordinary table, or set snapshot = \"initial-only\"",
+            "is a view, an unlogged table or a foreign table, so its changes are not logged in the WAL",
+            "use a regular table, or read it once with snapshot = \"initial-only\" (SQL: 'scan.startup.mode' = \
+             'snapshot')",
         )
     } else if table.indexes.iter().any(|index| index.is_primary && index.key.is_none()) {
         (
-            "has a deferrable primary key: within a transaction two rows can have one key, and a sink that upserts by it loses one",
+            "has a deferrable primary key: two rows can share a key within a transaction, so an upsert sink could \
+             lose one of them",
             "make the primary key NOT DEFERRABLE",
         )
     } else if !key.iter().all(|name| identity.contains(name)) {
         (
-            "has a replica identity without its primary key: a change of that key would leave the old row behind",
+            "has a replica identity without its primary key, so updating the key would leave a stale row in the target",
             "run ALTER TABLE … REPLICA IDENTITY DEFAULT, or FULL",
         )
     } else if version < GENERATED_VERSION && in_identity.any(|column| column.is_generated) {
@@ -66,7 +68,8 @@ fn fault(options: &Options, table: &Table, version: u32) -> Option<(&'static str
         )
     } else if is_full && table.columns.iter().any(|column| column.is_virtual) {
         (
-            "has REPLICA IDENTITY FULL and a virtual column: once it is published, the server refuses to update or delete its rows",
+            "has REPLICA IDENTITY FULL and a virtual column, so publishing it would make PostgreSQL reject updates \
+             and deletes on it",
             "make the column STORED, or use the primary key as the replica identity",
         )
     } else if options.full_rows && !is_full {

@@ -87,8 +87,9 @@ async fn look(connection: &mut Connection, log: &Log, tables: &mut [Progress]) -
         table.membership = membership(row)?;
         let name = TableName { schema: row.get(4)?, table: row.get(5)? };
         if name != table.name {
-            let remedy = "to follow it, give the new name in \"tables\" and run the job from its checkpoint. If another table \
-                          has taken its place, run the job again without its savepoint";
+            let remedy = "put the new name in \"tables\" (SQL: 'table-name') and run the job from its checkpoint. If \
+                          a different table now has the old name and should be read, run the job without its \
+                          savepoint";
             return Err(Error::unusable(format!("the table {} was renamed to {name}", table.name), remedy));
         }
     }

@@ -11,9 +11,9 @@ use crate::catalog::TableName;
 use crate::error::{Error, Result};
 
 /// What to do when changes are missing.
-pub const START_ANEW: &str = "take a new snapshot of the affected tables, as docs/connect/postgres.md describes. \
-                              For all tables, empty what the job has written, and run it without its savepoint or with \
-                              a higher generation; `millrace mirror --overwrite` does both";
+pub const START_ANEW: &str = "take a new snapshot of the affected tables (see docs/connect/postgres.md). To snapshot \
+                              all tables, clear the job's output and run it without its savepoint (`millrace apply`: \
+                              raise its generation). For a mirror, run `millrace mirror --overwrite`";
 
 const UNREADABLE: ConnectorError = ConnectorError::BadSplit { connector: "postgres" };
 
@@ -185,8 +185,8 @@ impl Progress {
             names.collect::<Vec<_>>().join(", ")
         );
         if options.schema_changes == SchemaChanges::Fail {
-            let remedy =
-                "adapt what the job writes to, and run it from its checkpoint with schema-changes = \"follow\"";
+            let remedy = "update the target's schema, then run the job from its checkpoint with schema-changes = \
+                          \"follow\" (SQL: 'scan.schema-changes' = 'follow'; mirror: --source schema-changes=follow)";
             return Err(Error::unusable(message, remedy));
         }
         log.line(&message);
@@ -284,17 +284,23 @@ impl Offset {
         let differs = |option: &Option<String>, stored: &str| option.as_ref().is_some_and(|name| name != stored);
         let is_bounded = options.snapshot == SnapshotMode::InitialOnly;
         let message = match &self.log {
-            None if !is_bounded && !self.tables.is_empty() => "has read rows without a slot".to_owned(),
-            Some(_) if is_bounded => "has read changes, not only rows".to_owned(),
-            Some(log) if differs(&options.slot, &log.slot) => format!("has read the slot \"{}\"", log.slot),
+            None if !is_bounded && !self.tables.is_empty() => {
+                "read only a snapshot, without a replication slot".to_owned()
+            }
+            Some(_) if is_bounded => "read changes, not only a snapshot".to_owned(),
+            Some(log) if differs(&options.slot, &log.slot) => format!("read the slot \"{}\"", log.slot),
             Some(log) if differs(&options.publication, &log.publication) => {
-                format!("has read the publication \"{}\"", log.publication)
+                format!("read the publication \"{}\"", log.publication)
             }
             _ => return Ok(()),
         };
-        let remedy =
-            "keep \"snapshot\", \"slot\" and \"publication\" as they were, or run the job without its savepoint";
-        Err(Error::unusable(format!("the saved source {message}"), remedy))
+        let remedy = "restore the previous \"snapshot\", \"slot\" and \"publication\" (SQL: 'scan.startup.mode', \
+                      'slot.name' and 'debezium.publication.name'), or run the job without its savepoint (mirror: \
+                      --overwrite)";
+        Err(Error::unusable(
+            format!("the options do not match the restored state, in which the source {message}"),
+            remedy,
+        ))
     }
 
     /// Forgets the snapshots once no later transaction can be in them.

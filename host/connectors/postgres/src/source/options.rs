@@ -19,66 +19,75 @@ pub const TABLES_MAX: usize = 1_000;
 /// PostgreSQL's limit.
 const NAME_BYTES_MAX: usize = 63;
 
-/// Reads the rows of PostgreSQL tables and then their changes, each exactly once, as Debezium's change events in JSON.
-/// [postgres.md](postgres.md) explains the setup, and who drops the replication slot.
+/// Change data capture (CDC) for PostgreSQL. Takes a snapshot of the tables, then streams their changes from the
+/// write-ahead log (WAL). Each row and change is emitted exactly once, as a Debezium change event in JSON. See
+/// [postgres.md](postgres.md) for the setup and for when to drop the replication slot.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
-    /// The database. It may end with libpq's parameters, such as `?sslmode=verify-full`.
+    /// Connection URL of the database. It may include libpq parameters, such as `?sslmode=verify-full`.
     pub url: Url,
     /// The user's password.
     pub password: Option<SecretName>,
     /// The tables, each `SCHEMA.TABLE` or `TABLE`.
     #[serde(default)]
     pub tables: Vec<String>,
-    /// Instead of `tables`: patterns such as `*` or `sales.order_*`. The source [follows](postgres.md#following-a-database) the tables that match.
+    /// Table name patterns such as `*` or `sales.order_*`, as an alternative to `tables`. The source reads
+    /// [all matching tables](postgres.md#following-a-database), including those created later.
     #[serde(default)]
     pub include: Vec<String>,
-    /// Patterns of tables that `include` leaves out.
+    /// Table name patterns to exclude from `include`.
     #[serde(default)]
     pub exclude: Vec<String>,
-    /// Whether events [describe](postgres.md#following-a-database) each table ahead of its rows, so that a sink can create it.
+    /// Whether to emit a [schema event](postgres.md#following-a-database) before each table's rows, so that a sink can
+    /// create the table.
     #[serde(default)]
     pub describe: bool,
-    /// With `describe`: whether values are those of typed rows, and always whole, as the sink `iceberg` needs them.
+    /// With `describe`: whether to emit complete typed rows, without placeholders for unchanged TOAST values. The
+    /// `iceberg` sink requires this.
     #[serde(default)]
     pub typed: bool,
-    /// With `describe`: whether a truncate precedes a table's first snapshot. Otherwise its copy has to be empty.
+    /// With `describe`: whether to emit a truncate event before a table's initial snapshot. If `false`, the target
+    /// table must be empty.
     #[serde(default)]
     pub truncate_first: bool,
-    /// Whether the rows that exist already are read.
+    /// Whether to backfill existing rows with an initial snapshot.
     #[serde(default)]
     pub snapshot: SnapshotMode,
-    /// The replication slot, which is created if there is none. Unless set, each job creates one that has its id.
+    /// Name of the replication slot, which is created if it does not exist. By default, each job creates a slot named
+    /// after its job id.
     pub slot: Option<String>,
-    /// A publication that has all the tables. Unless set, the source creates one.
+    /// An existing publication that contains all the tables. By default, the source creates one.
     pub publication: Option<String>,
-    /// Whether to refuse tables without `REPLICA IDENTITY FULL`, so that `before` and `after` are always whole rows.
+    /// Whether to reject tables without `REPLICA IDENTITY FULL`, so that `before` and `after` are always complete rows.
     #[serde(default)]
     pub full_rows: bool,
     /// Columns with their [declared types](postgres.md#declared-types), to which their values are converted.
     pub row_type: Option<RowType>,
-    /// Instead of `row-type`: one for each table, by its exact `SCHEMA.TABLE`.
+    /// A separate row type for each table, keyed by its exact `SCHEMA.TABLE`, as an alternative to `row-type`.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, String>")]
     pub row_types: BTreeMap<String, Option<RowType>>,
-    /// With `initial-only`: whether records are rows instead of events, and may be [chunks](typed-rows.md#columns) of the
-    /// columns in `row-type`. The stream's format is then `raw`.
+    /// With `initial-only`: whether to emit plain rows instead of change events, possibly as
+    /// [columnar chunks](typed-rows.md#columns) of the columns in `row-type`. The stream's format is then `raw`.
     #[serde(default)]
     pub chunks: bool,
-    /// What happens when the columns of a table have changed.
+    /// What to do when a table's columns change.
     #[serde(default)]
     pub schema_changes: SchemaChanges,
-    /// What happens when a table has changed [without sending rows](postgres.md#gaps).
+    /// What to do when a table's contents change [without change events](postgres.md#gaps), for example when a
+    /// partition is dropped.
     #[serde(default)]
     pub gaps: OnGap,
-    /// A checkpoint waits for the end of a transaction whose events take at most this size.
+    /// Size of the largest transaction, measured by its events, that a checkpoint waits for. Larger transactions may be
+    /// split across checkpoints.
     #[serde(default = "default_transaction_size")]
     pub transaction_size: ByteSize,
-    /// The number of the newest checkpoints whose changes the server keeps.
+    /// Number of recent checkpoints for which the replication slot retains WAL, so that the job can be restored from
+    /// them.
     #[serde(default = "default_retained")]
     pub retained_checkpoints: NonZeroU16,
-    /// How long the server may be silent while an answer is due.
+    /// How long to wait for a response from the server.
     #[serde(default = "default_timeout")]
     pub timeout: Span,
     /// Certificates for TLS.
@@ -88,34 +97,34 @@ pub struct Options {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SnapshotMode {
-    /// the rows, then the changes
+    /// take a snapshot, then stream changes
     #[default]
     Initial,
-    /// only the changes, from the slot's position on
+    /// stream only changes, starting at the slot's position
     Never,
-    /// only the rows, and then the source ends; it needs no slot
+    /// take a snapshot and finish, without a replication slot
     InitialOnly,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SchemaChanges {
-    /// later events have the new columns, and the task's log says so
+    /// log the change, and emit later events with the new columns
     #[default]
     Follow,
-    /// the job fails before the first such event
+    /// fail the job before the first event with the new columns
     Fail,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum OnGap {
-    /// the job fails, and names the table
+    /// fail the job and report the table
     #[default]
     Fail,
-    /// the source emits a truncate, and copies the table again
+    /// emit a truncate event, and take a new snapshot of the table
     Copy,
-    /// the task's log warns
+    /// log a warning and continue
     Ignore,
 }
 
@@ -136,19 +145,19 @@ impl Options {
         };
         let is_declared = options.row_type.is_some() || !options.row_types.is_empty();
         let reason = if options.tables.len() > TABLES_MAX || options.tables.is_empty() != options.discovers() {
-            format!("\"tables\" must name 1 to {TABLES_MAX} tables, unless \"include\" takes its place")
+            format!("set either \"include\", or \"tables\" with 1 to {TABLES_MAX} tables")
         } else if !options.exclude.is_empty() && !options.discovers() {
             "\"exclude\" needs \"include\"".to_owned()
         } else if options.discovers() && options.snapshot == SnapshotMode::Never {
-            "\"include\" takes snapshots of new tables: set \"snapshot\" to \"initial\"".to_owned()
+            "\"include\" requires snapshots of new tables; set \"snapshot\" to \"initial\"".to_owned()
         } else if (options.typed || options.truncate_first) && !options.describe {
             "\"typed\" and \"truncate-first\" need describe = true".to_owned()
         } else if options.describe && (is_declared || options.chunks) {
-            "\"describe\" replaces declared types".to_owned()
+            "\"describe\" cannot be combined with \"row-type\", \"row-types\" or \"chunks\"".to_owned()
         } else if !options.slot.iter().all(is_slot) {
             format!("\"slot\" must have 1 to {NAME_BYTES_MAX} lower-case letters, digits and underscores")
         } else if options.chunks && options.snapshot != SnapshotMode::InitialOnly {
-            "\"chunks\" cannot have changes: set \"snapshot\" to \"initial-only\"".to_owned()
+            "\"chunks\" cannot carry change events; set \"snapshot\" to \"initial-only\"".to_owned()
         } else if options.gaps == OnGap::Copy && options.snapshot == SnapshotMode::Never {
             "gaps = \"copy\" takes snapshots: set \"snapshot\" to \"initial\"".to_owned()
         } else {

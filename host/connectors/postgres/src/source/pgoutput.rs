@@ -78,7 +78,7 @@ pub fn decode(mut rest: &[u8]) -> Result<Frame<'_>> {
         b'k' => return Ok(Frame::Keepalive(Lsn(rest.try_get_u64()?))),
         // Two places and a time, which say nothing about the order of commits.
         b'w' => take(rest, 24)?,
-        _ => return Err(Error::Protocol("a frame of the replication has an unknown kind")),
+        _ => return Err(Error::Protocol("unknown replication frame type")),
     };
     Ok(match rest.try_get_u8()? {
         b'B' => {
@@ -101,7 +101,7 @@ pub fn decode(mut rest: &[u8]) -> Result<Frame<'_>> {
         }
         // A type, or the origin of a transaction.
         b'Y' | b'O' => Frame::Other,
-        _ => return Err(Error::Protocol("a message of the replication has an unknown kind")),
+        _ => return Err(Error::Protocol("unknown replication message type")),
     })
 }
 

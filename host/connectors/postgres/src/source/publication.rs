@@ -48,8 +48,9 @@ pub async fn check(connection: &mut Connection, options: &Options, tables: &[Tab
 
 /// Creates the source's own publication, or adds these tables to it.
 pub async fn publish(connection: &mut Connection, name: &str, tables: &[&Table]) -> Result<()> {
-    let remedy = "to publish tables, the user has to own them and needs CREATE on the database; or have their owner create a \
-                  publication, and name it in \"publication\"";
+    let remedy = "to create a publication, the user must own the tables and have CREATE on the database. \
+                  Alternatively, have the owner create one, and set \"publication\" (SQL: \
+                  'debezium.publication.name'; mirror: --source publication=NAME)";
     add_tables(connection, name, tables).await.map_err(|error| error.if_denied(remedy))
 }
 
@@ -78,7 +79,8 @@ pub async fn selections(connection: &mut Connection, name: &str, tables: &[Table
     let members = connection.query(MEMBERS, &[name]).await?;
     let selection = |table: &Table| {
         let Some(row) = members.iter().find(|row| row.get(0).is_ok_and(|oid: u32| oid == table.oid)) else {
-            let or_parts = if table.kind == 'p' { ", or that lacks publish_via_partition_root = true" } else { "" };
+            let or_parts =
+                if table.kind == 'p' { ", or the publication lacks publish_via_partition_root = true" } else { "" };
             let message = format!("the table {} is not in a publication \"{name}\"{or_parts}", table.name);
             let remedy = "create or alter the publication. If the job has read the table before, changes are missing, and the \
                           table needs a new snapshot (docs/connect/postgres.md)";
@@ -129,7 +131,11 @@ pub async fn check_older_than_slot(
                 "the slot \"{slot}\" may have changes of {} from before it was published in \"{name}\"",
                 table.name
             );
-            return Err(Error::unusable(message, "take a snapshot; or set gaps = \"ignore\" to go on without them"));
+            return Err(Error::unusable(
+                message,
+                "take a snapshot, or set gaps = \"ignore\" (SQL: 'scan.gaps' = 'ignore') to continue without those \
+                 changes",
+            ));
         }
     }
     Ok(())

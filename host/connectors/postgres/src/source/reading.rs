@@ -59,12 +59,12 @@ impl Reading {
         {
             // Its slot ends with the connection.
             let message = "a job without checkpoints cannot copy a table again";
-            return Err(Error::unusable(message, "run it with -D execution.checkpointing.interval=1s"));
+            return Err(Error::unusable(message, "enable checkpoints with -D execution.checkpointing.interval=1s"));
         }
         if offset.log.is_some() && !self.context.checkpointed {
             // It would confirm what it reads, and so ruin the savepoint.
-            let message = "a job without checkpoints cannot go on from a position in a replication slot";
-            return Err(Error::unusable(message, "run it with -D execution.checkpointing.interval=1s"));
+            let message = "a job without checkpoints cannot resume from a position in a replication slot";
+            return Err(Error::unusable(message, "enable checkpoints with -D execution.checkpointing.interval=1s"));
         }
         let mut connection = self.connect(Mode::Sql).await?;
         let (names, mut matches) = self.find_names(&mut connection, &mut offset).await?;
@@ -133,14 +133,21 @@ impl Reading {
         for gone in
             offset.tables.extract_if(.., |known| !matches.iter().any(|table| is_same(table, known))).collect::<Vec<_>>()
         {
-            log.warn(&format!("the table {} was dropped, renamed or excluded; its copy stays as it is", gone.name));
+            log.warn(&format!(
+                "the table {} was dropped, renamed or excluded; its target table is left unchanged",
+                gone.name
+            ));
             offset.note_stale(&gone.name);
         }
         let mut names = Vec::new();
         for table in &matches {
             let is_known = offset.tables.iter().any(|known| is_same(table, known));
             if is_known && !table.missing.is_empty() {
-                log.warn(&format!("the table {} now needs {}", table.name, table.missing.replace('\n', " ")));
+                log.warn(&format!(
+                    "the table {} now requires this SQL to be run: {}",
+                    table.name,
+                    table.missing.replace('\n', " ")
+                ));
             }
             match if is_known { None } else { table.obstacle(connection, options).await? } {
                 Some(obstacle) => log.warn(&format!("the table {} is left out for now: {obstacle}", table.name)),
@@ -314,7 +321,8 @@ impl Reading {
                         format!("a partition of {} is UNLOGGED, so its changes are not logged", progress.name);
                     return Err(Error::unusable(
                         message,
-                        "run ALTER TABLE … SET LOGGED on it, or set gaps = \"ignore\"",
+                        "run ALTER TABLE … SET LOGGED on the partition, or set gaps = \"ignore\" (SQL: 'scan.gaps' = \
+                         'ignore'; mirror: --source gaps=ignore)",
                     ));
                 }
                 progress.storage = Some(Storage { rows: Some(0), ..storage });
@@ -324,7 +332,7 @@ impl Reading {
     }
 
     async fn retract(&self, retracting: Retracting<'_>, log: &Log, end: Lsn) -> Result<()> {
-        self.context.log.line("taking back the rows that have changed since the snapshot was interrupted");
+        self.context.log.line("retracting the rows that have changed since the snapshot was interrupted");
         let mut replication = self.connect(Mode::Replication).await?;
         // The slot is still where the first attempt has begun, also if no checkpoint has that position.
         let timeout = slot::start(&mut replication, &Log { lsn: Lsn::default(), ..log.clone() }).await?;
@@ -375,7 +383,7 @@ impl Reading {
                 let name = &table.table.name;
                 self.context
                     .log
-                    .warn(&format!("{name} was altered while its snapshot was interrupted. It is copied again"));
+                    .warn(&format!("{name} was altered while its snapshot was interrupted. The table is copied again"));
                 progress.is_copied = false;
                 progress.ranges.clear();
                 offset.note_stale(name);
@@ -407,7 +415,7 @@ impl Reading {
                 Ok(Progress { name: name.clone(), membership, ..known.clone() })
             }
             Some(log) => Err(no_longer_published(known, log)),
-            None => Err(Error::unusable(format!("the table {name} was replaced while it was read"), START_ANEW)),
+            None => Err(Error::unusable(format!("the table {name} was replaced while it was being read"), START_ANEW)),
         }
     }
 }

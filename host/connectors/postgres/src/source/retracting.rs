@@ -40,8 +40,8 @@ impl Retracting<'_> {
                 self.chunks.push(&events, Operation::Truncate, (None, None), Origin::of_snapshot(end))?;
             } else if self.options.gaps == OnGap::Fail && table.kind == 'p' {
                 self.log.warn(&format!(
-                    "the snapshot of {} begins again. If a partition was dropped or emptied since the job's start, a sink may \
-                     still have its rows: gaps = \"copy\" rules that out",
+                    "restarting the snapshot of {}. If a partition was dropped or truncated since the job started, a \
+                     sink may still contain its rows; gaps = \"copy\" prevents this (not available in SQL)",
                     table.name
                 ));
             }
@@ -51,7 +51,7 @@ impl Retracting<'_> {
         loop {
             let message = input.next().await?;
             if message.tag != b'd' {
-                return Err(std::io::Error::other("the server has ended the replication").into());
+                return Err(std::io::Error::other("the server closed the replication stream").into());
             }
             match pgoutput::decode(&message.body)? {
                 Frame::Keepalive(lsn) if lsn >= end && open.is_none() => return Ok(()),
@@ -66,8 +66,12 @@ impl Retracting<'_> {
                 }
                 Frame::Change(change) => {
                     relations.take_partition(change.table_of_row());
-                    self.retract(&relations, open.ok_or(Error::Protocol("a change has no transaction"))?, change)
-                        .await?;
+                    self.retract(
+                        &relations,
+                        open.ok_or(Error::Protocol("a change arrived outside a transaction"))?,
+                        change,
+                    )
+                    .await?;
                 }
                 Frame::Keepalive(_) | Frame::Other => {}
             }

@@ -107,7 +107,7 @@ pub async fn find(
             None if has_new_key && row.is(15) => Some(Reshaped::Revalued(NEW_KEY.to_owned())),
             None if has_new_key => Some(Reshaped::Altered(NEW_KEY)),
             // Rows may have carried it under another name, and the catalog keeps no trace of that.
-            None if before.labels != now.labels => Some(Reshaped::Altered("a column can have a new value of an enum")),
+            None if before.labels != now.labels => Some(Reshaped::Altered("a column's enum type has a new value")),
             None if row.is(9) => Some(Reshaped::Altered("a column was added and dropped")),
             None if may_be_filled => Some(Reshaped::Altered("a column was added, and may have a value in all rows")),
             None => (!added.is_empty()).then_some(Reshaped::Extended(added)),

@@ -49,10 +49,16 @@ pub async fn open(
     let deadline = Instant::now() + RELEASE_TIMEOUT;
     while let Some(row) = connection.query(SLOT, &[slot]).await?.pop() {
         if !row.is(3) {
-            return usable(slot, &row, "drop the slot with pg_drop_replication_slot, or choose another \"slot\"");
+            return usable(
+                slot,
+                &row,
+                "drop the slot with pg_drop_replication_slot, or choose another \"slot\" (SQL: 'slot.name'; mirror: \
+                 --source slot=NAME)",
+            );
         }
         if Instant::now() > deadline {
-            let remedy = "stop the other reader of the slot, or choose another \"slot\"";
+            let remedy = "stop the other consumer of the replication slot, or choose another \"slot\" (SQL: \
+                          'slot.name'; mirror: --source slot=NAME)";
             return Err(Error::unusable(format!("the replication slot \"{slot}\" is in use"), remedy));
         }
         sleep(RELEASE_PAUSE).await;
@@ -70,7 +76,7 @@ fn usable(slot: &str, row: &Row, remedy: &'static str) -> Result<Lsn> {
     let fault = match row.optional(0)? {
         _ if !row.is(1) => "belongs to another database or plugin",
         Some(confirmed) if !row.is(2) => return Ok(confirmed),
-        _ => "has lost changes, probably to max_slot_wal_keep_size",
+        _ => "has lost changes, probably because its WAL exceeded max_slot_wal_keep_size",
     };
     Err(Error::unusable(format!("the replication slot \"{slot}\" {fault}"), remedy))
 }
@@ -80,16 +86,16 @@ pub async fn check(connection: &mut Connection, log: &Log) -> Result<()> {
     let Log { slot, lsn, .. } = log;
     let Some(row) = connection.query(SLOT, &[slot]).await?.pop() else {
         let message = format!(
-            "the replication slot \"{slot}\" is gone, and with it the changes after {lsn}: it was dropped, or a \
-             failover has lost it"
+            "the replication slot \"{slot}\" is gone, so the changes after {lsn} are lost: the slot was dropped or \
+             did not survive a failover"
         );
         return Err(Error::unusable(message, START_ANEW));
     };
     let confirmed = usable(slot, &row, START_ANEW)?;
     if confirmed > *lsn {
         let message = format!(
-            "the replication slot \"{slot}\" no longer has the changes from {lsn} to {confirmed}: a job has gone on after \
-             this savepoint or checkpoint and has confirmed them, or the slot was created again"
+            "the replication slot \"{slot}\" no longer has the changes from {lsn} to {confirmed}: a job continued \
+             past this savepoint or checkpoint and confirmed them, or the slot was recreated"
         );
         return Err(Error::unusable(message, START_ANEW));
     }
@@ -98,7 +104,11 @@ pub async fn check(connection: &mut Connection, log: &Log) -> Result<()> {
 
 /// Returns the server's id, its timeline, and the end of its log.
 pub async fn identify(replication: &mut Connection) -> Result<(u64, u32, Lsn)> {
-    let row = replication.execute("IDENTIFY_SYSTEM").await?.pop().ok_or(Error::Protocol("the server has no id"))?;
+    let row = replication
+        .execute("IDENTIFY_SYSTEM")
+        .await?
+        .pop()
+        .ok_or(Error::Protocol("the server did not report its system identifier"))?;
     Ok((row.get(0)?, row.get(1)?, row.get(2)?))
 }
 
@@ -106,8 +116,8 @@ pub async fn identify(replication: &mut Connection) -> Result<(u64, u32, Lsn)> {
 pub async fn check_history(replication: &mut Connection, log: &Log, snapshots: &[Snapshot]) -> Result<u32> {
     let (system, timeline, mut end) = identify(replication).await?;
     if system != log.system {
-        let remedy = "correct \"url\", or run the job without its savepoint";
-        return Err(Error::unusable("this is another server than the one whose changes the job has read", remedy));
+        let remedy = "connect to the original server, or run the job without its savepoint (mirror: --overwrite)";
+        return Err(Error::unusable("the job's saved WAL position belongs to another server", remedy));
     }
     if timeline != log.timeline {
         end =

@@ -29,8 +29,11 @@ pub async fn find(connection: &mut Connection, names: &[String], options: &Optio
             connection.execute(&format!("SET row_security = off; SELECT * FROM {} LIMIT 0", table.alone())).await?;
         }
         if !options.row_types.is_empty() && !options.row_types.contains_key(&table.name.to_string()) {
-            let message = format!("the table {name} is called {}", table.name);
-            return Err(Error::unusable(message, "tables that share a slot need their exact names"));
+            let message = format!("the table {name} is called {} in the database", table.name);
+            return Err(Error::unusable(
+                message,
+                "use the exact schema and table names for tables that share a replication slot",
+            ));
         }
         options.row_type_of(&table.name).iter().try_for_each(|row| table.check_declared(row))?;
         if found.insert(table.oid) {
@@ -42,7 +45,7 @@ pub async fn find(connection: &mut Connection, names: &[String], options: &Optio
                   WHERE a.relid <> c AND a.relid = ANY ($1::oid[])";
     if let Some(row) = connection.query(nested, &[&oids]).await?.first() {
         let message = format!("{} is a partition of {}", row.get::<String>(0)?, row.get::<String>(1)?);
-        return Err(Error::unusable(message, "name only one of them in \"tables\""));
+        return Err(Error::unusable(message, "read either the partition or its parent table, not both"));
     }
     Ok(tables)
 }
@@ -121,7 +124,7 @@ impl SourceTable {
                 );
                 return Err(Error::unusable(
                     message,
-                    "declare the columns that the changes have, or start from a new snapshot",
+                    "declare only the columns that the change events contain, or start from a new snapshot",
                 ));
             };
             added.push((Member::new(name, self.columns[at].kind.clone(), row_type), value));

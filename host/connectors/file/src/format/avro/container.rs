@@ -78,7 +78,7 @@ impl Container {
     /// Takes the header. Also returns the schema.
     pub fn take_header(file: &mut Window) -> io::Result<(Self, String)> {
         if file.next_bytes(MAGIC.len())? != MAGIC {
-            return Err(io::Error::other("it does not begin as such a file"));
+            return Err(io::Error::other("it does not begin with an Avro container header"));
         }
         let mut metadata = BTreeMap::new();
         while let Some(count) = Some(take_long(file)?).filter(|count| *count != 0) {

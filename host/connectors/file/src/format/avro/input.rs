@@ -112,7 +112,9 @@ impl AvroRows {
         let described: Value = serde_json::from_str(&text).unwrap_or_default();
         let fields = described["fields"].as_array();
         if fields.is_none() && !wanted.partition.is_empty() {
-            return Err(io::Error::other("its values are not records, as \"partitions\" needs"));
+            return Err(io::Error::other(
+                "\"partitions\" requires Avro records, but the file contains values of another type",
+            ));
         }
         let names = fields.into_iter().flatten().filter_map(|field| Some(field["name"].as_str()?.to_owned())).collect();
         if let Some(position) = resumed {

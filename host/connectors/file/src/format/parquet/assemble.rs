@@ -7,7 +7,7 @@ use millrace_formats::typed::{Column, Layout};
 use super::column::Leaf;
 use super::plan::{Levels, Node, Shape};
 
-const DAMAGED: &str = "the levels of its values are damaged";
+const DAMAGED: &str = "its definition or repetition levels are damaged";
 
 /// `outer` has the levels of the innermost list around the node: those of its items.
 pub fn assemble(node: &Node, leaves: &[Leaf], outer: Levels) -> Result<Column, String> {

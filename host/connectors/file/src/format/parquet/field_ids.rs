@@ -26,7 +26,9 @@ impl<'a> StoredNames<'a> {
         if children(root).any(|column| column.get_basic_info().has_id()) {
             names.add_own(root);
         } else if mapping.is_empty() {
-            return Err("its columns have no ids, and its table has no property schema.name-mapping.default".to_owned());
+            return Err("its columns have no field ids, and the Iceberg table has no schema.name-mapping.default \
+                        property"
+                .to_owned());
         } else {
             names.add_mapped(root, mapping)?;
         }
@@ -54,7 +56,9 @@ impl<'a> StoredNames<'a> {
                 // The mapping leaves out the repeated group in a list or a map.
                 [] if is_repeated(column) => self.add_mapped(column, mapping)?,
                 [] => {}
-                _ => return Err(format!("its table's name mapping gives several ids to the column {name:?}")),
+                _ => {
+                    return Err(format!("the Iceberg table's name mapping assigns several ids to the column {name:?}"));
+                }
             }
         }
         Ok(())

@@ -62,7 +62,7 @@ impl Group {
         for leaf in &mut self.leaves {
             let (loaded, path) = (leaf.load(self.batch), leaf.described.path());
             if loaded.map_err(|error| format!("the column {path}: {error}"))? < self.batch {
-                return Err(format!("the column {path} lacks rows").into());
+                return Err(format!("the column {path} has fewer rows than its row group").into());
             }
         }
         self.loaded += self.batch as u64;
@@ -79,7 +79,7 @@ impl Group {
         for (node, field) in plan.fields.iter().zip(plan.schema.fields()) {
             let column = assemble(node, &self.leaves, (0, 0)).map_err(|reason| within(&field.name, &reason))?;
             if column.len != self.batch {
-                return Err(within(&field.name, "it has another number of rows").into());
+                return Err(within(&field.name, "its row count differs from that of the other columns").into());
             }
             columns.push(column);
         }

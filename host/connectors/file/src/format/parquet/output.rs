@@ -94,7 +94,8 @@ fn check_nanos(column: &Column, rows: Range<usize>) -> Result<(), String> {
     let is_near = |row| column.is_null(row) || i64::try_from(i128::from_le_bytes(column.fixed(row))).is_ok();
     let inner = match column.layout {
         Layout::Instant128 if !rows.clone().all(is_near) => {
-            return Err("it is too far from 1970 for 64 bits: declare fewer digits of a fraction".to_owned());
+            return Err("the timestamp is out of range for 64 bits at this precision; declare fewer fractional digits"
+                .to_owned());
         }
         Layout::List => column.offsets[rows.start] as usize..column.offsets[rows.end] as usize,
         _ => rows,

@@ -66,7 +66,7 @@ fn hold(held: &AtomicU64, bytes: u64) -> Result<()> {
     if held.fetch_add(bytes, Ordering::Relaxed) + bytes <= HELD_BYTES_MAX {
         return Ok(());
     }
-    let reason = format!("the pages of all columns have more than {HELD_BYTES_MAX} bytes: read fewer \"columns\"");
+    let reason = format!("the current pages of the selected columns exceed {HELD_BYTES_MAX} bytes; read fewer columns");
     Err(ParquetError::General(reason))
 }
 
@@ -91,7 +91,7 @@ impl Pages {
         held: &Arc<Held>,
     ) -> Result<Self, Fault> {
         if column.file_path().is_some_and(|path| !path.is_empty()) {
-            return Err("its columns are in other files".into());
+            return Err("its column chunks are stored in external files, which is not supported".into());
         }
         let (start, length) = place_of(column)?;
         let chunk = Chunk(Arc::new(Mutex::new(Window::new(piece, start, start + length, ahead_bytes))), piece.bytes);
@@ -144,7 +144,7 @@ impl PageReader for Pages {
         }
         let is_repeated = self.column.max_rep_level() > 0;
         if is_repeated && self.held.repeated.fetch_add(values, Ordering::Relaxed) + values > REPEATED_VALUES_MAX {
-            return Err(ParquetError::General(format!("a few rows have more than {REPEATED_VALUES_MAX} values")));
+            return Err(ParquetError::General(format!("a batch of rows has more than {REPEATED_VALUES_MAX} values")));
         }
         Ok(Some(page))
     }

@@ -133,7 +133,7 @@ impl Stored {
             (_, Kind::Decimal { precision, .. }) => values.try_for_each(|bytes| {
                 let digits =
                     from_signed_bytes(bytes).filter(|digits| *precision > 18 || i64::try_from(*digits).is_ok());
-                column.push(Cell::Decimal(digits.ok_or("a decimal has more digits than its type")?))
+                column.push(Cell::Decimal(digits.ok_or("a decimal has more digits than its type allows")?))
             })?,
             _ => {
                 column.values.reserve(length);

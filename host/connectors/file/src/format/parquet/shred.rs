@@ -120,7 +120,7 @@ impl Block {
             (ColumnWriter::FixedLenByteArrayColumnWriter(to), _) => self.put(to, separate(column)),
             (ColumnWriter::ByteArrayColumnWriter(to), _) => self.put(to, separate(column)),
             (ColumnWriter::Int96ColumnWriter(_), _) => {
-                Err(ParquetError::General("a column is not of its type".to_owned()))
+                Err(ParquetError::General("a column's values do not match its declared type".to_owned()))
             }
         }
     }

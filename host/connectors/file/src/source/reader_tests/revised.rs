@@ -42,7 +42,7 @@ fn a_file_that_the_paths_no_longer_name_is_left_and_a_new_path_is_read() {
         let case = Case { options: case.options.replace("/[ab]\"", "/[bc]\""), ..case };
         let (rows, notes) = resume(&case, &saved);
         assert_eq!(rows, expected, "a monitor finds the new file by itself");
-        assert!(notes[0].contains("no longer name") && notes[0].contains("/a\""), "{notes:?}");
+        assert!(notes[0].contains("no longer includes") && notes[0].contains("/a\""), "{notes:?}");
     }
 }
 
@@ -73,7 +73,10 @@ fn a_monitored_path_that_does_not_exist_is_named() {
     let (_, saved) = save(&case, 0);
     case.options = case.options.replace("typed.txt", "mistyped.txt");
     let (_, notes) = resume(&case, &saved);
-    assert!(notes.iter().any(|note| note.contains("no file or folder") && note.contains("mistyped.txt")), "{notes:?}");
+    assert!(
+        notes.iter().any(|note| note.contains("no file or directory") && note.contains("mistyped.txt")),
+        "{notes:?}"
+    );
 }
 
 #[test]

@@ -48,7 +48,7 @@ async fn waiting_keys_share_a_query_and_the_cache_answers_later_ones() -> Result
     let row = AsyncRow { timestamp: None, payload: r#"{"after": {"n": 1}}"#.into() };
     function.invoke(row.clone()).await?;
     psql.run("ALTER TABLE t ALTER other TYPE text")?;
-    assert!(error(function.invoke(row).await).contains("has got another type"));
+    assert!(error(function.invoke(row).await).contains("has changed its type"));
     let lenient = json!({ "table": "t", "key": "n", "columns": "n", "ignore-invalid-keys": true });
     let function = operator(&lenient)?.open(&Reach::unrestricted())?.function;
     let found = async |record: &'static str| {

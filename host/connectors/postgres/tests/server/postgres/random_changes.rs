@@ -179,7 +179,7 @@ async fn round(server: &PostgresServer, admin: &mut Psql, seed: u64) -> Result<u
             "{table}"
         );
     }
-    let resumed = mirror.reading.log.text().matches("goes on").count();
+    let resumed = mirror.reading.log.text().matches("resumes").count();
     drop(mirror);
     until(admin, "SELECT bool_and(NOT active) FROM pg_replication_slots", async || Ok(())).await?;
     admin.run("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots")?;

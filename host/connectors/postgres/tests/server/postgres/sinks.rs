@@ -283,7 +283,7 @@ async fn a_delete_that_misses_its_row_fails() -> Result<()> {
         writing.write([event("t", 0), event("c", 1), event("c", 2), event("d", 1), event("d", 3)]).await?;
         assert_eq!(psql.run(&format!("TABLE {table}"))?, "2");
         for op in ["d", "t"] {
-            assert!(error(writing.write([event(op, 2)]).await).contains("a row stays"));
+            assert!(error(writing.write([event(op, 2)]).await).contains("a row was not deleted"));
         }
     }
     Ok(())

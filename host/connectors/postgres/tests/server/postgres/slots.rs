@@ -104,7 +104,7 @@ async fn a_slot_that_the_server_has_given_up_is_refused_and_a_job_without_checkp
 
     reading.context.checkpointed = false;
     reading.restore(&offset)?;
-    assert!(error(reading.events(1).await).contains("a job without checkpoints cannot go on"));
+    assert!(error(reading.events(1).await).contains("a job without checkpoints cannot resume"));
     reading.restore(&[])?;
     reading.events(1).await?;
     psql.run("INSERT INTO t VALUES (1)")?;
