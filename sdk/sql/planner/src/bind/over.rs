@@ -113,7 +113,7 @@ impl<'b> Binder<'b> {
                 }))
             }
             _ if OVER_ONLY.contains(&name) => {
-                at.fail(format!("{name} cannot take {} arguments; see docs/sql/queries.md", call.arguments.len()))
+                at.fail(format!("{name} cannot take {} arguments; see docs/sql/aggregation.md", call.arguments.len()))
             }
             _ => {
                 at.fail(format!("{name} cannot be used with OVER; use an aggregate or one of {}", OVER_ONLY.join(", ")))

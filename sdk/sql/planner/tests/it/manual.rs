@@ -4,15 +4,14 @@ use sql_planner::{File, Options, plan};
 
 use crate::scripts::rows;
 
-const QUERIES: &str = include_str!("../../../../../docs/sql/queries.md");
-const FUNCTIONS: &str = include_str!("../../../../../docs/sql/functions.md");
+const DIFFERENCES: &str = include_str!("../../../../../docs/sql/differences.md");
 const TABLES: &str = "
     CREATE TABLE t (k INT, s STRING, ts TIMESTAMP(3), pt AS PROCTIME(), WATERMARK FOR ts AS ts) WITH ('connector' = 'stream', 'stream' = 's');
     CREATE VIEW counts AS SELECT k, COUNT(*) AS n, PROCTIME() AS pt FROM t GROUP BY k;";
 
-/// Returns each example of the tables whose heading begins so, with the code in the cell after it.
-fn examples<'a>(page: &'a str, heading: &str) -> Vec<(&'a str, &'a str)> {
-    let tables = page.split("\n\n").filter(|table| table.starts_with(&format!("| {heading}")));
+/// Returns each example and its expected result from the table whose first column has this heading.
+fn examples(heading: &str) -> Vec<(&'static str, &'static str)> {
+    let tables = DIFFERENCES.split("\n\n").filter(|table| table.starts_with(&format!("| {heading}")));
     let mut found = Vec::new();
     for row in tables.flat_map(|table| table.lines().skip(2)) {
         let cells: Vec<_> = row.trim_end_matches(" |").split(" | ").collect();
@@ -34,8 +33,8 @@ fn value(expression: &str) -> Option<String> {
 
 #[test]
 fn statements_are_refused_or_accepted_as_listed() {
-    for (heading, is_accepted) in [("refused", false), ("accepted only here", true)] {
-        for (statement, _) in examples(QUERIES, heading) {
+    for (heading, is_accepted) in [("Unsupported statement", false), ("Extension", true)] {
+        for (statement, _) in examples(heading) {
             let planned =
                 plan(&[File { name: String::new(), text: format!("{TABLES}{statement}") }], &Options::default());
             assert_eq!(planned.is_ok(), is_accepted, "{statement}: {:?}", planned.err());
@@ -45,7 +44,7 @@ fn statements_are_refused_or_accepted_as_listed() {
 
 #[test]
 fn queries_give_the_listed_rows() {
-    for (query, expected) in examples(QUERIES, "other result") {
+    for (query, expected) in examples("Query behavior") {
         assert_eq!(rows(query, &[], 1, None).unwrap(), expected, "{query}");
     }
 }
@@ -53,10 +52,10 @@ fn queries_give_the_listed_rows() {
 #[test]
 fn expressions_are_refused_or_give_the_listed_values() {
     let mut wrong = Vec::new();
-    for heading in ["refused", "other result", "fault of Flink"] {
-        for (expression, expected) in examples(FUNCTIONS, heading) {
+    for heading in ["Unsupported expression", "Function behavior", "Flink bug"] {
+        for (expression, expected) in examples(heading) {
             let found = value(expression);
-            if found.as_deref() != (heading != "refused").then_some(expected) {
+            if found.as_deref() != (heading != "Unsupported expression").then_some(expected) {
                 wrong.push(format!("{expression} is {found:?}"));
             }
         }

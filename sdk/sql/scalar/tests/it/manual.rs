@@ -9,7 +9,7 @@ const INTERNAL: [&str; 7] =
 
 /// Returns the code in the first column of the tables of functions.
 fn entries() -> impl Iterator<Item = &'static str> {
-    let tables = MANUAL.split("\n\n").filter(|block| block.starts_with("| function"));
+    let tables = MANUAL.split("\n\n").filter(|block| block.starts_with("| Function"));
     let cells = tables.flat_map(str::lines).filter_map(|line| line.split(" | ").next());
     cells.flat_map(|cell| cell.split('`').skip(1).step_by(2))
 }
