@@ -32,7 +32,8 @@ pub(crate) async fn list(options: Failed) -> Result<()> {
     println_stdout(&match total {
         0 => format!("Job {job} has no failed records."),
         _ => format!(
-            "{} of {}. --json has their stacks, and `millrace capture {job:.8} --record ID` saves one for a test.",
+            "Showing {} of {}. Add --json for stack traces. To save a record for a test, run `millrace capture \
+             {job:.8} --record ID`.",
             records.len(),
             plural(total, "failed record", "failed records")
         ),
@@ -42,14 +43,14 @@ pub(crate) async fn list(options: Failed) -> Result<()> {
 
 fn show(record: &FailedRecord) {
     let FailedRecord { id, operator, uid, code, error, .. } = record;
-    let outcome = if record.skipped { "skipped by" } else { "has failed" };
+    let outcome = if record.skipped { "skipped by" } else { "failed in" };
     println_stdout(&format!("{id}  {}  {outcome} \"{operator}\" (uid {uid})", ago(record.failed_at)));
     let parts = [
+        ("error", Some(format!("{code}: {error}"))),
         ("record", Some(record.content.readable())),
         ("key", record.key.clone()),
-        ("made from", record.input.as_ref().map(|input| input.readable())),
+        ("input", record.input.as_ref().map(|input| input.readable())),
         ("read from", record.origin.clone()),
-        ("error", Some(format!("{code}: {error}"))),
     ];
     for (mut label, text) in parts {
         for line in text.iter().flat_map(|text| text.lines()) {
@@ -66,7 +67,9 @@ pub(crate) async fn capture(options: Capture) -> Result<()> {
     let file = options.output.unwrap_or_else(|| format!("{job:.8}.capture").into());
     client.download_capture(&job, &options.record.unwrap_or_default(), !options.no_component, &file).await?;
     let file = file.to_string_lossy();
-    let sentence =
-        format!("The record and its state were saved as {file}. `millrace replay` and the SDK's test tool run it.");
+    let sentence = format!(
+        "The record and its state were saved as {file}. Replay it with `millrace replay` or the SDK's test \
+             harness."
+    );
     print_done(&options.cluster, &json!({ "jobid": job, "file": file }), &sentence)
 }

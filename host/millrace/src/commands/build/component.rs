@@ -63,7 +63,7 @@ fn componentize(mut bytes: Vec<u8>) -> Result<Vec<u8>> {
         encoder.adapter(WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME, WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER)
     });
     encoder.and_then(|mut encoder| encoder.encode()).context(
-        "the core module cannot be turned into a component: build it with a Millrace SDK, or for the contract of \
+        "the core module cannot be turned into a component: build it with a Millrace SDK, or against the interface in \
          sdk/wit/millrace.wit",
     )
 }
@@ -140,7 +140,7 @@ fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     let config = Config { dir: folder.path().to_owned(), dependencies: dependencies.into(), ..Config::default() };
     ComponentComposer::new(&core, &config)
         .compose()
-        .context("the component is incompatible with the bridge: build it with this Millrace's SDK")
+        .context("the component is incompatible with this version's SDK bridge: run `millrace update-sdk` and rebuild")
 }
 
 fn shared_component(module: &[u8], world: &str) -> Result<Vec<u8>> {
