@@ -12,7 +12,7 @@ use millrace_tests::jobs::{Jobs, Run};
 use millrace_tests::process::Process;
 use millrace_tests::project::Project;
 use millrace_tests::user::User;
-use millrace_tests::{repository, rows, wait};
+use millrace_tests::{cases, repository, rows, wait};
 use reqwest::Method;
 use rustix::fs::{FlockOperation, flock};
 use serde_json::json;
@@ -30,6 +30,8 @@ struct Release {
     has_tenant_and_programs: bool,
     /// Whether it left a savepoint of `app.sql`, a stream, a file and a secret.
     has_sql_and_hosted_data: bool,
+    /// Whether it left the materialized tables of `catalog.sql`.
+    has_catalog: bool,
 }
 
 const RELEASE_0_1: Release = Release {
@@ -37,14 +39,17 @@ const RELEASE_0_1: Release = Release {
     queries: [("q5", 2_000_000), ("q7", 6_000_000)],
     has_tenant_and_programs: false,
     has_sql_and_hosted_data: false,
+    has_catalog: false,
 };
 const RELEASE_0_2: Release = Release {
     name: "96b15036",
     queries: [("q5", 6_000_000), ("q7", 6_000_000)],
     has_tenant_and_programs: true,
     has_sql_and_hosted_data: false,
+    has_catalog: false,
 };
 const RELEASE_0_3: Release = Release { name: "f6bced36", has_sql_and_hosted_data: true, ..RELEASE_0_2 };
+const RELEASE_0_4: Release = Release { name: "bd153a6f", has_catalog: true, ..RELEASE_0_3 };
 
 const EVENTS_PER_SECOND: u64 = 10_000;
 
@@ -196,6 +201,23 @@ impl Later {
         user.json(Method::PUT, "/alerts/webhook", webhook).await?.ok().map(drop)
     }
 
+    /// Reads the stored tables, and resumes them on the current SQL runtime. The release's own runtime is too large for
+    /// the repository, so the job that was running on it has failed.
+    async fn resumes_materialized_tables(&self) -> Result<()> {
+        let user = User::new(&self.jobs.address(), "unused")?;
+        user.append("orders", r#"{"item": "i0", "amount": 1000}"#).await?;
+
+        for (table, column, stored) in [("totals", "total", 5_050), ("large_orders", "amount", 955)] {
+            ensure!(sum(&user, table, column).await? == stored, "{table} has other rows");
+
+            let statement = format!("USE CATALOG millrace; ALTER MATERIALIZED TABLE {table} RESUME;");
+            user.json(Method::POST, "/sql/run", json!({ "statement": statement })).await?.ok()?;
+            let has_new_order = async || Ok((sum(&user, table, column).await? == stored + 1_000).then_some(()));
+            wait::until(&format!("the new order in {table}"), has_new_order).await?;
+        }
+        Ok(())
+    }
+
     async fn runs_bundles(&self) -> Result<()> {
         let text = repository::data("text/emma.txt")?;
         let flights = repository::data("flights.csv")?;
@@ -216,6 +238,15 @@ impl Later {
     }
 }
 
+async fn sum(user: &User, table: &str, column: &str) -> Result<u64> {
+    let mut sum = 0;
+    for line in user.get(&format!("/tables/{table}")).await?.lines()? {
+        let row: serde_json::Value = serde_json::from_str(&line)?;
+        sum += row[column].as_u64().context("a number")?;
+    }
+    Ok(sum)
+}
+
 /// Unpacks these paths of a release's disk, or all of it.
 fn unpack(release: &Path, paths: &[&str]) -> Result<()> {
     let status =
@@ -230,44 +261,51 @@ fn savepoint(name: &str) -> Result<String> {
     Ok(entry.path().to_string_lossy().into_owned())
 }
 
-async fn goes_on(release: Release) -> Result<()> {
-    // All tests on this machine share the folder.
+/// Runs checks on a cluster that has opened the data of a release.
+async fn with_cluster(release: &Release, check: impl AsyncFnOnce(&Later) -> Result<()>) -> Result<()> {
+    // All tests on this machine share the directory.
     let lock = File::create(format!("{PLACE}.lock"))?;
     flock(&lock, FlockOperation::LockExclusive)?;
+
     let later = Later::start(&repository::root().join("tests/released").join(release.name))?;
     later.ends_what_was_killed().await?;
-    later.resumes_from_savepoints(release.queries).await?;
-    later.runs_bundles().await?;
-    if release.has_tenant_and_programs {
-        later.knows_the_tenant().await?;
-        later.resumes_programs().await?;
-    }
-    if release.has_sql_and_hosted_data {
-        later.resumes_sql().await?;
-        later.has_the_stream_the_file_and_the_secret().await?;
-    }
+    check(&later).await?;
+
     drop(later);
     Ok(fs::remove_dir_all(PLACE)?)
 }
 
-#[tokio::test]
-async fn what_release_0_1_left_goes_on() -> Result<()> {
-    goes_on(RELEASE_0_1).await
+async fn opens_stored_data(release: Release) -> Result<()> {
+    let check = async |later: &Later| {
+        later.resumes_from_savepoints(release.queries).await?;
+        if release.has_tenant_and_programs {
+            later.knows_the_tenant().await?;
+            later.resumes_programs().await?;
+        }
+        if release.has_sql_and_hosted_data {
+            later.resumes_sql().await?;
+            later.has_the_stream_the_file_and_the_secret().await?;
+        }
+        if release.has_catalog {
+            later.resumes_materialized_tables().await?;
+        }
+        Ok(())
+    };
+    with_cluster(&release, check).await
 }
 
-#[tokio::test]
-async fn what_release_0_2_left_goes_on() -> Result<()> {
-    goes_on(RELEASE_0_2).await
+async fn runs_example_bundles(release: Release) -> Result<()> {
+    with_cluster(&release, Later::runs_bundles).await
 }
 
-#[tokio::test]
-async fn what_release_0_3_left_goes_on() -> Result<()> {
-    goes_on(RELEASE_0_3).await
-}
+cases!(stored_data_opens, opens_stored_data:
+    of_0_1 = RELEASE_0_1, of_0_2 = RELEASE_0_2, of_0_3 = RELEASE_0_3, of_0_4 = RELEASE_0_4);
+cases!(example_bundles_run, runs_example_bundles:
+    of_0_1 = RELEASE_0_1, of_0_2 = RELEASE_0_2, of_0_3 = RELEASE_0_3, of_0_4 = RELEASE_0_4);
 
 #[test]
 fn each_release_has_a_test() -> Result<()> {
-    let tested = [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3].map(|release| release.name);
+    let tested = [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4].map(|release| release.name);
     for entry in fs::read_dir(repository::root().join("tests/released"))? {
         let folder = entry?.path();
         let is_tested = tested.iter().any(|name| folder.ends_with(name));
