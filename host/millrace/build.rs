@@ -82,7 +82,7 @@ fn main() -> Result<()> {
     for part in ["templates", "src/commands/toolchain.rs"] {
         println!("cargo::rerun-if-changed={part}");
     }
-    let folder = PathBuf::from(std::env::var("OUT_DIR").context("cargo names no folder")?);
+    let folder = PathBuf::from(std::env::var("OUT_DIR").context("OUT_DIR is not set")?);
     println!("cargo::rerun-if-env-changed={WITHOUT_CORE}");
     let skips_modules = std::env::var_os(WITHOUT_CORE).is_some();
     for project in PROJECTS {

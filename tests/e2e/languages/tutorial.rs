@@ -12,10 +12,13 @@ use millrace_tests::repository;
 /// Ends a tutorial that waits for a result in vain. It may compile CPython or a Rust project's dependencies.
 const TIMEOUT: &str = "15m";
 
+/// Stops at the first failed command, and leaves no cluster running.
+const PRELUDE: &str = "set -eo pipefail\ntrap 'kill -9 $(jobs -p) 2>/dev/null || true' EXIT\n";
+
 /// Returns a page as a script, and the output that it promises.
 fn script(page: &str, language: &str) -> Result<(String, Vec<String>)> {
     let page = std::fs::read_to_string(repository::root().join("docs").join(page))?;
-    let mut script = "set -eo pipefail\ntrap 'kill -9 $(jobs -p) 2>/dev/null || true' EXIT\n".to_owned();
+    let mut script = PRELUDE.to_owned();
     let (mut promised, mut is_followed) = (Vec::new(), true);
     let parts: Vec<_> = page.split("```").collect();
     for pair in parts.chunks_exact(2) {
@@ -84,4 +87,43 @@ async fn a_restarting_job_is_captured_tested_repaired_and_upgraded() -> Result<(
     let (script, promised) = script("write/repairing-a-job.md", "Python")?;
     assert_eq!(promised.len(), 5);
     run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "repair").await
+}
+
+#[tokio::test]
+async fn the_timer_guide_works() -> Result<()> {
+    let (script, promised) = script("write/timers.md", "Python")?;
+    assert_eq!(promised.len(), 1);
+    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "timers").await
+}
+
+/// Installs the binary as `just install` does, and runs everything that follows the build commands.
+#[tokio::test]
+async fn the_readme_works_from_top_to_bottom() -> Result<()> {
+    let root = repository::root();
+    let readme = std::fs::read_to_string(root.join("README.md"))?;
+    let (_, examples) = readme.split_once("## Start a cluster").context("the first example")?;
+
+    let mut script = PRELUDE.to_owned();
+    writeln!(script, "export MILLRACE_INSTALL_DIR=$PWD/bin PATH=$PWD/bin:$PATH")?;
+    writeln!(script, "'{}/scripts/install' '{}'", root.display(), repository::millrace()?.display())?;
+
+    let mut promised = Vec::new();
+    for block in examples.split("```").skip(1).step_by(2) {
+        match block.split_once('\n').context("a block of code")? {
+            ("sh", commands) => script.push_str(commands),
+            ("text", output) => promised.push(output.to_owned()),
+            // A test of `millrace new` compares the source code with the templates.
+            _ => {}
+        }
+    }
+    assert_eq!(promised.len(), 4);
+
+    // Use free ports, the test's directory and pinned crates, and wait for a condition instead of a fixed time.
+    let script = script
+        .replace("sleep 3", "until curl -s localhost:8081/tables/sales | grep -q :5; do sleep 0.2; done")
+        .replace("localhost:8081", "$MILLRACE_JOBMANAGER")
+        .replace(":5433", &format!(":{}", free_port()?))
+        .replace("$(mktemp -d)", ".")
+        .replace("cd words-rs", &format!("cd words-rs && cp '{}/guest-examples/Cargo.lock' .", root.display()));
+    run(script, &promised, "readme").await
 }

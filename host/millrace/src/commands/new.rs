@@ -134,5 +134,6 @@ mod tests {
         assert_eq!(pipeline(&text("../../README.md"), 0), template);
         assert_eq!(pipeline(&text("../../sdk/rust/README.md"), 0), template);
         assert_eq!(pipeline(&text("../../sdk/rust/README.md"), 1), template);
+        assert!(text("../../README.md").contains(&text("templates/python/app.py.template")));
     }
 }

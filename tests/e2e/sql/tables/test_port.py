@@ -275,12 +275,3 @@ def test_the_port_has_the_certificate_of_rest_and_needs_it_beyond_loopback(tmp_p
     ):
         assert it.pgconn.ssl_in_use
         assert it.execute("SELECT 1").fetchone() == (1,)
-
-
-def test_the_readme_from_curl_to_psql(tmp_path: Path) -> None:
-    address = free_address()
-    (block,) = (block for block in re.findall(r"```sh\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL) if "psql" in block)
-    start, *middle, read = block.replace("127.0.0.1:5433", address).splitlines()
-    with standalone(tmp_path, start.split()[2:-1], {}) as rest:
-        run("bash", "-ec", "\n".join(middle).replace("localhost:8081", rest).replace("millrace sql", f"'{BINARY}' sql -m {rest}"))
-        until(lambda: run("bash", "-ec", read).strip(), read.split("# ")[1])
