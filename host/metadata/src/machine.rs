@@ -200,7 +200,7 @@ impl RaftSnapshotBuilder<RaftTypes> for Builder {
         let state = self.state.clone();
         // Encoding a large state takes a while and must not delay elections.
         let encoded = tokio::task::spawn_blocking(move || encode_state(&state)).await;
-        let encoded = encoded.unwrap_or_else(|_| Err("its encoding has panicked".to_owned()));
+        let encoded = encoded.unwrap_or_else(|_| Err("its serialization panicked".to_owned()));
         let failed = |cause: MetadataError| {
             let cause = self.snapshots.disk.fail(cause);
             StorageIOError::write_snapshot(None, AnyError::new(&cause))

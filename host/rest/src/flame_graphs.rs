@@ -103,7 +103,7 @@ fn top(kind: FlameKind, vertex: &JobVertex) -> String {
             let found = node.and_then(|node| vertex.nodes.iter().find(|(id, _)| *id == node));
             found.map_or_else(|| vertex.name.clone(), |(_, operator)| operator.name.clone())
         }
-        FlameKind::Host => "(host) works outside of guests, or waits for a processor".to_owned(),
+        FlameKind::Host => "(host) running outside Wasm code, or waiting for a CPU".to_owned(),
         FlameKind::Idle => "(host) waits for input".to_owned(),
         FlameKind::Backpressured => "(host) waits for output buffers".to_owned(),
     }

@@ -79,7 +79,9 @@ pub(crate) async fn describe(
 ) -> Result<String, GuestError> {
     let loaded = component.linked().description.as_ref().map(|indices| indices.load(&mut guest.store, instance));
     let Some(description) = guest.loaded(loaded)? else {
-        return Err(guest.reject(GuestErrorKind::Contract, "the component exports no description".to_owned()));
+        return Err(
+            guest.reject(GuestErrorKind::Contract, "the component does not export the `describe` function".to_owned())
+        );
     };
     let started = guest.begin("describe", None)?;
     let outcome = started.run_boxed(Box::pin(description.call_describe(&mut guest.store, args))).await;

@@ -108,7 +108,7 @@ impl LogGate {
         let dropped = std::mem::take(&mut self.dropped);
         if dropped > 0 {
             let text = format!(
-                "{dropped} lines were dropped: the guest writes more than the {} lines per second that its limit \
+                "{dropped} lines were dropped: the Wasm code logs more than the {} lines per second that its limit \
                  allows",
                 self.lines_per_second_max
             );

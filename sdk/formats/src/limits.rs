@@ -39,7 +39,7 @@ impl Steps {
     pub fn take(&mut self, count: usize) -> Result<(), String> {
         self.taken = self.taken.saturating_add(count);
         if self.taken > self.allowed {
-            return Err(format!("processing it with its schema needs more than {} steps", self.allowed));
+            return Err(format!("processing the record with its schema needs more than {} steps", self.allowed));
         }
         Ok(())
     }
@@ -54,7 +54,7 @@ pub fn check_depth(depth: usize, depth_max: usize) -> Result<(), String> {
 #[inline]
 pub fn check_length(value: &[u8], encoding: &str) -> Result<(), String> {
     if value.len() > RECORD_BYTES_MAX as usize {
-        return Err(format!("as {encoding} it has more than {RECORD_BYTES_MAX} bytes"));
+        return Err(format!("its {encoding} form has more than {RECORD_BYTES_MAX} bytes"));
     }
     Ok(())
 }

@@ -91,7 +91,7 @@ impl Offered {
 }
 
 fn refused(name: &str, reason: &str) -> Error {
-    Error::msg(format_args!("the operator '{name}' for other components: {reason}"))
+    Error::msg(format_args!("cannot export the operator '{name}' to other components: {reason}"))
 }
 
 /// Rejects graphs that cannot be a single node.

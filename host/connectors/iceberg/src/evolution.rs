@@ -135,7 +135,7 @@ struct Growth {
 
 impl Growth {
     fn add_fields(&mut self, existing: &mut Value, wanted: &RowType) -> Result<(), String> {
-        let fields = existing["fields"].as_array_mut().ok_or("it has no fields")?;
+        let fields = existing["fields"].as_array_mut().ok_or("the Iceberg type is not a struct")?;
         for field in wanted.fields() {
             let within = |reason| format!("{:?}: {reason}", field.name);
             if let Some(known) = fields.iter_mut().find(|known| known["name"] == *field.name) {

@@ -102,9 +102,11 @@ impl Lookup<'_> {
                 })?;
                 // Such a file has its partition's values only in its manifest.
                 match lacking.first().filter(|_| key.is_unique && !file.partition.is_empty()) {
-                    Some(field) => {
-                        Err(unusable(self.name, format!("\"{}\" lacks the key field {field:?}", file.path)).into())
-                    }
+                    Some(field) => Err(unusable(
+                        self.name,
+                        format!("the data file \"{}\" lacks the key field {field:?}", file.path),
+                    )
+                    .into()),
                     None => Ok(()),
                 }
             },

@@ -104,7 +104,7 @@ fn growth_limit(shape: &Shape, experience: &Experience) -> Limit {
     if let Some(parallelism) = experience.grown_in_vain() {
         limit.lower(parallelism, || {
             format!(
-                "growing to {parallelism} has not made it faster: look for a hot key, a slow service or busy machines"
+                "raising the parallelism to {parallelism} did not increase throughput: look for a hot key, a slow service or busy machines"
             )
         });
     }

@@ -153,7 +153,7 @@ fn division(seen: &Observation, at: usize, earlier: &[Shape]) -> (Option<u32>, O
     let all_are = |partitioning| inputs.iter().all(|edge| edge.partitioning == partitioning);
     match inputs[..] {
         _ if all_are(Partitioning::Global) => {
-            let because = "its subtasks do not share its input".to_owned();
+            let because = "its input is not distributed among its subtasks".to_owned();
             (None, limit(vertex.parallelism, because))
         }
         _ if all_are(Partitioning::Hash) => (Some(vertex.max_parallelism.max(1)), None),

@@ -106,7 +106,7 @@ fn growth_that_does_not_help_stops_and_leaves_the_other_vertices_alone() {
             job.run(20 * HOUR, |_| 2_000.0);
             assert!(job.changes.len() <= 3 && job.turns(WORK) == 0 && job.parallelism()[WORK] <= 40);
             assert!(job.parallelism()[SOURCE] <= 2 && job.parallelism()[SINK] <= 2);
-            assert!(job.reason(WORK).contains("has not made it faster"));
+            assert!(job.reason(WORK).contains("did not increase throughput"));
             (job.hot_key, job.service) = (0.0, f64::INFINITY);
             job.run(DAY, |_| 2_000.0);
             assert!(job.backlog < 20_000.0 && job.parallelism()[WORK] <= 5);

@@ -91,7 +91,7 @@ impl BundleStore {
         let mut with_builder = components.iter().filter(|(_, component)| component.has_builder);
         let found = with_builder.find(|(candidate, _)| name.is_none_or(|name| name == candidate.as_str()));
         let (_, component) = found.ok_or_else(|| {
-            let message = "a guest source's component has no builder to list its splits";
+            let message = "a Wasm source's component has no builder to list its splits";
             Failure::new(FailureKind::Internal, message)
         })?;
         let compiled = self.compiled(tenant, component.digest).await?;

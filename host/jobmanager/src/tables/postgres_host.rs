@@ -53,7 +53,7 @@ impl PostgresHost {
 
     async fn open(&mut self, positions: Vec<usize>) -> Result<(), DispatcherError> {
         let names = positions.iter().map(|at| self.tables.get(*at).map(|table| table.name.clone()));
-        let names: Vec<_> = names.collect::<Option<_>>().ok_or_else(|| broken("it names no table"))?;
+        let names: Vec<_> = names.collect::<Option<_>>().ok_or_else(|| broken("the request names no table"))?;
         let open = self.opener.take().ok_or_else(|| broken("it opens its tables twice"))?;
         for (at, snapshot) in positions.into_iter().zip(open(names).await?) {
             snapshot.check_columns(&self.tables[at].schema, &self.tables[at].key)?;

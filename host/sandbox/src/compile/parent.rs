@@ -98,7 +98,7 @@ fn judge(status: ExitStatus, message: &str, limits: &CompileLimits) -> Result<()
             Err(ComponentError::Compile { message: message.to_owned() })
         }
         (_, Some(SIGNAL_CPU)) => {
-            limit(format!("{} s of processor time (taskmanager.sandbox.compile.cpu)", limits.cpu_seconds_max))
+            limit(format!("{} s of CPU time (taskmanager.sandbox.compile.cpu)", limits.cpu_seconds_max))
         }
         (_, Some(SIGNAL_KILL)) => {
             Err(compiler("the compiler process was killed, perhaps for lack of memory".to_owned()))
@@ -127,7 +127,7 @@ mod tests {
             |result: Result<(), ComponentError>| result.map_or_else(|error| error.to_string(), |()| String::new());
         assert_eq!(exit(0, ""), Ok(()));
         assert_eq!(exit(3, "no threads"), Err(ComponentError::Compile { message: "no threads".to_owned() }));
-        assert!(text(signal(SIGNAL_CPU, "")).contains("more than 7 s of processor time"));
+        assert!(text(signal(SIGNAL_CPU, "")).contains("more than 7 s of CPU time"));
         assert!(text(signal(SIGNAL_ABORT, "memory allocation of 9 bytes failed")).contains("address space"));
         assert!(text(exit(3, "x: Cannot allocate memory (os error 12)")).contains("address space"));
         assert!(text(signal(SIGNAL_FILE_SIZE, "")).contains("compiled code"));

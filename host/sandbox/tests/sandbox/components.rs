@@ -121,7 +121,7 @@ async fn an_exploding_compilation_hits_its_limits_alone() {
     let component = slow_to_compile();
     let cpu = fixture(|options| options.compile.cpu_seconds_max = 1);
     let error = cpu.try_compile(&component).await.unwrap_err();
-    assert!(matches!(&error, ComponentError::CompileLimit { limit } if limit.contains("processor time")), "{error}");
+    assert!(matches!(&error, ComponentError::CompileLimit { limit } if limit.contains("CPU time")), "{error}");
     assert_works(&cpu).await;
 
     let memory = fixture(|options| options.compile.address_space_bytes_max = 192 << 20);

@@ -147,7 +147,11 @@ impl Node {
 
     /// Checks the height, which limits the depth of a tree.
     pub fn check_below(&self, parent_height: u8) -> Result<(), SegmentFault> {
-        if self.height < parent_height { Ok(()) } else { Err(self.malformed("it is as high as its parent")) }
+        if self.height < parent_height {
+            Ok(())
+        } else {
+            Err(self.malformed("its tree level is not below its parent's"))
+        }
     }
 
     #[inline]

@@ -33,7 +33,7 @@ impl Unsorted {
             let batch =
                 BatchView::parse(block.read(source)?).ok().filter(|batch| batch.len() == block.entries as usize);
             let changes = batch.and_then(|batch| Batches::check(&batch, all, &limits).ok().flatten());
-            let reason = "it is not a batch of sets and deletes";
+            let reason = "its contents cannot be decoded as state updates";
             batches.append(&changes.ok_or(SegmentFault::Malformed { part: "block", offset: block.offset, reason })?);
         }
         let space = Space::Keyed { range, max_parallelism };
@@ -91,7 +91,7 @@ mod tests {
         assert_eq!(write_and_read(&key, Change::Delete), Ok(true));
         for (key, change) in [(&key[..], Change::Append(b"more")), (&key[..5], Change::Delete)] {
             let error = write_and_read(key, change).unwrap_err();
-            assert!(error.contains("not a batch of sets and deletes"), "{error}");
+            assert!(error.contains("cannot be decoded as state updates"), "{error}");
         }
     }
 }

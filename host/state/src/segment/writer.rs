@@ -127,7 +127,7 @@ impl<'a> SegmentWriter<'a> {
     pub(crate) fn finish(mut self) -> Result<SegmentSummary, SegmentError> {
         self.end_tree()?;
         if self.footer.floors.iter().map(Floors::byte_len).sum::<u64>() > FOOTER_BYTES_MAX / 2 {
-            return Err(SegmentError::unwritten("the keys of its timers are too long for its footer"));
+            return Err(SegmentError::unwritten("the timer keys are too long for the state file's footer"));
         }
         let footer = self.footer.encode(self.out.offset());
         self.out.chunk.extend_from_slice(&footer);

@@ -320,7 +320,7 @@ impl Opener<'_> {
                 self.open_sink(id, node, connector, has_stage.then_some(outlet)).await
             }
             NodeKind::Source(_) | NodeKind::Operator(_) => {
-                return Err(broken(format!("node {id} is a guest operator, but its segment names no component")).into());
+                return Err(broken(format!("internal error: the Wasm operator {id} has no component")).into());
             }
         };
         opened.map_err(|error| Failure::from(error).in_operator(&node.name).into())

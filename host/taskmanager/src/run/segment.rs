@@ -81,7 +81,7 @@ impl Segment {
         match self {
             Self::Guest(guest) => Ok(guest),
             Self::Source(_) | Self::Async(_) | Self::Table(_) | Self::Sink(_) => {
-                Err(not_meant("a native operator was called as a guest"))
+                Err(not_meant("internal error: a built-in operator was called as a Wasm operator"))
             }
         }
     }

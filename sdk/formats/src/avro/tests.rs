@@ -275,7 +275,7 @@ fn hostile_schemas_and_values_meet_a_limit() {
     assert_eq!(read(&nulls, b"\x90\x4e\0").unwrap().as_array().unwrap().len(), 5_000);
     let empty = record("Empty", &[(&"x".repeat(1_000), json!("null"))]);
     let error = read(&parse(&json!({"type": "array", "items": empty})), b"\xfe\xff\xff\xff\xff\xff\xff\xff\x7f");
-    assert!(error.unwrap_err().contains("as JSON it has more than"));
+    assert!(error.unwrap_err().contains("its JSON form has more than"));
     assert!(read(&parse(&record("R", &[("r", json!("R"))])), b"").unwrap_err().contains("nested more than 200"));
     // Each level doubles the defaults, and none of them takes a byte.
     let doubling = (1..50).fold(record("R0", &[]), |inner, level| {

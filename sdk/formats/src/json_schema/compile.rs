@@ -159,7 +159,9 @@ impl<'a> Compiler<'a> {
 
     /// Finds a document by the name of its reference or by its `$id`, and a subschema in it by a JSON pointer.
     fn resolve(&mut self, reference: &str) -> Result<(&'a Node, &'a Node), String> {
-        let missing = || format!("the reference {:?} is neither a pointer nor in the registry", shortened(reference));
+        let missing = || {
+            format!("the reference {:?} is neither a JSON Pointer nor a schema in the registry", shortened(reference))
+        };
         let (address, pointer) = reference.split_once('#').unwrap_or((reference, ""));
         let has_address = |id: &str| {
             id.trim_end_matches('#').strip_suffix(address).is_some_and(|base| base.is_empty() || base.ends_with('/'))

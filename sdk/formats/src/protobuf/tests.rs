@@ -53,7 +53,7 @@ fn json_is_no_longer_than_a_record_may_be() {
     let value = [&[0][..], &[0x0a, 0].repeat(20_000)].concat();
     let mut out = Vec::new();
     let error = Schema::parse([("long", schema)]).unwrap().read(&value, Form::default(), &mut out).unwrap_err();
-    assert!(error.contains("as JSON it has more than"), "{error}");
+    assert!(error.contains("its JSON form has more than"), "{error}");
 }
 
 #[test]

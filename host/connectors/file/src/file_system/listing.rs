@@ -125,7 +125,7 @@ impl Listing<'_> {
         } else if metadata.is_file() {
             self.files.push(FoundFile::new(path, named, &metadata));
         } else if depth == 0 {
-            let reason = "it is neither a file nor a folder".to_owned();
+            let reason = "it is neither a file nor a directory".to_owned();
             return Err(ConnectorError::Path { path: path.display().to_string(), reason });
         }
         Ok(())

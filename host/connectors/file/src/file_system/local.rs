@@ -74,7 +74,7 @@ impl FileSystem for Local {
     fn folder(&self, path: &str) -> Result<String, ConnectorError> {
         let folder = self.roots.resolve(path)?;
         if folder.exists() && !folder.is_dir() {
-            let reason = "it is a file, and a folder for part files is needed".to_owned();
+            let reason = "it is a file, but the sink needs a directory for its part files".to_owned();
             return Err(ConnectorError::Path { path: path.to_owned(), reason });
         }
         text_of(&folder)

@@ -60,7 +60,7 @@ pub fn locate(split: &FileSplit, options: &FileSourceOptions, roots: &FileRoots)
     }
     let detail = match named {
         None => "it no longer exists".to_owned(),
-        Some(now) => split.stamp.difference(&now.stamp).unwrap_or_else(|| "it has other content".to_owned()),
+        Some(now) => split.stamp.difference(&now.stamp).unwrap_or_else(|| "its content has changed".to_owned()),
     };
     Err(ConnectorError::FileLost { path: split.path().display().to_string(), detail })
 }

@@ -131,7 +131,7 @@ impl Emitter {
         origin: impl FnOnce() -> String,
     ) -> Result<(), ConnectorError> {
         if record.len() > RECORD_BYTES_MAX as usize {
-            return self.set_aside(&[], origin(), &format!("as JSON it has more than {RECORD_BYTES_MAX} bytes"));
+            return self.set_aside(&[], origin(), &format!("its JSON form has more than {RECORD_BYTES_MAX} bytes"));
         }
         self.has_skipped = false;
         out.push(None, None, record);

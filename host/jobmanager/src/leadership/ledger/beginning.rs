@@ -142,7 +142,9 @@ async fn restore(own: &MetadataHandle, blobs: &BlobStore, ledger: &Contents) -> 
     tracing::warn!("the metadata was restored: jobs resume from their newest checkpoints");
     let state = own.state();
     if ledger.listing.names.is_empty() && state.unfinished_jobs().next().is_some() {
-        tracing::warn!("the storage has no ledger of this cluster: jobs resume from the checkpoints in the backup");
+        tracing::warn!(
+            "the storage has no recovery records of this cluster: jobs resume from the checkpoints in the backup"
+        );
     }
     let epoch = ledger.listing.next_era();
     let name = Name { epoch, kind: Kind::Restored(ledger.listing.founded) };

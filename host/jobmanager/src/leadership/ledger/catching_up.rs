@@ -91,8 +91,12 @@ async fn take_jobs(metadata: &MetadataHandle, blobs: &BlobStore, ledger: &Conten
         let was_entered = ledger.listing.names.iter().any(|name| name.kind == Kind::Begun && is_covered(name.epoch));
         match ledger.jobs.get(&job).map(|(_, entry)| entry.as_ref().filter(|entry| entry.tenant == *tenant)) {
             Some(Some(entry)) if is_ahead(&entry.record, own) => take(metadata, blobs, entry, Some(own)).await?,
-            Some(None) => lose(metadata, tenant, own, "its file in the ledger cannot be read").await?,
-            None if was_entered => lose(metadata, tenant, own, "it has ended since, and has expired").await?,
+            Some(None) => {
+                lose(metadata, tenant, own, "the job's recovery record in shared storage cannot be read").await?
+            }
+            None if was_entered => {
+                lose(metadata, tenant, own, "the job ended after the backup, and its history has expired").await?
+            }
             Some(Some(_)) | None => drop(replace(metadata, tenant, (**own).clone()).await?),
         }
     }
@@ -149,7 +153,15 @@ async fn take(
     }
     report_not_resumed(entry);
     match own {
-        Some(own) => lose(metadata, tenant, own, "its newer record in the ledger cannot be used").await,
+        Some(own) => {
+            lose(
+                metadata,
+                tenant,
+                own,
+                "the job changed after the backup, and its recovery record in shared storage is unusable",
+            )
+            .await
+        }
         None => Ok(()),
     }
 }
@@ -222,7 +234,7 @@ async fn propose(metadata: &MetadataHandle, command: Command) -> Result<bool, Di
     match metadata.propose(command).await {
         Ok(_) => Ok(true),
         Err(error @ MetadataError::Rejected(_)) if !error.is_fenced() => {
-            tracing::error!(%error, "a part of the ledger does not fit the restored metadata");
+            tracing::error!(%error, "a recovery record in shared storage conflicts with the restored metadata");
             Ok(false)
         }
         Err(error) => Err(error.into()),

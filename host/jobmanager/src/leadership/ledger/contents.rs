@@ -128,5 +128,7 @@ async fn read_needed<K: Ord, T: DeserializeOwned>(
 pub(super) async fn read<T: DeserializeOwned>(blobs: &BlobStore, name: &Name) -> Result<Option<T>, StorageError> {
     let Some(bytes) = blobs.read_ledger(&name.to_string()).await? else { return Ok(None) };
     let read = millrace_metadata::unseal(&bytes);
-    Ok(read.inspect_err(|error| tracing::warn!(%name, error, "a file of the ledger cannot be read")).ok())
+    Ok(read
+        .inspect_err(|error| tracing::warn!(%name, error, "a recovery record in shared storage cannot be read"))
+        .ok())
 }

@@ -88,7 +88,7 @@ impl LedgerProgress {
     pub(super) fn fail(&self, fault: String) {
         self.status.send_modify(|status| {
             if status.fault.is_none() {
-                tracing::warn!(fault, "the ledger in the shared storage is behind: a restore now would not be exact");
+                tracing::warn!(fault, "the recovery records in shared storage are out of date: a cluster restore would miss recent changes");
             }
             status.fault = Some(fault);
         });

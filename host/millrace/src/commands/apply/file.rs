@@ -156,7 +156,7 @@ mod tests {
             ("parallelism = 0", "line 4"),
             ("timeout = \"soon\"", "job a: timeout"),
             ("start-from = \"\"", "start-from is empty"),
-            ("options = { a = [1] }", "option a is of type array"),
+            ("options = { a = [1] }", "option a has the unsupported type array"),
             ("options = { a.b = 1, \"a.b\" = 2 }", "set twice"),
         ] {
             let error = format!("{:#}", read_job(lines).unwrap_err());

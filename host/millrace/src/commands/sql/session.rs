@@ -152,7 +152,7 @@ impl Session {
     async fn warn_of_dropped_rows(&self, job: &str) {
         let counters = self.client.accumulators(job).await.map(|all| all.user_task_accumulators).unwrap_or_default();
         for counter in counters.iter().filter(|counter| DROPPED.contains(&counter.name.as_str())) {
-            eprintln!("Warning: rows were dropped: {} is {}.", counter.name, text::one_line(&counter.value));
+            eprintln!("Warning: rows were dropped (counter {} = {}).", counter.name, text::one_line(&counter.value));
         }
     }
 

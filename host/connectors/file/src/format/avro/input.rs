@@ -32,7 +32,7 @@ pub fn read_all(path: &str, content: Bytes) -> Result<Vec<Value>, ConnectorError
         rows.take_json()?;
         json_bytes += rows.json.len();
         if json_bytes > ALL_BYTES_MAX {
-            return Err(piece.unreadable("Avro", format!("as JSON it has more than {ALL_BYTES_MAX} bytes")));
+            return Err(piece.unreadable("Avro", format!("its JSON form has more than {ALL_BYTES_MAX} bytes")));
         }
         values.push(serde_json::from_slice(&rows.json).map_err(|error| piece.unreadable("Avro", error))?);
     }
