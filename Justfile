@@ -53,6 +53,16 @@ build:
 demo: (_demo "" "wordcount")
     scripts/demo
 
+# Put a complete, unoptimised `millrace` on your PATH. Reuses what `just demo` compiled.
+install:
+    {{linted}} cargo build --locked --workspace --bin millrace
+    @scripts/install target/debug/millrace
+    @echo 'This build has all features but is unoptimised. For production and benchmarks, run `just install-release`.'
+
+# Put the optimised `millrace` on your PATH. This is a separate and much longer build.
+install-release: build
+    @scripts/install {{millrace}}
+
 # Start a Kafka broker with real text and a cluster, and count words from topic to topic until Ctrl-C.
 demo-kafka: (_setup "--kafka") (_demo "millrace-cli/kafka" "wordcount")
     scripts/demo-kafka
