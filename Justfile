@@ -7,9 +7,13 @@ set positional-arguments
 millrace := "target/release/millrace"
 # The slowest come first.
 examples := "flights-java polyglot flights-py flights-go flights-ts flights-c redis-sink-py wordcount-js nexmark poison flights tally faulty wordcount"
+quick_examples := "nexmark tally faulty wordcount"
 
 # Clippy lints our crates while it compiles them, so that the demo, the lints and the tests share one build.
 linted := "RUSTC_WORKSPACE_WRAPPER=clippy-driver"
+
+# Clippy is named by an argument here, so that the builds which tests start do not inherit it.
+nextest_build := "--config 'build.rustc-workspace-wrapper=\"clippy-driver\"' --locked --workspace"
 
 # The examples, SQL, the peers and the tests' new projects compile as the host does. Cargo's defaults take a third longer.
 export CARGO_PROFILE_DEV_DEBUG := env("CARGO_PROFILE_DEV_DEBUG", "false")
@@ -84,26 +88,30 @@ up *ARGS: build
     {{millrace}} standalone --data-dir target/standalone {{ARGS}}
 
 # Build the example applications into target/bundles with the optimised binary.
-guests: build (_bundles millrace)
+guests: build (_bundles millrace examples)
 
 # Compile everything that the tests need.
 compile:
     {{linted}} cargo build --locked --workspace --all-targets
+    cd sdk/sql && {{linted}} cargo test --quiet --locked --workspace --no-run
 
 # Build the example applications into target/bundles.
-bundles: compile (_bundles "target/debug/millrace")
+bundles: compile (_bundles "target/debug/millrace" examples)
 
-_bundles BINARY:
-    printf '%s\n' {{examples}} | { {{packages}} xargs --max-procs={{num_cpus()}} -I% {{BINARY}} build guest-examples/% --output target/bundles; }
+_bundles BINARY EXAMPLES:
+    printf '%s\n' {{EXAMPLES}} | { {{packages}} xargs --max-procs={{num_cpus()}} -I% {{BINARY}} build guest-examples/% --output target/bundles; }
 
-# Run all tests, with real servers, or those that nextest's arguments select: `just test kafka::`.
-test *ARGS: bundles
-    @just retest "$@"
+# Run the quick tests, which need no servers, or those with NAME in their name: `just test state::`.
+test *NAME: compile (_bundles "target/debug/millrace" quick_examples)
+    cargo nextest run {{nextest_build}} --filterset "$(scripts/tiers quick)" "$@"
 
-# Like `test`, with the bundles as they are. Clippy is named by an argument, which the tests' own builds do not inherit.
-[doc("Like `test`, with the bundles as they are.")]
+# Run the tests with real servers, toolchains and a browser. Needs `scripts/setup --tests`.
+test-integration *NAME: bundles
+    cargo nextest run {{nextest_build}} --filterset "$(scripts/tiers integration)" "$@"
+
+# Run the tests of any tier that nextest's arguments select, without rebuilding the bundles.
 retest *ARGS: compile
-    cargo nextest run --config 'build.rustc-workspace-wrapper="clippy-driver"' --locked --workspace "$@"
+    cargo nextest run {{nextest_build}} "$@"
 
 # Lint and test what the changes since a commit can affect, uncommitted ones too.
 check SINCE="HEAD~":
@@ -113,13 +121,13 @@ check SINCE="HEAD~":
 verify: compile _lints
 
 [parallel]
-_lints: _lint-rust _lint-wasm _lint-peers _lint-javascript _lint-python _lint-go _lint-java _lint-chart _dependencies
+_lints: _lint-rust _lint-wasm _lint-peers _lint-javascript _lint-python _lint-go _lint-java _lint-chart _lint-workflows _lint-tiers _dependencies
 
-# Run the long suites, or the named ones. `just acceptance --help` lists them.
+# Run the exhaustive and long suites, or the named ones. `just acceptance --help` lists them.
 acceptance *SUITES:
     @scripts/acceptance "$@"
 
-# The recipes of this group are tests of `just test`: see tests/e2e/suites.rs.
+# The recipes of this group run as tests of the three tiers: see tests/e2e/suites.rs.
 
 # Run the tests of the Rust examples, and the examples in the API's documentation.
 [group("suites")]
@@ -131,6 +139,10 @@ test-rust-examples:
 [group("suites")]
 test-sql *FILTER:
     cd sdk/sql && {{linted}} cargo test --locked --workspace --no-fail-fast -- "$@"
+
+# Compare random queries with DuckDB. Needs `just compile`.
+[group("suites")]
+test-sql-duckdb:
     scripts/python tests/oracles/sql/compare.py
 
 # Run SQL's tables against real servers, and its tutorial.
@@ -147,20 +159,20 @@ test-c:
 # Inlining would double the time that Go takes for the tests' generic code. `just verify` runs `go vet`.
 [doc("Run the tests of the Go SDK and its example.")]
 [group("suites")]
-test-go:
-    cd sdk/go && {{harness}} go test -count=1 -timeout=20m -vet=off -gcflags=-l ./...
+test-go *ARGS:
+    cd sdk/go && {{harness}} go test -count=1 -timeout=20m -vet=off -gcflags=-l "$@" ./...
     cd guest-examples/flights-go && {{harness}} go test
 
 # Run the tests of the Java SDK and its example.
 [group("suites")]
-test-java:
-    cd sdk/java/test && {{harness}} mvn --batch-mode --quiet test
+test-java *ARGS:
+    cd sdk/java/test && {{harness}} mvn --batch-mode --quiet test "$@"
     cd guest-examples/flights-java && {{harness}} mvn --batch-mode --quiet test
 
 # Run the tests of the JavaScript SDK and its examples.
 [group("suites")]
-test-javascript:
-    cd sdk/javascript/test && {{harness}} node --test --test-concurrency=1 *.test.js
+test-javascript *ARGS:
+    cd sdk/javascript/test && {{harness}} node --test --test-concurrency=1 "$@" *.test.js
     node --test guest-examples/wordcount-js/test/*.test.js
     {{harness}} npm --prefix guest-examples/flights-ts test --silent
 
@@ -216,9 +228,9 @@ _lint-javascript:
 
 # One run of mypy cannot have two modules of the same name.
 _lint-python:
-    scripts/python -m ruff check -q . scripts/check scripts/docs && scripts/python -m ruff format -q --check . scripts/check scripts/docs
+    scripts/python -m ruff check -q . scripts/{check,docs,tiers} && scripts/python -m ruff format -q --check . scripts/{check,docs,tiers}
     cd sdk/python && ../../scripts/python -m mypy
-    scripts/python -m mypy --strict --scripts-are-modules scripts/check scripts/docs tests/bench/languages/{measure,skipping}.py tests/platforms
+    scripts/python -m mypy --strict --scripts-are-modules scripts/{check,docs,tiers} tests/bench/languages/{measure,skipping}.py tests/platforms
     scripts/python -m mypy --strict tests/bench/state
     scripts/python -m mypy --strict --exclude udfs tests/oracles/sql tests/bench/sql tests/oracles/datastream/ask.py
     scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables tests/bench/{mirror,processes,tables}.py
@@ -233,6 +245,12 @@ _lint-java:
 
 _lint-chart:
     scripts/manifests --check
+
+_lint-workflows:
+    PATH=$PATH:${XDG_CACHE_HOME:-$HOME/.cache}/millrace/actionlint/bin actionlint
+
+_lint-tiers:
+    cargo nextest list {{nextest_build}} --cargo-quiet --message-format json | scripts/tiers --check
 
 _dependencies:
     cargo deny --log-level error --all-features check bans licenses sources

@@ -2,5 +2,6 @@
 
 mod build_cache;
 mod check;
+mod install;
 mod layers;
 mod style;

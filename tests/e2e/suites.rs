@@ -1,5 +1,7 @@
 //! The tests that other tools run: those of other workspaces and languages. Each suite is a recipe of the Justfile, and
 //! takes its turn in the queue of all tests.
+//!
+//! A suite named `_built` has the tests of an SDK that compile their programs to Wasm, which takes most of its time.
 
 use std::process::{Command, Stdio};
 
@@ -36,13 +38,20 @@ suites! {
     dashboard_jobs: "test-browser" "jobs",
     dashboard_pages: "test-browser" "pages",
     dashboard_session: "test-browser" "session",
-    go: "test-go",
-    java: "test-java",
-    javascript: "test-javascript",
-    python: "test-python",
+    go: "test-go" "-skip=^TestBuilt",
+    go_built: "test-go" "-run=^TestBuilt",
+    java: "test-java" "-Dtest=*Test,!BuiltTest",
+    java_built: "test-java" "-Dtest=BuiltTest",
+    javascript: "test-javascript" "--test-name-pattern=^(?!.*built.:true)",
+    javascript_built: "test-javascript" "--test-name-pattern=built.:true",
+    python: "test-python" "-k" "not (test_packages.py or (test_programs.py and True))",
+    python_built: "test-python" "-k" "test_packages.py or (test_programs.py and True)",
     rust_examples: "test-rust-examples",
     sql: "test-sql",
-    sql_tables: "test-sql-tables" "-k" "not (test_port.py or test_transfers.py)",
+    sql_duckdb: "test-sql-duckdb",
+    sql_tables: "test-sql-tables" "-k"
+        "not (test_port.py or test_transfers.py or test_lives.py or test_memory.py or test_types.py)",
+    sql_tables_matrices: "test-sql-tables" "-k" "test_lives.py or test_memory.py or test_types.py",
     sql_tables_readers: "test-sql-tables" "-k" "test_port.py or test_transfers.py",
 }
 

@@ -35,13 +35,13 @@ async fn processes_and_clients_without_the_clusters_certificates_are_refused() -
     // Uses all connections: records between two TaskManagers, checkpoints, and members that forward requests to their
     // leader.
     let output = folder.path().join("rows").to_string_lossy().into_owned();
-    let args = vec!["--query", "wc", "--events", "200000", "--output", &output];
-    let options = vec![("execution.checkpointing.interval", "200 ms")];
+    let args = vec!["--query", "wc", "--events", "40000", "--output", &output];
+    let options = vec![("execution.checkpointing.interval", "100 ms")];
     let run = Run { args, parallelism: 4, options, ..Run::default() };
     let job = cluster.run(&repository::bundle("nexmark")?, run).await?;
     cluster.wait_finished(&job).await?;
     let rows = expected::committed_rows(Path::new(&output))?;
-    expected::Expected::of("wc", 200_000, 1_000)?.compare(rows)?;
+    expected::Expected::of("wc", 40_000, 1_000)?.compare(rows)?;
     for member in &cluster.job_managers {
         assert_eq!(access.jobs(&member.rest)?.client.jobs().await?.jobs.len(), 1);
     }

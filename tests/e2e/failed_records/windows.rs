@@ -63,7 +63,7 @@ const CASES: [(&str, &str, [Outcome; 2]); 30] = [
     ("growing", "several", [Fails, Fails]),
 ];
 
-/// The gate runs the first cases, and with today's SDK every third of the others.
+/// A default run has the first cases, and with today's SDK every third of the others.
 const FIRST_CASES: usize = 4;
 
 /// The bundle of 0.3 has no sliding count windows.

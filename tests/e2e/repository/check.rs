@@ -33,6 +33,6 @@ plan = lambda path: ' '.join(sum(commands([path]), []))
 assert 'all()' in plan('something/new')
 state, go = plan('host/state/src/lib.rs'), plan('sdk/go/tags.go')
 assert '_lint-rust' in state and 'rdeps(=millrace-state)' in state and 'test(/./)' in state, state
-assert '_lint-go' in go and '^suites::go$' in go and '_lint-rust' not in go and 'test(/./)' not in go, go",
+assert '_lint-go' in go and '^suites::go(_built)?$' in go and '_lint-rust' not in go and 'test(/./)' not in go, go",
     )
 }

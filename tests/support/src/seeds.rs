@@ -1,4 +1,4 @@
-//! Runs a seeded story once in the gate, and many times in an acceptance suite.
+//! Runs a seeded story once by default, and many times in an acceptance suite.
 
 use std::path::Path;
 

@@ -50,7 +50,11 @@ export function dyingWithUs(line) {
 async function start(folder, name, args) {
   const [out, log] = [join(folder, `${name}.out`), join(folder, `${name}.log`)];
   const [command, ...rest] = dyingWithUs([program, ...args]);
-  const env = { ...process.env, MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER: join(repository, "tests/support/compile-once") };
+  const env = {
+    ...process.env,
+    MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER: join(repository, "tests/support/compile-once"),
+    MILLRACE_TASKMANAGER_SANDBOX_COMPILE_PREPARE_RUNTIMES: "false",
+  };
   const child = spawn(command, rest, { env, stdio: ["ignore", openSync(out, "w"), openSync(log, "a")] });
   const exited = new Promise((done) => child.once("exit", done));
   const announcement = await until(`${name} says that it is up`, () => {

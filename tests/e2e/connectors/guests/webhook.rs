@@ -7,8 +7,9 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::post;
-use millrace_tests::cluster::Cluster;
+use millrace_tests::cluster::{Cluster, Run};
 use millrace_tests::native_bundle::Pipe;
+use millrace_tests::process::PATIENCE;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
@@ -92,5 +93,35 @@ async fn records_arrive_in_order_through_retries() -> Result<()> {
     let bundle = Pipe::new(("file", &from), ("webhook", &to)).write(folder.path())?;
     cluster.wait_finished(&cluster.run(&bundle, once()).await?).await?;
     served.await??;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_record_without_an_answer_is_sent_again_after_a_kill() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let origin = format!("http://{}", listener.local_addr()?);
+    let mut cluster = Cluster::start(directory.path(), &["--file-root", "/", "--http-origin", &origin])?;
+
+    let input = directory.path().join("input");
+    add_file(&input, "a", &["1".to_owned(), "2".to_owned()])?;
+    let from = format!("paths = [{input:?}]");
+    let to = format!(r#"url = "{origin}/""#);
+    let bundle = Pipe::new(("file", &from), ("webhook", &to)).write(directory.path())?;
+    let run = Run { options: vec![("execution.checkpointing.interval", "50 ms")], ..Run::default() };
+    let job = cluster.run(&bundle, run).await?;
+
+    let _unanswered = tokio::time::timeout(PATIENCE, listener.accept()).await??;
+    cluster.kill_and_restart()?;
+
+    let received = Arc::new(Mutex::new(Vec::new()));
+    let bodies = Arc::clone(&received);
+    let accept = move |body: String| async move { bodies.lock().unwrap().push(body) };
+    tokio::spawn(axum::serve(listener, Router::new().route("/", post(accept))).into_future());
+    cluster.wait_finished(&job).await?;
+
+    let mut received = received.lock().unwrap().clone();
+    received.dedup();
+    assert_eq!(received, ["1", "2"]);
     Ok(())
 }

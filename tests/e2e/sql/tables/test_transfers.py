@@ -1,7 +1,7 @@
 """Seeded transfers between accounts, read through kills, rescales, changes of the leader and of the query, and a restore.
 
 Each reading has to equal DuckDB's balances after some number of the transfers, and that number never falls. MILLRACE_SEED is the
-first seed. The gate runs one short round; the suite `tables` runs longer ones, also with a table that Python fills.
+first seed. A default run has one short round; the suite `tables` runs longer ones, also with a table that Python fills.
 """
 
 import contextlib
