@@ -41,6 +41,7 @@ async fn the_source_begins_and_ends_where_it_is_told(hosted: &Hosted) -> Result<
     ensure!(read("undecodable = \"skip\"", "json").await? == ["1", "3"]);
     let error = read("undecodable = \"fail\"", "json").await.err().context("text has passed as JSON")?;
     ensure!(error.to_string().contains("record 1"), "the record is not named: {error}");
+    ensure!(error.to_string().contains("-D execution.failed-records=skip"), "SQL cannot use this remedy: {error}");
     let error =
         user.collect(("stream", "name = \"../in\""), "raw").await.err().context("a path has passed as a name")?;
     ensure!(error.to_string().contains("../in"), "{error}");

@@ -35,7 +35,7 @@ impl Undecodable {
         let shown = String::from_utf8_lossy(&record[..record.len().min(SHOWN_BYTES_MAX)]);
         let message = format!("the record {shown:?} is not JSON");
         if !self.are_skipped {
-            let remedy = "read the records as text, or for mqtt and nats set \"undecodable\" to \"skip\"";
+            let remedy = "read the records as text, or skip such records with -D execution.failed-records=skip";
             return Err(ConnectorError::Service { message, remedy });
         }
         self.skip(&message);

@@ -6,15 +6,17 @@
 use millrace_metadata_core::JobSubmission;
 use millrace_types::Failure;
 
-use crate::planning::sql::STATEMENT_ARGUMENT;
+use crate::planning::sql::{STATEMENT_ARGUMENT, TABLE_VARIABLE};
 
 /// How a job was submitted, and therefore how its user sets options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Interface {
     /// An application, a SQL project or a mirror. The commands that start them accept `-D`.
     Bundle,
-    /// A SQL statement or a materialized table.
+    /// A SQL statement.
     Sql,
+    /// The job of a materialized table. Its options change only when the table is defined again.
+    MaterializedTable,
 }
 
 impl Interface {
@@ -24,7 +26,13 @@ impl Interface {
 
     fn detect(args: &[String]) -> Self {
         let has_statement = args.iter().any(|arg| arg.starts_with(STATEMENT_ARGUMENT));
-        if has_statement { Self::Sql } else { Self::Bundle }
+        if !has_statement {
+            return Self::Bundle;
+        }
+
+        let table_argument = format!("--{TABLE_VARIABLE}=");
+        let fills_table = args.iter().any(|arg| arg.starts_with(&table_argument));
+        if fills_table { Self::MaterializedTable } else { Self::Sql }
     }
 
     /// Translates a failure's remedy. Its message is left alone, because it may quote the user's data.
@@ -38,6 +46,14 @@ impl Interface {
         match self {
             Self::Bundle => advice.to_owned(),
             Self::Sql => flags_as_set_statements(advice),
+            Self::MaterializedTable => {
+                let translated = flags_as_set_statements(advice);
+                if translated == advice {
+                    return translated;
+                }
+                let sentence = translated.trim_end_matches('.');
+                format!("{sentence}. After SET, repeat the table's definition with CREATE OR ALTER MATERIALIZED TABLE")
+            }
         }
     }
 }
@@ -74,6 +90,13 @@ mod tests {
         let in_sql = "use `SET 'a.b' = '10s';`, or `SET 'c' = 'skip';`. Then retry without -D flags";
         assert_eq!(Interface::Sql.translate(advice), in_sql);
         assert_eq!(Interface::Bundle.translate(advice), advice);
+    }
+
+    #[test]
+    fn a_materialized_table_is_told_how_to_apply_an_option() {
+        let table = Interface::detect(&["--sql.statement=SELECT 1", "--millrace-table=sales.1"].map(str::to_owned));
+        assert!(table.translate("use -D a=b").starts_with("use `SET 'a' = 'b';`. After SET, repeat"));
+        assert_eq!(table.translate("add slots"), "add slots");
     }
 
     #[test]

@@ -66,7 +66,7 @@ fn the_template_keeps_its_sidecars_variables_and_arguments() {
 fn a_template_that_cannot_work_is_refused_with_the_reason() {
     for (template, reason) in [
         ("kind: Deployment", "not Pod"),
-        ("containers: []", "no containers"),
+        ("containers: []", "unknown field containers"),
         ("- a", "it is not a map"),
         ("spec: [", "line"),
         ("metadata: {labels: x}", "metadata.labels"),

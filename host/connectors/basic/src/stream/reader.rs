@@ -121,7 +121,7 @@ impl StreamReader {
     fn undecodable(&self, number: u64, reason: &str) -> ConnectorError {
         ConnectorError::Service {
             message: format!("record {number} of the stream \"{}\" cannot be decoded: {reason}", self.name),
-            remedy: "set \"undecodable\" to \"skip\" to skip such records",
+            remedy: "to skip such records, run the job with -D execution.failed-records=skip",
         }
     }
 

@@ -57,7 +57,7 @@ fn the_planner_refuses_what_cannot_run() {
         REGEXP(UUID(), 'a*+') => refused: REGEXP: cannot use the regular expression 'a*+': possessive
         REGEXP(UUID(), '[a') => refused: REGEXP: cannot use the regular expression '[a': unclosed character class
         DATE_FORMAT(NOW(), 'ddTHH') => refused: DATE_FORMAT: the field T of the date pattern 'ddTHH'
-        TO_DATE(UUID(), 'YYYY') => refused: TO_DATE: the letter Y
+        TO_DATE(UUID(), 'YYYY') => refused: TO_DATE: the date pattern letter Y
         JSON_VALUE(UUID(), '$.a[?(@.b)]') => refused: JSON_VALUE: cannot use the JSON path
         CONVERT_TZ(UUID(), 'UTC', 'Asia/Tokio') => refused: CONVERT_TZ: unknown time zone 'Asia/Tokio'; use a name like 'Asia/Tokyo'
         YEAR(LOCALTIME) => refused: YEAR: TIME(0) has no YEAR
