@@ -42,7 +42,8 @@ suites! {
     go_built: "test-go" "-run=^TestBuilt",
     java: "test-java" "-Dtest=*Test,!BuiltTest",
     java_built: "test-java" "-Dtest=BuiltTest",
-    javascript: "test-javascript" "--test-name-pattern=^(?!.*built.:true)",
+    // Node.js runs every test if the pattern matches their common parent, `<root>`.
+    javascript: "test-javascript" "--test-name-pattern=^(?!<root>|.*built.:true)",
     javascript_built: "test-javascript" "--test-name-pattern=built.:true",
     python: "test-python" "-k" "not (test_packages.py or (test_programs.py and True))",
     python_built: "test-python" "-k" "test_packages.py or (test_programs.py and True)",

@@ -34,7 +34,7 @@ export const MISTAKES = {
   noFunction: [/needs a function, but got "id"/, (numbers) => numbers.keyBy("id")],
   getter: [/cannot have the getter or setter 'twice'/, (numbers) => all(numbers).fold((_, number) => ({ get twice() { return 2 * number; } }))],
   symbol: [/cannot have the property Symbol\(id\)/, (numbers) => all(numbers).fold((_, number) => ({ [Symbol("id")]: number }))],
-  fraction: [/cannot count 0.5/, (numbers) => numbers.process((_, context) => context.count("halves", 0.5))],
+  fraction: [/cannot grow by 0.5/, (numbers) => numbers.process((_, context) => context.count("halves", 0.5))],
   opening: [/no licence[^]*The subtask/, (numbers) => numbers.map(String, { open: () => Promise.reject(new Error("no licence")) })],
   subtask: [/from 0 to 0, but returned 1[^]*The record: 1/, (numbers) => numbers.partitionCustom((number) => number).map(String)],
   gap: [/1 ms or more, but is 0/, (numbers) => all(numbers.timestamps(Number)).window(windows.session(() => 0)).minBy(Number)],

@@ -187,7 +187,7 @@ async fn a_member_on_an_empty_disk_waits_for_the_data_and_then_votes_again() -> 
         cluster.start_job_manager(which, &[])?;
     }
     wait::until("the empty member to find the group", async || {
-        Ok(cluster.job_managers[1].log()?.contains("no data, but member 3 has").then_some(()))
+        Ok(cluster.job_managers[1].log()?.contains("no data, but member 3 does").then_some(()))
     })
     .await?;
     cluster.start_job_manager(0, &[])?;

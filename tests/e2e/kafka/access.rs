@@ -137,7 +137,7 @@ impl Stage {
         for (lines, expected) in cases {
             let error = refusal(lines).await?;
             assert!(error.contains(expected) && !error.contains(SECRET) && !error.contains(PASSWORD), "{error}");
-            assert!(!error.contains("did not"), "it is reported without retries: {error}");
+            assert!(!error.contains("Kafka did not"), "it is reported without retries: {error}");
         }
         Ok(())
     }

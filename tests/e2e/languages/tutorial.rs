@@ -60,6 +60,8 @@ async fn run(script: String, promised: &[String], name: &str) -> Result<()> {
         .current_dir(folder)
         .env("PATH", format!("{}:{}", repository::programs()?.display(), std::env::var("PATH")?))
         .env("CARGO_TARGET_DIR", repository::root().join("target/new-project"))
+        // `millrace replay` uses this cache, and would otherwise compile the Python interpreter a second time.
+        .env("MILLRACE_TASKMANAGER_SANDBOX_COMPILE_CACHE", repository::cache()?.join("compiled"))
         .env("MILLRACE_REST_PORT", port.to_string())
         .env("MILLRACE_JOBMANAGER", format!("127.0.0.1:{port}"))
         .env("MILLRACE_TASKMANAGER_SANDBOX_COMPILE_WRAPPER", repository::root().join("tests/support/compile-once"));

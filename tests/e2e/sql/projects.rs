@@ -30,7 +30,7 @@ async fn a_new_project_runs_and_is_checked_and_upgraded() -> Result<()> {
     for (text, expected) in [
         ("SELECT\n  nothing", "query.sql:2:3"),
         ("SET 'execution.checkpointing.interval' = '1 s'; SELECT 1", "query.sql:1:5: a bundle cannot set"),
-        (TABLES, "no job"),
+        (TABLES, "do not define a job"),
     ] {
         fs::write(project.join("query.sql"), text)?;
         let refusal = error(millrace(&project, &["build"])?.output()?)?;
