@@ -78,6 +78,8 @@ type cachedKey[K, S any] struct {
 	state             *S
 	stored            []byte
 	isUsed, isWritten bool
+	// checked is the state's JSON after the key's last event, if that event was checked.
+	checked []byte
 	// uncountedBytes is as of when the state was last read or saved.
 	uncountedBytes int
 }
@@ -155,10 +157,12 @@ func (o *keyedOperator[K, S, U]) call(input []byte) []byte {
 		}
 
 		c.place = readInt(e.place)
-		o.handle(&e, &cache.keys[c.place], c, c.place >= kept)
+		key, isPassing := &cache.keys[c.place], c.place >= kept
 		if call.checks && o.state.staysInPlace {
-			// Otherwise a state that cannot be stored would fail only the next checkpoint, which a test may not have.
-			o.appendState(nil, &cache.keys[c.place])
+			o.handleChecked(&e, key, c, isPassing)
+		} else {
+			key.checked = nil
+			o.handle(&e, key, c, isPassing)
 		}
 	}
 
@@ -192,6 +196,19 @@ func (o *keyedOperator[K, S, U]) appendKeys(cache *keyCache[K, S], list []byte, 
 		}
 		cache.keys = append(cache.keys, key)
 	}
+}
+
+// handleChecked is handle with the checks that replace the copies of edition 2026.
+func (o *keyedOperator[K, S, U]) handleChecked(e *event, key *cachedKey[K, S], c *KeyedContext[K, S, U], isPassing bool) {
+	if key.checked != nil && !bytes.Equal(key.checked, o.appendState(nil, key)) {
+		refuse("the state of this key was changed while another key was processed, because they share an object. " +
+			"Copy a shared object, such as a default, before you put it into a state")
+	}
+
+	o.handle(e, key, c, isPassing)
+
+	// This also fails for a state that cannot be stored. A test may have no checkpoint that would.
+	key.checked = o.appendState(nil, key)
 }
 
 // handle lends a key and its state to the function of one event. isPassing says that the key leaves with this call.

@@ -3,7 +3,7 @@
 
 import { chainOf, column } from "./chains.js";
 import { Batch, Context, KeyedContext } from "./contexts.js";
-import { Entries, keyOf } from "./entries.js";
+import { Entries, SharingCheck, keyOf } from "./entries.js";
 import { blameHere, shown } from "./failures.js";
 import { after, awaited, inOrder, isPromise } from "./promises.js";
 import { resultCheck } from "./results.js";
@@ -74,6 +74,8 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
   const [ofFirst, ofSecond, ofTimer, ofEnd] = [first, second, onTimer, onEnd].map((given) => resultCheck(given, edition));
   /** By the cause of an event. @type {Record<string, (result: unknown) => void>} */
   const resultChecks = { first: ofFirst, second: ofSecond, broadcast: ofSecond, event: ofTimer, processing: ofTimer, end: ofEnd };
+  /** Set while the bridge asks for checks. @type {SharingCheck | undefined} */
+  let sharingCheck;
 
   return (given, call) => {
     const chain = chainOf(given, values, call);
@@ -81,6 +83,7 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
     call.caches.set(given.cache, list);
     const entries = new Entries(list, values, blame);
     entries.append(given.keys, call.hasTags);
+    sharingCheck = chain.checks && isShared ? (sharingCheck ?? new SharingCheck(values)) : undefined;
 
     const batch = new Batch(values, call);
     batch.stateIds = stateIds;
@@ -104,6 +107,7 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
       batch.entry = entry;
       batch.usesState = false;
       batch.isBroadcast = cause === "broadcast";
+      if (sharingCheck && entry) sharingCheck.beforeEvent(entry);
 
       const context = new ContextClass(batch, event[2]);
       if (cause === undefined) return first(event[1], context);
@@ -119,6 +123,7 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
       if (!entry || !batch.usesState) return;
       if (snapshot !== undefined && snapshot !== entries.snapshot(entry)) entry.isWritten = true;
       if (!isShared || entry.state !== stateBefore) entries.settle(batch.place, stateBefore);
+      if (sharingCheck) sharingCheck.afterEvent(entry);
     };
 
     const blamed = (/** @type {unknown} */ error, /** @type {any[]} */ event) => {

@@ -15,6 +15,44 @@ import { copyOf, thawState, thawedCopy } from "./tags.js";
 /** Returns a copy of the key, which a function may change. @param {Entry} entry */
 export const keyOf = ({ key }) => thawedCopy(key);
 
+/** Maximum length of the JSON of a state that is checked for every event. */
+const CHECKED_LENGTH_MAX = 1024;
+
+/** Detects that a small state has changed between two events of its key, which only a shared object can cause. */
+export class SharingCheck {
+  /** Each state after its last event, or null once it is too large. @type {WeakMap<Entry, string | null>} */
+  texts = new WeakMap();
+
+  /** @param {import("./values.js").Values} values */
+  constructor(values) {
+    this.values = values;
+  }
+
+  /** @param {Entry} entry */
+  beforeEvent(entry) {
+    const expected = this.texts.get(entry);
+    if (!expected || expected === this.textOf(entry)) return;
+
+    throw new TypeError(
+      "the state of this key was changed while another key was processed, because they share an object. " +
+        "Copy a shared object, such as a default, before you put it into a state",
+    );
+  }
+
+  /** @param {Entry} entry */
+  afterEvent(entry) {
+    if (this.texts.get(entry) === null) return;
+
+    const text = this.textOf(entry);
+    this.texts.set(entry, text.length <= CHECKED_LENGTH_MAX ? text : null);
+  }
+
+  /** @param {Entry} entry */
+  textOf({ state }) {
+    return JSON.stringify(this.values.state(state ?? null));
+  }
+}
+
 /** One call's access to an operator's entries. */
 export class Entries {
   /** The positions of states that are too large to copy after each record. @type {Set<number> | undefined} */

@@ -214,3 +214,29 @@ func TestStatesAndTimersSurviveAFullCache(t *testing.T) {
 		expectRows(t, "counts", must(rows, err), expected)
 	}
 }
+
+func TestChangingAMapThatTwoStatesShareIsAnError(t *testing.T) {
+	type state = map[string]map[string]int
+	run := func(edition int, keys ...string) ([]string, error) {
+		initial := map[string]int{}
+		count := millrace.KeyedFunction[string, string, state, string]{
+			Record: func(_ string, c *millrace.KeyedContext[string, state, string]) {
+				if c.State == nil {
+					c.State = &state{}
+				} else if counts := (*c.State)["shop"]; counts == nil {
+					(*c.State)["shop"] = initial
+				} else {
+					counts["sales"]++
+					c.Emit(fmt.Sprint(counts["sales"]))
+				}
+			},
+		}
+		return runLines(func(s lines) {
+			write(millrace.ProcessKeyed(millrace.KeyBySelf(s), count), "rows")
+		}, millracetest.Options{Edition: edition, Sinks: []string{"rows"}}, keys...)
+	}
+
+	expectRows(t, "copies", must(run(2026, "a", "b", "a", "b", "a", "b")), []string{"1", "1"})
+	_, err := run(2027, "a", "b", "a", "b", "a", "b")
+	expectError(t, err, "they share an object")
+}

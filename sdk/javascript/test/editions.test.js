@@ -165,3 +165,23 @@ test("a change in place that cannot be stored fails without a checkpoint", async
 
   await assert.rejects(rowsOf({ changed }, { edition: 2027, batch: 1 }), /a function cannot be/);
 });
+
+test("changing an object that two states share is an error", async () => {
+  const sharing = (use) => (records) => {
+    const initial = [];
+    return records
+      .flatMap(({ n }) => ["a", "b"].map((key) => ({ key, n })))
+      .keyBy(({ key }) => key)
+      .process(({ n }, context) => {
+        if (n === 2) context.state = {};
+        else if (n === 4) context.state.seen = initial;
+        else context.emit(use(context.state.seen));
+      });
+  };
+  const reading = sharing((seen) => seen.length);
+  const changing = sharing((seen) => seen.push(0));
+
+  assert.deepEqual(await rowsOf({ reading }, { edition: 2027 }), { reading: [0, 0] });
+  assert.deepEqual(await rowsOf({ changing }, { edition: 2026 }), { changing: [1, 1] });
+  await assert.rejects(rowsOf({ changing }, { edition: 2027, batch: 1 }), /they share an object/);
+});

@@ -4,6 +4,7 @@ import gc
 import sys
 from typing import Any
 
+from millrace.tags import Refused
 from millrace.values import Values
 
 _SMALL_BYTES_MAX = 1_024
@@ -71,6 +72,38 @@ class Entry:
         return False
 
 
+class SharingCheck:
+    """Detects that a small state has changed between two events of its key, which only a shared object can cause."""
+
+    def __init__(self, values: Values) -> None:
+        self._values = values
+        self._texts: dict[Entry, bytes | None] = {}
+        """Each state after its last event, or None once it is too large to encode for every event."""
+
+    def before_event(self, entry: Entry) -> None:
+        """Fails unless the state is as its last event left it."""
+        expected = self._texts.get(entry)
+        if expected is not None and expected != self._text_of(entry):
+            raise Refused(
+                "the state of this key was changed while another key was processed, because they share an object. "
+                "Copy a shared object, such as a default, before you put it into a state"
+            )
+
+    def after_event(self, entry: Entry) -> None:
+        """Remembers the state."""
+        if self._texts.get(entry, b"") is not None:
+            text = self._text_of(entry)
+            self._texts[entry] = text if len(text) <= _SMALL_BYTES_MAX else None
+
+    def forget(self, entries: list[Entry]) -> None:
+        """Releases entries that leave the cache."""
+        for entry in entries:
+            self._texts.pop(entry, None)
+
+    def _text_of(self, entry: Entry) -> bytes:
+        return entry.encoded or self._values.encode_state(entry.state)
+
+
 class Cache:
     """The decoded states of one operator. The bridge limits their number and size."""
 
@@ -78,6 +111,8 @@ class Cache:
         self.entries: list[Entry] = []
         self.used: dict[int, bool] = {}
         """The positions of the states that were used since they were last saved, and whether each was assigned."""
+        self.sharing_check: SharingCheck | None = None
+        """Set while the bridge asks for checks."""
 
     def take_used(self, first: int) -> list[tuple[int, bool]]:
         """Removes and returns the items of ``used`` from a position on."""

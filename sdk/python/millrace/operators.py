@@ -7,7 +7,7 @@ from typing import Any
 from millrace.calls import Function, User, blame, check
 from millrace.chains import Chain
 from millrace.contexts import Context, KeyedContext
-from millrace.entries import Cache, Entry
+from millrace.entries import Cache, Entry, SharingCheck
 from millrace.plan import Plan
 from millrace.results import Results
 from millrace.states import State
@@ -50,7 +50,12 @@ class Process:
             watermark = float("inf") if given["watermark"] == "end" else given["watermark"]
             context = KeyedContext(values, handles, cache, watermark, given["now"], has_ttl=self._has_ttl)
 
-        self._handle(given["events"], context, chain)
+        if given["checks"] and values.shares_objects:
+            cache.sharing_check = cache.sharing_check or SharingCheck(values)
+        else:
+            cache.sharing_check = None
+
+        self._handle(given["events"], context, chain, cache)
 
         reply = {**chain.reply(), "sides": context._sides, "accumulated": context._added}
         if is_keyed:
@@ -59,9 +64,10 @@ class Process:
             reply["timers"] = context._timers
         return reply
 
-    def _handle(self, events: list[list[Any]], context: KeyedContext, chain: Chain) -> None:
+    def _handle(self, events: list[list[Any]], context: KeyedContext, chain: Chain, cache: Cache) -> None:
         push, attributes = chain.push, context.__dict__
         on_record = self._handlers.get(None)
+        sharing_check = cache.sharing_check
 
         for chain.origin, event in enumerate(events):
             if len(event) == 3:
@@ -78,6 +84,9 @@ class Process:
             function, results = handler
 
             try:
+                if sharing_check is not None and event[0] is not None:
+                    sharing_check.before_event(cache.entries[event[0]])
+
                 if cause is None or cause in ("second", "broadcast"):
                     result = function(record, context)
                 elif cause == "end":
@@ -94,6 +103,8 @@ class Process:
                     # A reference from here would make a new state look shared.
                     result = emitted = None
                     context._keep_state(context._entry)
+                    if sharing_check is not None:
+                        sharing_check.after_event(cache.entries[event[0]])
             except Exception as error:
                 _blame_event(error, function, cause, record, context)
                 raise
@@ -144,6 +155,8 @@ def _saved(cache: Cache, given: dict[str, Any], values: Values, function: User |
         raise
 
     if given["keep"] is not None:
+        if cache.sharing_check is not None:
+            cache.sharing_check.forget(entries[given["keep"] :])
         del entries[given["keep"] :]
     return states
 

@@ -111,7 +111,7 @@ def test_a_change_in_place_that_cannot_be_stored_fails_without_a_checkpoint():
         else:
             context.state = []
 
-    with pytest.raises(RuntimeError, match=r"(?s)lock.*key of the state"):
+    with pytest.raises(RuntimeError, match=r"(?s)lock.*The record: 2"):
         rows(lambda numbers: numbers.key_by(lambda _: 0).process(change), [1, 2, 3], edition=2027, batch=1)
 
 
@@ -211,3 +211,27 @@ def test_one_record_in_place_of_several_is_an_error_or_a_warning(place, function
 def test_other_wrong_results_are_explained(build, message):
     with pytest.raises(RuntimeError, match=message):
         rows(build, edition=2027)
+
+
+@pytest.mark.parametrize("batch", [1, 100])
+def test_changing_an_object_that_two_states_share_is_an_error(batch):
+    def run(steps, edition):
+        default = []
+
+        def collect(record, context):
+            if record[1] == "start":
+                context.state = {}
+            elif record[1] == "share":
+                context.state["seen"] = default
+            elif record[1] == "change":
+                context.state["seen"].append(0)
+            else:
+                yield len(context.state["seen"])
+
+        records = [[key, step] for step in steps for key in "ab"]
+        return rows(lambda given: given.key_by(lambda record: record[0]).process(collect), records, batch=batch, edition=edition)
+
+    assert run(["start", "share", "read"], 2027) == ["0", "0"]
+    assert run(["start", "share", "change", "read"], 2026) == ["1", "1"]
+    with pytest.raises(RuntimeError, match="they share an object"):
+        run(["start", "share", "change", "read"], 2027)

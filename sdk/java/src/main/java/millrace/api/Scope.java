@@ -37,6 +37,9 @@ final class Scope implements TimerService {
     /** Whether the function gets the pairs of a join. */
     boolean isAfterJoin;
 
+    /** Null unless the core asks for checks. */
+    private SharingCheck sharingCheck;
+
     private long watermark;
     private long now;
     private final List<Object> timers = new ArrayList<>();
@@ -62,6 +65,12 @@ final class Scope implements TimerService {
         states.begin((List<?>) header.get("states"));
         timers.clear();
 
+        if (!Boolean.TRUE.equals(header.get("checks"))) {
+            sharingCheck = null;
+        } else if (sharingCheck == null) {
+            sharingCheck = new SharingCheck();
+        }
+
         cache.addAll(batch.in);
         batch.fieldsBefore("events");
 
@@ -72,14 +81,7 @@ final class Scope implements TimerService {
                 readEvent(batch.in);
                 batch.record = record;
                 chain.inputTime = timestamp == null ? Long.MIN_VALUE : timestamp;
-                if (cause.equals("end")) {
-                    endInput(function);
-                } else {
-                    handler.accept(this);
-                }
-                while (!replaced.isEmpty()) {
-                    replaced.remove(replaced.size() - 1).detach();
-                }
+                handleEvent(function, handler);
                 chain.nextInput();
             }
             chain.finish();
@@ -90,6 +92,26 @@ final class Scope implements TimerService {
             states.snapshot();
         }
         finishReply(header);
+    }
+
+    private void handleEvent(Object function, Batch.Step<Scope> handler) throws Exception {
+        boolean isChecked = sharingCheck != null && key != null;
+        if (isChecked) {
+            sharingCheck.beforeEvent(key);
+        }
+
+        if (cause.equals("end")) {
+            endInput(function);
+        } else {
+            handler.accept(this);
+        }
+        while (!replaced.isEmpty()) {
+            replaced.remove(replaced.size() - 1).detach();
+        }
+
+        if (isChecked) {
+            sharingCheck.afterEvent(key);
+        }
     }
 
     private void readEvent(ValueReader in) {

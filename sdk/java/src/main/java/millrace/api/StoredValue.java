@@ -35,6 +35,15 @@ final class StoredValue<T> extends StoredState implements ValueState<T> {
             next = entry.slots;
         }
 
+        /** Returns whether functions get the cached object itself. */
+        boolean isLent() {
+            return isLoaded && state.isShared;
+        }
+
+        String text() {
+            return ValueWriter.text(value, state.mode);
+        }
+
         /** Copies a new value once the function has returned, so that keys never share it. */
         void detach() {
             value = Copies.of(value, state.mode);

@@ -68,6 +68,30 @@ class RecordPathTest {
         }
     }
 
+    /** Adds the same object to every key's list, and then changes it. */
+    private static final class Sharing extends KeyedProcessFunction<String, String, String> {
+        private final Count initial = new Count();
+        private ValueState<List<Count>> state;
+
+        @Override
+        public void open(OpenContext context) {
+            state = getRuntimeContext().getState(new ValueStateDescriptor<>("counts"));
+        }
+
+        @Override
+        public void processElement(String line, Context context, Collector<String> out) {
+            List<Count> counts = state.value();
+            if (counts == null) {
+                counts = new ArrayList<>();
+            } else if (counts.isEmpty()) {
+                counts.add(initial);
+            } else {
+                out.collect("" + ++counts.get(0).stored);
+            }
+            state.update(counts);
+        }
+    }
+
     private static final class Joining
             implements FlatMapFunction<String, String>, CheckpointedFunction, EndOfInput<String> {
         private ListState<String> lines;
@@ -165,6 +189,16 @@ class RecordPathTest {
 
         run.batch(1).discardInstances(Cases.SEED);
         assertEquals(List.of(a, b), run.rows("rows").stream().sorted().toList());
+    }
+
+    @Test
+    void changingAnObjectThatTwoStatesShareIsAnError() {
+        String[] keys = {"a", "b", "a", "b", "a", "b"};
+        TestRun run = run(lines -> lines.keyBy(line -> line).process(new Sharing()), keys);
+        assertEquals(List.of("1", "1"), run.edition(2026).rows("rows"));
+
+        String error = failure(run.edition(2027));
+        assertTrue(error.contains("they share an object"), error);
     }
 
     @Test
