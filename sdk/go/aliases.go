@@ -21,12 +21,12 @@ type alias struct {
 	From int `json:"from,omitempty"`
 }
 
-// withAliases adds the aliases of a value to its mend, which may be nil.
-func (m *mend) withAliases(v reflect.Value) *mend {
+// withAliases adds the aliases of a value to its supplement, which may be nil.
+func (m *supplement) withAliases(v reflect.Value) *supplement {
 	if referenceCount(v.Type()) < manyReferences || overlapping(referencesIn(v, false)) == nil {
 		return m
 	}
-	m = cmp.Or(m, &mend{})
+	m = cmp.Or(m, &supplement{})
 	for _, group := range overlapping(referencesIn(v, true)) {
 		aliases, ok := aliasesIn(group)
 		if !ok {

@@ -94,7 +94,7 @@ func (c trial) compareReading(text []byte) (isHandled bool) {
 	found, expected := reflect.New(c.codec.of).Elem(), reflect.New(c.codec.of).Elem()
 	if !c.codec.decode(text, addressOf(found)) {
 		found.SetZero()
-		_ = attempt(func() { isHandled = new(mendReader).decode(c.codec, text, addressOf(found)) })
+		_ = attempt(func() { isHandled = new(supplementReader).decode(c.codec, text, addressOf(found)) })
 		if !isHandled {
 			return false
 		}

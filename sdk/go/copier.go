@@ -109,7 +109,7 @@ func (k *copier) fields(c *codec, p unsafe.Pointer, depth int) bool {
 		}
 
 		part := unsafe.Add(p, f.offset)
-		// An empty slice or map that is left out comes back by its mend.
+		// An empty slice or map that is left out comes back by its supplement.
 		if isChecked && (f.omitsEmpty || f.omitsZero) && !(f.hasReference() && k.outlet.keepsSpelling()) {
 			if isOmitted, isLossless := f.omits(part); isOmitted && !isLossless {
 				return false

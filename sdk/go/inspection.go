@@ -18,12 +18,12 @@ var typesInAny = map[reflect.Type]bool{
 	reflect.TypeFor[[]any](): true, reflect.TypeFor[map[string]any](): true,
 }
 
-func refused(format string, values ...any) *mend {
-	return &mend{refusal: fmt.Sprintf(format, values...)}
+func refused(format string, values ...any) *supplement {
+	return &supplement{refusal: fmt.Sprintf(format, values...)}
 }
 
 // inspect returns what a value needs besides its JSON, or why it is refused; nil if the JSON is enough.
-func (o *outlet) inspect(v reflect.Value) *mend {
+func (o *outlet) inspect(v reflect.Value) *supplement {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if v.IsNil() {
@@ -55,7 +55,7 @@ func (o *outlet) inspect(v reflect.Value) *mend {
 	case reflect.String:
 		if v.Type() == numberType && v.Len() == 0 && o.keepsSpelling() {
 			// It is written as 0.
-			return &mend{IsNil: true}
+			return &supplement{IsNil: true}
 		}
 		return inspectText(v.String())
 	case reflect.Struct:
@@ -77,7 +77,7 @@ func canBeNil(kind reflect.Kind) bool {
 
 func isNil(v reflect.Value) bool { return canBeNil(v.Kind()) && v.IsNil() }
 
-func inspectText(text string) *mend {
+func inspectText(text string) *supplement {
 	if utf8.ValidString(text) {
 		return nil
 	}
@@ -85,7 +85,7 @@ func inspectText(text string) *mend {
 }
 
 // inspectDynamic inspects the value in an interface.
-func (o *outlet) inspectDynamic(v reflect.Value) *mend {
+func (o *outlet) inspectDynamic(v reflect.Value) *supplement {
 	switch {
 	case !v.IsValid():
 		return nil
@@ -99,16 +99,16 @@ func (o *outlet) inspectDynamic(v reflect.Value) *mend {
 	return o.inspect(v)
 }
 
-func (o *outlet) inspectStruct(v reflect.Value, s *shape) (all *mend) {
+func (o *outlet) inspectStruct(v reflect.Value, s *shape) (all *supplement) {
 	for at := range s.fields {
 		f := &s.fields[at]
-		var needed *mend
+		var needed *supplement
 		switch value := v.Field(f.Index[0]); {
 		case f.isSkipped && o.mustComeBack() && !value.IsZero():
 			needed = refused("is set, but would be lost because of its tag `json:\"-\"`")
 		case f.isSkipped || f.isHidden:
 		case f.omitsEmpty && o.keepsSpelling() && isEmptyButNotNil(value):
-			needed = &mend{IsEmpty: true}
+			needed = &supplement{IsEmpty: true}
 		case o.keepsSpelling() && (f.omitsZero && !f.asksIsZero || f.omitsEmpty && value.CanFloat()) && value.IsZero():
 			needed = negativeZeros(value)
 		case f.asksIsZero && o.mustComeBack() && f.Type != timeType && !value.IsZero() && saysIsZero(value):
@@ -126,11 +126,11 @@ func (o *outlet) inspectStruct(v reflect.Value, s *shape) (all *mend) {
 	return all
 }
 
-// negativeZeros returns the mend for a value that is left out as zero, although some of its floats may be -0.
-func negativeZeros(v reflect.Value) (all *mend) {
+// negativeZeros returns the supplement for a value that is left out as zero, although some of its floats may be -0.
+func negativeZeros(v reflect.Value) (all *supplement) {
 	switch {
 	case v.CanFloat() && math.Signbit(v.Float()):
-		return &mend{IsNegativeZero: true}
+		return &supplement{IsNegativeZero: true}
 	case v.Kind() == reflect.Struct:
 		for _, f := range shapeOf(v.Type()).fields {
 			if needed := negativeZeros(v.Field(f.Index[0])); needed != nil {
@@ -164,7 +164,7 @@ func isEmptyButNotNil(v reflect.Value) bool {
 	return (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0 && !v.IsNil()
 }
 
-func (o *outlet) inspectList(v reflect.Value) (all *mend) {
+func (o *outlet) inspectList(v reflect.Value) (all *supplement) {
 	if isBare(v.Type().Elem()) {
 		return nil
 	}
@@ -176,7 +176,7 @@ func (o *outlet) inspectList(v reflect.Value) (all *mend) {
 	return all
 }
 
-func (o *outlet) inspectMap(v reflect.Value) (all *mend) {
+func (o *outlet) inspectMap(v reflect.Value) (all *supplement) {
 	t := v.Type()
 	key, hasBareValues := reflect.New(t.Key()).Elem(), isBare(t.Elem())
 	if hasBareValues && isBare(t.Key()) {

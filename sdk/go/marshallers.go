@@ -29,7 +29,7 @@ type binary interface {
 }
 
 // inspectMarshalled inspects a value whose type has methods for JSON or text.
-func (o *outlet) inspectMarshalled(v reflect.Value) *mend {
+func (o *outlet) inspectMarshalled(v reflect.Value) *supplement {
 	if !v.CanInterface() || !o.mustComeBack() && !o.has(asKey) {
 		return nil
 	}
@@ -45,13 +45,13 @@ func (o *outlet) inspectMarshalled(v reflect.Value) *mend {
 		if err != nil {
 			return refused("cannot be written: %v", err)
 		}
-		return &mend{Bytes: whole}
+		return &supplement{Bytes: whole}
 	case t == rawType && o.keepsSpelling():
 		// Behind a pointer, null is not passed to the unmarshaller.
-		return bytesMend(v, isNull(text) || !bytes.Equal(v.Bytes(), text))
+		return bytesSupplement(v, isNull(text) || !bytes.Equal(v.Bytes(), text))
 	case isNamed(t, "net", "IP") && o.keepsSpelling():
 		const parsedLength = 16
-		return bytesMend(v, !v.IsNil() && v.Len() != parsedLength)
+		return bytesSupplement(v, !v.IsNil() && v.Len() != parsedLength)
 	}
 	if err != nil {
 		return refused("cannot be written: %v", err)
@@ -59,17 +59,17 @@ func (o *outlet) inspectMarshalled(v reflect.Value) *mend {
 	return cmp.Or(disagreement(v, text), embedded)
 }
 
-// bytesMend returns the mend that replaces a slice of bytes, if it would change.
-func bytesMend(v reflect.Value, wouldChange bool) *mend {
+// bytesSupplement returns the supplement that replaces a slice of bytes, if it would change.
+func bytesSupplement(v reflect.Value, wouldChange bool) *supplement {
 	if !wouldChange {
 		return nil
 	}
-	return &mend{Bytes: v.Bytes(), IsNil: v.IsNil(), IsEmpty: isEmptyButNotNil(v)}
+	return &supplement{Bytes: v.Bytes(), IsNil: v.IsNil(), IsEmpty: isEmptyButNotNil(v)}
 }
 
 // disagreement refuses a value that its unmarshaller does not restore. What the two methods keep of a struct, a slice or a
 // map is their author's choice, since a cache or the like may be left out.
-func disagreement(v reflect.Value, text []byte) *mend {
+func disagreement(v reflect.Value, text []byte) *supplement {
 	back := reflect.New(v.Type()).Elem()
 	if !isNull(text) {
 		if err := json.Unmarshal(text, back.Addr().Interface()); err != nil {
@@ -93,12 +93,12 @@ func disagreement(v reflect.Value, text []byte) *mend {
 }
 
 // inspectEmbedded inspects the embedded field whose marshaller has written a struct, if there is one.
-func (o *outlet) inspectEmbedded(v reflect.Value, text []byte) *mend {
+func (o *outlet) inspectEmbedded(v reflect.Value, text []byte) *supplement {
 	f := writingField(v, text)
 	if f == nil {
 		return nil
 	}
-	var needed *mend
+	var needed *supplement
 	switch part := v.Field(f.Index[0]); {
 	case len(shapeOf(v.Type()).fields) > 1 && (f.IsExported() || o.mustComeBack()):
 		return refused("has the marshaller of its embedded %v, which drops the other fields; give that field a name", f.Type)
@@ -111,7 +111,7 @@ func (o *outlet) inspectEmbedded(v reflect.Value, text []byte) *mend {
 	if needed == nil {
 		return nil
 	}
-	return (*mend)(nil).with(f.Name, ".%s", needed)
+	return (*supplement)(nil).with(f.Name, ".%s", needed)
 }
 
 // writingField returns the embedded field whose JSON is that of the whole value, or nil.

@@ -32,8 +32,8 @@ type outlet struct {
 	isExact bool
 	// hasForeign is set if values that were written elsewhere pass here too.
 	hasForeign bool
-	// writeMend is nil until a value needs a mend.
-	writeMend func([]byte, *mend) []byte
+	// writeSupplement is nil until a value needs a supplement.
+	writeSupplement func([]byte, *supplement) []byte
 }
 
 func newOutlet[T any](p *plan, uses use) *outlet {

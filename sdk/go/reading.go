@@ -30,7 +30,7 @@ func readJSON[T any](text []byte) T {
 
 func unmarshal(text []byte, whole reflect.Value) {
 	kind, inner, more := tagOf(text)
-	if kind == mendedTag {
+	if kind == supplementedTag {
 		text = inner
 	} else if kind == bytesTag && more != nil {
 		text = null
@@ -40,8 +40,8 @@ func unmarshal(text []byte, whole reflect.Value) {
 			panic(mistake(fmt.Sprintf("a value does not fit the type %v: %v", whole.Type(), err)))
 		}
 	}
-	if kind == mendedTag {
-		needed := readJSON[mend](more)
+	if kind == supplementedTag {
+		needed := readJSON[supplement](more)
 		needed.apply(whole)
 		applyAliases(needed.Aliases, whole)
 	}
@@ -107,8 +107,8 @@ type reader[T any] struct {
 	root             *codec
 	hasUnmarshallers bool
 	// value gives each value an address, which saves an allocation.
-	value T
-	mends mendReader
+	value       T
+	supplements supplementReader
 }
 
 func (r *reader[T]) read(text []byte) T {
@@ -125,33 +125,33 @@ func (r *reader[T]) read(text []byte) T {
 	}
 
 	*target = zero
-	if r.mends.decode(r.root, text, unsafe.Pointer(target)) {
+	if r.supplements.decode(r.root, text, unsafe.Pointer(target)) {
 		return *target
 	}
 	return readJSON[T](text)
 }
 
-// mendReader keeps the last mend, because most values of a stream have the same, such as the zone of a time.
-type mendReader struct {
-	text string
-	mend mend
+// supplementReader keeps the last supplement, because most values of a stream have the same, such as the zone of a time.
+type supplementReader struct {
+	text       string
+	supplement supplement
 }
 
-// decode reads a value that comes with a mend, unless that has aliases.
-func (r *mendReader) decode(c *codec, text []byte, p unsafe.Pointer) bool {
+// decode reads a value that comes with a supplement, unless that has aliases.
+func (r *supplementReader) decode(c *codec, text []byte, p unsafe.Pointer) bool {
 	kind, inner, more := tagOf(text)
-	if kind != mendedTag {
+	if kind != supplementedTag {
 		return false
 	}
 
 	if r.text != string(more) {
-		r.mend = readJSON[mend](more)
+		r.supplement = readJSON[supplement](more)
 		r.text = string(more)
 	}
-	if len(r.mend.Aliases) > 0 || !c.decode(inner, p) {
+	if len(r.supplement.Aliases) > 0 || !c.decode(inner, p) {
 		return false
 	}
-	r.mend.apply(c.variable(p))
+	r.supplement.apply(c.variable(p))
 	return true
 }
 

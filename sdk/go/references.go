@@ -14,7 +14,7 @@ import (
 type reference struct {
 	value      reflect.Value
 	start, end uintptr
-	// path leads to the reference, by the names that mends use.
+	// path leads to the reference, by the names that supplements use.
 	path []string
 }
 

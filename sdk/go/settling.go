@@ -61,7 +61,7 @@ func (c *stateCodec[S]) writePointed(out []byte, state *S) []byte {
 	}
 	if isNull(out[start:]) {
 		// To the core, null means that there is no state.
-		return appendMendedTag(out[:start], null, []byte("{}"))
+		return appendSupplementedTag(out[:start], null, []byte("{}"))
 	}
 	if c.mayPointInward && pointsIntoItself(reflect.ValueOf(state)) {
 		refuse("the state %v has a pointer to one of its own fields, which would be restored as a copy; make both pointers", c.outlet.of)

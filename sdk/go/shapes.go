@@ -91,7 +91,7 @@ func fieldOf(declared reflect.StructField) field {
 	return f
 }
 
-// wasNamed reports whether a mend means this field of a struct by a name. A renamed field has its old name in its tag.
+// wasNamed reports whether a supplement means this field of a struct by a name. A renamed field has its old name in its tag.
 func (f *field) wasNamed(name string, in reflect.Type) bool {
 	return f.Name == name || f.name == name && !slices.ContainsFunc(shapeOf(in).fields, func(other field) bool { return other.Name == name })
 }

@@ -22,8 +22,8 @@ const (
 	bytesTag = "bytes"
 	// mapTag stands for an object of the application whose only field has the marker's name.
 	mapTag = "map"
-	// mendedTag holds a value as encoding/json writes it, and its mend.
-	mendedTag = "go"
+	// supplementedTag holds a value as encoding/json writes it, and its supplement.
+	supplementedTag = "go"
 )
 
 // tagOf returns the items of a tag. The kind is empty if the text is no tag.
@@ -82,7 +82,7 @@ func escaped(text []byte) []byte {
 func untagged(text []byte) []byte {
 	return replaceMarked(text, func(object []byte) []byte {
 		switch kind, value, _ := tagOf(object); kind {
-		case bytesTag, mendedTag:
+		case bytesTag, supplementedTag:
 			return untagged(value)
 		case mapTag:
 			pairs := itemsOf(value)
@@ -106,8 +106,8 @@ func appendBytesTag(out, text []byte) []byte {
 	return append(append(beginTag(out, bytesTag), text...), "]}"...)
 }
 
-func appendMendedTag(out, text, needed []byte) []byte {
-	out = append(append(beginTag(out, mendedTag), text...), ',')
+func appendSupplementedTag(out, text, needed []byte) []byte {
+	out = append(append(beginTag(out, supplementedTag), text...), ',')
 	return append(append(out, needed...), "]}"...)
 }
 

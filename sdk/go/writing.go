@@ -50,7 +50,7 @@ func (w *writer) write(out []byte, p unsafe.Pointer) []byte {
 	case written == nil:
 		return o.write(out, w.root.variable(p))
 	case w.isDoubtful || o.keepsSpelling() && w.spans.overlap():
-		return o.mended(written, len(out), o.asMarshalled(w.root.variable(p)))
+		return o.supplemented(written, len(out), o.asMarshalled(w.root.variable(p)))
 	}
 	return written
 }
@@ -63,7 +63,7 @@ func (o *outlet) writeString(out []byte, value string) []byte {
 }
 
 func (o *outlet) writeRaw(out []byte, value json.RawMessage) []byte {
-	// White space needs a mend to come back.
+	// White space needs a supplement to come back.
 	isSpaced := o.keepsSpelling() && bytes.ContainsAny(value, " \t\r\n")
 	if !isSpaced && json.Valid(value) && utf8.Valid(value) && !bytes.Contains(value, tagStart) {
 		return append(out, value...)
@@ -82,7 +82,7 @@ func (o *outlet) write(out []byte, value reflect.Value) []byte {
 	if o.has(asBytes) {
 		return appendBytesTag(out, text)
 	}
-	return o.mended(append(out, text...), len(out), value)
+	return o.supplemented(append(out, text...), len(out), value)
 }
 
 // asMarshalled returns a value with an address only if the outlet uses methods with a pointer receiver.
@@ -95,8 +95,8 @@ func (o *outlet) asMarshalled(value reflect.Value) reflect.Value {
 
 func withoutAddress(value reflect.Value) reflect.Value { return value.Convert(value.Type()) }
 
-// mended inspects the value whose JSON begins at start, and adds its mend if it needs one.
-func (o *outlet) mended(out []byte, start int, value reflect.Value) []byte {
+// supplemented inspects the value whose JSON begins at start, and adds its supplement if it needs one.
+func (o *outlet) supplemented(out []byte, start int, value reflect.Value) []byte {
 	if !o.isExact && !o.has(asKey) {
 		return out
 	}
@@ -113,10 +113,10 @@ func (o *outlet) mended(out []byte, start int, value reflect.Value) []byte {
 		panic(mistake(fmt.Sprintf("%v%s %s", value.Type(), needed.path, needed.refusal)))
 	}
 
-	if o.writeMend == nil {
-		o.writeMend = writerOf[*mend](&outlet{isExact: false})
+	if o.writeSupplement == nil {
+		o.writeSupplement = writerOf[*supplement](&outlet{isExact: false})
 	}
-	return appendMendedTag(out[:start], bytes.Clone(out[start:]), o.writeMend(nil, needed))
+	return appendSupplementedTag(out[:start], bytes.Clone(out[start:]), o.writeSupplement(nil, needed))
 }
 
 // marshalValue is marshal, with the methods of the value's pointer if it has one.

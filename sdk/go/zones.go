@@ -17,7 +17,7 @@ type zone struct {
 	IsFixed       bool `json:"fixed,omitempty"`
 }
 
-func (o *outlet) inspectTime(t time.Time) *mend {
+func (o *outlet) inspectTime(t time.Time) *supplement {
 	location := t.Location()
 	// The component's local time is UTC, so an instant is one key in both.
 	if !o.mustComeBack() || location == time.UTC || location == time.Local && o.has(asKey) {
@@ -52,7 +52,7 @@ func (o *outlet) inspectTime(t time.Time) *mend {
 	case !isInComponent && location != time.Local:
 		testZones.remember(*z, location)
 	}
-	return &mend{Zone: z}
+	return &supplement{Zone: z}
 }
 
 // isInComponent is false in a test's process. In a component, the package time itself has one *Location for each zone

@@ -11,27 +11,27 @@ import (
 	"time"
 )
 
-// mend is what a value needs besides its JSON. It is stored with states, so its names in JSON must not change.
-type mend struct {
-	// Parts has the mends of fields, elements or entries, by their names in Go, indexes or keys.
-	Parts   map[string]*mend `json:"parts,omitempty"`
-	Zone    *zone            `json:"zone,omitempty"`
-	IsEmpty bool             `json:"empty,omitempty"`
-	IsNil   bool             `json:"nil,omitempty"`
+// supplement is what a value needs besides its JSON. It is stored with states, so its names in JSON must not change.
+type supplement struct {
+	// Parts has the supplements of fields, elements or entries, by their names in Go, indexes or keys.
+	Parts   map[string]*supplement `json:"parts,omitempty"`
+	Zone    *zone                  `json:"zone,omitempty"`
+	IsEmpty bool                   `json:"empty,omitempty"`
+	IsNil   bool                   `json:"nil,omitempty"`
 	// IsAllocated is set for a pointer that would come back nil.
 	IsAllocated    bool `json:"allocated,omitempty"`
 	IsNegativeZero bool `json:"negative,omitempty"`
 	// Bytes is the content of a slice of bytes, or the binary form of a big.Float.
 	Bytes []byte `json:"bytes,omitempty"`
-	// Aliases are only in the mend of a whole value.
+	// Aliases are only in the supplement of a whole value.
 	Aliases []alias `json:"aliases,omitempty"`
 
-	// refusal says why the part of the value at path cannot be mended.
+	// refusal says why the part of the value at path cannot be restored.
 	refusal, path string
 }
 
-// with adds the mend of a part to a mend, which may be nil. A refusal replaces it, and shows the name in this format.
-func (m *mend) with(name, format string, part *mend) *mend {
+// with adds the supplement of a part to a supplement, which may be nil. A refusal replaces it, and shows the name in this format.
+func (m *supplement) with(name, format string, part *supplement) *supplement {
 	switch {
 	case m != nil && m.refusal != "":
 		return m
@@ -39,23 +39,23 @@ func (m *mend) with(name, format string, part *mend) *mend {
 		part.path = fmt.Sprintf(format, name) + part.path
 		return part
 	case m == nil:
-		m = &mend{Parts: map[string]*mend{}}
+		m = &supplement{Parts: map[string]*supplement{}}
 	}
 	m.Parts[name] = part
 	return m
 }
 
-// allocated makes the mend of a value, which may be nil, that of a pointer to it.
-func (m *mend) allocated() *mend {
+// allocated makes the supplement of a value, which may be nil, that of a pointer to it.
+func (m *supplement) allocated() *supplement {
 	if m == nil {
-		m = &mend{}
+		m = &supplement{}
 	}
 	m.IsAllocated = true
 	return m
 }
 
-// apply mends a value that encoding/json has read. It skips parts that a later version of the type no longer has.
-func (m *mend) apply(v reflect.Value) {
+// apply completes a value that encoding/json has read. It skips parts that a later version of the type no longer has.
+func (m *supplement) apply(v reflect.Value) {
 	if m == nil || !v.IsValid() {
 		return
 	}
