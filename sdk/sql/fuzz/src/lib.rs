@@ -10,7 +10,13 @@ use sql_scalar::{ChunkBuilder, Field, Settings, Type};
 use sql_tables::{Column, Decoder, Table};
 
 /// A fast decoder reads whole vectors, and so sees the next record. Each of these could complete one that is cut off.
-const FOLLOWERS: [&[u8]; 4] = [b"", b"1234567890123456789012345", b"\"}                ", b"ull}rue}:00:00\"}"];
+const FOLLOWERS: [&[u8]; 5] = [
+    b"",
+    b"1234567890123456789012345}              ",
+    b"\"}                                      ",
+    b"}                                       ",
+    b"ull}rue}:00:00\"}                        ",
+];
 
 fn fields() -> Vec<Field> {
     let field = |name: &str, ty| Field { name: name.to_owned(), ty };
@@ -28,6 +34,8 @@ fn fields() -> Vec<Field> {
         field("instant", Type::TimestampLtz(9)),
         field("row", Type::Row(inner.into())),
         field("list", Type::Array(Type::Int.into())),
+        field("größe/🍵", Type::Int),
+        field("strings", Type::Array(Type::STRING.into())),
     ]
 }
 
@@ -41,7 +49,6 @@ fn table(fields: &[Field], options: &str) -> Table {
         partition_keys: Vec::new(),
         required: Vec::new(),
         with_required_parts: Vec::new(),
-        cut_times: Vec::new(),
         options: options.map(|(key, value)| (key.into(), value.into())).collect(),
     }
 }

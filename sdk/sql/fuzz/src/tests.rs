@@ -41,7 +41,7 @@ fn value(random: &mut Rng, ty: &Type, length: usize, is_plain: bool) -> (String,
             );
             (text, true)
         }
-        Type::TinyInt => (number(random, 2 + more, more), false),
+        Type::TinyInt | Type::Int => (number(random, 2 + more, more), false),
         Type::BigInt if !is_plain => (
             pick(
                 random,
@@ -91,6 +91,92 @@ fn object(random: &mut Rng, fields: &[Field], length: usize) -> String {
     format!("{{{blank}{}{blank}}}", members.join(&format!(",{blank}")))
 }
 
+fn blank(random: &mut Rng) -> &'static str {
+    pick(random, &["", "", "", " ", " ", "\t", "\r\n    "])
+}
+
+/// Quotes a text, and chooses for each character whether to escape it.
+fn spelled(random: &mut Rng, text: &str) -> String {
+    let escaped_share = pick(random, &[0.0, 0.0, 0.1, 1.0]);
+    let mut json = String::new();
+    for letter in text.chars() {
+        match letter {
+            '"' | '\\' | '/' if random.bool() => json.extend(['\\', letter]),
+            '\n' => json += r"\n",
+            _ if matches!(letter, ..' ' | '"' | '\\') || random.f64() < escaped_share => {
+                for unit in letter.encode_utf16(&mut [0; 2]) {
+                    json += &if random.bool() { format!(r"\u{unit:04x}") } else { format!(r"\u{unit:04X}") };
+                }
+            }
+            _ => json.push(letter),
+        }
+    }
+    format!("\"{json}\"")
+}
+
+fn untidy_string(random: &mut Rng, length: usize) -> String {
+    let parts = ["x", "x !#", "é", "東", "🍵", "\"", "\\", "/", "\n", "\0", "\x7f", "]},:"];
+    let text: String = (0..random.usize(..=length)).map(|_| pick(random, &parts)).collect();
+    spelled(random, &text)
+}
+
+fn enclosed(random: &mut Rng, [open, close]: [char; 2], items: &[String]) -> String {
+    let items: Vec<_> = items.iter().map(|item| format!("{}{item}{}", blank(random), blank(random))).collect();
+    format!("{open}{}{}{close}", items.join(","), blank(random))
+}
+
+fn any_json(random: &mut Rng, levels: usize) -> String {
+    if levels == 0 || random.bool() {
+        return match random.u8(..3) {
+            0 => untidy_string(random, 4),
+            1 => number(random, 20, 20) + pick(random, &["", "", "e7", "E+07", "e-1"]),
+            _ => pick(random, &["null", "true", "false"]).to_owned(),
+        };
+    }
+
+    let values: Vec<_> = (0..random.u8(..3)).map(|_| any_json(random, levels - 1)).collect();
+    if random.bool() {
+        return enclosed(random, ['[', ']'], &values);
+    }
+    let members: Vec<_> = values.iter().map(|value| member(random, "s", value)).collect();
+    enclosed(random, ['{', '}'], &members)
+}
+
+fn member(random: &mut Rng, name: &str, value: &str) -> String {
+    format!("{}{}:{}{value}", spelled(random, name), blank(random), blank(random))
+}
+
+/// Returns a valid object with any of the fields, in any order and spelling.
+fn untidy_object(random: &mut Rng, fields: &[Field], length: usize) -> String {
+    let mut members = Vec::new();
+    for _ in 0..random.u8(..7) {
+        let Field { name, ty } = &fields[random.usize(..fields.len())];
+        let mut name: Vec<char> = name.chars().collect();
+        let text = match ty {
+            // An undeclared name differs from a declared one in one place.
+            _ if random.u8(..4) == 0 => {
+                let at = random.usize(..name.len());
+                name[at] = random.uppercase();
+                any_json(random, 3)
+            }
+            _ if ty.is_string() => untidy_string(random, length),
+            Type::Row(inner) => untidy_object(random, inner, length % 7),
+            Type::Array(element) if element.is_string() => {
+                let mut items: Vec<_> = (0..random.u8(..3)).map(|_| untidy_string(random, 3)).collect();
+                items.extend(random.bool().then(|| any_json(random, 1)));
+                enclosed(random, ['[', ']'], &items)
+            }
+            Type::Array(_) => "null".to_owned(),
+            _ => match value(random, ty, length, true) {
+                (text, true) => spelled(random, &text),
+                (text, false) => text,
+            },
+        };
+        members.push(member(random, &String::from_iter(name), &text));
+    }
+    enclosed(random, ['{', '}'], &members) + blank(random)
+}
+
 fn line(random: &mut Rng, fields: &[Field], length: usize) -> String {
     let mut field = |field: &Field| {
         let is_plain = random.u8(..24) > 0;
@@ -104,7 +190,8 @@ fn line(random: &mut Rng, fields: &[Field], length: usize) -> String {
     fields.iter().map(&mut field).collect::<Vec<_>>().join(",")
 }
 
-fn compare(mut readers: Readers, record: fn(&mut Rng, &[Field], usize) -> String) {
+/// The fast decoders have to take at least `share_min` of the undamaged records.
+fn compare(mut readers: Readers, record: fn(&mut Rng, &[Field], usize) -> String, share_min: f64) {
     let mut random = Rng::with_seed(54);
     let mut taken = 0.0;
     for round in 0..ROUNDS {
@@ -113,26 +200,33 @@ fn compare(mut readers: Readers, record: fn(&mut Rng, &[Field], usize) -> String
         for _ in 0..2 {
             let mut damaged = whole.clone();
             let at = random.usize(..whole.len());
-            match random.u8(..4) {
+            match random.u8(..5) {
                 0 => damaged.truncate(at),
                 1 => _ = damaged.remove(at),
                 2 => damaged.insert(at, pick(&mut random, DAMAGE)),
+                3 => damaged.truncate(whole.len() - 1 - at % 2),
                 _ => damaged[at] = pick(&mut random, DAMAGE),
             }
             readers.compare(&damaged);
         }
     }
-    assert!(taken > ROUNDS as f64 / 2.0, "the fast decoders have taken only {taken} records");
+    assert!(taken >= share_min * ROUNDS as f64, "the fast decoders have taken only {taken} records");
 }
 
 #[test]
 fn the_fast_decoder_of_json_equals_the_general_one() {
-    compare(Readers::json(), object);
+    compare(Readers::json(), object, 0.5);
+}
+
+/// The records have more spellings of names than a decoder remembers.
+#[test]
+fn the_fast_decoder_takes_all_untidy_json_and_equals_the_general_one() {
+    compare(Readers::json(), untidy_object, 1.0);
 }
 
 #[test]
 fn the_fast_decoder_of_csv_equals_the_general_one() {
-    compare(Readers::csv(), line);
+    compare(Readers::csv(), line, 0.5);
 }
 
 fn random_value(random: &mut Rng, ty: &Type, length: usize) -> Value {

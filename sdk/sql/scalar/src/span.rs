@@ -1,5 +1,7 @@
 //! Bytes that know what follows them, so that they can be read a whole block at a time.
 
+use std::borrow::Cow;
+
 #[derive(Clone, Copy)]
 pub struct Span<'a> {
     onwards: &'a [u8],
@@ -44,8 +46,17 @@ impl<'a> Span<'a> {
     /// Returns the bytes at a position. Those beyond the span's end mean nothing.
     #[inline(always)]
     pub fn block<const N: usize>(self, at: usize) -> [u8; N] {
-        let rest = self.onwards.get(at..).unwrap_or_default();
-        if let Some(block) = rest.first_chunk() { *block } else { padded(rest) }
+        let block = self.onwards.get(at..at.wrapping_add(N)).and_then(<[u8]>::first_chunk);
+        if let Some(block) = block { *block } else { padded(self.onwards, at) }
+    }
+
+    /// Returns the span's bytes and `count` more, which mean nothing. It copies only if fewer follow the span.
+    #[inline(always)]
+    pub fn with_padding(self, count: usize) -> Cow<'a, [u8]> {
+        match self.onwards.get(..self.len + count) {
+            Some(bytes) => Cow::Borrowed(bytes),
+            None => Cow::Owned([self.bytes(), &vec![0; count]].concat()),
+        }
     }
 
     #[inline(always)]
@@ -67,8 +78,8 @@ fn append(out: &mut Vec<u8>, bytes: &[u8]) {
 }
 
 #[cold]
-fn padded<const N: usize>(bytes: &[u8]) -> [u8; N] {
-    std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0))
+fn padded<const N: usize>(bytes: &[u8], start: usize) -> [u8; N] {
+    std::array::from_fn(|at| bytes.get(start + at).copied().unwrap_or(0))
 }
 
 impl PartialEq for Span<'_> {

@@ -1,7 +1,9 @@
 //! Reads and writes JSON by type, in one pass and without a tree.
 
 mod columns;
+mod names;
 mod read;
+mod tokens;
 mod write;
 
 pub use millrace_formats::text::write_string;

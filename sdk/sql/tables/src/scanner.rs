@@ -1,6 +1,7 @@
 //! Reads the usual spellings of values, many bytes at a time.
 //!
-//! Invariant: what it reads, [`crate::text::parse`] reads as the same value in every dialect. For anything else it returns `None`.
+//! Invariant: what it reads, [`crate::text::parse`] reads as the same value in every dialect without a custom notation.
+//! For anything else it returns `None`.
 
 use millrace_formats::time::unit_ns;
 use sql_scalar::calendar::DAY_SECONDS;
@@ -164,14 +165,6 @@ impl<'a> Scanner<'a> {
         (1..=DIGITS_MAX).contains(&count).then_some((number, count))
     }
 
-    /// Passes at least one digit.
-    #[inline(always)]
-    pub fn skip_digits(&mut self) -> Option<()> {
-        let start = self.at;
-        while self.some_digits().1 == 8 {}
-        (self.at > start).then_some(())
-    }
-
     /// Reads a number as JSON spells it, without an exponent. Returns its sign, its digits, and how many follow its point.
     #[inline(always)]
     pub fn number(&mut self) -> Option<(bool, u64, usize)> {
@@ -243,10 +236,16 @@ impl<'a> Scanner<'a> {
                 }
             }
             Shape::Double => {
-                // Both operands are exact, so the division rounds correctly.
-                let (is_negative, digits @ ..0x20_0000_0000_0000, scale) = self.number()? else { return None };
-                let size = digits as i64 as f64 / POWERS[scale] as i64 as f64;
-                column.set_word(row, Tag::Float, if is_negative { -size } else { size }.to_bits() as i64);
+                let start = self.at;
+                let (is_negative, digits, scale) = self.number()?;
+                let number = if digits < 1 << f64::MANTISSA_DIGITS {
+                    // Both operands are exact, so the division rounds correctly.
+                    let size = digits as i64 as f64 / POWERS[scale] as i64 as f64;
+                    if is_negative { -size } else { size }
+                } else {
+                    long_double(self.text.part(start, self.at).bytes())?
+                };
+                column.set_word(row, Tag::Float, number.to_bits() as i64);
             }
             Shape::Boolean => {
                 let truth = self.eat_word(b"true");
@@ -257,6 +256,11 @@ impl<'a> Scanner<'a> {
         }
         Some(())
     }
+}
+
+#[inline(never)]
+fn long_double(text: &[u8]) -> Option<f64> {
+    sql_scalar::utf8(text)?.parse().ok()
 }
 
 #[inline(never)]

@@ -1,83 +1,36 @@
-//! Reads objects straight into columns. It expects their names in the order of the last object.
+//! Reads objects straight into columns.
 //!
 //! Invariant: it takes only strict JSON, and gives the values that [`ReadValues::object`] would. It leaves any other record, and
 //! every error, to that function.
 
-use sql_scalar::{Builder, Field, Span, Type};
-use wide::i8x16;
+use sql_scalar::{Builder, Field, Span, Type, Value};
 
+use super::names::{Names, START};
 use super::read::{ReadValues, Reader};
+use super::tokens::{self, PADDING_BYTES, block, byte, skip_blanks, skip_bracket, skip_separator};
 use crate::dialect::Dialect;
-use crate::scanner::{Scanner, Shape, VECTOR_BYTES, equal_to, vector};
+use crate::scanner::{Scanner, Shape};
 
-/// The number of undeclared names that a reader remembers, and their length.
-const UNKNOWN_MAX: usize = 256;
-const UNKNOWN_BYTES_MAX: usize = 256;
-/// The levels of a value that is skipped.
-const DEPTH_MAX: usize = 32;
-const NONE: usize = usize::MAX;
-
-struct Member {
-    /// `"name":`, and its beginning as a vector with a bit for each byte that counts.
-    label: Vec<u8>,
-    front: i8x16,
-    front_bits: u32,
-    /// The member that followed it last.
-    next: usize,
-    /// `None` if it is not needed.
-    column: Option<usize>,
-    ty: Type,
-    shape: Shape,
-    fields: Option<ObjectReader>,
-}
-
-impl Member {
-    fn new(name: &[u8], ty: &Type, column: Option<usize>, dialect: Dialect) -> Self {
-        let mut label = Vec::new();
-        super::write_string(name, &mut label);
-        label.push(b':');
-        let fields = match ty {
-            Type::Row(fields) if column.is_some() => Some(ObjectReader::new(fields, &Some, dialect)),
-            _ => None,
-        };
-        Self {
-            front: vector(Span::of(&label).block(0)),
-            front_bits: (1 << label.len().min(VECTOR_BYTES)) - 1,
-            label,
-            next: NONE,
-            column,
-            ty: ty.clone(),
-            shape: Shape::of(ty),
-            fields,
-        }
-    }
-
-    #[inline(always)]
-    fn is_at(&self, json: &Scanner<'_>) -> bool {
-        vector(json.block()).simd_eq(self.front).to_bitmask() & self.front_bits == self.front_bits
-            && (self.label.len() <= VECTOR_BYTES || has_long_label(*json, &self.label))
-    }
-}
-
-#[inline(never)]
-fn has_long_label(json: Scanner<'_>, label: &[u8]) -> bool {
-    let end = json.at + label.len();
-    end <= json.text.len() && json.text.part(json.at, end) == Span::of(label)
-}
+/// The capacity that a member's buffer keeps between two strings.
+const KEPT_BYTES_MAX: usize = 4096;
 
 pub struct ObjectReader {
-    /// The declared fields come first.
+    names: Names,
     members: Vec<Member>,
-    declared: usize,
-    first: usize,
-    dialect: Dialect,
 }
 
 impl ObjectReader {
     /// `target` gives the column of each field that is needed.
     pub fn new(fields: &[Field], target: &dyn Fn(usize) -> Option<usize>, dialect: Dialect) -> Self {
-        let member = |(at, field): (usize, &Field)| Member::new(field.name.as_bytes(), &field.ty, target(at), dialect);
-        Self { members: fields.iter().enumerate().map(member).collect(), declared: fields.len(), first: 0, dialect }
+        let mut names = Vec::new();
+        let mut members = Vec::new();
+        for (index, field) in fields.iter().enumerate() {
+            if let Some(column) = target(index) {
+                names.push(field.name.clone());
+                members.push(Member::new(&field.ty, column, dialect));
+            }
+        }
+        Self { names: Names::new(names, fields.len() - members.len()), members }
     }
 
     pub fn takes(dialect: Dialect) -> bool {
@@ -87,231 +40,137 @@ impl ObjectReader {
     /// Reads a record. If that fails, some of the row's columns may be set.
     #[inline(always)]
     pub fn read(&mut self, record: Span<'_>, columns: &mut [Builder], row: usize) -> Option<()> {
-        let mut json = Scanner::new(record);
-        skip_blanks(&mut json);
-        json.at = self.object(json, columns, row)?;
-        skip_blanks(&mut json);
-        json.has_ended().then_some(())
+        // The next record serves as padding. An object that reaches into it is rejected below.
+        let json = record.with_padding(PADDING_BYTES);
+        let end = self.object(&json, skip_blanks(&json, 0), columns, row)?;
+        (end == record.len() || skip_blanks(record.bytes(), end) == record.len()).then_some(())
     }
 
-    /// Returns the position after the object. Scanners are passed by value, so that they stay in registers.
-    fn object(&mut self, mut json: Scanner<'_>, columns: &mut [Builder], row: usize) -> Option<usize> {
-        json.eat(b'{').then_some(())?;
-        let mut previous = NONE;
-        let mut expected = self.first;
-        loop {
-            skip_blanks(&mut json);
-            if let Some(member) = self.members.get(expected).filter(|member| member.is_at(&json)) {
-                json.at += member.label.len();
-            } else if previous == NONE && json.eat(b'}') {
-                return Some(json.at);
-            } else {
-                (expected, json.at) = self.find(json, previous)?;
-            }
-            skip_blanks(&mut json);
-            match self.members.get_mut(expected) {
-                Some(member @ Member { column: Some(_), .. }) => {
-                    read_value(member, &mut json, &mut columns[member.column?], row, self.dialect)?;
-                }
-                _ if json.eat(b'"') => json.at = string_end(json)?.0 + 1,
-                _ => json.at = skip_value(json, DEPTH_MAX)?,
-            }
-            if let Some(member) = self.members.get(expected) {
-                previous = expected;
-                expected = member.next;
-            } else {
-                previous = self.members.len();
-            }
-            if !json.eat(b',') {
-                skip_blanks(&mut json);
-                if !json.eat(b',') {
-                    return json.eat(b'}').then_some(json.at);
-                }
-            }
-        }
-    }
-
-    /// Reads a name that was not expected. Returns its member, if it has one, and the position after its colon.
+    /// Returns the position after the object.
     #[inline(never)]
-    fn find(&mut self, mut json: Scanner<'_>, previous: usize) -> Option<(usize, usize)> {
-        let start = json.at;
-        json.eat(b'"').then_some(())?;
-        let (end, false) = string_end(json)? else { return None };
-        let quoted = json.text.part(start, end + 1);
-        // A member that is left out is the most likely reason, so the search begins after the last one.
-        let after = previous.wrapping_add(1).min(self.members.len());
-        let is_it = |at: &usize| Span::new(&self.members[*at].label, self.members[*at].label.len() - 1) == quoted;
-        let found = (after..self.members.len()).chain(0..after).find(is_it).unwrap_or_else(|| {
-            if self.members.len() == self.declared + UNKNOWN_MAX || quoted.len() > UNKNOWN_BYTES_MAX {
-                return NONE;
-            }
-            self.members.push(Member::new(json.text.part(start + 1, end).bytes(), &Type::Null, None, self.dialect));
-            self.members.len() - 1
-        });
-        match self.members.get_mut(previous) {
-            Some(member) => member.next = found,
-            None if previous == NONE => self.first = found,
-            None => {}
+    fn object(&mut self, json: &[u8], mut at: usize, columns: &mut [Builder], row: usize) -> Option<usize> {
+        if byte(json, at) != b'{' {
+            return None;
         }
-        json.at = end + 1;
-        skip_blanks(&mut json);
-        json.eat(b':').then_some((found, json.at))
-    }
-}
-
-#[inline(always)]
-fn skip_blanks(json: &mut Scanner<'_>) {
-    if json.peek() <= b' ' {
-        while matches!(json.peek(), b' ' | b'\t' | b'\r' | b'\n') {
-            json.at += 1;
+        at = skip_blanks(json, at + 1);
+        if byte(json, at) == b'}' {
+            return Some(at + 1);
         }
-    }
-}
 
-#[inline(always)]
-fn read_value(
-    member: &mut Member,
-    json: &mut Scanner<'_>,
-    column: &mut Builder,
-    row: usize,
-    dialect: Dialect,
-) -> Option<()> {
-    let start = *json;
-    let is_quoted = json.eat(b'"');
-    if is_quoted && matches!(member.shape, Shape::Text) {
-        if let (end, false) = string_end(*json)? {
-            column.set_text(row, json.text.part(json.at, end));
-            json.at = end + 1;
-            return Some(());
-        }
-    } else if (is_quoted || !member.shape.is_temporal())
-        && json.value(&mut member.shape, column, row).is_some()
-        && (!is_quoted || json.eat(b'"'))
-    {
-        return Some(());
-    }
-    json.at = read_other(member, start, column, row, dialect)?;
-    Some(())
-}
-
-/// Returns the position after the value.
-#[inline(never)]
-fn read_other(
-    member: &mut Member,
-    mut json: Scanner<'_>,
-    column: &mut Builder,
-    row: usize,
-    dialect: Dialect,
-) -> Option<usize> {
-    // The name may come for the second time.
-    column.clear(row);
-    if json.eat_word(b"null") {
-        return Some(json.at);
-    }
-    if let Some(fields) = member.fields.as_mut().filter(|_| json.peek() == b'{') {
-        return fields.object(json, column.set_fields(row, fields.declared), row);
-    }
-    let end = skip_value(json, DEPTH_MAX)?;
-    let mut reader = Reader::new(sql_scalar::utf8(json.text.bytes().get(json.at..end)?)?, dialect);
-    column.set(row, &reader.value(&member.ty).ok()?);
-    reader.end().ok().map(|()| end)
-}
-
-/// Returns a bit for each byte of a vector that ends a string, begins an escape, or is not printable ASCII.
-#[inline(always)]
-fn special_bytes(json: &Scanner<'_>) -> u32 {
-    let bytes = vector(json.block());
-    // With their sign, the bytes above 127 are below a blank too.
-    (equal_to(bytes, b'"') | equal_to(bytes, b'\\') | bytes.simd_lt(i8x16::splat(b' ' as i8))).to_bitmask()
-}
-
-#[inline(always)]
-fn skip_plain_bytes(json: &mut Scanner<'_>) {
-    loop {
-        let special = special_bytes(json);
-        if special != 0 {
-            json.at += special.trailing_zeros() as usize;
-            return;
-        }
-        json.at += VECTOR_BYTES;
-    }
-}
-
-/// Checks the rest of a string. Returns the position of its closing quote, and whether it has escapes.
-#[inline(always)]
-fn string_end(start: Scanner<'_>) -> Option<(usize, bool)> {
-    let mut json = start;
-    skip_plain_bytes(&mut json);
-    if json.peek() == b'"' { Some((json.at, false)) } else { unusual_string_end(start) }
-}
-
-#[inline(never)]
-fn unusual_string_end(mut json: Scanner<'_>) -> Option<(usize, bool)> {
-    let start = json.at;
-    let mut has_escapes = false;
-    loop {
-        skip_plain_bytes(&mut json);
-        match json.peek() {
-            b'"' => return sql_scalar::utf8(&json.text.bytes()[start..json.at]).map(|_| (json.at, has_escapes)),
-            b'\\' => {
-                has_escapes = true;
-                json.at += 1 + millrace_formats::json::json_escape(&json.text.bytes()[json.at + 1..])?.1;
-            }
-            0x80.. => {
-                while json.peek() >= 0x80 {
-                    json.at += 1;
+        let mut name = START;
+        loop {
+            (name, at) = self.names.read(json, at, name)?;
+            at = skip_separator(json, at, b':')?;
+            at = match self.names.field(name) {
+                Some(field) => {
+                    let member = &mut self.members[field];
+                    member.read(json, at, &mut columns[member.column], row)?
                 }
+                None => tokens::skip_value(json, at)?,
+            };
+
+            let Some(next) = skip_separator(json, at, b',') else { return skip_bracket(json, at, b'}') };
+            at = next;
+        }
+    }
+}
+
+/// Reads the values of one field. Its functions return the position after the value.
+struct Member {
+    column: usize,
+    ty: Type,
+    shape: Shape,
+    dialect: Dialect,
+    /// The reader of a `ROW`.
+    fields: Option<ObjectReader>,
+    unescaped: Vec<u8>,
+}
+
+impl Member {
+    fn new(ty: &Type, column: usize, dialect: Dialect) -> Self {
+        let fields = match ty {
+            Type::Row(fields) => Some(ObjectReader::new(fields, &Some, dialect)),
+            _ => None,
+        };
+        Self { column, ty: ty.clone(), shape: Shape::of(ty), dialect, fields, unescaped: Vec::new() }
+    }
+
+    #[inline(always)]
+    fn read(&mut self, json: &[u8], at: usize, column: &mut Builder, row: usize) -> Option<usize> {
+        let is_quoted = byte(json, at) == b'"';
+        if is_quoted && matches!(self.shape, Shape::Text) {
+            let end = tokens::skip_ascii(json, at + 1)?;
+            if byte(json, end) != b'"' {
+                return self.read_text(json, at, column, row);
             }
-            _ => return None,
+            column.set_text(row, Span::of(json).part(at + 1, end));
+            return Some(end + 1);
         }
-    }
-}
 
-/// Checks a value, and returns the position after it.
-#[inline(never)]
-fn skip_value(mut json: Scanner<'_>, levels: usize) -> Option<usize> {
-    let close = match json.peek() {
-        b'"' => return Some(string_end(Scanner { at: json.at + 1, ..json })?.0 + 1),
-        b'-' | b'0'..=b'9' => return skip_number(json),
-        b'[' => b']',
-        b'{' => b'}',
-        _ => return (json.eat_word(b"null") || json.eat_word(b"true") || json.eat_word(b"false")).then_some(json.at),
-    };
-    json.at += 1;
-    skip_blanks(&mut json);
-    if json.eat(close) {
-        return Some(json.at);
-    }
-    loop {
-        if close == b'}' {
-            json.eat(b'"').then_some(())?;
-            json.at = string_end(json)?.0 + 1;
-            skip_blanks(&mut json);
-            json.eat(b':').then_some(())?;
-            skip_blanks(&mut json);
+        if is_quoted || !self.shape.is_temporal() {
+            let mut scanner = Scanner { text: Span::of(json), at: at + usize::from(is_quoted) };
+            if scanner.value(&mut self.shape, column, row).is_some() && (!is_quoted || scanner.eat(b'"')) {
+                return Some(scanner.at);
+            }
         }
-        json.at = skip_value(json, levels.checked_sub(1)?)?;
-        skip_blanks(&mut json);
-        if !json.eat(b',') {
-            return json.eat(close).then_some(json.at);
-        }
-        skip_blanks(&mut json);
+        self.read_other(json, at, column, row)
     }
-}
 
-#[inline(always)]
-fn skip_number(mut json: Scanner<'_>) -> Option<usize> {
-    json.eat(b'-');
-    if !json.eat(b'0') {
-        json.skip_digits()?;
+    #[inline(never)]
+    fn read_text(&mut self, json: &[u8], at: usize, column: &mut Builder, row: usize) -> Option<usize> {
+        let end = tokens::read_string(json, at, &mut self.unescaped)?;
+        column.set_text(row, Span::of(&self.unescaped));
+        self.release_long_text();
+        Some(end)
     }
-    if json.eat(b'.') {
-        json.skip_digits()?;
+
+    fn release_long_text(&mut self) {
+        if self.unescaped.capacity() > KEPT_BYTES_MAX {
+            self.unescaped = Vec::new();
+        }
     }
-    if json.peek() | 0x20 == b'e' {
-        json.at += 1;
-        _ = json.eat(b'+') || json.eat(b'-');
-        json.skip_digits()?;
+
+    #[inline(never)]
+    fn read_other(&mut self, json: &[u8], at: usize, column: &mut Builder, row: usize) -> Option<usize> {
+        // The name may come for the second time.
+        column.clear(row);
+        if block(json, at)? == *b"null" {
+            return Some(at + "null".len());
+        }
+        if let Some(fields) = self.fields.as_mut().filter(|_| byte(json, at) == b'{') {
+            return fields.object(json, at, column.set_fields(row, fields.members.len()), row);
+        }
+        if matches!(&self.ty, Type::Array(element) if element.is_string())
+            && let Some((strings, end)) = self.read_strings(json, at)
+        {
+            column.set(row, &Value::List(strings.into()));
+            return Some(end);
+        }
+
+        let end = tokens::skip_value(json, at)?;
+        let mut reader = Reader::new(sql_scalar::utf8(&json[at..end])?, self.dialect);
+        column.set(row, &reader.value(&self.ty).ok()?);
+        reader.end().ok().map(|()| end)
     }
-    Some(json.at)
+
+    /// Reads an array that has only strings.
+    fn read_strings(&mut self, json: &[u8], mut at: usize) -> Option<(Vec<Value>, usize)> {
+        let mut strings = Vec::new();
+        at = skip_separator(json, at, b'[')?;
+        if byte(json, at) == b']' {
+            return Some((strings, at + 1));
+        }
+
+        while byte(json, at) == b'"' {
+            let end = tokens::read_string(json, at, &mut self.unescaped)?;
+            strings.push(Value::Str(sql_scalar::utf8(&self.unescaped)?.into()));
+            self.release_long_text();
+
+            match skip_separator(json, end, b',') {
+                Some(next) => at = next,
+                None => return Some((strings, skip_bracket(json, end, b']')?)),
+            }
+        }
+        None
+    }
 }
