@@ -84,25 +84,31 @@ impl Trial {
         let new = Version { code: &self.new, ..old };
 
         let operators = Sample::by_operator(samples);
-        let old_topology = Topology::of(&running.graph, &operators);
-        let new_topology = Topology::of(&self.new.graph, &operators);
+        let mut old_topology = Topology::of(&running.graph, &operators);
+        let mut new_topology = Topology::of(&self.new.graph, &operators);
+        let is_program = self.is_plain_program().await;
+        if !is_program {
+            old_topology.remove_stateless_end(&operators);
+            new_topology.remove_stateless_end(&operators);
+        }
+
         let records = old_topology.source_records(samples);
         let old_replays = old.replay(&old_topology, &records).await;
         let new_replays = new.replay(&new_topology, &records).await;
 
-        let is_program = self.is_plain_program().await;
         let mut unverified = Vec::new();
+        let mut new_errors = new_replays.values().filter_map(|replay| replay.run.error.as_ref());
+        if is_program && let Some(error) = new_errors.find(|error| error.is_of_code) {
+            let has_old_passed = old_replays.values().all(|replay| replay.run.error.is_none());
+            if has_old_passed && !self.allows_mismatch {
+                return Err(broken_program(&error.message));
+            }
+            unverified.push(format!("the new program fails on recent records: {}", error.message));
+        }
+
         for (uid, sample) in &operators {
             // The JobMaster has already decided whether an operator may be removed.
             let (Some(old), Some(new)) = (old_replays.get(uid), new_replays.get(uid)) else { continue };
-            if is_program
-                && !self.allows_mismatch
-                && old.run.error.is_none()
-                && let Some(error) = new.run.error.as_ref().filter(|error| error.is_of_code)
-            {
-                return Err(broken_program(&error.message));
-            }
-
             let comparison = Comparison { old, new, sample };
             match Box::pin(comparison.finding()).await {
                 Some(Finding::Mismatch(why)) if sample.has_state() && !self.allows_mismatch => {
@@ -129,5 +135,5 @@ fn rejection(uid: &str, why: &str) -> Failure {
 fn broken_program(error: &str) -> Failure {
     let message = format!("the new program fails on recent records that the old one accepts: {error}");
     Failure::new(FailureKind::InvalidApplication, message)
-        .with_remedy("check the program's arguments after `--`, and repeat --attach if it needs files")
+        .with_remedy("check the options and the program's arguments after `--`, and repeat --attach if it needs files")
 }

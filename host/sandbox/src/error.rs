@@ -161,6 +161,8 @@ pub enum GuestErrorKind {
     OutputLimit,
     /// It broke the contract.
     Contract,
+    /// A resident program has kept output in its buffer. No record is to blame for that.
+    Unflushed,
     /// Its graph, splits or state descriptors exceed a limit.
     TooMuch,
     /// Its builder returned a different graph than before.
@@ -225,6 +227,7 @@ impl GuestError {
                  limits.output-per-call in millrace.toml if that is lower"
             }
             GuestErrorKind::Contract => "build the component with the SDK for this Millrace version",
+            GuestErrorKind::Unflushed => "with --resident, the program must flush stdout before it reads stdin again",
             GuestErrorKind::TooMuch => "declare fewer or smaller operators, splits or states",
             GuestErrorKind::NonDeterministicGraph => {
                 "the builder must return the same graph whenever it is given the same arguments: remove iteration \
@@ -249,7 +252,7 @@ impl From<GuestError> for Failure {
             GuestErrorKind::Memory => FailureKind::Memory,
             GuestErrorKind::OutputLimit => FailureKind::OutputLimit,
             GuestErrorKind::Contract => FailureKind::Contract,
-            GuestErrorKind::TooMuch => FailureKind::InvalidApplication,
+            GuestErrorKind::TooMuch | GuestErrorKind::Unflushed => FailureKind::InvalidApplication,
             GuestErrorKind::NonDeterministicGraph => FailureKind::NonDeterministicGraph,
             GuestErrorKind::Capacity => FailureKind::NoResources,
             GuestErrorKind::Host | GuestErrorKind::Cancelled | GuestErrorKind::Discarded => FailureKind::Internal,

@@ -52,6 +52,12 @@ pub enum LogSource {
 /// counts against no limit of the guest.
 #[async_trait]
 pub trait OperatorHost: Any + Send {
+    /// Returns the job's options for a guest with a builder, as `millrace.NAME=VALUE`. `open` gets them after the
+    /// run's arguments (`docs/reference/guest-contract.md`).
+    fn guest_options(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Takes a batch of output and waits until there is a buffer for it. The host checks the batch.
     async fn emit(&mut self, node: NodeId, port: u32, batch: Bytes) -> Result<(), HostError>;
 

@@ -123,6 +123,10 @@ impl<H: OperatorHost> OperatorInstance<H> {
         mut spec: OpenSpec,
         host: Box<H>,
     ) -> Result<Self, GuestError> {
+        // A component without a builder would take the options for arguments of the run.
+        let has_builder = spec.graph_digest.is_some() || component.program().is_some();
+        let options = if has_builder { host.guest_options() } else { Vec::new() };
+
         if component.program().is_some() {
             // The adapter builds only these operators, and then runs them as nodes of its own graph.
             spec.args = component.builder_args(&spec.args, spec.operators.iter().map(|it| it.code.config.as_str()));
@@ -158,6 +162,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
             names,
             states: Vec::new(),
         };
+        spec.args.extend(options);
         let context = context(&spec);
         if let Some(caches) = caches {
             opened.limit_caches(&caches, &spec.limits, context.state_cache_bytes).await?;

@@ -19,6 +19,10 @@ fn each_fault_is_named_and_commits_nothing() -> Result<()> {
         ("--ok-exit 2 -- upper-hoard", "taskmanager.sandbox.memory"),
         ("--resident -- upper-unflushed", "must flush stdout"),
         ("--key k --resident -- count-unflushed", "must flush stdout"),
+        ("-D execution.failed-records=skip --resident -- upper-unflushed", "must flush stdout"),
+        ("-D execution.failed-records=skip --key k --resident -- count-unflushed", "must flush stdout"),
+        ("--ok-exit 7 -- upper-exit", "exited with status 7"),
+        ("--time at --window sliding:3s:10s -- window", "as in sliding:10s:3s"),
         ("--key k -- count-missing", "an answer is missing"),
         ("--key k -- count-extra", "an extra answer"),
         ("--key k -- count-malformed", "The answer is `debug: "),
@@ -50,6 +54,34 @@ fn traps_loops_and_foreign_imports_are_named() -> Result<()> {
         shell.write("bad.wasm", wat::parse_str(format!("(module {module})"))?)?;
         shell.fails("millrace run bad.wasm --from in", expected)?;
     }
+    Ok(())
+}
+
+#[test]
+fn a_poll_tells_a_resident_program_that_its_batch_has_ended() -> Result<()> {
+    // Reads one batch, and writes it back only if a poll of stdin and of a clock without delay reports one event.
+    let module = r#"(module
+        (type $call (func (param i32 i32 i32 i32) (result i32)))
+        (import "wasi_snapshot_preview1" "fd_read" (func $read (type $call)))
+        (import "wasi_snapshot_preview1" "fd_write" (func $write (type $call)))
+        (import "wasi_snapshot_preview1" "poll_oneoff" (func $poll (type $call)))
+        (import "wasi_snapshot_preview1" "fd_renumber" (func $renumber (param i32 i32) (result i32)))
+        (memory (export "memory") 1)
+        (data (i32.const 0) "\20\00\00\00\02") ;; an iovec of two bytes
+        (data (i32.const 72) "\01")              ;; the first subscription reads
+        (func (export "_start")
+            (drop (call $renumber (i32.const 1) (i32.const 2)))
+            (drop (call $read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 16)))
+            (drop (call $poll (i32.const 64) (i32.const 256) (i32.const 2) (i32.const 16)))
+            (if (i32.eq (i32.load (i32.const 16)) (i32.const 1))
+                (then (drop (call $write (i32.const 2) (i32.const 0) (i32.const 1) (i32.const 16)))))
+            (drop (call $poll (i32.const 64) (i32.const 256) (i32.const 1) (i32.const 16)))
+            (drop (call $read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 16)))))"#;
+
+    let shell = Shell::start(&[])?;
+    shell.write("in", "a\n")?;
+    shell.write("poll.wasm", wat::parse_str(module)?)?;
+    assert_eq!(shell.run("millrace run poll.wasm --from in --resident")?, "a\n");
     Ok(())
 }
 

@@ -119,8 +119,16 @@ fn an_upgrade_keeps_the_wiring_and_rejects_another_key() -> Result<()> {
     post_until(2)?;
     shell.fails(&format!("millrace upgrade {job} {wiring} --key . -- count"), "program-by-k")?;
     shell.fails(&format!("millrace upgrade {job} probe.wasm -- upper"), "the new program fails on recent records")?;
+    shell.fails(&format!("millrace upgrade {job} {wiring} --key k --time nope -- count"), "no field 'nope'")?;
     shell.run(&format!("millrace upgrade {job} probe.wasm -- count-exit"))?;
-    post_until(4).map(drop)
+    post_until(4)?;
+
+    let start = "millrace run -d probe.wasm --from stream:in --to stream:upper -- upper";
+    let job = shell.run(&format!("{start} | grep -oE '[0-9a-f]{{32}}'"))?;
+    shell.run("until curl -sf $URL/streams/upper | grep K; do sleep 0.1; done")?;
+    shell.write("trap.wasm", wat::parse_str(r#"(module (func (export "_start") unreachable))"#)?)?;
+    shell.fails(&format!("millrace upgrade {} trap.wasm", job.trim()), "the new program fails on recent records")?;
+    shell.fails("millrace run probe.wasm --from stream:in --to stream:in -- upper", "would read its own output")
 }
 
 #[test]

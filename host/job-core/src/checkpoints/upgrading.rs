@@ -169,7 +169,7 @@ impl Coordinator {
     fn all_answered(&mut self, out: &mut Vec<Command>) {
         let Some(upgrade) = &mut self.upgrade else { return };
         let samples = std::mem::take(&mut upgrade.samples);
-        if samples.iter().all(|task| task.operators.is_empty()) {
+        if samples.iter().all(|task| task.operators.is_empty() && task.inputs.is_empty()) {
             return self.upgrade_ready(out);
         }
         let Upgrade { request, allow_non_restored_state, .. } = *upgrade;

@@ -91,8 +91,8 @@ impl<'a> Version<'a> {
 
         let mut run = Run::default();
         if let Err(error) = drive(&mut instance, stage, input, &mut run).await {
-            let is_thrown =
-                matches!(error.kind, GuestErrorKind::Trap | GuestErrorKind::Panic | GuestErrorKind::Returned);
+            use GuestErrorKind::{Panic, Returned, Trap, Unflushed};
+            let is_thrown = matches!(error.kind, Trap | Panic | Returned | Unflushed);
             run.error = Some(RunError { is_of_code: is_thrown && !instance.has_met_outage(), message: error.message });
         }
 

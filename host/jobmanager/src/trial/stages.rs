@@ -37,7 +37,7 @@ impl Stage {
 }
 
 pub(super) struct Topology {
-    /// In topological order, up to the last stage with sampled state.
+    /// In topological order.
     pub stages: Vec<Stage>,
     pub edges: Vec<StreamEdge>,
     /// The uids of the native sources.
@@ -75,9 +75,13 @@ impl Topology {
             }
         }
 
-        let last = topology.stages.iter().rposition(|stage| sampled.contains_key(&stage.head().uid));
-        topology.stages.truncate(last.map_or(0, |last| last + 1));
         topology
+    }
+
+    /// Removes the stages after the last one with sampled state.
+    pub fn remove_stateless_end(&mut self, sampled: &BTreeMap<String, Sample>) {
+        let last = self.stages.iter().rposition(|stage| sampled.contains_key(&stage.head().uid));
+        self.stages.truncate(last.map_or(0, |last| last + 1));
     }
 
     /// Returns the stage that forwards its records to a node, if the node has no other input.

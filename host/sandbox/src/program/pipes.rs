@@ -79,6 +79,12 @@ impl Pipes {
         Some(buffers.stdin.split_to(length))
     }
 
+    /// Returns the number of unread bytes, which is 0 at the end of stdin. Returns `None` if a read would wait.
+    pub(super) fn available_bytes(&self) -> Option<usize> {
+        let buffers = self.buffers();
+        (buffers.is_closed || !buffers.stdin.is_empty()).then_some(buffers.stdin.len())
+    }
+
     pub(super) fn has_read_end(&self) -> bool {
         self.buffers().has_read_end
     }
@@ -98,11 +104,11 @@ impl Pipes {
     }
 
     pub(super) fn write_stderr(&self, bytes: &[u8]) {
-        let bytes = &bytes[..bytes.len().min(STDERR_WRITE_BYTES_MAX)];
-        self.log.with(|gate, now| gate.bytes(now, LogSource::Stderr, bytes));
+        let logged = &bytes[..bytes.len().min(STDERR_WRITE_BYTES_MAX)];
+        self.log.with(|gate, now| gate.bytes(now, LogSource::Stderr, logged));
 
         let tail = &mut self.buffers().stderr_tail;
-        tail.extend_from_slice(bytes);
+        tail.extend_from_slice(&bytes[bytes.len().saturating_sub(STDERR_TAIL_BYTES)..]);
         tail.drain(..tail.len().saturating_sub(STDERR_TAIL_BYTES));
     }
 

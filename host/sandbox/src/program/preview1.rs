@@ -5,6 +5,7 @@
 mod abi;
 mod data;
 mod files;
+mod poll;
 mod streams;
 mod system;
 
@@ -14,16 +15,14 @@ use self::abi::{Errno, WASI};
 pub(super) use self::data::ModuleData;
 
 /// Functions that always give the same result. In their parameters, `i` is an `i32` and `I` an `i64`.
-const CONSTANT: [(&str, &str, Errno); 24] = [
+const CONSTANT: [(&str, &str, Errno); 22] = [
     ("fd_advise", "iIIi", Errno::Success),
     ("fd_allocate", "iII", Errno::ReadOnly),
     ("fd_datasync", "i", Errno::Success),
-    ("fd_fdstat_set_flags", "ii", Errno::NotSupported),
     ("fd_fdstat_set_rights", "iII", Errno::NotSupported),
     ("fd_filestat_set_size", "iI", Errno::ReadOnly),
     ("fd_filestat_set_times", "iIIi", Errno::ReadOnly),
     ("fd_pwrite", "iiiIi", Errno::NotSeekable),
-    ("fd_renumber", "ii", Errno::NotSupported),
     ("fd_sync", "i", Errno::Success),
     ("path_create_directory", "iii", Errno::ReadOnly),
     ("path_filestat_set_times", "iiiiIIi", Errno::ReadOnly),
@@ -45,6 +44,7 @@ const CONSTANT: [(&str, &str, Errno); 24] = [
 pub(super) fn linker(engine: &Engine) -> wasmtime::Result<Linker<ModuleData>> {
     let mut linker = Linker::new(engine);
     files::link(&mut linker)?;
+    poll::link(&mut linker)?;
     streams::link(&mut linker)?;
     system::link(&mut linker)?;
 

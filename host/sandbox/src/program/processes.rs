@@ -84,9 +84,16 @@ impl ProgramRunner for Processes {
             None => self.start(adapter, command)?,
         };
 
+        let only_closes = input.is_empty();
         process.pipes.feed(input, is_last);
         let exit = process.run_until_idle(&adapter.meter).await;
         let output = process.pipes.take_stdout();
+
+        if only_closes && !output.is_empty() {
+            let message = format!("the program held back {} bytes of output until stdin was closed", output.len());
+            let failure = explain_returned(message, &Circumstances::default());
+            return Err(GuestError { kind: GuestErrorKind::Unflushed, ..failure });
+        }
 
         match exit {
             Some(exit) => {
@@ -124,9 +131,10 @@ fn check_exit(exit: Exit, command: &ProgramCommand, pipes: &Pipes) -> Result<(),
         Err(error) => error.downcast::<I32Exit>().map(|exit| exit.0),
     };
 
-    // Many programs exit with 1 when they run out of memory, which must not pass for "no line matched".
-    let is_accepted = |status| exit.refusal.is_none() && command.ok_statuses.iter().any(|ok| i32::from(*ok) == status);
+    // Many programs also exit with 1 after an error or without memory, which must not pass for "no line matched".
     let stderr = pipes.stderr_tail();
+    let is_quiet = exit.refusal.is_none() && stderr.is_empty();
+    let is_accepted = |status| is_quiet && command.ok_statuses.iter().any(|ok| i32::from(*ok) == status);
 
     let mut failure = match status {
         Ok(status) if status != 0 && !is_accepted(status) => {

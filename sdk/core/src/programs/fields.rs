@@ -78,8 +78,12 @@ fn reject_large_floats(value: &str, path: &str, depth: usize) -> Result<()> {
 
 /// Returns the timestamp of a record, in milliseconds since 1970.
 pub(super) fn time_of(record: &str, path: &str, unit_ns: u32) -> Result<i64> {
-    let value = json::text_of(field(record, path, "--time")?)?;
-    let time_ms = parse_number_ms(&value, unit_ns).or_else(|| parse_iso_ms(&value).map(i128::from));
+    let written = field(record, path, "--time")?;
+    let value = json::text_of(written)?;
+
+    // A string such as "20260131" is a date, although it also reads as a number.
+    let iso_ms = if written.starts_with('"') { parse_iso_ms(&value) } else { None };
+    let time_ms = iso_ms.map(i128::from).or_else(|| parse_number_ms(&value, unit_ns));
 
     time_ms.filter(|ms| TIMES_MS.contains(ms)).and_then(|ms| i64::try_from(ms).ok()).ok_or_else(|| {
         Error::msg(format_args!(
@@ -148,7 +152,8 @@ impl<'a> Visitor<'a> for Search<'_> {
     }
 
     fn visit_map<M: MapAccess<'a>>(self, mut fields: M) -> Result<Self::Value, M::Error> {
-        let mut found = None;
+        // Each value that the path can mean, with the length of the path that follows the name of its field.
+        let mut found: Vec<(usize, &str)> = Vec::new();
 
         while let Some(rest) = fields.next_key_seed(AfterName(self.0))? {
             let Some(rest) = rest else {
@@ -157,13 +162,14 @@ impl<'a> Visitor<'a> for Search<'_> {
             };
 
             let value = fields.next_value::<Raw<'a>>()?.get();
+            found.retain(|(rest_length, _)| *rest_length != rest.len());
             if rest.is_empty() {
-                found = Some(value);
+                found.push((0, value));
             } else if let Some(nested) = rest.strip_prefix('.') {
-                found = find(value, nested).unwrap_or_default().or(found);
+                found.extend(find(value, nested).unwrap_or_default().map(|inner| (rest.len(), inner)));
             }
         }
-        Ok(found)
+        Ok(found.pop().map(|(_, value)| value))
     }
 }
 
@@ -205,6 +211,7 @@ mod tests {
             (r#"{"inner": {"a": 1}}"#, "a", None),
             (r#"{"a": 1},{"a": 2}"#, "a", None),
             (r#"{"a": 1, "b": tru}"#, "a", None),
+            (r#"{"a": {"b": 1}, "a": {"c": 2}}"#, "a.b", None),
             ("[1]", "a", None),
             ("9007199254740993", ".", Some("9007199254740993")),
             ("9007199254740993.0", ".", None),
@@ -243,6 +250,8 @@ mod tests {
             ("\"1970-01-01 00:00:02\"", 1, Some(2000)),
             ("\"1970-01-02\"", 1, Some(86_400_000)),
             ("\"1970-01-02T00:00[Asia/Tokyo]\"", 1, None),
+            ("\"19700102\"", 1, Some(86_400_000)),
+            ("\"1701010101\"", 1_000_000, Some(1_701_010_101)),
             ("1700000000000000", 1_000_000, None),
             ("\"NaN\"", 1, None),
             ("null", 1, None),

@@ -136,14 +136,18 @@ impl RawOperator for Lines {
     }
 
     fn watermark(&mut self, timestamp: i64) -> Result<()> {
-        if timestamp == i64::MAX { self.process.close() } else { Ok(()) }
+        if timestamp == i64::MAX {
+            self.process.close();
+        }
+        Ok(())
     }
 
     fn set_watermark(&mut self, _: i64) {}
 
     /// A checkpoint must not cover input whose output is still in a resident program's buffer.
     fn pre_barrier(&mut self) -> Result<()> {
-        self.process.close()
+        self.process.close();
+        Ok(())
     }
 
     fn flush(&mut self) {}

@@ -168,6 +168,10 @@ fn parse_window(text: &str, processing_time: bool) -> Result<Windows> {
 
     match text.split(':').collect::<Vec<_>>()[..] {
         ["tumbling", size] => Ok(Windows::Tumbling { size_ms: length(size)?, offset_ms: 0, processing_time }),
+        ["sliding", size, slide] if length(size)? < length(slide)? => Err(Error::msg(format_args!(
+            "--window is '{text}', which leaves the records between two windows out: put the size first, as in \
+             sliding:{slide}:{size}"
+        ))),
         ["sliding", size, slide] => {
             Ok(Windows::Sliding { size_ms: length(size)?, slide_ms: length(slide)?, offset_ms: 0, processing_time })
         }

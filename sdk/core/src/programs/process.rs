@@ -8,8 +8,6 @@ use millrace::{Error, Result};
 /// How much of a line an error quotes, in bytes.
 const QUOTED_BYTES_MAX: usize = 200;
 
-pub(super) const FLUSH_REMEDY: &str = "With --resident, the program must flush stdout before it reads stdin again.";
-
 /// The record `command` of `sdk/wit/program/process.wit`.
 #[derive(Debug)]
 pub struct Command {
@@ -46,7 +44,10 @@ impl Process {
         self.is_running.set(self.is_resident);
 
         if self.is_resident && output.last().is_some_and(|last| *last != b'\n') {
-            return Err(Error::msg(format_args!("the program's output ends in the middle of a line\n{FLUSH_REMEDY}")));
+            self.close();
+            return Err(Error::msg(
+                "the program's output ends in the middle of a line\nEnd each line with a line feed.",
+            ));
         }
         Ok(output)
     }
@@ -61,10 +62,11 @@ impl Process {
             return Ok(output);
         }
 
-        let (problem, remedy) = match answers < calls {
-            true if self.is_resident => ("an answer is missing", FLUSH_REMEDY),
-            true => ("an answer is missing", "Answer every line, and flush stdout before the program exits."),
-            false => ("there is an extra answer", "Write each answer on a single line, and log to stderr."),
+        let (problem, remedy) = if answers < calls {
+            self.close();
+            ("an answer is missing", "Answer every line, and flush stdout.")
+        } else {
+            ("there is an extra answer", "Write each answer on a single line, and log to stderr.")
         };
         Err(Error::msg(format_args!(
             "{problem}: the program must write exactly one line for each line that it gets\n\
@@ -73,20 +75,11 @@ impl Process {
         )))
     }
 
-    /// Ends a resident program. Fails if the program then writes output that belonged to earlier batches.
-    pub fn close(&self) -> Result<()> {
-        if !self.is_running.replace(false) {
-            return Ok(());
+    /// Ends a resident program. If it then writes output of earlier batches, the host fails the job and blames no record.
+    pub fn close(&self) {
+        if self.is_running.replace(false) {
+            (self.launcher)(&self.command, &[], true);
         }
-
-        let output = (self.launcher)(&self.command, &[], true);
-        if output.is_empty() {
-            return Ok(());
-        }
-        Err(Error::msg(format_args!(
-            "the program held back output until stdin was closed\nIt then wrote {}\n{FLUSH_REMEDY}",
-            quoted(&output)
-        )))
     }
 }
 

@@ -77,6 +77,11 @@ pub(crate) fn job_graph(name: &str, component: &str, args: &[String]) -> Result<
     let input = wiring.connector(Side::From)?;
     let output = wiring.connector(Side::To)?;
 
+    let is_loop = wiring.values("--from") == wiring.values("--to") && input.connector == "stream";
+    if is_loop {
+        return Err(invalid("the program would read its own output").with_remedy("give --to another stream"));
+    }
+
     let input_format = source(&input)?.format();
     let output_format = if sink(&output)?.accepts(Format::Raw) { Format::Raw } else { Format::Json };
     let edge = |source: u32, format| StreamEdge {

@@ -66,6 +66,23 @@ pub(super) fn link(linker: &mut Linker<ModuleData>) -> wasmtime::Result<()> {
         })
     })?;
 
+    linker.func_wrap(WASI, "fd_renumber", |guest: Guest<'_>, from: u32, to: u32| {
+        serve(guest, |_, data| {
+            data.descriptor(from)?;
+            data.descriptor(to)?;
+            data.descriptors[to as usize] = data.descriptors[from as usize].take();
+            Ok(())
+        })
+    })?;
+
+    // C's `freopen(NULL, "rb", stdin)` clears the flags, which are never set.
+    linker.func_wrap(WASI, "fd_fdstat_set_flags", |guest: Guest<'_>, fd: u32, flags: u32| {
+        serve(guest, |_, data| {
+            data.descriptor(fd)?;
+            if flags == 0 { Ok(()) } else { Err(Errno::NotSupported) }
+        })
+    })?;
+
     linker.func_wrap(WASI, "fd_fdstat_get", |guest: Guest<'_>, fd: u32, result: u32| {
         serve(guest, |memory, data| {
             let descriptor = data.descriptor(fd)?;

@@ -1,4 +1,4 @@
-//! Arguments, environment, clocks, sleeping, random numbers and exits.
+//! Arguments, environment, clocks, random numbers and exits.
 
 use std::time::{Duration, SystemTime};
 
@@ -6,7 +6,7 @@ use ring::rand::{SecureRandom, SystemRandom};
 use wasmtime::Linker;
 use wasmtime_wasi::I32Exit;
 
-use super::abi::{Errno, Memory, WASI, WasiResult, item_addresses};
+use super::abi::{Errno, Memory, WASI, WasiResult};
 use super::data::{Guest, ModuleData, memory_and_data, serve};
 
 /// Maximum number of random bytes per call.
@@ -22,11 +22,6 @@ const CLOCK_REALTIME: u32 = 0;
 const CLOCK_LAST: u32 = 3;
 const CLOCK_RESOLUTION_NS: u64 = 1000;
 
-const SUBSCRIPTION_BYTES: u64 = 48;
-const EVENT_BYTES: u64 = 32;
-const EVENT_CLOCK: u8 = 0;
-const TIMEOUT_IS_ABSOLUTE: u8 = 1;
-
 type Strings = fn(&ModuleData) -> &[String];
 
 pub(super) fn link(linker: &mut Linker<ModuleData>) -> wasmtime::Result<()> {
@@ -41,10 +36,6 @@ pub(super) fn link(linker: &mut Linker<ModuleData>) -> wasmtime::Result<()> {
 
     linker.func_wrap(WASI, "clock_time_get", |guest: Guest<'_>, clock: u32, _: u64, result: u32| {
         serve(guest, |memory, data| memory.write_words(result, &[now_ns(data, clock)?]))
-    })?;
-
-    linker.func_wrap_async(WASI, "poll_oneoff", |guest: Guest<'_>, (input, output, count, result)| {
-        Box::new(poll(guest, input, output, count, result))
     })?;
 
     linker.func_wrap(WASI, "random_get", |guest: Guest<'_>, buffer: u32, length: u32| {
@@ -92,64 +83,12 @@ fn since_1970() -> Duration {
 }
 
 /// The monotonic clock and the CPU clocks all count from the start of the process.
-fn now_ns(data: &ModuleData, clock: u32) -> WasiResult<u64> {
+pub(super) fn now_ns(data: &ModuleData, clock: u32) -> WasiResult<u64> {
     if clock > CLOCK_LAST {
         return Err(Errno::Invalid);
     }
     let time = if clock == CLOCK_REALTIME { since_1970() } else { data.started.elapsed() };
     u64::try_from(time.as_nanos()).map_err(|_| Errno::Invalid)
-}
-
-struct Subscription {
-    user_data: u64,
-    event_type: u8,
-    /// A descriptor always counts as ready. A read of stdin then waits if it has to.
-    wait_ns: u64,
-}
-
-fn read_subscription(memory: &mut Memory<'_>, data: &ModuleData, address: u64) -> WasiResult<Subscription> {
-    let user_data = u64::from_le_bytes(memory.read(address)?);
-    let [event_type] = memory.read(address + 8)?;
-    if event_type != EVENT_CLOCK {
-        return Ok(Subscription { user_data, event_type, wait_ns: 0 });
-    }
-
-    let clock = u32::from_le_bytes(memory.read(address + 16)?);
-    let mut wait_ns = u64::from_le_bytes(memory.read(address + 24)?);
-    let [flags] = memory.read(address + 40)?;
-    if flags & TIMEOUT_IS_ABSOLUTE != 0 {
-        wait_ns = wait_ns.saturating_sub(now_ns(data, clock)?);
-    }
-    Ok(Subscription { user_data, event_type, wait_ns })
-}
-
-/// Sleeps until the first subscriptions are due, and reports them. The adapter's call limits the total time asleep.
-async fn poll(mut guest: Guest<'_>, input: u32, output: u32, count: u32, result: u32) -> wasmtime::Result<i32> {
-    let (mut memory, data) = memory_and_data(&mut guest)?;
-    let subscriptions: WasiResult<Vec<Subscription>> = item_addresses(input, count, SUBSCRIPTION_BYTES)
-        .and_then(|addresses| addresses.map(|address| read_subscription(&mut memory, data, address)).collect());
-    let mut due = match subscriptions {
-        Ok(subscriptions) => subscriptions,
-        Err(errno) => return Ok(errno as i32),
-    };
-
-    let Some(wait_ns) = due.iter().map(|subscription| subscription.wait_ns).min() else {
-        return Ok(Errno::Invalid as i32);
-    };
-    due.retain(|subscription| subscription.wait_ns == wait_ns);
-    if wait_ns > 0 {
-        tokio::time::sleep(Duration::from_nanos(wait_ns)).await;
-    }
-
-    serve(guest, |memory, _| {
-        for (address, subscription) in item_addresses(output, count, EVENT_BYTES)?.zip(&due) {
-            // The event's type follows an error number of 16 bits, which is 0.
-            let error_and_type = u64::from(subscription.event_type) << 16;
-            let (available_bytes, flags) = (1, 0);
-            memory.write_words(address, &[subscription.user_data, error_and_type, available_bytes, flags])?;
-        }
-        memory.write_size(result, due.len())
-    })
 }
 
 fn abort(mut guest: Guest<'_>, message: u32, file: u32, line: u32, column: u32) -> wasmtime::Result<()> {
