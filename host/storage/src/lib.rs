@@ -21,6 +21,7 @@ mod location;
 mod manifest;
 mod s3;
 mod savepoint_archive;
+mod state_writer;
 
 pub use access::StorageAccess;
 pub use blob_store::{BlobStore, StorageError};
@@ -40,3 +41,4 @@ pub use manifest::{
 };
 pub use s3::S3Options;
 pub use savepoint_archive::{ArchiveError, SavepointArchive, check_scratch_room, pack_savepoint};
+pub use state_writer::{WRITTEN_BY, state_writer};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use millrace_tests::checkpoints;
 use millrace_tests::cluster::Run;
 use millrace_tests::hosted::Hosted;
@@ -97,7 +97,17 @@ pub(super) async fn new_code_is_tried_on_stored_values(hosted: &Hosted, bundle: 
 
     user.append("in", PAYMENT).await?;
     output_with(&user, &job, "ann 2").await?;
-    user.cancel(&job).await
+
+    let savepoint = user.stop(&job).await?;
+    let restore = ["run", "--detached", "-s", &savepoint, &bundle.to_string_lossy(), "--"];
+    for (change, is_unverified) in [("migrated", false), ("added", true)] {
+        let (is_done, said) = user.command(&[&restore[..], &args(change)].concat()).await?;
+        ensure!(is_done && said.contains("unverified state") == is_unverified, "{change}: {said}");
+
+        let mut words = said.split(|letter: char| !letter.is_ascii_hexdigit());
+        user.cancel(words.rfind(|word| word.len() == job.len()).context("no job ID")?).await?;
+    }
+    Ok(())
 }
 
 pub(super) async fn records_before_a_barrier_are_folded_by_the_old_code(hosted: &Hosted, bundle: &Path) -> Result<()> {

@@ -68,7 +68,7 @@ pub struct JobInfo {
 #[derive(Debug, Clone)]
 pub struct Submitted {
     pub job: JobId,
-    /// How its sources depart from the savepoint that it starts from.
+    /// Warnings about how its sources and its code differ from the savepoint that it starts from.
     pub notes: Vec<String>,
 }
 
@@ -141,7 +141,11 @@ impl TenantDispatcher {
             false => SourceStarts::read(&services.options.storage, &folder).await?.unwrap_or_default(),
         };
         let foreign = from.filter(|_| saved_by.is_some_and(|job| self.job(job).is_err()));
-        let notes = starts.notes.iter().cloned().chain(foreign.and_then(warnings::of_foreign)).collect();
+        let mut notes = starts.notes.clone();
+        notes.extend(foreign.and_then(warnings::of_foreign));
+        notes.extend(saved_by.and_then(|job| warnings::of_continued(from?, &self.job(job).ok()?.record)));
+        notes.extend(from.and_then(|saved| warnings::of_other_code(saved, &plan, &request.args)));
+
         let name = settings.name().unwrap_or(&plan.stream_graph.name).to_owned();
         let encode = |error: postcard::Error| DispatcherError::Internal(format!("a graph cannot be encoded: {error}"));
         let submitted_at = clock::now();

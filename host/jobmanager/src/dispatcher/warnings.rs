@@ -1,16 +1,20 @@
 //! Warnings for users who submit a valid job.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_catalog::{sink, source};
 use millrace_graph::{NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
+use millrace_inspect::StateType;
 use millrace_job_core::CompletedCheckpoint;
+use millrace_metadata_core::JobRecord;
+use millrace_storage::{WRITTEN_BY, state_writer};
 use millrace_types::{JobId, NodeId, SnapshotKind};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
 use crate::job::interface::Interface;
 use crate::job::run_settings::RunSettings;
+use crate::planning::planner::Plan;
 
 impl TenantDispatcher {
     /// Returns the warnings about a submitted job.
@@ -56,12 +60,55 @@ impl TenantDispatcher {
 
 /// Returns the warning about a savepoint that may be from another tenant or cluster. Only a stop commits its output.
 pub(crate) fn of_foreign(saved: &CompletedCheckpoint) -> Option<String> {
-    let mut snapshots = saved.operators.values().flat_map(|operator| operator.subtasks.values());
-    let has_output = snapshots.any(|snapshot| !snapshot.committables.is_empty());
     let warning = "the savepoint was taken without stopping its job, so its last output was not committed yet. If \
          that output is in another cluster, this job cannot commit it. To move a job between clusters, use `millrace \
          stop`";
-    (has_output && saved.kind == SnapshotKind::Savepoint { stop: false }).then(|| warning.to_owned())
+    has_uncommitted_output(saved).then(|| warning.to_owned())
+}
+
+/// Returns the warning about a savepoint whose job may write the savepoint's uncommitted rows again, or may have done so.
+pub(crate) fn of_continued(saved: &CompletedCheckpoint, original: &JobRecord) -> Option<String> {
+    let may_roll_back = !original.status.is_terminal() || original.highest_attempt > 0;
+    (may_roll_back && has_uncommitted_output(saved)).then(|| {
+        format!(
+            "job {} continued after this savepoint. If this job writes to the same destination, it duplicates what \
+             the other job has committed since. If not, the old destination may end at the other job's last \
+             checkpoint. To hand over exactly once, use `millrace stop`",
+            original.submission.id
+        )
+    })
+}
+
+fn has_uncommitted_output(saved: &CompletedCheckpoint) -> bool {
+    let mut snapshots = saved.operators.values().flat_map(|operator| operator.subtasks.values());
+    let has_output = snapshots.any(|snapshot| !snapshot.committables.is_empty());
+    has_output && saved.kind == SnapshotKind::Savepoint { stop: false }
+}
+
+/// Returns the warning about restored state that other code has written, and that has no declared type to compare.
+pub(crate) fn of_other_code(saved: &CompletedCheckpoint, plan: &Plan, args: &[String]) -> Option<String> {
+    let own_code: Vec<_> = plan.components.values().map(|component| state_writer(component.digest, args)).collect();
+    let is_unverified = |fingerprints: &BTreeMap<String, String>| {
+        let is_other_code = fingerprints.get(WRITTEN_BY).is_some_and(|writer| !own_code.contains(writer));
+        is_other_code && fingerprints.iter().any(|(name, fingerprint)| StateType::of_json(name, fingerprint).is_some())
+    };
+
+    let mut unverified = Vec::new();
+    for (uid, operator) in &saved.operators {
+        if operator.subtasks.values().any(|snapshot| is_unverified(&snapshot.fingerprints)) {
+            unverified.push(format!("\"{uid}\""));
+        }
+    }
+    if unverified.is_empty() {
+        return None;
+    }
+
+    Some(format!(
+        "unverified state: the state of {} was written by other code or with other arguments. The job checks only that \
+         it can decode the values. If you have changed their fields, restore the savepoint with the old bundle, and \
+         use `millrace upgrade`, which tries the new code first",
+        unverified.join(", ")
+    ))
 }
 
 /// Returns the warnings about a job with this graph. Ignores guest sources, since their boundedness is unknown.

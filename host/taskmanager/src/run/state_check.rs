@@ -18,16 +18,8 @@ use crate::run::state::{Effort, StateAccess};
 
 pub(crate) const KEYED: BatchFlags = BatchFlags { timestamped: false, keyed: true };
 
-/// The name under which a snapshot has the [`writer`] of an operator's state, among its fingerprints.
-pub(crate) const WRITTEN_BY: &str = "#component";
-
 /// This name is among an operator's fingerprints while the keys of a subtask's input are still to be checked.
 pub(crate) const UNCHECKED_KEYS: &str = "#unchecked-keys";
-
-/// Identifies code. Its arguments may choose its types.
-pub(crate) fn writer(component: &CompiledComponent, args: &[String]) -> String {
-    format!("{} {}", component.digest(), millrace_storage::digest_of(args.join("\0").as_bytes()))
-}
 
 /// How much state the code gets at once, in bytes.
 const PART_BYTES: u32 = 256 * 1024;

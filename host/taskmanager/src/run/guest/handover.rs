@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use millrace_sandbox::{Role, StateDescriptor};
 use millrace_state::{StateId, split_state_key};
+use millrace_storage::{WRITTEN_BY, state_writer};
 use millrace_types::{Failure, FailureKind, NodeId, StateKind};
 use millrace_wire::{BatchBuilder, BatchView, Change};
 
@@ -14,7 +15,7 @@ use crate::log::Level;
 use crate::run::shared::TaskError;
 use crate::run::snapshot::OperatorParts;
 use crate::run::state::Effort;
-use crate::run::state_check::{KEYED, Parts, UNCHECKED_KEYS, WRITTEN_BY, readable, unreadable, writer};
+use crate::run::state_check::{KEYED, Parts, UNCHECKED_KEYS, readable, unreadable};
 
 impl GuestSegment {
     fn keyed_states(&mut self, node: NodeId) -> Vec<(StateId, StateDescriptor)> {
@@ -116,7 +117,8 @@ impl GuestSegment {
             if self.plan.component.reads_stored_state()
                 && let Some(parts) = snapshot.get_mut(&operator.uid).filter(|parts| !parts.fingerprints.is_empty())
             {
-                parts.fingerprints.insert(WRITTEN_BY.to_owned(), writer(&self.plan.component, &self.plan.spec.args));
+                let writer = state_writer(self.plan.component.digest(), &self.plan.spec.args);
+                parts.fingerprints.insert(WRITTEN_BY.to_owned(), writer);
                 if self.unchecked_keys.iter().any(|(node, _)| *node == operator.node) {
                     parts.fingerprints.insert(UNCHECKED_KEYS.to_owned(), String::new());
                 }

@@ -7,6 +7,7 @@ use millrace_graph::{NativeConnector, Segment as SegmentPlan, StreamNode};
 use millrace_protocol::StateReaderCode;
 use millrace_sandbox::{OpenSpec, OperatorSpec};
 use millrace_state::BackendOptions;
+use millrace_storage::{WRITTEN_BY, state_writer};
 use millrace_types::{
     BATCH_BYTES, Failure, KeyGroupRange, MIN_EVENT_TIME, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, StateBackendKind,
 };
@@ -21,7 +22,8 @@ use crate::run::restore;
 use crate::run::segment::Segment;
 use crate::run::shared::TaskError;
 use crate::run::state::GuestState;
-use crate::run::state_check::{self, StoredSegment, UNCHECKED_KEYS, WRITTEN_BY};
+use crate::run::state_check::{self, StoredSegment, UNCHECKED_KEYS};
+use crate::run::stored_watermarks::RestoredWatermarks;
 use crate::run::table::TableStore;
 use crate::run::uploads::Chains;
 
@@ -40,6 +42,7 @@ impl Opener<'_> {
         };
         let mut operators = Vec::with_capacity(segment.nodes.len());
         let mut names = BTreeMap::new();
+        let restored_watermarks = self.restored_watermarks(segment);
         for id in &segment.nodes {
             let node = self.node(*id)?;
             let code = node.kind.guest_code().cloned();
@@ -47,7 +50,8 @@ impl Opener<'_> {
             names.insert(*id, (node.uid.clone(), node.name.clone()));
             let uid = node.uid.clone();
             let name = node.name.clone();
-            operators.push(OperatorSpec { node: *id, uid, name, code, watermark: MIN_EVENT_TIME });
+            let watermark = restored_watermarks.get(id).map_or(MIN_EVENT_TIME, RestoredWatermarks::lowest);
+            operators.push(OperatorSpec { node: *id, uid, name, code, watermark });
         }
         let attempt = self.task.attempt;
         let vertex = &self.task.vertex;
@@ -79,6 +83,7 @@ impl Opener<'_> {
             edges,
             formats,
             window_functions: BTreeMap::new(),
+            restored_watermarks,
             is_checkpointed: self.task.settings.checkpoints.periodic,
             discard,
         };
@@ -87,11 +92,12 @@ impl Opener<'_> {
         restored.append(&mut chains);
         let uids: BTreeSet<_> = state.backend.states().map(|(_, state)| state.uid.clone()).collect();
         let mut host = SegmentHost::new(outlet, state, names, Arc::clone(self.shared));
+        host.watermarks = self.task.settings.watermarks;
         host.account_for_state().await?;
         let restored_operators = self.task.restore.iter().flat_map(|restore| &restore.operators);
         let notes: Vec<_> =
             restored_operators.filter(|(uid, _)| uids.contains(*uid)).map(|(_, it)| &it.fingerprints).collect();
-        let own = state_check::writer(compiled, &self.task.args);
+        let own = state_writer(compiled.digest(), &self.task.args);
         let is_other_code = described.has_builder && notes.iter().any(|notes| notes.get(WRITTEN_BY) != Some(&own));
         let has_unchecked_keys = is_other_code || notes.iter().any(|notes| notes.contains_key(UNCHECKED_KEYS));
         if is_other_code {
@@ -114,6 +120,22 @@ impl Opener<'_> {
             segment.expect_same_keys();
         }
         Ok(Segment::Guest(segment))
+    }
+
+    fn restored_watermarks(&self, segment: &SegmentPlan) -> BTreeMap<NodeId, RestoredWatermarks> {
+        let vertex = &self.task.vertex;
+        let key_groups =
+            KeyGroupRange::of_subtask(self.task.attempt.subtask, vertex.parallelism, vertex.max_parallelism);
+        let restored_max = self.task.settings.watermarks.restored_max;
+
+        let mut watermarks = BTreeMap::new();
+        for (id, node) in vertex.nodes.iter().filter(|(id, _)| segment.nodes.contains(id)) {
+            if let Some(operator) = self.task.restore.as_ref().and_then(|restore| restore.operators.get(&node.uid)) {
+                watermarks
+                    .insert(*id, RestoredWatermarks::read(operator, key_groups, vertex.max_parallelism, restored_max));
+            }
+        }
+        watermarks
     }
 
     pub(super) async fn open_table(
@@ -150,7 +172,14 @@ impl Opener<'_> {
         let options = BackendOptions { key_groups, max_parallelism: vertex.max_parallelism, limits };
         let uids = names.iter().map(|(node, (uid, _))| (*node, uid.clone())).collect();
         let disk = (is_table || settings.state_backend == StateBackendKind::Disk).then(|| Arc::clone(self.disk));
-        let mut state = GuestState::new(options, &self.environment.timer_limits, uids, disk);
+        let timer_limits = &self.environment.timer_limits;
+        let mut state = if disk.is_none() && settings.watermark_holds.may_spill {
+            // Half of the quota is left for the guests, and all subtasks may run on this TaskManager.
+            let quota_bytes = settings.tenant.memory_bytes_max.unwrap_or(u64::MAX) / 2 / u64::from(vertex.parallelism);
+            GuestState::behind_held_watermark(options, timer_limits, uids, Arc::clone(self.disk), quota_bytes)
+        } else {
+            GuestState::new(options, timer_limits, uids, disk)
+        };
         state.backend.set_tracking(settings.checkpoints.periodic);
         state.timers.set_tracking(settings.checkpoints.periodic);
         if is_table {
