@@ -85,6 +85,7 @@ impl Placement<'_> {
     }
 
     fn inputs(&self, vertex: usize, subtask: u32) -> Vec<InputGate> {
+        let is_watched = |source| self.spec.boundedness.watched.contains(&source);
         let graph = &self.spec.graph;
         let edges = graph.edges.iter().enumerate().filter(|(_, edge)| edge.target_vertex == vertex);
         edges
@@ -100,7 +101,7 @@ impl Placement<'_> {
                         task_manager: self.task_manager(edge.source_vertex, source).clone(),
                     })
                     .collect(),
-                idles_together: graph.idles_together(edge.source_vertex),
+                idles_together: graph.idles_together(edge.source_vertex, is_watched),
             })
             .collect()
     }

@@ -44,6 +44,7 @@ mod slot_pool;
 mod sources;
 mod spec;
 mod split_assigner;
+mod split_starts;
 mod starting;
 mod starts;
 mod stopping;
@@ -51,6 +52,8 @@ mod task;
 mod vertex_view;
 mod view;
 mod waiting;
+mod watermark_holds;
+mod watermark_rounds;
 
 pub use crate::core::JobCore;
 pub use crate::counted::counted;
@@ -77,3 +80,4 @@ pub use split_assigner::{
 };
 pub use vertex_view::{SubtaskView, VertexView};
 pub use view::{JobView, Waiting};
+pub use watermark_holds::Boundedness;

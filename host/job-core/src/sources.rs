@@ -147,7 +147,11 @@ impl Sources {
                 let waiting = assigner.extend(result.ok());
                 job.view.splits.insert(node, assigner.progress());
                 for attempt in waiting? {
-                    self.request(job, &SplitRequest { attempt, node, finished: Vec::new() }, out);
+                    self.request(
+                        job,
+                        &SplitRequest { attempt, node, finished: Vec::new(), report: None, lookahead: None },
+                        out,
+                    );
                 }
             }
             Some(Splits::Listing(Some(asked))) if *asked == enumeration => {
@@ -188,6 +192,17 @@ impl Sources {
 
     /// Handles a reader's request for splits.
     pub fn request(&mut self, job: &mut Job, request: &SplitRequest, out: &mut Vec<Command>) {
+        self.answer(job, request, out);
+
+        // The request may have released a watermark to the other readers.
+        let node = request.node;
+        let assigner = self.assigner(node).filter(|_| request.report.is_some() || request.lookahead.is_some());
+        for attempt in assigner.map(SplitAssigner::awaiting_release).unwrap_or_default() {
+            self.answer(job, &SplitRequest { attempt, node, finished: Vec::new(), report: None, lookahead: None }, out);
+        }
+    }
+
+    fn answer(&mut self, job: &mut Job, request: &SplitRequest, out: &mut Vec<Command>) {
         let task = match job.live_task(&request.attempt) {
             Ok(task) => task,
             Err(reason) => return job.drop_message(reason),
@@ -202,6 +217,22 @@ impl Sources {
         let Some(Splits::Listed(assigner)) = self.splits.get_mut(&request.node).filter(|_| runs_here) else {
             return job.drop_message(DropReason::UnknownSplits);
         };
+        if let Some((lookahead, task_manager)) = request.lookahead.as_ref().zip(job.subtask(task).task_manager.clone())
+        {
+            let assignment = SplitAssignment {
+                attempt: request.attempt,
+                node: request.node,
+                splits: Vec::new(),
+                no_more: false,
+                release: None,
+                lookahead: Some(assigner.look_ahead(lookahead)),
+            };
+            return out.push(Command::AssignSplits { task_manager, assignment });
+        }
+
+        if let Some(report) = &request.report {
+            assigner.report(request.attempt, report);
+        }
         let handout = assigner.request(request.attempt, &request.finished, &reading);
         job.view.splits.insert(request.node, assigner.progress());
         for _ in 0..handout.unknown {
@@ -216,6 +247,8 @@ impl Sources {
             node: request.node,
             splits: handout.splits,
             no_more: handout.no_more,
+            release: handout.release,
+            lookahead: None,
         };
         out.push(Command::AssignSplits { task_manager, assignment });
     }

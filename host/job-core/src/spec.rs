@@ -11,6 +11,7 @@ use crate::checkpoints::{CheckpointOptions, StartFrom, StoredCheckpoint};
 use crate::requirements::ParallelismBounds;
 use crate::restart::RestartStrategy;
 use crate::scaling::options::AdaptiveOptions;
+use crate::watermark_holds::Boundedness;
 
 /// Options of a JobMaster for its job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,6 +79,7 @@ pub struct JobSpec {
     pub name: String,
     /// Vertices and exchanges.
     pub graph: Arc<JobGraph>,
+    pub boundedness: Boundedness,
     /// Parallelism that the user required while the job ran, in the order of the graph; `None`: as in the graph.
     pub requirements: Option<Vec<ParallelismBounds>>,
     /// Components of the bundle, by their names in the manifest.

@@ -6,7 +6,7 @@
 //! concurrently.
 //!
 //! A source may grow. Its readers keep requesting splits even after a `no_more` answer. Such a request waits until the
-//! source finds new splits ([`SplitAssigner::extend`]).
+//! source finds new splits ([`SplitAssigner::extend`]), or until there is a watermark to release to the reader.
 //!
 //! A restart of the region creates a new assigner, from a checkpoint if there is one. Invariants:
 //! - Each split is assigned once. The assigner knows to which attempt, in which order, and whether it was read to the
@@ -16,12 +16,16 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use millrace_protocol::{ReaderPresence, ReaderSnapshot, SplitId, split_digest};
+use millrace_protocol::{
+    Lookahead, LookaheadAnswer, ReadReport, ReaderPresence, ReaderSnapshot, SplitId, WatermarkRelease, split_digest,
+};
 use millrace_types::{AttemptId, Failure, FailureKind};
 use serde::{Deserialize, Serialize};
 
 use crate::checkpoints::{SourceState, SplitState};
 use crate::counted::counted;
+use crate::split_starts::SplitStarts;
+use crate::watermark_rounds::WatermarkRounds;
 
 /// Id of a request for a source's splits. A restart lists them anew, and answers to earlier requests are stale.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -65,6 +69,8 @@ pub struct Handout {
     pub unknown: usize,
     /// Whether the request waits: it is repeated when new splits are found.
     pub waits: bool,
+    /// Set for readers that [report](SplitAssigner::report) what they have read.
+    pub release: Option<WatermarkRelease>,
 }
 
 /// Progress of a source's splits. Readers report the end of a split when they request the next one, so the last splits
@@ -103,9 +109,22 @@ struct Reader {
     no_more: bool,
     /// Whether its request waits until new splits are found.
     waits: bool,
+    /// Whether its last answer left no splits waiting. Until then, the reader holds its watermark back.
+    has_caught_up: bool,
+    /// Number of splits that it had received at its last report, if it sends reports.
+    reported: Option<u64>,
+    /// The lowest split that it may still have to read, if it sends reports.
+    first_unread: Option<SplitId>,
+    /// The release in its last answer.
+    released: Option<WatermarkRelease>,
 }
 
 impl Reader {
+    /// Returns whether splits were on their way to the reader when it sent its last report.
+    fn has_splits_in_transit(&self) -> bool {
+        self.reported.is_some_and(|received| received < (self.forgotten + self.given.len()) as u64)
+    }
+
     fn held(&self) -> usize {
         self.given.len().saturating_sub(self.finished)
     }
@@ -116,6 +135,8 @@ impl Reader {
 pub struct SplitAssigner {
     splits: BTreeMap<SplitId, Split>,
     waiting: VecDeque<SplitId>,
+    /// Has the same splits as `waiting`.
+    starts: SplitStarts,
     /// Restored splits that earlier readers held, by new subtask. A subtask gets them with its first request.
     dealt: BTreeMap<u32, Vec<SplitId>>,
     readers: BTreeMap<AttemptId, Reader>,
@@ -132,6 +153,7 @@ pub struct SplitAssigner {
     discovery: Option<EnumerationId>,
     /// See [`SplitAssigner::restored`].
     restored: Vec<(Bytes, Bytes)>,
+    rounds: WatermarkRounds,
 }
 
 impl SplitAssigner {
@@ -168,6 +190,7 @@ impl SplitAssigner {
             let split = Split { split: split.into(), offset: Bytes::new(), to: None, finished: false };
             self.splits.insert(SplitId(id), split);
             self.waiting.push_back(SplitId(id));
+            self.starts.add(SplitId(id));
         }
         self.seen = seen;
         Ok(())
@@ -223,6 +246,7 @@ impl SplitAssigner {
         if let Some(found) = found {
             self.restored = Vec::new();
             self.add(found)?;
+            self.advance_rounds();
         }
         if self.waiting.is_empty() {
             return Ok(Vec::new());
@@ -231,6 +255,48 @@ impl SplitAssigner {
         let mut waiting: Vec<_> = waiting.map(|(attempt, reader)| (reader.held(), *attempt)).collect();
         waiting.sort_unstable();
         Ok(waiting.into_iter().map(|(_, attempt)| attempt).collect())
+    }
+
+    /// Records what a reader of a watched source has read. Call this before the request that carries the report.
+    pub fn report(&mut self, attempt: AttemptId, report: &ReadReport) {
+        let reader = self.readers.entry(attempt).or_default();
+        reader.reported = Some(report.received);
+        if !reader.has_splits_in_transit() {
+            reader.first_unread = report.first_unread;
+        }
+
+        self.rounds.report(&report.watermarks);
+        self.advance_rounds();
+    }
+
+    /// Returns how far a reader's watermarks may advance, or else the splits that it has to preview first.
+    pub fn look_ahead(&mut self, lookahead: &Lookahead) -> LookaheadAnswer {
+        for &(split, start) in &lookahead.starts {
+            self.starts.record(split, start);
+        }
+
+        let mut answer = LookaheadAnswer::default();
+        if let Some(earliest) = self.starts.earliest() {
+            answer.watermarks = lookahead.watermarks.iter().map(|&(node, seen)| (node, seen.min(earliest))).collect();
+            self.rounds.release_early(&answer.watermarks);
+        } else if lookahead.can_preview {
+            let preview = |id| self.splits.get(&id).map(|split| (id, split.split.clone(), split.offset.clone()));
+            answer.previews = self.starts.next_previews().into_iter().filter_map(preview).collect();
+        }
+        answer
+    }
+
+    fn advance_rounds(&mut self) {
+        let unassigned = self.waiting.front().into_iter().chain(self.dealt.values().flatten()).copied();
+        let assigned = self.readers.values().filter_map(|reader| reader.first_unread);
+        self.rounds.advance(unassigned.chain(assigned).min(), self.next_id());
+    }
+
+    /// Returns the readers whose requests wait although they have not got the latest release.
+    pub fn awaiting_release(&self) -> Vec<AttemptId> {
+        let is_outdated = |reader: &Reader| reader.released.as_ref().is_some_and(|old| old != self.rounds.release());
+        let readers = self.readers.iter().filter(|(_, reader)| reader.waits && is_outdated(reader));
+        readers.map(|(attempt, _)| *attempt).collect()
     }
 
     /// Forgets finished splits, so that a growing source does not exhaust memory. Call this only while no snapshot is
@@ -266,6 +332,7 @@ impl SplitAssigner {
                 None => assigner.waiting.push_back(*id),
             }
         }
+        assigner.starts = SplitStarts::of(assigner.waiting.iter().copied());
         assigner
     }
 
@@ -301,13 +368,16 @@ impl SplitAssigner {
             // yet.
             let is_over = |id: &&SplitId| self.splits.get(*id).is_none_or(|split| split.finished);
             let finished = given.iter().filter(is_over).count();
-            self.readers.insert(*attempt, Reader { given, finished, no_more: reader.no_more, ..Reader::default() });
+            let first_unread = given.iter().min().copied();
+            let adopted = Reader { given, finished, no_more: reader.no_more, first_unread, ..Reader::default() };
+            self.readers.insert(*attempt, adopted);
         }
         self.reserves = false;
         // The readers have moved on from the restored offsets.
         self.restored = Vec::new();
         let waits = |(id, split): (&SplitId, &Split)| split.to.is_none().then_some(*id);
         self.waiting = self.splits.iter().filter_map(waits).collect();
+        self.starts = SplitStarts::of(self.waiting.iter().copied());
         self.dealt.clear();
         if !self.waiting.is_empty() && !self.grows() && readers.values().all(|reader| reader.no_more) {
             let are = if self.waiting.len() == 1 { "is" } else { "are" };
@@ -339,13 +409,20 @@ impl SplitAssigner {
         let held = reader.held();
         // Splits that are found while the job runs are assigned one per request.
         let is_late = grows && reader.no_more;
-        let waits = is_late && self.waiting.len() <= self.reserved(reading);
-        self.readers.entry(attempt).or_default().waits = waits;
-        if waits {
-            return Handout { splits: Vec::new(), no_more: true, unknown, waits };
+        let release = reader.reported.map(|_| self.rounds.release().clone());
+        let is_up_to_date = reader.has_caught_up && reader.released == release;
+        // Splits in transit answer this request too. The reader asks again when it has read them.
+        let is_answered = reader.has_splits_in_transit();
+        let gets_none = is_late && self.waiting.len() <= self.reserved(reading);
+        let waits = gets_none && is_up_to_date;
+        self.readers.entry(attempt).or_default().waits = waits && !is_answered;
+        if waits || is_answered {
+            return Handout { splits: Vec::new(), no_more: true, unknown, waits: true, release: None };
         }
+
         let ids = match self.dealt.remove(&attempt.subtask) {
             Some(dealt) => dealt,
+            None if gets_none => Vec::new(),
             None => {
                 let count = if held == 0 || is_late { 1 } else { self.left_to(held, reading) };
                 let count = count.min(SPLITS_PER_HANDOUT_MAX).min(self.waiting.len());
@@ -354,6 +431,7 @@ impl SplitAssigner {
         };
         let mut splits = Vec::new();
         for id in &ids {
+            self.starts.remove(*id);
             let Some(split) = self.splits.get_mut(id) else { continue };
             split.to = Some(attempt);
             self.assigned += 1;
@@ -361,9 +439,12 @@ impl SplitAssigner {
         }
         let no_more = self.waiting.len() <= self.reserved(reading);
         let reader = self.readers.entry(attempt).or_default();
+        reader.first_unread = ids.iter().copied().chain(reader.first_unread).min();
         reader.given.extend(ids);
         reader.no_more |= no_more;
-        Handout { splits, no_more, unknown, waits: false }
+        reader.has_caught_up = no_more;
+        reader.released.clone_from(&release);
+        Handout { splits, no_more, unknown, waits: false, release }
     }
 
     /// Returns how many more splits to give a reader that holds `held`: enough to double them, up to an even share. If

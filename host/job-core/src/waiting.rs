@@ -169,6 +169,8 @@ impl JobCore {
             .iter()
             .map(|vertex| vertex.subtasks.iter().map(|subtask| subtask.attempt).collect())
             .collect();
+        let splits_of = |source| self.job.view.splits.get(&source).map_or(0, |splits| splits.waiting + splits.assigned);
+        let holds = self.job.spec.boundedness.holds(&self.job.spec.graph, splits_of);
         for task in tasks {
             let Task { vertex, subtask } = task;
             self.job.enter(task, ExecutionState::Deploying);
@@ -181,6 +183,7 @@ impl JobCore {
             };
             let mut deployment = placement.deployment(vertex, subtask, self.restore_of(task), timestamps);
             deployment.settings.failed_records.is_suspected = self.suspected.contains_key(&vertex);
+            deployment.settings.watermark_holds.clone_from(&holds[vertex]);
             let task_manager = placement.task_manager(vertex, subtask).clone();
             self.job.subtask_mut(task).task_manager = Some(task_manager.clone());
             out.push(Command::Deploy { task_manager, task: Box::new(deployment) });

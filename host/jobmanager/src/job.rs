@@ -11,5 +11,6 @@ pub(crate) mod operations;
 pub(crate) mod registry;
 pub(crate) mod results;
 pub(crate) mod run_settings;
+pub(crate) mod runtime_mode;
 pub(crate) mod unready_jobs;
 pub(crate) mod views;

@@ -9,7 +9,7 @@ use millrace_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{FailedRecordSettings, TaskRestore};
+use crate::{FailedRecordSettings, TaskRestore, WatermarkHolds};
 
 /// A component of the job's bundle.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -151,6 +151,20 @@ pub struct TenantSettings {
     pub instance_limits: SandboxLimits,
 }
 
+/// The option that sets [`WatermarkSettings::future_ms_max`].
+pub const FUTURE_TIMESTAMP_OPTION: &str = "pipeline.max-future-timestamp";
+/// The option that sets [`WatermarkSettings::restored_max`].
+pub const RESTORED_WATERMARK_OPTION: &str = "execution.state-recovery.watermark";
+
+/// How a job protects its watermarks from wrong timestamps.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct WatermarkSettings {
+    /// A timestamp that is further ahead of the wall clock than this does not advance the watermark.
+    pub future_ms_max: Option<u64>,
+    /// The time to which later watermarks in the restored state are set back, in milliseconds since 1970.
+    pub restored_max: Option<i64>,
+}
+
 /// Settings that a run may choose for its tasks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskSettings {
@@ -169,6 +183,10 @@ pub struct TaskSettings {
     /// Whether a sink of the job keeps the rows of an attempt that has failed.
     #[serde(default)]
     pub has_at_least_once_sink: bool,
+    #[serde(default)]
+    pub watermarks: WatermarkSettings,
+    #[serde(default)]
+    pub watermark_holds: WatermarkHolds,
 }
 
 impl Default for TaskSettings {
@@ -182,6 +200,8 @@ impl Default for TaskSettings {
             tenant: TenantSettings::default(),
             failed_records: FailedRecordSettings::default(),
             has_at_least_once_sink: false,
+            watermarks: WatermarkSettings::default(),
+            watermark_holds: WatermarkHolds::default(),
         }
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use millrace_types::{
-    AllocationId, AttemptId, ExecutionState, Failure, JobId, NodeId, SlotId, TaskAccumulators, TaskManagerId,
-    Timestamp, Usage,
+    AllocationId, AttemptId, EventTime, ExecutionState, Failure, JobId, NodeId, SlotId, TaskAccumulators,
+    TaskManagerId, Timestamp, Usage,
 };
 use serde::{Deserialize, Serialize};
 
@@ -94,7 +94,13 @@ pub struct TaskReport {
     /// Whether the task has ended before its sinks committed a checkpoint that it knew to be complete.
     #[serde(default)]
     pub has_uncommitted: bool,
+    /// What later checkpoints store for a task that has finished, since it takes no more snapshots.
+    #[serde(default)]
+    pub final_notes: OperatorNotes,
 }
+
+/// Notes that the host stores among the fingerprints of operators, by uid and name.
+pub type OperatorNotes = BTreeMap<String, BTreeMap<String, String>>;
 
 /// Requests work for a source reader.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,6 +109,33 @@ pub struct SplitRequest {
     pub node: NodeId,
     /// Splits that the reader has finished since its last request.
     pub finished: Vec<SplitId>,
+    /// Set by readers of a watched source. They repeat an unanswered request when their report changes.
+    #[serde(default)]
+    pub report: Option<ReadReport>,
+    /// If set, the reader asks only this, and wants no splits.
+    #[serde(default)]
+    pub lookahead: Option<Lookahead>,
+}
+
+/// Asks how far the unassigned splits let a reader's watermarks advance.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Lookahead {
+    /// The highest watermark that the reader has seen, for each generator in its task.
+    pub watermarks: Vec<(NodeId, EventTime)>,
+    /// The splits that it has previewed, each with a watermark that makes none of its records late.
+    pub starts: Vec<(SplitId, EventTime)>,
+    pub can_preview: bool,
+}
+
+/// What a reader of a watched source has read.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct ReadReport {
+    /// Number of splits that the reader has received.
+    pub received: u64,
+    /// The lowest of them that still has records to read.
+    pub first_unread: Option<SplitId>,
+    /// The highest watermark of the splits that it has read, for each generator in its task.
+    pub watermarks: Vec<(NodeId, EventTime)>,
 }
 
 /// Rows of a `collect` sink on their way to the client.

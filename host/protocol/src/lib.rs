@@ -8,6 +8,7 @@
 //! - Nothing here does IO or holds a handle: a message is plain data.
 
 mod checkpoint;
+mod data_counters;
 mod deployment;
 mod failed_records;
 mod figures;
@@ -19,14 +20,16 @@ mod presence;
 mod samples;
 mod task_manager;
 mod upgrade;
+mod watermarks;
 
 pub use checkpoint::{
     CheckpointAck, CheckpointDecline, InFlight, OperatorRestore, OperatorSnapshot, ReaderSnapshot, Rerouting,
     SnapshotFigures, SplitPosition, StateBlob, StateSegment, SubtaskSnapshot, TaskRestore, WatermarkLimit,
 };
+pub use data_counters::{DataCounter, DataCounts};
 pub use deployment::{
-    ChannelId, CheckpointSettings, ComponentRef, InputChannel, InputGate, OutputChannel, OutputEdge, OwnFolder,
-    TaskDeployment, TaskSettings, TenantSettings,
+    ChannelId, CheckpointSettings, ComponentRef, FUTURE_TIMESTAMP_OPTION, InputChannel, InputGate, OutputChannel,
+    OutputEdge, OwnFolder, RESTORED_WATERMARK_OPTION, TaskDeployment, TaskSettings, TenantSettings, WatermarkSettings,
 };
 pub use failed_records::{
     FAILED_COUNT_OPTION, FAILED_PERCENT_OPTION, FailedRecordReport, FailedRecordSettings, too_many_failed,
@@ -37,14 +40,17 @@ pub use figures::{
 };
 pub use files::{SHARED_FOLDER, file_prefix, writer_of};
 pub use job_manager::{
-    CollectedRows, Draining, SplitId, SplitRequest, TaskFigures, TaskManagerHeartbeat, TaskManagerRegistration,
-    TaskReport, ToJobManager,
+    CollectedRows, Draining, Lookahead, OperatorNotes, ReadReport, SplitId, SplitRequest, TaskFigures,
+    TaskManagerHeartbeat, TaskManagerRegistration, TaskReport, ToJobManager,
 };
 pub use leader_calls::{CallError, LeaderAnswer, LeaderCall, LeaderRequest, StagedPart, StreamRecords, StreamWriter};
 pub use peek::{PEEK_RECORD_BYTES_MAX, PEEK_RECORDS_MAX, PEEK_WAIT_MS_MAX, PeekRequest, PeekedRecord};
 pub use presence::{PRESENCE_TASKS_MAX, Presence, REPORTED_ACKS_MAX, ReaderPresence, TaskPresence, split_digest};
 pub use samples::{InputSample, StateSample, TaskSamples, TimerSample};
-pub use task_manager::{LogRequest, LogWanted, SlotRequest, SplitAssignment, TaskOrder, ToTaskManager};
+pub use task_manager::{
+    LogRequest, LogWanted, LookaheadAnswer, SlotRequest, SplitAssignment, TaskOrder, ToTaskManager,
+};
 pub use upgrade::{
     DeclaredStates, StateDeclaration, StateReaderCode, TaskCode, TaskUpgrade, UpgradeAnswer, UpgradeId, UpgradeOrder,
 };
+pub use watermarks::{WatermarkHolds, WatermarkRelease};

@@ -2,11 +2,12 @@
 
 use bytes::Bytes;
 use millrace_types::{
-    AllocationId, AttemptId, Barrier, CheckpointId, Digest, JobId, LeaderEpoch, NodeId, SlotId, TenantId, VertexId,
+    AllocationId, AttemptId, Barrier, CheckpointId, Digest, EventTime, JobId, LeaderEpoch, NodeId, SlotId, TenantId,
+    VertexId,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{SplitId, TaskDeployment, UpgradeOrder, WatermarkLimit};
+use crate::{SplitId, TaskDeployment, UpgradeOrder, WatermarkLimit, WatermarkRelease};
 
 /// Asks a TaskManager, on behalf of the ResourceManager, to offer a slot to a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +30,21 @@ pub struct SplitAssignment {
     pub splits: Vec<(SplitId, Vec<u8>, Bytes)>,
     /// Whether these are the last splits: the reader ends when it has read them.
     pub no_more: bool,
+    /// Set for readers of a watched source.
+    #[serde(default)]
+    pub release: Option<WatermarkRelease>,
+    /// If set, this answers a [`Lookahead`](crate::Lookahead), and assigns nothing.
+    #[serde(default)]
+    pub lookahead: Option<LookaheadAnswer>,
+}
+
+/// How far the unassigned splits let a reader's watermarks advance.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct LookaheadAnswer {
+    /// Empty while the start of a split is unknown.
+    pub watermarks: Vec<(NodeId, EventTime)>,
+    /// Such splits, with their offsets, for the reader to preview.
+    pub previews: Vec<(SplitId, Bytes, Bytes)>,
 }
 
 /// Requests log lines of a job's tasks.

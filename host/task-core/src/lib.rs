@@ -16,6 +16,7 @@
 mod aligner;
 mod error;
 mod gates;
+pub mod lookahead;
 mod orders;
 mod presence_tracker;
 mod progress;

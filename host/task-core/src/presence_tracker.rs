@@ -164,14 +164,14 @@ impl PresenceTracker {
 
     fn requested(&mut self, request: &SplitRequest) {
         if let Some(reader) = self.tasks.get_mut(&request.attempt).and_then(|task| task.reader.as_mut()) {
-            reader.requested = true;
+            reader.requested |= request.lookahead.is_none();
             reader.finished.extend(&request.finished);
         }
     }
 
     fn assigned(&mut self, assignment: &SplitAssignment) {
         if let Some(reader) = self.tasks.get_mut(&assignment.attempt).and_then(|task| task.reader.as_mut()) {
-            reader.requested = false;
+            reader.requested &= assignment.lookahead.is_some();
             reader.no_more |= assignment.no_more;
             reader.received.extend(assignment.splits.iter().map(|(id, split, _)| (*id, split_digest(split))));
         }

@@ -18,7 +18,7 @@
 //! left. Until then the operator is neither finished nor idle.
 
 use millrace_graph::JobVertex;
-use millrace_types::{EventTime, MAX_EVENT_TIME, NodeId};
+use millrace_types::{EventTime, MAX_EVENT_TIME, MIN_EVENT_TIME, NodeId};
 
 use crate::error::ProgressError;
 use crate::topology::{self, Operator, Target};
@@ -51,6 +51,10 @@ pub enum Input {
     NodeIdle { node: NodeId },
     /// An operator that generates watermarks has records again. Emitting a watermark implies this.
     NodeActive { node: NodeId },
+    /// All known splits of a watched source are read, or new ones were found.
+    SourceStatus { node: NodeId, idle: bool },
+    /// No input is queued, so held generators with idle inputs may forward their watermarks.
+    Release,
     /// A source has read its last split.
     SourceFinished { node: NodeId },
     /// A guest called `emit-watermark`, or an asynchronous operator emitted all rows before a watermark that it
@@ -122,6 +126,22 @@ impl ChainProgress {
         Ok(Self { operators, gates, first_changed: 0, outputs_ended: false })
     }
 
+    /// Holds back the watermarks of these generators until an [`Input::Release`], or until they finish.
+    #[must_use]
+    pub fn holding(mut self, generators: &[NodeId]) -> Self {
+        for operator in &mut self.operators {
+            if operator.generates_watermarks && generators.contains(&operator.id) {
+                operator.allowed = MIN_EVENT_TIME;
+            }
+        }
+        self
+    }
+
+    /// Returns whether an [`Input::Release`] would have an effect.
+    pub fn can_release(&self) -> bool {
+        self.operators.iter().any(Operator::can_release)
+    }
+
     /// Applies an event. [`Self::next_command`] returns the resulting commands.
     pub fn apply(&mut self, input: Input) -> Result<(), ProgressError> {
         match input {
@@ -131,6 +151,15 @@ impl ChainProgress {
             Input::GateActive { gate } => self.set_idle(self.gate(gate)?, false),
             Input::NodeIdle { node } => self.set_generates_none(node, true)?,
             Input::NodeActive { node } => self.set_generates_none(node, false)?,
+            Input::SourceStatus { node, idle } => {
+                self.set_idle(Target { operator: self.position(node)?, slot: 0 }, idle)
+            }
+            Input::Release => {
+                for operator in self.operators.iter_mut().filter(|operator| operator.can_release()) {
+                    operator.allowed = operator.emitted;
+                }
+                self.mark_changed(0);
+            }
             Input::SourceFinished { node } => {
                 let operator = self.position(node)?;
                 if !self.operators[operator].source {
@@ -298,7 +327,7 @@ impl Operator {
     fn watermark_to_pass(&self) -> EventTime {
         match self {
             _ if self.finished => MAX_EVENT_TIME,
-            _ if self.emits_watermarks() => self.emitted,
+            _ if self.emits_watermarks() => self.emitted.min(self.allowed),
             _ => self.delivered,
         }
     }

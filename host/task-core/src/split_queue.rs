@@ -6,13 +6,15 @@
 //! - A split is read by one reader at a time, from the last returned offset on, until it is finished. An idle split, or
 //!   one whose turn is over, gives way to the others.
 //! - A file's split is idle only while it waits for the rest of its last record, which may never come. It is then
-//!   *parked*: it holds back neither the watermark nor other splits.
+//!   *parked*: other splits are read meanwhile. It counts as unread only if a timeout will complete that record.
 //! - The reader of a growing source does not end. It keeps requesting, and gets an answer when there are new splits.
+//! - The reader holds its watermark back while it may still get splits that the JobMaster knows of.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use millrace_protocol::{ReaderSnapshot, SplitId, SplitPosition};
+use millrace_protocol::{ReadReport, ReaderSnapshot, SplitId, SplitPosition};
+use millrace_types::{EventTime, NodeId};
 
 /// Number of polls per turn for files. It is high because switching is costly: a reader keeps only one file open, and
 /// must read a reopened compressed file from its beginning.
@@ -97,8 +99,8 @@ pub struct SplitQueue {
     reading: Reading,
     /// New splits may be found after the source reported that there are no more.
     grows: bool,
-    /// Time at which the first splits arrived.
-    began_at_ms: Option<u64>,
+    /// Whether the last answer said that all splits of a watched source are read, by all its readers.
+    is_all_read: bool,
     /// Time of the last answer or the last end of a split.
     changed_at_ms: u64,
 }
@@ -117,7 +119,7 @@ impl SplitQueue {
             polls_in_turn: 0,
             reading,
             grows: false,
-            began_at_ms: None,
+            is_all_read: false,
             changed_at_ms: 0,
         }
     }
@@ -127,9 +129,36 @@ impl SplitQueue {
         Self { grows, ..self }
     }
 
+    /// Returns whether the source keeps finding splits that end. The JobMaster then decides on its watermark.
+    pub fn is_watched(&self) -> bool {
+        self.grows && self.reading != Reading::Together
+    }
+
+    /// Records whether all readers of a watched source have read all known splits.
+    pub fn set_all_read(&mut self, is_all_read: bool) {
+        self.is_all_read = is_all_read;
+    }
+
     /// Returns whether there is nothing to read until new splits are found.
     pub fn awaits_discovery(&self) -> bool {
-        self.grows && self.no_more && self.active.iter().all(|split| split.is_parked)
+        let is_caught_up = if self.is_watched() { self.is_all_read } else { self.has_caught_up };
+        self.grows && is_caught_up && self.active.iter().all(|split| split.is_parked)
+    }
+
+    /// Returns whether the reader has got splits, or has learnt that there are none for it.
+    pub fn has_answer(&self) -> bool {
+        self.received > 0 || self.no_more
+    }
+
+    /// Returns whether a request is unanswered.
+    pub fn has_requested(&self) -> bool {
+        self.requested
+    }
+
+    /// Returns the report for a watched source. `is_awaited` says whether a parked split is sure to have another record.
+    pub fn report(&self, watermarks: Vec<(NodeId, EventTime)>, is_awaited: impl Fn(&Split) -> bool) -> ReadReport {
+        let unread = self.active.iter().filter(|split| !split.is_parked || is_awaited(split));
+        ReadReport { received: self.received, first_unread: unread.map(|split| split.id).min(), watermarks }
     }
 
     /// Returns whether a split is parked after a read with this result.
@@ -178,15 +207,9 @@ impl SplitQueue {
         }
     }
 
-    /// Returns whether the reader expects more splits to read alongside its current ones, as with an unbounded source.
-    /// With [`Reading::InTurns`], it stops expecting them when a split ends, or after [`SPLIT_WAIT_MS`].
-    pub fn expects_more(&self, now_ms: u64) -> bool {
-        let is_new = self.began_at_ms.is_none_or(|began_at_ms| now_ms < began_at_ms + SPLIT_WAIT_MS);
-        match self.reading {
-            Reading::Whole => false,
-            Reading::InTurns => !self.no_more && is_new && self.received == self.active.len() as u64,
-            Reading::Together => !self.no_more,
-        }
+    /// Returns whether splits that the reader does not have may be unread, so that its watermark has to wait.
+    pub fn expects_more(&self) -> bool {
+        if self.is_watched() { !self.awaits_discovery() } else { !self.has_caught_up }
     }
 
     /// Returns the split to read.
@@ -225,10 +248,8 @@ impl SplitQueue {
         self.requested = false;
         self.no_more |= no_more;
         self.changed_at_ms = now_ms;
-        if splits.is_empty() {
+        if splits.is_empty() && !no_more {
             self.request_not_before_ms = now_ms + REQUEST_PAUSE_MS;
-        } else {
-            self.began_at_ms.get_or_insert(now_ms);
         }
         if std::mem::replace(&mut self.has_caught_up, no_more) {
             self.wake_parked(now_ms);
@@ -265,6 +286,7 @@ impl SplitQueue {
     /// Ends the source as if all splits were read. Returns the abandoned splits.
     pub fn drain(&mut self) -> Vec<SplitId> {
         self.no_more = true;
+        self.has_caught_up = true;
         self.grows = false;
         self.active.drain(..).map(|split| split.id).collect()
     }
@@ -290,6 +312,9 @@ mod tests {
         let mut queue = SplitQueue::new(Reading::Whole).growing(true);
         queue.assign(vec![split(1)], true, 0);
         queue.read(Bytes::from_static(b"7"), ReadStatus::IdleMs(9_000), 0);
+        assert_eq!(queue.report(Vec::new(), |_| true).first_unread, Some(SplitId(1)));
+        assert_eq!(queue.report(Vec::new(), |_| false).first_unread, None);
+        queue.set_all_read(true);
         assert!(queue.awaits_discovery());
         assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]));
         assert_eq!((queue.snapshot().held.len(), queue.may_be_parked().len()), (1, 1));
@@ -350,7 +375,7 @@ mod tests {
         let mut queue = SplitQueue::new(Reading::InTurns);
         assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]));
         queue.assign(vec![split(1)], false, 0);
-        assert_eq!((queue.next_step(0, NEVER), queue.expects_more(0)), (Step::Read, true));
+        assert_eq!((queue.next_step(0, NEVER), queue.expects_more()), (Step::Read, true));
         queue.read(Bytes::new(), ReadStatus::IdleMs(5_000), 0);
         assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]));
         assert_eq!(queue.next_step(1, NEVER), Step::Wait(Some(5_000)));
@@ -358,7 +383,7 @@ mod tests {
         assert_eq!(queue.next_step(1, NEVER), Step::Wait(Some(1 + REQUEST_PAUSE_MS)), "others have not begun");
         assert_eq!(queue.next_step(1 + REQUEST_PAUSE_MS, NEVER), Step::Request(vec![]));
         queue.assign(vec![split(2)], true, 200);
-        assert_eq!((queue.next_step(200, NEVER), front(&queue), queue.expects_more(200)), (Step::Read, 2, false));
+        assert_eq!((queue.next_step(200, NEVER), front(&queue), queue.expects_more()), (Step::Read, 2, false));
         queue.read(Bytes::new(), ReadStatus::IdleMs(5_000), 200);
         assert_eq!(queue.next_step(200, NEVER), Step::Wait(Some(5_000)), "there are no more");
     }
@@ -383,7 +408,7 @@ mod tests {
                 }
             }
             assert_eq!(asked, expected, "{reading:?}");
-            assert!(!queue.expects_more(SPLIT_WAIT_MS));
+            assert!(queue.expects_more(), "splits are still unassigned");
         }
     }
 
@@ -395,9 +420,9 @@ mod tests {
         assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]), "before it reads");
         assert_eq!(queue.next_step(0, NEVER), Step::Read, "while it waits for the answer");
         queue.read(Bytes::new(), ReadStatus::IdleMs(5_000), 0);
-        assert!(queue.expects_more(10 * SPLIT_WAIT_MS));
+        assert!(queue.expects_more());
         queue.assign(vec![split(2)], true, 10);
-        assert!(!queue.expects_more(10));
+        assert!(!queue.expects_more());
         assert_eq!((queue.next_step(10, NEVER), front(&queue)), (Step::Read, 2));
         queue.read(Bytes::new(), ReadStatus::IdleMs(5_000), 10);
         assert_eq!(queue.next_step(10, NEVER), Step::Wait(Some(5_000)));
@@ -411,12 +436,14 @@ mod tests {
             let mut queue = SplitQueue::new(reading).growing(true);
             assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![]));
             queue.assign(vec![split(1)], true, 0);
-            assert!(!queue.expects_more(0) && !queue.awaits_discovery());
+            assert_eq!((queue.expects_more(), queue.awaits_discovery()), (queue.is_watched(), false));
             let asked = if asks_while_it_reads { Step::Request(vec![]) } else { Step::Read };
             assert_eq!(queue.next_step(0, NEVER), asked, "{reading:?}");
             assert_eq!(queue.next_step(0, NEVER), Step::Read);
             queue.read(Bytes::new(), ReadStatus::Finished, 0);
             if !asks_while_it_reads {
+                assert!(queue.expects_more(), "other readers may have unread splits");
+                queue.set_all_read(true);
                 assert_eq!(queue.next_step(0, NEVER), Step::Request(vec![SplitId(1)]));
             }
             assert_eq!((queue.next_step(0, NEVER), queue.awaits_discovery()), (Step::Wait(None), true));

@@ -53,6 +53,8 @@ pub struct SplitWatermarks {
     idle_timeout_ms: Option<u64>,
     /// Applies while there are no splits.
     without_splits: IdleTimer,
+    /// The highest watermark of the splits that have ended.
+    highest_ended: EventTime,
 }
 
 impl SplitWatermarks {
@@ -65,6 +67,7 @@ impl SplitWatermarks {
             idle: false,
             idle_timeout_ms,
             without_splits: IdleTimer::Endless,
+            highest_ended: MIN_EVENT_TIME,
         };
         watermarks.without_splits = watermarks.counting_from(now_ms);
         watermarks
@@ -79,6 +82,7 @@ impl SplitWatermarks {
 
     /// Removes a split that has ended.
     pub fn remove(&mut self, split: u32, now_ms: u64) -> SplitProgress {
+        self.highest_ended = self.highest_ended.max(self.of_split(split));
         if self.splits.remove(&split).is_some() && self.splits.is_empty() {
             // An idle operator stays idle.
             self.without_splits = if self.idle { IdleTimer::Over } else { self.counting_from(now_ms) };
@@ -152,6 +156,19 @@ impl SplitWatermarks {
         self.combine()
     }
 
+    /// Applies a watermark that is valid for all splits.
+    pub fn emitted_for_all(&mut self, watermark: EventTime) -> SplitProgress {
+        for split in self.splits.values_mut() {
+            split.watermark = split.watermark.max(watermark);
+        }
+        self.emitted(None, watermark)
+    }
+
+    /// Returns the highest watermark that any split has had.
+    pub fn highest(&self) -> EventTime {
+        self.splits.values().map(|split| split.watermark).fold(self.highest_ended, EventTime::max)
+    }
+
     /// Returns when the next split, or the operator, becomes idle.
     pub fn next_deadline_ms(&self) -> Option<u64> {
         let until = |idle_timer: &IdleTimer| if let IdleTimer::Until(at_ms) = idle_timer { Some(*at_ms) } else { None };
@@ -184,6 +201,11 @@ impl SplitWatermarks {
     pub fn slowest(&self) -> Option<u32> {
         let active = self.splits.iter().filter(|(_, split)| split.idle_timer != IdleTimer::Over);
         active.min_by_key(|(_, split)| split.watermark).map(|(id, _)| *id)
+    }
+
+    /// Returns the highest watermark of the splits that have ended.
+    pub fn highest_ended(&self) -> EventTime {
+        self.highest_ended
     }
 
     /// Returns the watermark of a split.

@@ -53,6 +53,8 @@ pub(crate) struct Operator {
     pub(crate) delivered: EventTime,
     /// The highest watermark that it emitted itself.
     pub(crate) emitted: EventTime,
+    /// The highest watermark that it may forward before it finishes. Below the maximum only for a held generator.
+    pub(crate) allowed: EventTime,
     /// The last watermark forwarded to downstream operators.
     pub(crate) output: EventTime,
     pub(crate) finished: bool,
@@ -78,8 +80,22 @@ impl Operator {
 
     /// Returns whether the operator is idle. Downstream operators do not wait for an idle operator.
     pub(crate) fn is_idle(&self) -> bool {
-        let inputs_idle = || !self.input_ended() && self.inputs.iter().all(|slot| slot.idle || slot.ended);
-        !self.finished && if self.generates_watermarks { self.generates_none } else { inputs_idle() }
+        if !self.generates_watermarks {
+            return !self.finished && self.inputs_idle();
+        }
+
+        // A held generator waits for unread splits, however long they take.
+        let is_waiting = self.allowed < MAX_EVENT_TIME && (!self.inputs_idle() || self.emitted > self.allowed);
+        !self.finished && self.generates_none && !is_waiting
+    }
+
+    pub(crate) fn inputs_idle(&self) -> bool {
+        !self.input_ended() && self.inputs.iter().all(|slot| slot.idle || slot.ended)
+    }
+
+    /// Returns whether a held generator has a watermark that no unread split can contradict.
+    pub(crate) fn can_release(&self) -> bool {
+        self.emitted > self.allowed && self.inputs_idle()
     }
 
     pub(crate) fn input_ended(&self) -> bool {
@@ -114,6 +130,7 @@ pub(crate) fn operators(vertex: &JobVertex, outputs: &[NodeId]) -> Vec<Operator>
             fired: MIN_EVENT_TIME,
             delivered: MIN_EVENT_TIME,
             emitted: MIN_EVENT_TIME,
+            allowed: MAX_EVENT_TIME,
             output: MIN_EVENT_TIME,
             finished: false,
         })

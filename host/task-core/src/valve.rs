@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - The gate's watermark never decreases. If a channel becomes active again with a lower watermark, the gate ignores
-//!   that watermark until the channel has caught up.
+//!   that watermark until the channel has caught up. But a channel that has never had a watermark holds the gate
+//!   back, unlike in Flink: its producer has just begun to read its first split.
 //! - Idle channels hold nothing back, and the gate ignores their watermarks until they are active again. A gate is idle
 //!   while all its open channels are idle. Ended channels are ignored until all have ended.
 //! - Producers that all read the same subtasks become idle and active together. Their channels always hold the watermark
@@ -110,6 +111,9 @@ impl WatermarkValve {
         state.idle = idle;
         if idle {
             return self.leave(channel);
+        }
+        if state.watermark == MIN_EVENT_TIME {
+            state.watermark = self.watermark;
         }
         self.active += 1;
         self.admit(channel);

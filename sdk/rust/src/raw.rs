@@ -30,6 +30,8 @@ pub trait RawOperator {
     fn watermark(&mut self, timestamp: i64) -> Result<()>;
     /// Sets the watermark without any further effect: in a new instance, and before timers.
     fn set_watermark(&mut self, timestamp: i64);
+    /// Announces the split that the next records come from, if the operator generates watermarks in a source's task.
+    fn turn(&mut self, _split: u32) {}
     /// Prepares a flush.
     fn pre_barrier(&mut self) -> Result<()> {
         Ok(())
@@ -166,6 +168,10 @@ impl Control for Labelled {
 
     fn set_watermark(&mut self, watermark: i64) {
         self.operator.set_watermark(watermark);
+    }
+
+    fn turn(&mut self, split: u32, _: i64) {
+        self.operator.turn(split);
     }
 
     fn end_call(&mut self) {}

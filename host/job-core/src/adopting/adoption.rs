@@ -66,7 +66,8 @@ impl Adoption {
     /// Records a reader's request for splits, which is answered once the task is adopted.
     pub(super) fn note_request(&mut self, request: &SplitRequest) -> Result<(), Refusal> {
         if let Some(reader) = self.find(&request.attempt).and_then(|found| found.presence.reader.as_mut()) {
-            reader.requested = true;
+            // A reader repeats a lookahead that gets no answer.
+            reader.requested |= request.lookahead.is_none();
             let known: BTreeSet<_> = reader.finished.iter().copied().collect();
             reader.finished.extend(request.finished.iter().filter(|id| !known.contains(id)));
         }

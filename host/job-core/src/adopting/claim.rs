@@ -109,7 +109,13 @@ impl JobCore {
                 self.coordinator.awaiting_checkpoint(&mut self.job, presence.attempt);
             }
             if let Some(reader) = presence.reader.filter(|reader| reader.requested) {
-                let request = SplitRequest { attempt: presence.attempt, node: reader.node, finished: Vec::new() };
+                let request = SplitRequest {
+                    attempt: presence.attempt,
+                    node: reader.node,
+                    finished: Vec::new(),
+                    report: None,
+                    lookahead: None,
+                };
                 self.sources.request(&mut self.job, &request, out);
             }
         }

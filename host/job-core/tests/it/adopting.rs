@@ -156,7 +156,13 @@ fn readers_go_on_with_what_they_have_and_get_what_nobody_has() {
     assert_eq!(harness.status(), JobStatus::Running);
     let mut assigned = Vec::new();
     for _ in 0..3 {
-        let request = SplitRequest { attempt: source, node: NodeId(0), finished: std::mem::take(&mut finished) };
+        let request = SplitRequest {
+            attempt: source,
+            node: NodeId(0),
+            finished: std::mem::take(&mut finished),
+            report: None,
+            lookahead: None,
+        };
         let commands = harness.step(Input::SplitRequested(request));
         let [Command::AssignSplits { assignment, .. }] = &commands[..] else { panic!("{commands:?}") };
         finished.extend(assignment.splits.iter().map(|(id, _, _)| *id));
@@ -176,7 +182,13 @@ fn splits_that_were_read_before_the_checkpoint_are_not_held_any_more() {
     harness.step(present(presence(1)));
     let attempt = task(0, 0).attempt;
     let finished = vec![SplitId(0), SplitId(2)];
-    let commands = harness.step(Input::SplitRequested(SplitRequest { attempt, node: NodeId(0), finished }));
+    let commands = harness.step(Input::SplitRequested(SplitRequest {
+        attempt,
+        node: NodeId(0),
+        finished,
+        report: None,
+        lookahead: None,
+    }));
     let [Command::AssignSplits { assignment, .. }] = &commands[..] else { panic!("{commands:?}") };
     assert_eq!(assignment.splits, [(SplitId(3), vec![3], "".into())]);
 }
@@ -191,7 +203,16 @@ fn an_open_request_is_answered_at_once() {
     // A request may also come before all tasks are known.
     let mut harness = reconciling(with_checkpoint(5));
     let attempt = task(0, 0).attempt;
-    assert_eq!(harness.step(Input::SplitRequested(SplitRequest { attempt, node: NodeId(0), finished: vec![] })), []);
+    assert_eq!(
+        harness.step(Input::SplitRequested(SplitRequest {
+            attempt,
+            node: NodeId(0),
+            finished: vec![],
+            report: None,
+            lookahead: None
+        })),
+        []
+    );
     assert_eq!(kinds(&harness.step(present(presence(1)))).last(), Some(&"assign"));
 }
 

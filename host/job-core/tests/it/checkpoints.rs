@@ -172,7 +172,13 @@ fn what_makes_no_sense_is_no_acknowledgement() {
     ] {
         let mut harness = checkpointed(|spec| spec.checkpoints.tolerable_failures = 1);
         let task = harness.attempt(0, 0);
-        harness.step(Input::SplitRequested(SplitRequest { attempt: task, node: NodeId(0), finished: vec![] }));
+        harness.step(Input::SplitRequested(SplitRequest {
+            attempt: task,
+            node: NodeId(0),
+            finished: vec![],
+            report: None,
+            lookahead: None,
+        }));
         harness.deadline();
         let commands = harness.step(ack(task, FIRST, nonsense));
         assert_eq!(kinds(&commands), ["aborted"; 4]);

@@ -69,6 +69,7 @@ fn component(byte: u8) -> ComponentRef {
 pub fn spec(graph: JobGraph) -> JobSpec {
     let recorded_attempts = vec![0; graph.vertices.len()];
     JobSpec {
+        boundedness: millrace_job_core::Boundedness::default(),
         job: JOB,
         tenant: TenantId::default_tenant(),
         name: "test job".to_owned(),

@@ -28,7 +28,13 @@ fn running() -> Harness {
 }
 
 fn ask(harness: &mut Harness, attempt: AttemptId) -> Vec<(AttemptId, Vec<u32>, bool)> {
-    assigned(harness.step(Input::SplitRequested(SplitRequest { attempt, node: SOURCE, finished: vec![] })))
+    assigned(harness.step(Input::SplitRequested(SplitRequest {
+        attempt,
+        node: SOURCE,
+        finished: vec![],
+        report: None,
+        lookahead: None,
+    })))
 }
 
 fn assigned(commands: Vec<Command>) -> Vec<(AttemptId, Vec<u32>, bool)> {

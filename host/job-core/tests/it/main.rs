@@ -30,5 +30,6 @@ mod spare;
 mod splits;
 mod upgrades;
 mod views;
+mod unread_splits;
 mod waiting;
 mod world;

@@ -148,6 +148,7 @@ fn input(world: &World, event: &Event) -> Input {
         Input::TaskReported(TaskReport {
             suspects_record: false,
             has_uncommitted: false,
+            final_notes: Default::default(),
             attempt,
             state,
             at,
@@ -187,6 +188,8 @@ fn input(world: &World, event: &Event) -> Input {
             attempt: attempt(*task, *off),
             node: NodeId(0),
             finished: vec![SplitId(0)],
+            report: None,
+            lookahead: None,
         }),
         Event::Figures(task, number) => {
             let figures = TaskFigures { records_in: *number, ..TaskFigures::default() };

@@ -261,7 +261,13 @@ fn only_the_region_that_failed_restarts() {
     assert_eq!(cancelled(&harness.report(mine, ExecutionState::Failed)), [other]);
     assert_eq!(harness.status(), JobStatus::Restarting);
     // The other region continues to read, and finishes.
-    let ask = millrace_protocol::SplitRequest { attempt: reader, node: NodeId(2), finished: vec![] };
+    let ask = millrace_protocol::SplitRequest {
+        attempt: reader,
+        node: NodeId(2),
+        finished: vec![],
+        report: None,
+        lookahead: None,
+    };
     assert_eq!(kinds(&harness.step(Input::SplitRequested(ask))), ["assign"]);
     harness.report(reader, ExecutionState::Finished);
     harness.report(harness.attempt(1, 1), ExecutionState::Finished);

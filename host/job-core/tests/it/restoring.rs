@@ -58,7 +58,7 @@ fn tasks_restart_from_the_newest_checkpoint_and_sources_go_on_where_they_were() 
     let two = harness.attempt(0, 1);
     let asked = |attempt, finished: &[u32]| {
         let finished = finished.iter().map(|id| SplitId(*id)).collect();
-        Input::SplitRequested(SplitRequest { attempt, node: NodeId(0), finished })
+        Input::SplitRequested(SplitRequest { attempt, node: NodeId(0), finished, report: None, lookahead: None })
     };
     harness.step(asked(one, &[]));
     harness.step(asked(two, &[]));
@@ -327,6 +327,20 @@ fn a_subtask_that_had_finished_does_nothing_again() {
     let graph = word_count();
     let finished = |vertex, subtask| checkpoint.restore(&graph, vertex, subtask).finished;
     assert_eq!([finished(0, 0), finished(0, 1), finished(1, 0), finished(1, 1)], [false, true, true, true]);
+}
+
+#[test]
+fn a_finished_vertex_runs_again_if_a_new_source_feeds_it() {
+    let graph = word_count();
+    let mut finished = state(2, &[]);
+    finished.finished = [0, 1].into();
+    let consumer = graph.vertices[1].nodes[0].1.uid.as_str();
+
+    let is_finished = |source| {
+        let checkpoint = saved(vec![(source, finished.clone()), (consumer, finished.clone())]);
+        checkpoint.restore(&graph, 1, 0).finished
+    };
+    assert!(is_finished("lines") && !is_finished("replaced"));
 }
 
 #[test]

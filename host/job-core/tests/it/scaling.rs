@@ -222,7 +222,13 @@ fn in_one_slot() -> Harness {
 fn asks(harness: &mut Harness, subtask: u32) -> Vec<(SplitId, Vec<u8>, Bytes)> {
     let attempt = harness.attempt(0, subtask);
     let finished = Vec::new();
-    let commands = harness.step(Input::SplitRequested(SplitRequest { attempt, node: NodeId(0), finished }));
+    let commands = harness.step(Input::SplitRequested(SplitRequest {
+        attempt,
+        node: NodeId(0),
+        finished,
+        report: None,
+        lookahead: None,
+    }));
     let [Command::AssignSplits { assignment, .. }] = &commands[..] else { panic!("{commands:?}") };
     assignment.splits.clone()
 }

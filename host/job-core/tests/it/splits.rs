@@ -15,7 +15,13 @@ use crate::harness::{Harness, tm};
 
 fn ask(harness: &mut Harness, attempt: AttemptId, finished: &[u32]) -> Vec<Command> {
     let finished = finished.iter().map(|number| SplitId(*number)).collect();
-    harness.step(Input::SplitRequested(SplitRequest { attempt, node: NodeId(0), finished }))
+    harness.step(Input::SplitRequested(SplitRequest {
+        attempt,
+        node: NodeId(0),
+        finished,
+        report: None,
+        lookahead: None,
+    }))
 }
 
 #[track_caller]
@@ -61,7 +67,7 @@ fn requests_that_do_not_fit_are_dropped() {
     // The second vertex does not run the source, and "split" in the first vertex is not a source.
     let other = harness.attempt(1, 0);
     assert_eq!(ask(&mut harness, other, &[]), []);
-    let no_source = SplitRequest { attempt: reader, node: NodeId(1), finished: vec![] };
+    let no_source = SplitRequest { attempt: reader, node: NodeId(1), finished: vec![], report: None, lookahead: None };
     assert_eq!(harness.step(Input::SplitRequested(no_source)), []);
     assert_eq!(harness.dropped(DropReason::UnknownSplits), 2);
     // A reader cannot finish a split that was never assigned, or that another reader has.

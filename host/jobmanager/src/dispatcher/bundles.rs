@@ -163,6 +163,7 @@ impl TenantDispatcher {
         .await?;
         let mut job_graph = plan.job_graph;
         let is_checkpointed = settings.checkpoint_options(&services.options)?.interval_ms.is_some();
+        settings.runtime_mode.boundedness(&job_graph)?;
         if let Some(sink) =
             settings.failed_records.sink(&job_graph, is_checkpointed).map_err(DispatcherError::Invalid)?
         {

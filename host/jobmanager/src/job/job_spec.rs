@@ -73,6 +73,7 @@ pub(crate) fn job_spec(
         requirements: requirements(record, &graph),
         // Such a job records even its first attempts, which shows that it has begun.
         recorded_attempts: if is_new && repeats_output { Vec::new() } else { recorded_attempts(record, &graph) },
+        boundedness: settings.runtime_mode.boundedness(&graph)?,
         graph: Arc::new(graph),
         components,
         graph_digest: submission.graph_digest,

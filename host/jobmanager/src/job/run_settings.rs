@@ -3,12 +3,16 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use chrono::DateTime;
 use millrace_graph::JobGraph;
 use millrace_job_core::{
     AutoscalerOptions, CHECKPOINT_OPTIONS, CheckpointOptions, JobOptions, RESTART_OPTIONS, RestartOptions,
     SCHEDULER_OPTIONS, SchedulerOptions, counted,
 };
-use millrace_protocol::{CheckpointSettings, FAILED_COUNT_OPTION, FAILED_PERCENT_OPTION, TaskSettings};
+use millrace_protocol::{
+    CheckpointSettings, FAILED_COUNT_OPTION, FAILED_PERCENT_OPTION, FUTURE_TIMESTAMP_OPTION, RESTORED_WATERMARK_OPTION,
+    TaskSettings, WatermarkSettings,
+};
 use millrace_storage::StorageLocation;
 use millrace_types::{
     SAVEPOINT_FOLDER_BYTES_MAX, StateBackendKind, VertexId, parse_bytes, parse_duration_ms, suggestion,
@@ -16,6 +20,7 @@ use millrace_types::{
 
 use crate::error::DispatcherError;
 use crate::job::failed_record_options::{self as failed, FailedRecordOptions};
+use crate::job::runtime_mode::{RUNTIME_MODE, RuntimeMode};
 use crate::options::JobManagerOptions;
 
 const NAME: &str = "pipeline.name";
@@ -55,8 +60,10 @@ pub const RUN_OPTIONS: &[(&str, &str)] = &[
     (DECLARATION, "set by `millrace apply`: the job's owner and name in its file"),
     (PARALLELISM, "default parallelism of operators"),
     (PARALLELISM_OVERRIDES, "per-vertex parallelism, as VERTEX:NUMBER,VERTEX:NUMBER; overrides all other settings"),
+    (RUNTIME_MODE, "streaming (the default), batch (for bounded input: no record is late) or automatic"),
     (BUFFER_TIMEOUT, "how long a partly filled batch waits for more rows"),
     (WATERMARK_INTERVAL, "interval at which time-dependent watermarks are emitted; 0 disables them"),
+    (FUTURE_TIMESTAMP_OPTION, "a timestamp further ahead of the clock than this does not advance the watermark"),
     (CHECKPOINT_DIR, "where the job's checkpoints are written, within file.roots"),
     (SAVEPOINT_DIR, "where the job's savepoints are written, within file.roots"),
     (INLINE_MAX, "state up to this size is stored inline in the checkpoint's metadata"),
@@ -65,6 +72,7 @@ pub const RUN_OPTIONS: &[(&str, &str)] = &[
     (FROM_LOCAL, "whether restarted tasks restore their state from local copies"),
     (RECOVERY_PATH, "savepoint or retained checkpoint to restore from"),
     (RECOVERY_CLAIM, "claim mode of the restored snapshot: NO_CLAIM (never deleted) or CLAIM (the job deletes it)"),
+    (RESTORED_WATERMARK_OPTION, "sets restored watermarks back to this time, such as 2026-05-01T12:00:00Z"),
     (RECOVERY_SKIP, "whether to skip restored state that matches no operator of the application"),
     (
         failed::MODE,
@@ -96,6 +104,7 @@ pub struct RunSettings {
     parallelism_overrides: BTreeMap<VertexId, u32>,
     buffer_timeout_ms: Option<u64>,
     auto_watermark_interval_ms: Option<u64>,
+    watermarks: WatermarkSettings,
     discard_instances_seed: Option<u64>,
     /// Options of the restart strategy, each checked on its own.
     restart: BTreeMap<String, String>,
@@ -110,6 +119,7 @@ pub struct RunSettings {
     local_backup: Option<bool>,
     from_local: Option<bool>,
     recovery: StateRecovery,
+    pub(crate) runtime_mode: RuntimeMode,
     pub(crate) failed_records: FailedRecordOptions,
 }
 
@@ -227,6 +237,7 @@ impl RunSettings {
             match key.as_str() {
                 NAME => settings.name = Some(value.clone()),
                 DECLARATION => {}
+                RUNTIME_MODE => settings.runtime_mode = value.parse().map_err(wrong)?,
                 PARALLELISM => {
                     let parallelism = value.parse().map_err(|_| wrong("write a whole number of at least 1"))?;
                     settings.parallelism = Some(parallelism);
@@ -242,6 +253,11 @@ impl RunSettings {
                     let interval = parse_duration_ms(value).map_err(|error| wrong(&error.to_string()))?;
                     settings.auto_watermark_interval_ms = Some(interval);
                 }
+                FUTURE_TIMESTAMP_OPTION => {
+                    let limit = parse_duration_ms(value).map_err(|error| wrong(&error.to_string()))?;
+                    settings.watermarks.future_ms_max = Some(limit);
+                }
+                RESTORED_WATERMARK_OPTION => settings.watermarks.restored_max = Some(event_time(value).map_err(wrong)?),
                 DISCARD_SEED => {
                     let seed = value.parse().map_err(|_| wrong("write a whole number"))?;
                     settings.discard_instances_seed = Some(seed);
@@ -396,6 +412,7 @@ impl RunSettings {
             },
             buffer_timeout_ms: self.buffer_timeout_ms.unwrap_or(options.buffer_timeout_ms),
             auto_watermark_interval_ms: self.auto_watermark_interval_ms.unwrap_or(options.auto_watermark_interval_ms),
+            watermarks: self.watermarks,
             discard_instances_seed: self.discard_instances_seed,
             ..TaskSettings::default()
         }
@@ -436,6 +453,18 @@ pub fn inline_bytes(value: &str) -> Result<u32, String> {
     let bytes = parse_bytes(value).map_err(|error| error.to_string())?;
     let bytes = Some(bytes).filter(|bytes| *bytes <= INLINE_BYTES_MAX).and_then(|bytes| u32::try_from(bytes).ok());
     bytes.ok_or_else(|| format!("at most {} may be stored inline", millrace_types::format_bytes(INLINE_BYTES_MAX)))
+}
+
+/// Parses a time into milliseconds since 1970. A time without an offset is in UTC.
+fn event_time(value: &str) -> Result<i64, &'static str> {
+    let value = value.trim();
+    for missing_end in ["", "Z", "T00:00:00Z"] {
+        if let Ok(time) = DateTime::parse_from_rfc3339(&format!("{value}{missing_end}")) {
+            return Ok(time.timestamp_millis());
+        }
+    }
+
+    value.parse().map_err(|_| "write a time such as 2026-05-01T12:00:00Z, or milliseconds since 1970")
 }
 
 fn flag(value: &str) -> Result<bool, String> {

@@ -116,6 +116,7 @@ fn reports_of(tracker: &mut PresenceTracker, attempt: AttemptId, state: Executio
     let report = TaskReport {
         suspects_record: false,
         has_uncommitted: false,
+        final_notes: Default::default(),
         attempt,
         state,
         at: Timestamp(at),
@@ -224,11 +225,13 @@ fn readers_are_told_with_what_has_reached_them() {
     let mut tracker = tracker();
     let attempt = attempt(1, 0);
     let node = NodeId(0);
-    let request = |finished: Vec<SplitId>| ToJobManager::SplitRequest(SplitRequest { attempt, node, finished });
+    let request = |finished: Vec<SplitId>| {
+        ToJobManager::SplitRequest(SplitRequest { attempt, node, finished, report: None, lookahead: None })
+    };
     tracker.record_sent(&request(vec![]));
     assert!(task(&tracker).reader.unwrap().requested);
     let splits = vec![(SplitId(3), b"split".to_vec(), Bytes::new())];
-    let assignment = SplitAssignment { attempt, node, splits, no_more: true };
+    let assignment = SplitAssignment { attempt, node, splits, no_more: true, release: None, lookahead: None };
     tracker.record_received(&ToTaskManager::AssignSplits { epoch: EPOCH, assignment });
     let reader = task(&tracker).reader.unwrap();
     assert_eq!(reader.received, [(SplitId(3), split_digest(b"split"))]);

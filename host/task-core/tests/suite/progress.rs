@@ -208,3 +208,17 @@ fn events_that_do_not_fit_the_chain_are_refused() {
     assert!(ChainProgress::new(&vertex(&[Kind::Guest], &[]), &[NodeId(1)], &[]).is_err());
     assert!(rest(&mut progress).is_empty());
 }
+
+#[test]
+fn a_held_generator_forwards_its_watermark_only_when_its_input_is_idle() {
+    let node = NodeId(0);
+    let mut progress = chain(&[Kind::Generating], &[], &[0], &[0]).holding(&[node]);
+    for input in [emitted(0, 7), Input::Release, Input::NodeIdle { node }, Input::GateIdle { gate: 0 }] {
+        assert!(after(&mut progress, input).is_empty(), "{input:?}");
+    }
+    assert_eq!(after(&mut progress, Input::Release), ["forward 0 7", "idle 0"]);
+
+    assert_eq!(after(&mut progress, Input::GateActive { gate: 0 }), ["active 0"]);
+    assert!(after(&mut progress, emitted(0, 9)).is_empty() && !progress.can_release());
+    assert!(after(&mut progress, Input::GateEnded { gate: 0 }).contains(&"forward 0 max".to_owned()));
+}

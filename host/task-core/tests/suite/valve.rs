@@ -60,6 +60,16 @@ fn the_first_producer_to_wake_up_does_not_make_the_results_of_the_others_late() 
     assert_eq!(valve.watermark(1, 40), advanced(40));
 }
 
+#[test]
+fn a_reader_that_gets_its_first_partition_holds_the_gate_back() {
+    let mut valve = WatermarkValve::new(2);
+    valve.status(1, true);
+    assert_eq!(valve.watermark(0, 20), advanced(20));
+    valve.status(1, false);
+    assert_eq!(valve.watermark(0, 90), NOTHING);
+    assert_eq!(valve.watermark(1, 30), advanced(30));
+}
+
 const IDLE: GateProgress = GateProgress { watermark: None, idle: Some(true), ended: false };
 const ACTIVE: GateProgress = GateProgress { watermark: None, idle: Some(false), ended: false };
 
@@ -82,6 +92,7 @@ fn channels_that_become_idle_or_active_unblock_the_others() {
     let mut valve = WatermarkValve::new(3);
     assert_eq!(valve.watermark(0, 15), NOTHING);
     assert_eq!(valve.watermark(1, 10), NOTHING);
+    assert_eq!(valve.watermark(2, 1), advanced(1));
     // The channel that held back the others is idle: the minimum of the others counts.
     assert_eq!(valve.status(2, true), advanced(10));
     assert_eq!(valve.watermark(1, 18), advanced(15));
@@ -118,6 +129,7 @@ fn when_all_become_idle_the_greatest_watermark_holds() {
 #[test]
 fn when_the_last_active_channel_was_behind_nothing_is_flushed() {
     let mut valve = WatermarkValve::new(2);
+    assert_eq!(valve.watermark(1, 1), NOTHING);
     assert_eq!(valve.status(1, true), NOTHING);
     assert_eq!(valve.watermark(0, 20), advanced(20));
     assert_eq!(valve.status(1, false), NOTHING);
@@ -170,6 +182,10 @@ impl Flink {
         let state = &mut self.channels[channel];
         if state.3 || state.1 != idle {
             return NOTHING;
+        }
+        // The exception to Flink: a first split holds the gate back.
+        if !idle && state.0 == MIN_EVENT_TIME {
+            state.0 = self.last;
         }
         (state.1, state.2) = (!idle, !idle && state.0 >= self.last);
         if !idle {

@@ -9,6 +9,8 @@ mod answers;
 mod bad_records;
 mod delivery;
 mod periodic;
+mod previews;
+mod restored;
 mod splits;
 
 use std::collections::BTreeMap;
@@ -96,11 +98,6 @@ impl Chain {
         self.progress.output_watermark(node).unwrap_or(MIN_EVENT_TIME)
     }
 
-    /// Returns whether an operator is idle, so that downstream operators do not wait for it.
-    pub(crate) fn is_idle(&self, node: NodeId) -> bool {
-        self.progress.is_idle(node)
-    }
-
     /// Returns whether all input was processed.
     pub(crate) fn has_ended(&self) -> bool {
         self.ended
@@ -185,6 +182,9 @@ impl Chain {
         while let Some(command) = self.progress.next_command() {
             match command {
                 Command::FireTimers { node, upto } => self.fire(node, TimerClock::EventTime, upto).await?,
+                Command::DeliverWatermark { node, watermark } if self.generators.is_per_split(node) => {
+                    Box::pin(self.deliver_to_generator(node, watermark)).await?;
+                }
                 Command::DeliverWatermark { node, watermark } => {
                     self.segment(node)?.watermark(node, watermark).await?;
                 }
@@ -305,6 +305,10 @@ impl Chain {
                     parts.insert(sink.uid.clone(), OperatorParts::of_sink(committables, sink.sink.lineage()));
                 }
             }
+        }
+
+        for (uid, notes) in self.watermark_notes(barrier.alignment) {
+            parts.entry(uid).or_default().fingerprints.extend(notes);
         }
         Ok(parts)
     }

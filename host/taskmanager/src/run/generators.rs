@@ -12,8 +12,8 @@ use tokio::time::{Duration, Instant};
 /// The one split of a task without a source.
 const WHOLE: u32 = 0;
 
-/// A placeholder for the splits that a source's reader has yet to get. It holds back the watermarks. Otherwise the
-/// records of these splits would be late, though they existed from the start. No real split has this number.
+/// A placeholder for unread splits that the reader does not have. It holds back the watermarks, which would otherwise
+/// make the records of those splits late. No real split has this number.
 pub(crate) const EXPECTED_SPLITS: SplitId = SplitId(u32::MAX);
 
 /// The operators of a chain that generate watermarks.
@@ -22,6 +22,7 @@ pub(crate) struct Generators {
     nodes: Vec<(NodeId, SplitWatermarks)>,
     /// Whether any operator has an idle timeout.
     may_idle: bool,
+    reads_splits: bool,
     /// The split that was read last, unless it has ended.
     current: Option<u32>,
     /// Operators with periodic watermarks.
@@ -58,7 +59,7 @@ impl Generators {
         });
         let nodes = generators.collect();
         let current = (!reads_splits).then_some(WHOLE);
-        Self { nodes, may_idle, current, periodic, asked: None, began: now }
+        Self { nodes, may_idle, reads_splits, current, periodic, asked: None, began: now }
     }
 
     /// Sets the interval at which periodic watermarks are requested; zero for never.
@@ -94,6 +95,40 @@ impl Generators {
     pub(crate) fn slowest(&self) -> Option<SplitId> {
         let (_, watermarks) = self.nodes.first()?;
         watermarks.slowest().map(SplitId)
+    }
+
+    /// Returns an operator's lowest watermark among the reader's own splits that are not idle.
+    pub(crate) fn lowest_of_own(&self, node: NodeId) -> Option<EventTime> {
+        let (_, watermarks) = self.nodes.iter().find(|(id, _)| *id == node)?;
+        watermarks.active().filter(|split| *split != EXPECTED_SPLITS.0).map(|split| watermarks.of_split(split)).min()
+    }
+
+    /// Returns each operator's highest watermark among the splits that have ended.
+    pub(crate) fn highest_ended(&self) -> Vec<(NodeId, EventTime)> {
+        self.nodes.iter().map(|(node, watermarks)| (*node, watermarks.highest_ended())).collect()
+    }
+
+    /// Returns the highest watermark of any split, for each of these operators.
+    pub(crate) fn highest(&self, nodes: &[NodeId]) -> Vec<(NodeId, EventTime)> {
+        let wanted = self.nodes.iter().filter(|(node, _)| nodes.contains(node));
+        wanted.map(|(node, watermarks)| (*node, watermarks.highest())).collect()
+    }
+
+    /// Returns whether an operator has a watermark for each split of a source.
+    pub(crate) fn is_per_split(&self, node: NodeId) -> bool {
+        self.reads_splits && self.nodes.iter().any(|(id, _)| *id == node)
+    }
+
+    /// Applies a watermark that an operator has derived from its input watermark, which covers all splits.
+    pub(crate) fn derived(&mut self, node: NodeId, watermark: EventTime) -> Vec<Input> {
+        let Some((_, watermarks)) = self.nodes.iter_mut().find(|(id, _)| *id == node) else { return Vec::new() };
+        inputs(node, watermarks.emitted_for_all(watermark)).collect()
+    }
+
+    /// Raises an operator's watermark for [`EXPECTED_SPLITS`].
+    pub(crate) fn release(&mut self, node: NodeId, watermark: EventTime) -> Vec<Input> {
+        let Some((_, watermarks)) = self.nodes.iter_mut().find(|(id, _)| *id == node) else { return Vec::new() };
+        inputs(node, watermarks.emitted(Some(EXPECTED_SPLITS.0), watermark)).collect()
     }
 
     /// Adds a split that the reader got.

@@ -8,6 +8,7 @@ mod examples;
 mod handover;
 mod legacy;
 mod tentative;
+mod watermarks;
 mod windows;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +38,7 @@ use crate::run::poll_size::within_output_limit;
 use crate::run::samples::RecentInput;
 use crate::run::shared::{TaskError, TaskShared};
 use crate::run::state_check::StoredSegment;
+use crate::run::stored_watermarks::RestoredWatermarks;
 
 /// When `GuestPlan::discard` is set, the instance is discarded after one in this many calls, on average.
 const DISCARD_ONE_IN: u32 = 3;
@@ -54,6 +56,7 @@ pub(crate) struct GuestPlan {
     pub formats: BTreeMap<(NodeId, u32), Format>,
     /// The operator that gets the contents of each window, where that is an operator of its own.
     pub window_functions: BTreeMap<NodeId, NodeId>,
+    pub restored_watermarks: BTreeMap<NodeId, RestoredWatermarks>,
     /// Whether the job takes periodic checkpoints.
     pub is_checkpointed: bool,
     /// Chooses the calls after which the instance is discarded; `None` to never discard it.
@@ -124,6 +127,9 @@ pub(crate) struct GuestSegment {
     unchecked_keys: BTreeSet<(NodeId, u32)>,
     /// Whether its input is the records in flight of a checkpoint, whose keys the earlier code has made.
     pub is_replaying: bool,
+    /// The watermarks that a snapshot stores.
+    kept_watermarks: BTreeMap<NodeId, EventTime>,
+    has_warned_of_future: bool,
     /// CPU time of the instance at the last count.
     cpu_counted: Duration,
     shared: Arc<TaskShared>,
@@ -146,6 +152,8 @@ impl GuestSegment {
             recent_input: RecentInput::default(),
             unchecked_keys: BTreeSet::new(),
             is_replaying: false,
+            kept_watermarks: BTreeMap::new(),
+            has_warned_of_future: false,
             instance: None,
             cpu_counted: Duration::ZERO,
             shared,
@@ -218,7 +226,13 @@ impl GuestSegment {
             operator.add(OperatorCounter::InstantiateMs, ms);
         }
         self.count(None);
-        self.host().bind_states(&states).await.map_err(TaskError::Failed)
+        self.host().bind_states(&states).await?;
+        self.track_watermarks();
+        Ok(())
+    }
+
+    pub(crate) fn plan(&self) -> &GuestPlan {
+        &self.plan
     }
 
     /// Returns the host side of the segment, which outlives its instances.
@@ -301,6 +315,11 @@ impl GuestSegment {
                 error
             })?
         };
+
+        // A generator remembers its highest watermark, and would repeat the ignored one for ever.
+        if std::mem::take(&mut self.host().has_ignored_watermark) {
+            Box::pin(self.replace_instance()).await?;
+        }
         self.discard_at_random().await.map(|()| polled)
     }
 
@@ -444,10 +463,6 @@ impl GuestSegment {
         Ok(polled.unwrap_or_else(|| unreachable!("a poll is never skipped")))
     }
 
-    pub(crate) async fn watermark(&mut self, node: NodeId, timestamp: i64) -> Result<(), TaskError> {
-        self.call(node, Call::Watermark(timestamp), None).await.map(drop)
-    }
-
     /// Fires timers of a node, whose watermark is now `watermark`. A call without timers asks the node for its periodic
     /// watermark.
     pub(crate) async fn timers(
@@ -461,6 +476,7 @@ impl GuestSegment {
         for timer in due {
             batch.push(Some(timer.timestamp()), Some(timer.key()), timer.namespace());
         }
+        let watermark = watermark.max(self.current_watermark(node));
         self.call(node, Call::Timers { clock, watermark, due: batch.finish_view() }, None).await.map(drop)
     }
 

@@ -201,6 +201,10 @@ impl InputTask<'_> {
         if takes && let Some(received) = gate.try_recv()? {
             return Ok(Some(received));
         }
+        // Queued input could show that a source is no longer idle.
+        if takes && gate.queued().0 == 0 && chain.release_held().await? {
+            return Ok(None);
+        }
         let deadline = [chain.next_deadline(), alignment.map(instant_of)].into_iter().flatten().min();
         // A task that has no room for input counts as busy, since it causes backpressure.
         metrics.switch(if takes { Activity::Idle } else { Activity::Busy });

@@ -7,7 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_catalog::{JobComponents, operator, sink_with_code, source_with_code};
-use millrace_connector_api::{AsyncRequests, Reach, RestoredSink, SinkContext, SourceContext, SourceReader, TaskLog};
+use millrace_connector_api::{
+    AsyncRequests, Reach, RestoredSink, SinkContext, SourceContext, SourceReader, SplitOrder, TaskLog,
+};
 use millrace_graph::{Format, NativeConnector, NodeKind, Segment as SegmentPlan, StreamNode};
 use millrace_network::{ChannelSender, DataPlane, EdgeOptions, Exchange, OutputEdgeWriter};
 use millrace_protocol::{OperatorCounter, OutputChannel, OutputEdge, Rerouting, TaskDeployment, ToJobManager};
@@ -31,6 +33,7 @@ use crate::run::collect::CollectLink;
 use crate::run::disk::{CacheSpace, TaskDisk};
 use crate::run::failed_records::Reporter;
 use crate::run::outlet::{ChainTarget, OpenEdge, Outlet, Reader, Route};
+use crate::run::preview::{NoLog, Previewer};
 use crate::run::restore;
 use crate::run::segment::{NativeSink, NativeSource, Segment, SourceProgress};
 use crate::run::shared::{TaskError, TaskShared};
@@ -297,6 +300,7 @@ impl Opener<'_> {
                     reach: self.reach(),
                     log,
                 };
+                let previewer = self.previewer(connector, &context);
                 let source = source_with_code(connector, &self.code()).await;
                 source.and_then(|source| source.reader(context)).map(|mut reader| {
                     prepare_reader(self.task, id, &mut *reader);
@@ -308,6 +312,8 @@ impl Opener<'_> {
                         reader,
                         outlet,
                         progress: SourceProgress::default(),
+                        bytes_read: 0,
+                        previewer,
                     }))
                 })
             }
@@ -324,6 +330,19 @@ impl Opener<'_> {
             }
         };
         opened.map_err(|error| Failure::from(error).in_operator(&node.name).into())
+    }
+
+    /// Returns the previewer of a source of files. Reading other sources twice could have effects on their servers.
+    fn previewer(&self, connector: &NativeConnector, context: &SourceContext) -> Option<Previewer> {
+        if self.task.settings.watermark_holds.looking_ahead.is_empty() {
+            return None;
+        }
+
+        // Errors are reported when the task's own reader is created.
+        let source = millrace_catalog::source(connector).ok().filter(|source| source.order() == SplitOrder::Whole)?;
+        let mut reader = source.reader(SourceContext { log: Arc::new(NoLog), ..context.clone() }).ok()?;
+        prepare_reader(self.task, context.node, &mut *reader);
+        Some(Previewer::new(self.task, context.node, reader))
     }
 
     /// Returns what the task's connectors may access.

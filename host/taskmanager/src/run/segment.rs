@@ -12,6 +12,7 @@ use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use crate::run::asynchronous::AsyncSegment;
 use crate::run::guest::GuestSegment;
 use crate::run::outlet::{NATIVE_PORT, Outlet};
+use crate::run::preview::Previewer;
 use crate::run::shared::{TaskError, connector_failed};
 use crate::run::table::TableStore;
 
@@ -29,6 +30,9 @@ pub(crate) struct NativeSource {
     pub progress: SourceProgress,
     /// Whether the reader has to learn that a checkpoint covers its last offsets.
     pub ends_by_checkpoint: bool,
+    /// The size of all records so far.
+    pub bytes_read: u64,
+    pub previewer: Option<Previewer>,
 }
 
 /// Offsets of a reader at the barriers of incomplete checkpoints, for readers that request them.
@@ -246,6 +250,7 @@ impl NativeSource {
         let polled = polled.map_err(|error| connector_failed(&self.name, error))?;
         if !self.rows.is_empty() {
             let rows = self.rows.finish_view();
+            self.bytes_read += rows.byte_len() as u64;
             self.outlet.count_read(self.node, rows.len(), rows.byte_len());
             self.outlet.emit(self.node, NATIVE_PORT, rows).await?;
         }

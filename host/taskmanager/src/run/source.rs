@@ -6,7 +6,10 @@ use std::time::Duration;
 use crate::log::Level;
 use millrace_connector_api::{Arrived, SplitOrder};
 use millrace_graph::{NodeKind, StreamNode};
-use millrace_protocol::{SplitAssignment, SplitRequest, ToJobManager, UpgradeOrder};
+use millrace_protocol::{
+    ReadReport, SplitAssignment, SplitId, SplitRequest, ToJobManager, UpgradeOrder, WatermarkHolds,
+};
+use millrace_task_core::lookahead::LookaheadSchedule;
 use millrace_task_core::split_queue::{ReadStatus, Reading, SplitQueue, Step};
 use millrace_task_core::{self as task_core, Input, Orders, SourceBody, TaskBody};
 use millrace_types::{Barrier, CheckpointId, EventTime, Failure, FailureKind, NodeId};
@@ -21,8 +24,8 @@ use crate::run::poll_size::PollSize;
 use crate::run::shared::{TaskError, TaskShared};
 use crate::time_account::Activity;
 
-/// Capacity of the queue of split assignments for a source task. Each request gets one answer, and there is one request
-/// at a time.
+/// Capacity of the queue of split assignments for a source task. Each request gets one answer, and only a few are
+/// pending at a time.
 pub(crate) const ASSIGNMENTS_MAX: usize = 16;
 
 /// Minimum time between two reports of a watermark, in milliseconds.
@@ -40,6 +43,8 @@ pub(crate) struct SourceDriver {
     /// Signals that idle splits may have more records, if the reader supports it.
     arrived: Option<Arrived>,
     postponed: Postponed,
+    /// The report in the last request.
+    reported: Option<ReadReport>,
 }
 
 /// The orders that wait for the end of the reader's transaction, and since when.
@@ -77,6 +82,19 @@ struct Reader {
     began: Instant,
     /// The chain was told that all splits were read.
     is_finished: bool,
+    status: Status,
+    holds: WatermarkHolds,
+    lookahead: LookaheadSchedule,
+}
+
+/// What a reader's watermark waits for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Status {
+    OwnSplits,
+    /// Its own splits, and unread ones that it does not have.
+    AllSplits,
+    /// Nothing: the reader is idle until new splits are found.
+    Resting,
 }
 
 /// A task that reads a source.
@@ -99,6 +117,7 @@ impl SourceDriver {
     pub(crate) fn new(
         node: NodeId,
         nodes: &[(NodeId, StreamNode)],
+        holds: &WatermarkHolds,
         assignments: mpsc::Receiver<SplitAssignment>,
         outbound: mpsc::Sender<ToJobManager>,
     ) -> Self {
@@ -113,8 +132,26 @@ impl SourceDriver {
             watermark_max: EventTime::MAX,
         });
         let poll_size = PollSize::new(matches!(kind, Some(NodeKind::NativeSource(_))));
-        let reader = Reader { node, uid, queue: queue_of(kind), poll_size, began, is_finished: false };
-        Self { reader, assignments, outbound, alignment, arrived: None, postponed: Postponed::default() }
+        let reader = Reader {
+            node,
+            uid,
+            queue: queue_of(kind),
+            poll_size,
+            began,
+            is_finished: false,
+            status: Status::OwnSplits,
+            holds: holds.clone(),
+            lookahead: LookaheadSchedule::default(),
+        };
+        Self {
+            reader,
+            assignments,
+            outbound,
+            alignment,
+            arrived: None,
+            postponed: Postponed::default(),
+            reported: None,
+        }
     }
 
     /// Reports the watermark if a report is due.
@@ -126,13 +163,54 @@ impl SourceDriver {
             let attempt = shared.attempt;
             let node = alignment.node;
             // As in Flink, a source that is idle or has no watermark does not hold back other sources.
-            let watermark = if chain.is_idle(node) { EventTime::MAX } else { chain.output_watermark(node) };
+            let without_splits = if self.reader.queue.has_answer() { EventTime::MAX } else { EventTime::MIN };
+            let watermark = chain.alignment_watermark(node).unwrap_or(without_splits);
             if watermark > EventTime::MIN {
                 let message = ToJobManager::WatermarkReached { attempt, node, watermark };
                 self.outbound.send(message).await.map_err(|_| gone())?;
             }
         }
         Ok(())
+    }
+
+    async fn request(
+        &mut self,
+        finished: Vec<SplitId>,
+        chain: &mut Chain,
+        shared: &TaskShared,
+    ) -> Result<(), TaskError> {
+        self.reported = self.reader.report(chain);
+        let request = SplitRequest {
+            attempt: shared.attempt,
+            node: self.reader.node,
+            finished,
+            report: self.reported.clone(),
+            lookahead: None,
+        };
+        self.outbound.send(ToJobManager::SplitRequest(request)).await.map_err(|_| gone())
+    }
+
+    /// Previews one split, or asks how far the watermark may advance if that is due. Returns whether it has previewed.
+    async fn look_ahead(&mut self, chain: &mut Chain, shared: &TaskShared) -> Result<bool, TaskError> {
+        let reader = &mut self.reader;
+        if let Some(preview) = reader.lookahead.next_preview() {
+            let start = Box::pin(chain.preview(&preview)).await;
+            reader.lookahead.previewed(preview.0, start);
+            return Ok(true);
+        }
+
+        if let Some(starts) = reader.lookahead.ask(reader.now_ms()) {
+            let lookahead = Some(chain.lookahead(&reader.holds.looking_ahead, starts));
+            let request = SplitRequest {
+                attempt: shared.attempt,
+                node: reader.node,
+                finished: Vec::new(),
+                report: None,
+                lookahead,
+            };
+            self.outbound.send(ToJobManager::SplitRequest(request)).await.map_err(|_| gone())?;
+        }
+        Ok(false)
     }
 
     fn next_step(&mut self, chain: &Chain) -> Step {
@@ -154,11 +232,7 @@ impl SourceDriver {
         let shared = Arc::clone(&participation.shared);
         self.arrived = chain.arrivals(self.reader.node);
         chain.watch_backlog(self.reader.node);
-        let mut expects_more = self.reader.queue.expects_more(self.reader.now_ms());
-        let mut rests = false;
-        if expects_more {
-            chain.add_splits([EXPECTED_SPLITS]).await?;
-        }
+        self.reader.update_status(chain).await?;
         loop {
             let operators = Operators { chain, snapshots, shared: &shared };
             let mut task = SourceTask { reader: &mut self.reader, operators };
@@ -189,21 +263,19 @@ impl SourceDriver {
                 on_time(chain).await?;
                 continue;
             }
-            if expects_more && !self.reader.queue.expects_more(self.reader.now_ms()) {
-                expects_more = false;
-                chain.drop_splits([EXPECTED_SPLITS]).await?;
+            self.reader.update_status(chain).await?;
+            if self.reader.queue.has_requested() && self.reader.report(chain) != self.reported {
+                self.request(Vec::new(), chain, &shared).await?;
             }
-            if self.reader.queue.awaits_discovery() && !rests {
-                chain.rest().await?;
-            }
-            rests = self.reader.queue.awaits_discovery();
             self.align(chain, &shared).await?;
+            if self.look_ahead(chain, &shared).await? {
+                on_time(chain).await?;
+                shared.take_turns().await;
+                continue;
+            }
             match self.next_step(chain) {
                 Step::Read => self.reader.read(chain).await?,
-                Step::Request(finished) => {
-                    let request = SplitRequest { attempt: shared.attempt, node: self.reader.node, finished };
-                    self.outbound.send(ToJobManager::SplitRequest(request)).await.map_err(|_| gone())?;
-                }
+                Step::Request(finished) => self.request(finished, chain, &shared).await?,
                 // A source reports its watermark even if it has nothing to read: others may wait for its last report.
                 Step::Wait(until_ms) | Step::HeldBack(until_ms) => {
                     let report = self.alignment.as_ref().map(|alignment| alignment.next_report);
@@ -266,6 +338,45 @@ impl Reader {
         u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
+    /// Returns what the JobMaster has to know about a reader of a watched source.
+    fn report(&self, chain: &Chain) -> Option<ReadReport> {
+        let report = || self.queue.report(chain.highest_ended(), |split| !chain.is_ready(self.node, split));
+        self.queue.is_watched().then(report)
+    }
+
+    async fn update_status(&mut self, chain: &mut Chain) -> Result<(), TaskError> {
+        let status = if self.queue.expects_more() {
+            Status::AllSplits
+        } else if self.queue.awaits_discovery() {
+            Status::Resting
+        } else {
+            Status::OwnSplits
+        };
+        self.set_status(status, chain).await
+    }
+
+    async fn set_status(&mut self, status: Status, chain: &mut Chain) -> Result<(), TaskError> {
+        if std::mem::replace(&mut self.status, status) == status {
+            return Ok(());
+        }
+
+        if status == Status::AllSplits {
+            chain.add_splits([EXPECTED_SPLITS]).await?;
+        } else {
+            self.lookahead.reset();
+            chain.drop_splits([EXPECTED_SPLITS]).await?;
+        }
+
+        let idle = status == Status::Resting;
+        if idle {
+            chain.rest().await?;
+        }
+        if self.holds.announces_idleness {
+            chain.apply(Input::SourceStatus { node: self.node, idle }).await?;
+        }
+        Ok(())
+    }
+
     /// Tells the chain, once, that all splits were read.
     async fn finish(&mut self, chain: &mut Chain) -> Result<(), TaskError> {
         if std::mem::replace(&mut self.is_finished, true) {
@@ -282,13 +393,16 @@ impl Reader {
             if status == ReadStatus::More && !chain.awaits_answers() {
                 self.poll_size.adjust(began.elapsed());
             }
-            if self.queue.parks(status) {
+            if self.queue.parks(status) && chain.is_ready(self.node, split) {
                 chain.drop_splits([split.id]).await?;
             } else if split.is_parked && status == ReadStatus::More {
                 chain.add_splits([split.id]).await?;
             }
             let now_ms = self.now_ms();
             self.queue.read(offset, status, now_ms);
+            if self.status == Status::AllSplits && !self.holds.looking_ahead.is_empty() {
+                self.lookahead.read(chain.bytes_read(), now_ms);
+            }
         }
         Ok(())
     }
@@ -297,6 +411,9 @@ impl Reader {
     async fn read_parked(&mut self, chain: &mut Chain) -> Result<(), TaskError> {
         let splits = self.queue.may_be_parked();
         chain.drain_reader(self.node);
+        if !splits.is_empty() {
+            self.set_status(Status::AllSplits, chain).await?;
+        }
         // All at once, so that the record of one split does not make that of the next one late.
         let ids: Vec<_> = splits.iter().map(|split| split.id).collect();
         chain.add_splits(ids).await?;
@@ -314,10 +431,25 @@ impl Reader {
     }
 
     async fn assign(&mut self, assignment: SplitAssignment, chain: &mut Chain) -> Result<(), TaskError> {
+        if let Some(answer) = assignment.lookahead {
+            if answer.previews.is_empty() {
+                chain.end_previews();
+            }
+            self.lookahead.answered(answer.previews);
+            return if self.status == Status::AllSplits { chain.release(&answer.watermarks).await } else { Ok(()) };
+        }
+
         let now_ms = self.now_ms();
         chain.add_splits(assignment.splits.iter().map(|(id, _, _)| *id)).await?;
         assignment.splits.iter().for_each(|(_, split, offset)| chain.announce_split(self.node, split, offset));
         self.queue.assign(assignment.splits, assignment.no_more, now_ms);
+
+        if let Some(release) = assignment.release.filter(|_| self.queue.is_watched()) {
+            self.queue.set_all_read(release.is_all_read);
+            // Downstream operators ignore the watermarks of an idle reader.
+            self.set_status(Status::AllSplits, chain).await?;
+            chain.release(&release.watermarks).await?;
+        }
         Ok(())
     }
 }

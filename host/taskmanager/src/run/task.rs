@@ -13,9 +13,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use millrace_connector_api::{BLOCKING_NS, thread_processor_ns};
-use millrace_protocol::{ChannelId, SplitAssignment, TaskDeployment, TaskFigures, TaskReport, ToJobManager};
+use millrace_protocol::{
+    ChannelId, OperatorNotes, SplitAssignment, TaskDeployment, TaskFigures, TaskReport, ToJobManager,
+};
 use millrace_task_core::{ChainProgress, TaskProtocol};
-use millrace_types::{AttemptId, CheckpointId, ExecutionState, Failure, FailureKind, NodeId, TaskManagerId};
+use millrace_types::{Alignment, AttemptId, CheckpointId, ExecutionState, Failure, FailureKind, NodeId, TaskManagerId};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
@@ -67,6 +69,7 @@ pub(crate) struct TaskEnd {
     pub failure: Option<Failure>,
     pub suspects_record: bool,
     pub has_uncommitted: bool,
+    pub final_notes: OperatorNotes,
 }
 
 enum Outcome {
@@ -91,6 +94,7 @@ pub(crate) async fn run_task(
     let (mut stop, mut failed) = (links.stop.clone(), shared.failed.clone());
     let orders = links.orders.clone();
     let is_committed = |oldest: &Option<CheckpointId>| !oldest.is_some_and(|oldest| orders.has_completed(oldest));
+    let mut final_notes = OperatorNotes::new();
     let outcome = match Body::prepare(&environment, &task, &mut links) {
         Err(error) => Outcome::Ended(Err(error)),
         Ok(mut body) => {
@@ -107,7 +111,9 @@ pub(crate) async fn run_task(
                 reason = failed.stopped() => Outcome::Stopped(reason),
                 result = metered(&shared, Box::pin(body.live(&environment, &task, &shared, &links))) => Outcome::Ended(result),
             };
-            if !matches!(outcome, Outcome::Ended(Ok(()))) {
+            if matches!(outcome, Outcome::Ended(Ok(()))) {
+                final_notes = body.chain.watermark_notes(Alignment::Aligned);
+            } else {
                 // Output that cannot be removed in time is removed by the next attempt.
                 let _ = tokio::time::timeout(ABORT_TIMEOUT, body.chain.abort()).await;
             }
@@ -129,6 +135,7 @@ pub(crate) async fn run_task(
         failure,
         suspects_record: shared.suspects_record.load(Ordering::Relaxed),
         has_uncommitted,
+        final_notes,
     }
 }
 
@@ -180,12 +187,14 @@ impl Body {
         let gates: Vec<NodeId> = task.inputs.iter().map(|input| input.target).collect();
         let outputs: Vec<NodeId> = task.outputs.iter().map(|output| output.source).collect();
         let progress = ChainProgress::new(&task.vertex, &gates, &outputs).map_err(Failure::from)?;
+        let holds = &task.settings.watermark_holds;
+        let progress = progress.holding(&holds.generators);
         let channels: Vec<ChannelId> = task.inputs.iter().flat_map(|input| &input.channels).map(|c| c.id).collect();
         let gate = environment.exchange.open_gate(channels)?;
         let is_source = task.vertex.nodes.iter().find(|(_, node)| node.kind.is_source());
         let source = is_source.map(|(node, _)| {
             let assignments = std::mem::replace(&mut links.assignments, mpsc::channel(1).1);
-            SourceDriver::new(*node, &task.vertex.nodes, assignments, environment.outbound.clone())
+            SourceDriver::new(*node, &task.vertex.nodes, holds, assignments, environment.outbound.clone())
         });
         let nodes = &task.vertex.nodes;
         let interval = Duration::from_millis(task.settings.auto_watermark_interval_ms);
@@ -252,14 +261,13 @@ impl Body {
         let outbound = environment.outbound.clone();
         let upgrades = Upgrades::new(Arc::clone(environment), task.tenant.clone(), Arc::clone(shared));
         let crash_points = environment.crash_points.clone();
-        let mut snapshots = Snapshots { outbound: outbound.clone(), uploads, crash_points, upgrades };
+        let uids = task.vertex.nodes.iter().map(|(id, node)| (*id, node.uid.clone())).collect();
+        let mut snapshots = Snapshots { outbound: outbound.clone(), uploads, crash_points, upgrades, uids };
         let protocol = TaskProtocol::default();
         let mut participation = Participation { orders, protocol, outbound, shared: Arc::clone(shared) };
-        if let Some(restore) = &task.restore
-            && !restore.in_flight.is_empty()
-        {
-            // Part of the restore: if these records are unreadable, the job falls back to an earlier checkpoint.
-            replay::replay(restore, task, &environment.checkpoint_storage, &mut self.chain).await?;
+        if let Some(restore) = &task.restore {
+            // Part of the restore: if records in flight are unreadable, the job falls back to an earlier checkpoint.
+            Box::pin(replay::replay(restore, task, &environment.checkpoint_storage, &mut self.chain)).await?;
         }
         report(environment, shared, ExecutionState::Running).await?;
         shared.metrics.begin_running();
@@ -345,5 +353,6 @@ pub(crate) fn task_report(
         accumulators: BTreeMap::new(),
         suspects_record: false,
         has_uncommitted: false,
+        final_notes: BTreeMap::new(),
     }
 }

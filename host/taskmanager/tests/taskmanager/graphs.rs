@@ -129,7 +129,7 @@ fn channel(job: JobId, edge: usize, source_subtask: u32, target_subtask: u32) ->
 fn inputs(graph: &JobGraph, job: JobId, here: &TaskManagerId, vertex: usize, subtask: u32) -> Vec<InputGate> {
     let edges = graph.edges.iter().enumerate().filter(|(_, edge)| edge.target_vertex == vertex);
     let gate = |(position, edge): (usize, &millrace_graph::JobEdge)| InputGate {
-        idles_together: graph.idles_together(edge.source_vertex),
+        idles_together: graph.idles_together(edge.source_vertex, |_| false),
         target: edge.target,
         target_port: edge.target_port,
         partitioning: edge.partitioning,

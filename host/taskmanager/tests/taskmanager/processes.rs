@@ -100,7 +100,14 @@ impl Two {
                         self.splits.pop_front().into_iter().map(|(id, split)| (id, split, Bytes::new())).collect();
                     let attempt = request.attempt;
                     let node = request.node;
-                    let assignment = SplitAssignment { attempt, node, splits: given, no_more: self.splits.is_empty() };
+                    let assignment = SplitAssignment {
+                        attempt,
+                        node,
+                        splits: given,
+                        no_more: self.splits.is_empty(),
+                        release: None,
+                        lookahead: None,
+                    };
                     ToTaskManager::AssignSplits { epoch: EPOCH, assignment }
                 }
                 ToJobManager::Collected(collected) => {

@@ -41,7 +41,8 @@ async fn reported(seed: Option<u64>) -> Vec<i64> {
                 let attempt = request.attempt;
                 let node = request.node;
                 let splits = splits.collect();
-                let assignment = SplitAssignment { attempt, node, splits, no_more: true };
+                let assignment =
+                    SplitAssignment { attempt, node, splits, no_more: true, release: None, lookahead: None };
                 cluster.send(ToTaskManager::AssignSplits { epoch: EPOCH, assignment }).await;
             }
             ToJobManager::WatermarkReached { watermark, .. } => reported.push(watermark),
@@ -96,8 +97,14 @@ async fn reported_until(
                 let attempt = request.attempt;
                 let node = request.node;
                 let Some(split) = splits.pop() else { continue };
-                let assignment =
-                    SplitAssignment { attempt, node, splits: vec![(SplitId(0), split, Bytes::new())], no_more: false };
+                let assignment = SplitAssignment {
+                    attempt,
+                    node,
+                    splits: vec![(SplitId(0), split, Bytes::new())],
+                    no_more: false,
+                    release: None,
+                    lookahead: None,
+                };
                 cluster.send(ToTaskManager::AssignSplits { epoch: EPOCH, assignment }).await;
             }
             ToJobManager::WatermarkReached { watermark, .. } => reported.push(watermark),
@@ -118,16 +125,17 @@ const SELDOM: Source = ("{\"rows-per-second\": 1}", 3_600);
 
 /// The split is read completely before the next report is due.
 #[tokio::test]
-async fn a_source_that_waits_for_splits_tells_how_far_it_has_come() {
+async fn a_source_that_waits_for_splits_pauses_no_other() {
     // It reports nothing before it has a watermark, as in Flink.
-    assert_eq!(reported_until(10, &relay::Relay::of_splits(), FEW_ROWS, |_| ()).await, [10]);
+    let reported = reported_until(i64::MAX, &relay::Relay::of_splits(), FEW_ROWS, |_| ()).await;
+    assert!(reported.iter().all(|watermark| [10, i64::MAX].contains(watermark)), "{reported:?}");
 }
 
 /// Flink's `SourceOperator` reports the maximum watermark while it is idle.
 #[tokio::test]
 async fn a_source_that_is_idle_holds_nobody_back() {
     let idle_soon = |node: &mut StreamNode| node.idle_timeout_ms = Some(50);
-    let reported = reported_until(i64::MAX, &relay::Relay::of_splits(), FEW_ROWS, idle_soon).await;
+    let reported = reported_until(i64::MAX, &relay::Relay::of_splits(), SELDOM, idle_soon).await;
     assert!(reported.iter().all(|watermark| [10, i64::MAX].contains(watermark)), "{reported:?}");
 }
 

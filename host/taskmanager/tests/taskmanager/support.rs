@@ -189,7 +189,14 @@ impl Cluster {
                         splits.pop_front().into_iter().map(|(id, split)| (id, split, Bytes::new())).collect();
                     let attempt = request.attempt;
                     let node = request.node;
-                    let assignment = SplitAssignment { attempt, node, splits: given, no_more: splits.is_empty() };
+                    let assignment = SplitAssignment {
+                        attempt,
+                        node,
+                        splits: given,
+                        no_more: splits.is_empty(),
+                        release: None,
+                        lookahead: None,
+                    };
                     self.send(ToTaskManager::AssignSplits { epoch: EPOCH, assignment }).await;
                 }
                 ToJobManager::Collected(collected) => {
@@ -214,8 +221,14 @@ impl Cluster {
             if let ToJobManager::SplitRequest(request) = self.next().await {
                 let attempt = request.attempt;
                 let node = request.node;
-                let assignment =
-                    SplitAssignment { attempt, node, splits: vec![(split.0, split.1, Bytes::new())], no_more: true };
+                let assignment = SplitAssignment {
+                    attempt,
+                    node,
+                    splits: vec![(split.0, split.1, Bytes::new())],
+                    no_more: true,
+                    release: None,
+                    lookahead: None,
+                };
                 return self.send(ToTaskManager::AssignSplits { epoch: EPOCH, assignment }).await;
             }
         }

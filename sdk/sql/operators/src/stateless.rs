@@ -13,6 +13,9 @@ use crate::counters::Dropped;
 use crate::remote::Messages;
 use crate::steps::{Output, StepTree};
 
+/// The host turns to this split in an instance that only finds out at which times splits begin.
+const PREVIEW_SPLIT: u32 = u32::MAX;
+
 pub enum Input {
     /// `upsert_key` is the primary key of a source of upserts.
     Source {
@@ -94,6 +97,12 @@ impl RawOperator for Stateless {
 
     fn set_watermark(&mut self, timestamp: i64) {
         self.watermark = timestamp;
+    }
+
+    fn turn(&mut self, split: u32) {
+        if split == PREVIEW_SPLIT {
+            self.output.begin_previews();
+        }
     }
 
     fn flush(&mut self) {}

@@ -15,9 +15,11 @@ const CACHE: &str = "table.exec.state.cache-size";
 const IDLE_TIMEOUT: &str = "table.exec.source.idle-timeout";
 const DUPLICATES: &str = "table.exec.source.cdc-events-duplicate";
 const NOT_NULL: &str = "table.exec.sink.not-null-enforcer";
+const SUM_OVERFLOW: &str = "table.exec.sum-overflow";
 const JOIN_KEYS: &str = "table.optimizer.implied-join-keys";
 const ROUNDED: &str = "table.display.rounded-floats";
 const MODE: &str = "execution.runtime-mode";
+const MODES: [&str; 3] = ["streaming", "batch", "automatic"];
 /// An instance has 32 bits of addresses.
 const CACHE_BYTES_MAX: u64 = 2 << 30;
 /// The beginnings of Flink's options that change no result.
@@ -61,6 +63,7 @@ pub(crate) struct Session {
     pub idle_timeout_ms: Option<u64>,
     pub has_duplicate_changes: bool,
     pub drops_nulls: bool,
+    pub wraps_sums: bool,
     pub keeps_conditions: bool,
     pub rounds_floats: bool,
 }
@@ -93,6 +96,7 @@ impl Session {
             IDLE_TIMEOUT => self.idle_timeout_ms = duration()?,
             DUPLICATES => self.has_duplicate_changes = choice("false", "true")?,
             NOT_NULL => self.drops_nulls = choice("ERROR", "DROP")?,
+            SUM_OVERFLOW => self.wraps_sums = choice("ERROR", "WRAP")?,
             ROUNDED => self.rounds_floats = choice("false", "true")?,
             JOIN_KEYS => self.keeps_conditions = choice("true", "false")?,
             other if let Some((_, only)) = FIXED.iter().find(|(name, _)| *name == other) => {
@@ -100,16 +104,11 @@ impl Session {
                     return key.at.fail(format!("'{other}' can only be '{only}'"));
                 }
             }
-            MODE if value.is_none_or(|mode| mode.eq_ignore_ascii_case("streaming")) => {}
-            MODE => {
-                return key.at.fail(
-                    "the only supported runtime mode is 'streaming'; remove this SET, since a query on bounded tables \
-                 finishes without it",
-                );
-            }
+            MODE if value.is_none_or(|mode| MODES.iter().any(|known| mode.eq_ignore_ascii_case(known))) => {}
+            MODE => return key.at.fail("the runtime mode must be 'streaming', 'batch' or 'automatic'"),
             other if !is_own(other) || IGNORED.iter().any(|start| other.starts_with(start)) => {}
             other => {
-                return key.at.fail(unknown("option", other, [ZONE, TTL, CACHE, IDLE_TIMEOUT, DUPLICATES, NOT_NULL]));
+                return key.at.fail(unknown("option", other, [ZONE, TTL, CACHE, IDLE_TIMEOUT, DUPLICATES, NOT_NULL, SUM_OVERFLOW]));
             }
         }
         self.given.remove(&key.text);
@@ -125,6 +124,8 @@ impl Session {
 
     /// Returns the options that are the cluster's business.
     pub fn job_options(&self) -> Vec<(String, String)> {
-        self.given.clone().into_iter().filter(|(key, _)| !is_own(key)).collect()
+        // The default mode is left out, since older clusters do not know the option.
+        let changes_mode = |key: &str, value: &str| key == MODE && !value.eq_ignore_ascii_case("streaming");
+        self.given.clone().into_iter().filter(|(key, value)| !is_own(key) || changes_mode(key, value)).collect()
     }
 }

@@ -56,7 +56,8 @@ impl SourceDriver {
         match self.queue.next_step(now_ms, |_| false) {
             Step::Read => self.read(chain, env)?,
             Step::Request(finished) => {
-                let request = SplitRequest { attempt: self.attempt, node: self.node, finished };
+                let request =
+                    SplitRequest { attempt: self.attempt, node: self.node, finished, report: None, lookahead: None };
                 env.outbound.push(ToJobManager::SplitRequest(request));
             }
             Step::Wait(_) | Step::HeldBack(_) => {

@@ -129,6 +129,7 @@ impl World {
         let begun_at = start_from.as_ref().map_or(0, |start| start.from.checkpoint.id.0);
         let checkpoints = CheckpointSettings { folder: self.job.folder.clone(), ..CheckpointSettings::default() };
         JobSpec {
+            boundedness: millrace_job_core::Boundedness::default(),
             job: self.job.id,
             tenant: tenant(),
             name: "simulated".to_owned(),

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use millrace_connector_api::Arrived;
 use millrace_protocol::SplitId;
+use millrace_task_core::Input;
 use millrace_task_core::split_queue::{ReadStatus, Split};
 use millrace_types::{EventTime, NodeId};
 use tokio::time::Instant;
@@ -29,20 +30,12 @@ impl Chain {
         // If the split has ended, report its last watermark now, while it is still the current split.
         self.note_watermarks(polled.1 == ReadStatus::Finished)?;
         if self.generators.may_idle() {
-            let is_starting =
-                matches!(self.segment(node)?, Segment::Source(source) if !source.reader.is_ready(&split.bytes));
-            self.generators.polled(!is_starting, Instant::now());
+            self.generators.polled(self.is_ready(node, split), Instant::now());
         }
         match polled.1 {
             ReadStatus::More => self.generators.read_ends(Instant::now()),
             ReadStatus::IdleMs(_) => {}
-            // Once a split has ended, the watermarks no longer wait for expected splits. Remove the placeholder first,
-            // so that the ended split's last watermark still counts.
-            ReadStatus::Finished => {
-                for ended in [EXPECTED_SPLITS, split.id] {
-                    self.note(|generators| generators.remove(ended, Instant::now()))?;
-                }
-            }
+            ReadStatus::Finished => self.note(|generators| generators.remove(split.id, Instant::now()))?,
         }
         self.advance().await?;
         self.report_slowest_split(node, split);
@@ -57,11 +50,21 @@ impl Chain {
         }
 
         // Another split gets its name when it is polled next.
-        self.slowest_split = slowest.filter(|slowest| *slowest == split.id);
+        self.slowest_split = slowest.filter(|slowest| [split.id, EXPECTED_SPLITS].contains(slowest));
         let segment = self.places.get(&node).and_then(|place| self.segments.get(*place));
         if let Some((Segment::Source(source), metrics)) = segment.zip(self.metrics.operator(node)) {
-            metrics.set_slowest_split(self.slowest_split.and_then(|_| source.reader.split_name(&split.bytes)));
+            let name = self.slowest_split.and_then(|slowest| match slowest {
+                EXPECTED_SPLITS => Some("splits that are not read yet".to_owned()),
+                _ => source.reader.split_name(&split.bytes),
+            });
+            metrics.set_slowest_split(name);
         }
+    }
+
+    /// Returns whether the silence of a split means that it has no records.
+    pub(crate) fn is_ready(&self, node: NodeId, split: &Split) -> bool {
+        let segment = self.places.get(&node).and_then(|place| self.segments.get(*place));
+        !matches!(segment, Some(Segment::Source(source)) if !source.reader.is_ready(&split.bytes))
     }
 
     /// Returns the signal that idle splits may have more records; `None` if the source has no such signal.
@@ -114,6 +117,19 @@ impl Chain {
         self.settle().await
     }
 
+    /// Delivers a watermark to a generator in a source's task. If it responds with one, that belongs to no single split.
+    pub(super) async fn deliver_to_generator(&mut self, node: NodeId, watermark: EventTime) -> Result<(), TaskError> {
+        self.note_watermarks(true)?;
+        let segment = self.segment(node)?;
+        segment.watermark(node, watermark).await?;
+
+        for (emitter, emitted) in segment.outlet().map(|outlet| outlet.take_watermarks(true)).unwrap_or_default() {
+            let apply = if emitter == node { Generators::derived } else { Generators::emitted };
+            self.note(|generators| apply(generators, emitter, emitted))?;
+        }
+        Ok(())
+    }
+
     /// Adds splits to the source's reader. They hold back the watermarks from now on.
     pub(crate) async fn add_splits(&mut self, splits: impl IntoIterator<Item = SplitId>) -> Result<(), TaskError> {
         for split in splits {
@@ -136,6 +152,34 @@ impl Chain {
         self.note_watermarks(true)?;
         self.note(Generators::rest)?;
         self.advance().await
+    }
+
+    /// Forwards the watermarks that the JobMaster has released, as far as the reader's own splits allow.
+    pub(crate) async fn release(&mut self, watermarks: &[(NodeId, EventTime)]) -> Result<(), TaskError> {
+        for &(node, watermark) in watermarks {
+            self.note(|generators| generators.release(node, watermark))?;
+        }
+        self.advance().await
+    }
+
+    /// Forwards the watermarks of held generators whose sources have read all known splits. Returns whether there were any.
+    pub(crate) async fn release_held(&mut self) -> Result<bool, TaskError> {
+        let can_release = self.progress.can_release();
+        if can_release {
+            Box::pin(self.apply(Input::Release)).await?;
+        }
+        Ok(can_release)
+    }
+
+    /// Returns each generator's highest watermark among the splits that have ended.
+    pub(crate) fn highest_ended(&self) -> Vec<(NodeId, EventTime)> {
+        self.generators.highest_ended()
+    }
+
+    /// Returns the watermark to report for alignment. It ignores unread splits elsewhere, which can get a reader only if
+    /// the current ones are not paused. Returns `None` if the reader has no active split.
+    pub(crate) fn alignment_watermark(&self, node: NodeId) -> Option<EventTime> {
+        self.generators.lowest_of_own(node).map(|lowest| lowest.max(self.output_watermark(node)))
     }
 
     /// Returns the watermark that an operator emitted for a split.

@@ -15,6 +15,9 @@ use crate::allowance::StateSize;
 use crate::run::disk::TaskDisk;
 use crate::run::snapshot::OperatorParts;
 
+/// With the backend `hashmap`, state that waits for its first watermark gets this multiple of the memory of `disk`.
+const BACKFILL_MEMORY_FACTOR: u64 = 2;
+
 /// What to do about state that has taken half of its memory.
 pub(crate) enum Overflow {
     Spill,
@@ -27,10 +30,12 @@ pub(crate) struct GuestState {
     pub uids: BTreeMap<NodeId, String>,
     /// Set during a careful call.
     pub journal: Option<Journal>,
-    /// `None` with the backend `hashmap`.
+    /// `None` if the state must stay in memory.
     pub disk: Option<Arc<TaskDisk>>,
     /// The memory for state and for timers, in bytes; `None` after their overflow.
     room: Option<(u64, u64)>,
+    /// The size at which state with timers moves to disk while no watermark has arrived, in bytes.
+    backfill_bytes_max: Option<u64>,
 }
 
 impl GuestState {
@@ -44,7 +49,30 @@ impl GuestState {
         let room = Some((memory.min(options.limits.total_bytes_max), memory.min(limits.bytes_max)));
         let timers =
             TimerService::new(if disk.is_some() { TimerLimits { bytes_max: u64::MAX } } else { limits.clone() });
-        Self { backend: KeyedBackend::open(options), timers, uids, journal: None, disk, room }
+        Self { backend: KeyedBackend::open(options), timers, uids, journal: None, disk, room, backfill_bytes_max: None }
+    }
+
+    /// Returns state of the backend `hashmap` whose watermark waits for unread splits. Its size depends on how long that
+    /// takes, which the user cannot choose, so it moves to disk instead of failing. `quota_bytes` is the memory that the
+    /// tenant's quota leaves for it.
+    pub fn behind_held_watermark(
+        mut options: BackendOptions,
+        limits: &TimerLimits,
+        uids: BTreeMap<NodeId, String>,
+        disk: Arc<TaskDisk>,
+        quota_bytes: u64,
+    ) -> Self {
+        let room = Some((options.limits.total_bytes_max.min(quota_bytes), limits.bytes_max.min(quota_bytes)));
+        let backfill_bytes_max = Some(disk.options.memory_bytes.saturating_mul(BACKFILL_MEMORY_FACTOR));
+        // The state moves only between two writes, so the last one may exceed a small limit.
+        options.limits.total_bytes_max = options.limits.total_bytes_max.max(disk.options.memory_bytes);
+        Self { room, backfill_bytes_max, ..Self::new(options, limits, uids, Some(disk)) }
+    }
+
+    fn is_large_backfill(&self) -> bool {
+        let Some(bytes_max) = self.backfill_bytes_max else { return false };
+        self.backend.total_bytes() + self.timers.bytes() > bytes_max
+            && self.uids.keys().any(|node| self.timers.all(*node, TimerClock::EventTime).next().is_some())
     }
 
     pub fn get(&mut self, state: StateId, keys: &BatchView) -> Result<Bytes, StateError> {
@@ -86,6 +114,10 @@ impl GuestState {
     }
 
     pub fn overflow(&mut self) -> Option<Overflow> {
+        if self.room.is_some() && self.is_large_backfill() {
+            return Some(Overflow::Spill);
+        }
+
         let (what, bytes, option) = match self.room? {
             (bytes, _) if self.backend.exceeds(bytes / 2) => ("state has", bytes, STATE_HEAP_OPTION),
             (_, bytes) if self.timers.bytes() > bytes / 2 => ("timers have", bytes, TIMERS_OPTION),
@@ -134,6 +166,9 @@ impl GuestState {
         upto: EventTime,
         count_max: usize,
     ) -> Result<Vec<Timer>, Failure> {
+        if clock == TimerClock::EventTime {
+            self.backfill_bytes_max = None;
+        }
         match self.backend.disk() {
             Some(disk) => Ok(disk.due_timers(&self.uids[&node], clock, upto, count_max)?),
             None => Ok(self.timers.due(node, clock, upto, count_max)),

@@ -61,6 +61,8 @@ pub(super) fn are_equal(columns: &[Column], one: usize, other: usize) -> bool {
 pub(super) enum End {
     OfCall,
     OfInput,
+    /// From now on, the host wants only the earliest time of each batch.
+    BeforePreviews,
 }
 
 pub(super) trait Receiver {

@@ -173,6 +173,10 @@ impl Output {
         Ok(())
     }
 
+    pub fn begin_previews(&mut self) {
+        self.end(End::BeforePreviews);
+    }
+
     pub fn end_input(&mut self) {
         self.end(End::OfInput);
     }

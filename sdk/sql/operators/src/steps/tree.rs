@@ -151,6 +151,7 @@ impl Placed {
                 node: context.node,
                 watermark: Evaluator::new(expr, settings)?,
                 largest: None,
+                is_previewing: false,
                 next,
             }),
             Step::Hash(key) => Box::new(port(key, Encoding::Keyed(None))),
