@@ -1,5 +1,6 @@
 //! WASI programs as operators.
 
+mod event_time;
 mod failures;
 mod filters;
 mod languages;

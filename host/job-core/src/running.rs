@@ -18,6 +18,9 @@ impl JobCore {
             Err(reason) => return self.job.drop_message(reason),
         };
         self.merge_figures(task, &report.figures);
+        if !report.final_notes.is_empty() {
+            self.job.subtask_mut(task).final_notes = Arc::new(report.final_notes);
+        }
         if !report.accumulators.is_empty() {
             self.job.subtask_mut(task).accumulators = Arc::new(report.accumulators);
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace_protocol::{TaskFigures, TaskPresence};
+use millrace_protocol::{OperatorNotes, TaskFigures, TaskPresence};
 use millrace_types::{ExecutionState, Failure, TaskAccumulators, TaskManagerId, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +22,9 @@ pub struct SubtaskView {
     pub figures: TaskFigures,
     /// The operators' accumulators. Set when the attempt ends.
     pub accumulators: Arc<TaskAccumulators>,
+    /// What checkpoints store for the attempt after it has finished.
+    #[serde(skip)]
+    pub final_notes: Arc<OperatorNotes>,
     /// Short form of the failure, without the guest's stack.
     pub failure: Option<Arc<Failure>>,
     /// The most recent earlier attempts, oldest first. Their own `earlier` lists are empty.
@@ -37,6 +40,7 @@ impl SubtaskView {
             timestamps: [(ExecutionState::Created, now)].into(),
             figures: TaskFigures::default(),
             accumulators: Arc::default(),
+            final_notes: Arc::default(),
             failure: None,
             earlier: Vec::new(),
         }
@@ -51,6 +55,7 @@ impl SubtaskView {
             timestamps: task.timestamps.clone(),
             figures: task.figures,
             accumulators: Arc::new(task.accumulators.clone()),
+            final_notes: Arc::default(),
             failure: None,
             earlier: Vec::new(),
         }

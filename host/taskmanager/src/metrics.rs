@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 use millrace_connector_api::Backlog;
 use millrace_formats::typed::Chunk;
 use millrace_protocol::{
-    Counts, OperatorCounter, OperatorDetail, TaskCounter, TaskDetail, TaskFigures, TaskGauge, WatermarkStatus,
+    Counts, DataCounter, DataCounts, OperatorCounter, OperatorDetail, TaskCounter, TaskDeployment, TaskDetail,
+    TaskFigures, TaskGauge, WatermarkStatus,
 };
 use millrace_types::{
     Accumulated, AccumulatorError, Accumulators, AttemptId, EventTime, MIN_EVENT_TIME, NodeId, TaskAccumulators, Usage,
@@ -250,6 +251,28 @@ impl TaskMetrics {
         all.filter(|(_, accumulators)| !accumulators.is_empty()).collect()
     }
 
+    /// Adds to a counter that the host maintains among an operator's accumulators.
+    pub(crate) fn add_count(&self, node: NodeId, name: &str, count: u64) {
+        if let Some(operator) = self.operators.get(&node) {
+            let added = Accumulated::LongCounter(count.try_into().unwrap_or(i64::MAX));
+            // A counter beyond the operator's limits is no reason to fail the job.
+            let _ = operator.accumulate(name, added);
+        }
+    }
+
+    /// Continues the counts of dropped rows that the task's checkpoint has.
+    pub(crate) fn restore_counts(&self, task: &TaskDeployment) {
+        let Some(restore) = &task.restore else { return };
+        for (id, node) in &task.vertex.nodes {
+            let Some(operator) = restore.operators.get(&node.uid) else { continue };
+            let mut counts = DataCounts::default();
+            counts.add_notes(&operator.fingerprints);
+            // The restored operator warns again if its watermark is still in the future.
+            let lasting = counts.iter().filter(|(name, _)| *name != DataCounter::FutureWatermarks.name());
+            lasting.for_each(|(name, count)| self.add_count(*id, name, count));
+        }
+    }
+
     /// Counts a batch that an operator received.
     pub(crate) fn operator_in(&self, node: NodeId, records: usize, bytes: usize) {
         if let Some(operator) = self.operators.get(&node) {
@@ -263,6 +286,7 @@ impl TaskMetrics {
         if let Some(operator) = self.operators.get(&node) {
             operator.add(OperatorCounter::RecordsInErrors, records);
         }
+        self.add_count(node, DataCounter::UnreadableRecords.name(), records);
     }
 
     /// Counts a batch that an operator emitted.

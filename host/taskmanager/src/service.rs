@@ -345,6 +345,7 @@ impl TaskManager {
             accumulators,
             suspects_record: end.suspects_record,
             has_uncommitted: end.has_uncommitted,
+            final_notes: end.final_notes,
             ..report
         };
         self.outbox.push_back(ToJobManager::TaskReport(report));

@@ -85,6 +85,7 @@ impl TaskTable {
             return Err(StaleReason::UnknownAllocation);
         };
         let metrics = TaskMetrics::new(task.vertex.nodes.iter().map(|(node, _)| *node));
+        metrics.restore_counts(&task);
         let source = task.vertex.nodes.iter().find(|(_, node)| node.kind.is_source()).map(|(node, _)| *node);
         let metrics = Arc::new(metrics.with_gates(task.inputs.len()).with_source(source));
         let (stopper, stop) = stop_signal();
@@ -208,5 +209,6 @@ fn crashed(attempt: AttemptId, error: &JoinError) -> TaskEnd {
         failure: Some(failure),
         suspects_record: false,
         has_uncommitted: false,
+        final_notes: BTreeMap::new(),
     }
 }

@@ -58,6 +58,16 @@ pub trait Host {
     fn config(&self, _node: u32) -> &str {
         ""
     }
+    /// Returns the latest timestamp that may advance a watermark now: `pipeline.max-future-timestamp` after the clock.
+    #[doc(hidden)]
+    fn timestamp_max(&self) -> i64 {
+        i64::MAX
+    }
+    /// Returns the limit for a watermark that an operator reads from its own state: `execution.state-recovery.watermark`.
+    #[doc(hidden)]
+    fn restored_watermark_max(&self) -> i64 {
+        i64::MAX
+    }
     /// Emits a batch of output.
     fn emit(&self, node: u32, port: u32, batch: &[u8]);
     /// Reports that a row of the batch that a node is processing cannot be decoded. Returns whether the row is skipped.

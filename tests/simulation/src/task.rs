@@ -378,6 +378,7 @@ pub(crate) fn report(
     ToJobManager::TaskReport(TaskReport {
         suspects_record: false,
         has_uncommitted: false,
+        final_notes: Default::default(),
         attempt,
         state,
         at,

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use millrace_protocol::{CheckpointAck, CheckpointDecline, SubtaskSnapshot};
+use millrace_protocol::{CheckpointAck, CheckpointDecline, DataCounts, SubtaskSnapshot};
 use millrace_types::{CheckpointId, SnapshotKind};
 
 use super::completed::{CompletedCheckpoint, InFlightState, OperatorState, VertexFigures, operator_blobs};
@@ -201,6 +201,7 @@ fn assembled(job: &Job, sources: &Sources, pending: &Pending) -> CompletedCheckp
             operator.source = Some(assigner.state(positions, &operator.finished));
         }
     }
+    note_finished_tasks(job, pending, &mut operators);
     super::default_uids::note_origins(&job.spec.graph, &mut operators);
     CompletedCheckpoint {
         id: pending.barrier.checkpoint,
@@ -212,6 +213,23 @@ fn assembled(job: &Job, sources: &Sources, pending: &Pending) -> CompletedCheckp
         operators,
         in_flight,
         figures,
+    }
+}
+
+/// A finished task takes no snapshot, so its watermarks and its counts of dropped rows come from its last report.
+fn note_finished_tasks(job: &Job, pending: &Pending, operators: &mut BTreeMap<String, OperatorState>) {
+    for task in &pending.finished {
+        for (id, node) in &job.spec.graph.vertices[task.vertex].nodes {
+            let counts = job.subtask(*task).accumulators.get(id).map(DataCounts::of).unwrap_or_default();
+            let mut notes = job.subtask(*task).final_notes.get(&node.uid).cloned().unwrap_or_default();
+            counts.write_notes(&mut notes);
+
+            if !notes.is_empty()
+                && let Some(operator) = operators.get_mut(&node.uid)
+            {
+                operator.subtasks.entry(task.subtask).or_default().fingerprints.extend(notes);
+            }
+        }
     }
 }
 

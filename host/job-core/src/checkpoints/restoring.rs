@@ -5,7 +5,7 @@
 //!   other key groups.
 //! - List state is distributed; union and broadcast state goes to all subtasks.
 //! - Transactions that subtask n of a sink had prepared go to subtask n modulo the parallelism, and are committed
-//!   first.
+//!   first. Its counts of dropped rows go to the same subtask.
 //! - Splits that readers held are distributed among the readers, with their offsets; splits that no reader had received
 //!   wait as before.
 //! - Records that a barrier had overtaken are processed before any others. Depending on their exchange they go to the
@@ -13,11 +13,11 @@
 //!
 //! Invariant: all tasks and sources of a region are restored from the same complete checkpoint.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use millrace_graph::{GuestCode, JobGraph, JobVertex, NodeKind};
-use millrace_protocol::{InFlight, OperatorRestore, Rerouting, StateSegment, TaskRestore};
+use millrace_protocol::{DataCounts, InFlight, OperatorRestore, Rerouting, StateSegment, TaskRestore};
 use millrace_types::{ExecutionState, Failure, FailureKind, KeyGroupRange};
 
 use super::completed::{CompletedCheckpoint, OperatorState, StoredCheckpoint};
@@ -40,12 +40,27 @@ impl CompletedCheckpoint {
         TaskRestore {
             checkpoint: self.id,
             folder: self.folder.as_deref().map(str::to_owned),
-            finished: self.was_finished(job_vertex, job_vertex.parallelism, subtask),
+            finished: self.was_finished(job_vertex, job_vertex.parallelism, subtask)
+                && !self.has_new_input(graph, vertex),
             operators,
             in_flight: self.in_flight_of(graph, vertex, subtask),
             checks_keys: false,
             is_fallback: false,
         }
+    }
+
+    /// Returns whether a source that this checkpoint does not know feeds a vertex. The vertex then has to run even if it
+    /// had finished, because a finished task discards its input.
+    pub fn has_new_input(&self, graph: &JobGraph, vertex: usize) -> bool {
+        let new_sources = graph.sources().filter(|(_, _, source)| !self.operators.contains_key(&source.uid));
+        let mut reached: BTreeSet<usize> = new_sources.map(|(vertex, ..)| vertex).collect();
+
+        let mut unvisited: Vec<usize> = reached.iter().copied().collect();
+        while let Some(producer) = unvisited.pop() {
+            let outputs = graph.edges.iter().filter(|edge| edge.source_vertex == producer);
+            unvisited.extend(outputs.map(|edge| edge.target_vertex).filter(|consumer| reached.insert(*consumer)));
+        }
+        reached.contains(&vertex)
     }
 
     /// Returns whether a subtask of a vertex with this parallelism has nothing left to do. A new operator behind a
@@ -87,6 +102,7 @@ fn operator_restore(state: &OperatorState, subtask: u32, parallelism: u32, range
     let overlaps =
         |segment: &&StateSegment| segment.key_groups.start <= range.end && range.start <= segment.key_groups.end;
     let mut restore = OperatorRestore { parallelism: state.parallelism, ..OperatorRestore::default() };
+    let mut counts = DataCounts::default();
     for (old, snapshot) in &state.subtasks {
         let keyed: Vec<_> = snapshot.keyed.iter().filter(overlaps).cloned().collect();
         if !keyed.is_empty() {
@@ -96,8 +112,10 @@ fn operator_restore(state: &OperatorState, subtask: u32, parallelism: u32, range
         restore.operator_state.extend(snapshot.operator_state.clone().map(|blob| (*old, blob)));
         if old % parallelism == subtask {
             restore.committables.extend(snapshot.committables.iter().cloned());
+            counts.add_notes(&snapshot.fingerprints);
         }
     }
+    counts.write_notes(&mut restore.fingerprints);
     restore
 }
 

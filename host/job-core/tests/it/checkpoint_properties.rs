@@ -97,6 +97,7 @@ fn report(attempt: AttemptId, state: ExecutionState, failure: Option<Failure>) -
     Input::TaskReported(TaskReport {
         suspects_record: false,
         has_uncommitted: false,
+        final_notes: BTreeMap::new(),
         attempt,
         state,
         at: millrace_types::Timestamp(0),

@@ -154,6 +154,7 @@ impl Cluster {
         self.send_to_job(Input::TaskReported(TaskReport {
             suspects_record: false,
             has_uncommitted: false,
+            final_notes: BTreeMap::new(),
             attempt,
             state,
             at: self.now,
@@ -170,6 +171,7 @@ impl Cluster {
         let report = TaskReport {
             suspects_record: false,
             has_uncommitted: false,
+            final_notes: BTreeMap::new(),
             attempt,
             state,
             at: self.now,
@@ -287,6 +289,7 @@ impl Cluster {
                 let report = TaskReport {
                     suspects_record: false,
                     has_uncommitted: false,
+                    final_notes: BTreeMap::new(),
                     attempt,
                     state,
                     at: self.now,

@@ -132,6 +132,7 @@ impl Harness {
         self.step(Input::TaskReported(TaskReport {
             suspects_record: false,
             has_uncommitted: false,
+            final_notes: BTreeMap::new(),
             attempt,
             state,
             at: self.now,

@@ -31,6 +31,7 @@ fn is_kept_by_cancel(mut harness: Harness, change: impl Fn(&mut TaskReport)) -> 
             accumulators: Default::default(),
             suspects_record: false,
             has_uncommitted: false,
+            final_notes: Default::default(),
         };
         change(&mut report);
         commands.extend(harness.step(Input::TaskReported(report)));

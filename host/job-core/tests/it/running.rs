@@ -111,6 +111,7 @@ fn what_operators_have_counted_stays_with_the_attempt_that_has_ended() {
     harness.step(Input::TaskReported(TaskReport {
         suspects_record: false,
         has_uncommitted: false,
+        final_notes: BTreeMap::new(),
         attempt: harness.attempt(0, 1),
         state: ExecutionState::Finished,
         at: harness.now,

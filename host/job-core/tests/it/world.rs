@@ -93,6 +93,7 @@ impl World {
         self.step(Input::TaskReported(TaskReport {
             suspects_record: false,
             has_uncommitted: false,
+            final_notes: BTreeMap::new(),
             attempt,
             state,
             at: Timestamp(0),

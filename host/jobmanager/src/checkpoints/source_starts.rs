@@ -12,7 +12,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use millrace_catalog::JobComponents;
 use millrace_connector_api::{ConnectorError, Reach, Revision, Saved, SourceConnector};
-use millrace_graph::{JobGraph, NativeConnector, NodeKind, StreamNode};
+use millrace_graph::{JobGraph, NativeConnector, NodeKind, Partitioning, StreamNode};
 use millrace_job_core::{CompletedCheckpoint, SourceState, SplitListing, SplitState, StartFrom, counted};
 use millrace_protocol::SplitId;
 use millrace_storage::{CheckpointStoreError, StorageAccess, StorageLocation};
@@ -73,6 +73,7 @@ impl SourceStarts {
                 by_uid.insert(node.uid.clone(), Start::V1 { splits, seen });
             }
         }
+        notes.extend(from.into_iter().flat_map(|checkpoint| restarted_operators(graph, checkpoint)));
         notes.iter().for_each(|note| tracing::warn!(%job, "{note}"));
         Ok(Self { by_uid, notes })
     }
@@ -184,6 +185,26 @@ async fn list(source: &dyn SourceConnector, readers: u32, reach: &Reach) -> Resu
     Ok(Some(Saved { splits, seen: listing.seen }))
 }
 
+/// Returns a warning for each keyed operator that had finished, and that gets new input.
+fn restarted_operators(graph: &JobGraph, checkpoint: &CompletedCheckpoint) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (at, vertex) in graph.vertices.iter().enumerate() {
+        let Some((_, head)) = vertex.nodes.first() else { continue };
+        let had_finished = checkpoint.operators.get(&head.uid).is_some_and(|state| !state.finished.is_empty());
+        let is_keyed =
+            graph.edges.iter().any(|edge| edge.target_vertex == at && edge.partitioning == Partitioning::Hash);
+
+        if had_finished && is_keyed && checkpoint.has_new_input(graph, at) {
+            warnings.push(format!(
+                "\"{}\" had ended or was drained, so its windows have fired and its state may be gone: new results \
+                 may cover only the new records. To continue with all state, use a savepoint from before the end",
+                head.name
+            ));
+        }
+    }
+    warnings
+}
+
 async fn revise(
     node: &StreamNode,
     source: &dyn SourceConnector,
@@ -192,6 +213,14 @@ async fn revise(
     reach: &Reach,
     all_notes: &mut Vec<String>,
 ) -> Result<Option<Saved>, Failure> {
+    if is_finished && source.is_endless() {
+        all_notes.push(format!(
+            "source \"{}\" had ended or was drained, so it reads no new records. Resume from an earlier savepoint, or \
+             {START_ANEW}. In SQL, renaming the table changes the uid",
+            node.name
+        ));
+    }
+
     let refused = |message: String| Failure::new(FailureKind::InvalidApplication, message).with_remedy(START_ANEW);
     let splits = state.splits.iter().map(|split| (split.split.to_vec(), split.offset.to_vec())).collect();
     let saved = Saved { splits, seen: state.seen.as_ref().map(|seen| seen.to_vec()) };

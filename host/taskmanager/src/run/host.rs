@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_protocol::{DeclaredStates, OperatorCounter, TaskGauge};
+use millrace_protocol::{DataCounter, DeclaredStates, OperatorCounter, TaskGauge, WatermarkSettings};
 use millrace_sandbox::{HostError, LogLevel, LogSource, OperatorHost};
 use millrace_state::{EntryKeys, Journal, SegmentStates, StateDescriptor, StateError, StateId, TimerKey};
 use millrace_types::{Accumulated, EventTime, Failure, FailureKind, NodeId, RECORD_BYTES_MAX, Timer, TimerClock};
@@ -33,6 +33,9 @@ pub(crate) struct SegmentHost {
     pub declared: BTreeMap<StateId, millrace_sandbox::StateDescriptor>,
     /// The time that the guest sees instead of the wall clock.
     pub frozen_ms: Option<i64>,
+    pub watermarks: WatermarkSettings,
+    /// Whether the guest has emitted a watermark that is too far in the future.
+    pub has_ignored_watermark: bool,
     states: SegmentStates,
     /// The operator that owns each state, indexed by the guest's state number.
     state_owners: Vec<NodeId>,
@@ -88,6 +91,8 @@ impl SegmentHost {
             held: None,
             declared: BTreeMap::new(),
             frozen_ms: None,
+            watermarks: WatermarkSettings::default(),
+            has_ignored_watermark: false,
             states,
             state_owners,
             operators,
@@ -262,6 +267,12 @@ fn bad_batch(call: &str, error: &BatchError) -> Failure {
 
 #[async_trait]
 impl OperatorHost for SegmentHost {
+    fn guest_options(&self) -> Vec<String> {
+        let future = self.watermarks.future_ms_max.map(|ms| format!("millrace.future-ms-max={ms}"));
+        let restored = self.watermarks.restored_max.map(|time| format!("millrace.restored-watermark-max={time}"));
+        future.into_iter().chain(restored).collect()
+    }
+
     async fn emit(&mut self, node: NodeId, port: u32, batch: Bytes) -> Result<(), HostError> {
         let batch = self.parse(Some(node), "emit", batch)?;
         if port == REJECTED_PORT {
@@ -284,6 +295,17 @@ impl OperatorHost for SegmentHost {
         if self.held.is_some() {
             return self.hold_back(node, Effect::Watermark(timestamp));
         }
+
+        // The SDKs apply this limit to each record. Older bundles and custom generators may exceed it.
+        let limit = self.watermarks.future_ms_max.map(|ms| wall_clock_ms().saturating_add_unsigned(ms));
+        if limit.is_some_and(|limit| timestamp > limit) && timestamp < EventTime::MAX {
+            self.has_ignored_watermark = true;
+            self.shared.metrics.add_count(node, DataCounter::FutureTimestamps.name(), 1);
+            // The call still shows that the split is not idle.
+            self.outlet.emit_watermark(node, EventTime::MIN);
+            return Ok(());
+        }
+
         self.outlet.emit_watermark(node, timestamp);
         Ok(())
     }

@@ -1,4 +1,6 @@
 //! Replays the in-flight records of a restored unaligned checkpoint, before any new input.
+//!
+//! Each record meets the watermark of the subtask that it was sent to, so a rescale does not change whether it is late.
 
 use millrace_protocol::{Rerouting, TaskDeployment, TaskRestore};
 use millrace_storage::StorageAccess;
@@ -7,6 +9,7 @@ use millrace_wire::{BatchBuilder, BatchView};
 
 use crate::run::chain::Chain;
 use crate::run::shared::TaskError;
+use crate::run::stored_watermarks::RestoredWatermarks;
 use crate::run::{overtaken, restore};
 
 /// Returns the rows of a batch whose keys belong to these key groups; `None` if there are none.
@@ -20,7 +23,7 @@ fn of_key_groups(batch: &BatchView, range: KeyGroupRange, max_parallelism: u32) 
     (!own.is_empty()).then(|| own.finish_view())
 }
 
-/// Processes the overtaken records of a restored checkpoint.
+/// Processes the overtaken records of a restored checkpoint, and brings the operators to their restored watermarks.
 pub(crate) async fn replay(
     restore: &TaskRestore,
     task: &TaskDeployment,
@@ -30,12 +33,25 @@ pub(crate) async fn replay(
     let vertex = &task.vertex;
     let range = KeyGroupRange::of_subtask(task.attempt.subtask, vertex.parallelism, vertex.max_parallelism);
     let folder = restore::folder(restore, task);
-    set_replaying(chain, true);
+
+    let mut in_flight = Vec::new();
     for records in &restore.in_flight {
         let Some((node, _)) = vertex.nodes.iter().find(|(_, node)| node.uid == records.target_uid) else {
             let message = format!("the checkpoint has records for the operator \"{}\"", records.target_uid);
             return Err(Failure::new(FailureKind::Internal, message + ", which is not in this task").into());
         };
+        let watermark = chain.restored_watermarks(*node).map(|restored| restored.of_subtask(records.target_subtask));
+        in_flight.push((watermark, node, records));
+    }
+    // The sort is stable, so the records of each earlier subtask keep their order.
+    in_flight.sort_by_key(|(watermark, ..)| *watermark);
+
+    set_replaying(chain, true);
+    for (watermark, node, records) in in_flight {
+        if let Some(watermark) = watermark {
+            chain.catch_up(*node, watermark).await?;
+        }
+
         let bytes = restore::read_blob(storage, &folder, &records.batches).await?;
         let batches = overtaken::decode(bytes).map_err(|reason| {
             let what = format!("records in flight to \"{}\" cannot be read: {reason}", records.target_uid);
@@ -53,6 +69,12 @@ pub(crate) async fn replay(
         }
     }
     set_replaying(chain, false);
+
+    for (node, _) in &vertex.nodes {
+        if let Some(highest) = chain.restored_watermarks(*node).map(RestoredWatermarks::highest) {
+            chain.catch_up(*node, highest).await?;
+        }
+    }
     Ok(())
 }
 

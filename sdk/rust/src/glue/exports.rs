@@ -83,7 +83,13 @@ impl<B: Builder> operator::Guest for Exports<B> {
         let operator::OpenContext { subtask: index, parallelism, max_parallelism, .. } = context;
         let configured = context.operators.iter().filter(|operator| !operator.code.config.is_empty());
         let configs = configured.map(|operator| (operator.node, operator.code.config.clone())).collect();
-        let host: Rc<dyn Host> = Rc::new(Imports { subtask: Subtask { index, parallelism, max_parallelism }, configs });
+        let option = |prefix: &str| context.args.iter().rev().find_map(|arg| arg.strip_prefix(prefix)?.parse().ok());
+        let host: Rc<dyn Host> = Rc::new(Imports {
+            subtask: Subtask { index, parallelism, max_parallelism },
+            configs,
+            future_ms_max: option("millrace.future-ms-max="),
+            restored_watermark_max: option("millrace.restored-watermark-max="),
+        });
         let instance = Opened::open(program, &host, &operators, bounds).map_err(|error| error.to_string())?;
         let states = instance.states().iter().map(convert::descriptor).collect();
         INSTANCE.set(Some(instance));

@@ -18,9 +18,19 @@ pub(super) struct Imports {
     pub subtask: Subtask,
     /// The nodes that have a configuration.
     pub configs: Vec<(u32, String)>,
+    pub future_ms_max: Option<i64>,
+    pub restored_watermark_max: Option<i64>,
 }
 
 impl Host for Imports {
+    fn timestamp_max(&self) -> i64 {
+        self.future_ms_max.map_or(i64::MAX, |ms| self.now_ms().saturating_add(ms))
+    }
+
+    fn restored_watermark_max(&self) -> i64 {
+        self.restored_watermark_max.unwrap_or(i64::MAX)
+    }
+
     fn config(&self, node: u32) -> &str {
         self.configs.iter().find(|(own, _)| *own == node).map_or("", |(_, config)| config)
     }

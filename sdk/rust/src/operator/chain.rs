@@ -96,8 +96,8 @@ pub(crate) struct Linked<T> {
 }
 
 impl<T: Data> Linked<T> {
-    /// `observe` gets the latest timestamp of each call of a chain that assigns timestamps.
-    pub fn new(link: Link, run: RunChain<T>, output: Collector<T>, observe: impl Fn(i64) + 'static) -> Self {
+    /// `observe` sees the result of each call of a chain that includes this link.
+    pub fn new(link: Link, run: RunChain<T>, output: Collector<T>, observe: impl Fn(&Chained<T>) + 'static) -> Self {
         let label = output.label().clone();
         let own: BoxReceiver<T> = Box::new(OwnLink { link, output, observe });
         Self { run, chain: Collector::new(own, label) }
@@ -138,7 +138,7 @@ struct OwnLink<T, F> {
     observe: F,
 }
 
-impl<T, F: Fn(i64)> Receiver<T> for OwnLink<T, F> {
+impl<T, F: Fn(&Chained<T>)> Receiver<T> for OwnLink<T, F> {
     fn push(&mut self, _: &mut Chunk<T>) -> Result<()> {
         Err(self.output.label().error("a bug in the SDK, please report it: the operator's function has not run"))
     }
@@ -149,9 +149,7 @@ impl<T, F: Fn(i64)> Receiver<T> for OwnLink<T, F> {
     }
 
     fn push_chained(&mut self, count: usize, chained: Chained<T>) -> Result<()> {
-        if let Some(latest_ms) = chained.latest_ms {
-            (self.observe)(latest_ms);
-        }
+        (self.observe)(&chained);
         self.output.collect_chained(count - 1, chained);
         self.output.check()
     }

@@ -92,7 +92,7 @@ fn on_time<K: Data, U: Data>(ctx: &KeyedContext<K, U>, passed: Option<&Passed>) 
     Ok((!is_late).then_some(at))
 }
 
-/// The buffers of both sides. A join with a late output also tracks its event-time progress.
+/// The buffers of both sides. A join with a late output also reads the progress that an earlier release stored.
 type Buffers<A, B> = (ValueState<Buffer<A>>, ValueState<Buffer<B>>, Option<Passed>);
 
 impl<K, A, B, U, F> KeyedCoProcessFunction<K, A, B> for JoinIntervalsTo<A, B, U, F>
@@ -158,14 +158,11 @@ where
 
     fn on_timer(
         &self,
-        (first, second, passed): &Self::States,
+        (first, second, _): &Self::States,
         _: Clock,
         timestamp: i64,
         ctx: &mut KeyedContext<K, U>,
     ) -> Result<()> {
-        if let Some(passed) = passed {
-            passed.fired(timestamp, ctx.current_watermark())?;
-        }
         let has_next =
             [drop_old(first, self.join.bounds, timestamp), drop_old(second, self.join.bounds.mirrored(), timestamp)];
         if has_next.contains(&true) {

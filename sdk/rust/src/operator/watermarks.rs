@@ -3,19 +3,23 @@
 //! The operator calls `emit_watermark` once in every call with records, even if the watermark has not advanced.
 //! Otherwise the host would consider the operator idle. Custom generators also run while there are no records. Each
 //! source split has its own generator, because splits advance independently. The host combines their watermarks.
+//!
+//! A record whose timestamp exceeds the job's limit is passed on, but no generator sees it.
 
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 
+use crate::accumulators::Accumulated;
 use crate::batch::BatchReader;
 use crate::chunk::Chunk;
 use crate::error::{Error, Result};
 use crate::graph::WatermarkAlignment;
-use crate::host::{Clock, Host};
+use crate::host::{Addition, Clock, Host};
 use crate::operator::bulk::Records;
 use crate::runtime::assembly::Control;
 use crate::runtime::current::Label;
+use crate::runtime::link::Chained;
 use crate::runtime::receiver::{BoxReceiver, Receiver};
 
 /// Maximum number of splits, besides the current one, whose generators are kept. A dropped generator restarts at the
@@ -245,11 +249,38 @@ impl<T> Watermarks<T> {
         Self { stamp, generator, label, host, output, current, others, is_asked: false, is_ended: false }
     }
 
-    /// Notes a timestamp that a chain has assigned. Only a generator that needs no records can follow it.
-    pub fn observe(&mut self, timestamp_ms: i64) {
-        self.is_asked = true;
-        if let Running::Bounded(bounded) = &mut self.current.running {
-            bounded.latest = bounded.latest.max(timestamp_ms);
+    /// Notes the timestamps that a chain has assigned. Only a generator that needs no records can follow them.
+    pub fn observe(&mut self, chained: &Chained<T>) {
+        if let Some(latest) = chained.latest_ms {
+            self.is_asked = true;
+            self.advance_bounded(latest, chained.records.iter().filter_map(|(_, at)| *at));
+        }
+    }
+
+    /// Advances a bounded generator to `latest`, or if that is too far in the future, to the latest of the other `times`.
+    fn advance_bounded(&mut self, latest: i64, times: impl Iterator<Item = i64>) {
+        let Running::Bounded(bounded) = &mut self.current.running else { return };
+        let timestamp_max = self.host.timestamp_max();
+        if latest <= timestamp_max {
+            bounded.latest = bounded.latest.max(latest);
+            return;
+        }
+
+        let mut ignored = 0;
+        for at in times {
+            if at > timestamp_max {
+                ignored += 1;
+            } else {
+                bounded.latest = bounded.latest.max(at);
+            }
+        }
+        self.count_ignored(ignored);
+    }
+
+    fn count_ignored(&self, count: i64) {
+        if count > 0 {
+            let added = Accumulated::LongCounter(count);
+            self.host.accumulate(&[Addition { node: self.label.node, name: "numFutureTimestampsIgnored", added }]);
         }
     }
 }
@@ -263,13 +294,21 @@ impl<T: 'static> Receiver<T> for Watermarks<T> {
         self.is_asked = true;
         (self.stamp)(chunk).map_err(|error| self.label.error(error))?;
         match &mut self.current.running {
-            Running::Bounded(bounded) => {
-                bounded.latest = bounded.latest.max(chunk.span().map_or(i64::MIN, |(_, latest)| latest));
+            Running::Bounded(_) => {
+                let latest = chunk.span().map_or(i64::MIN, |(_, latest)| latest);
+                self.advance_bounded(latest, chunk.times().iter().copied());
             }
             Running::Custom(generator) => {
+                let timestamp_max = self.host.timestamp_max();
+                let mut ignored = 0;
                 for (value, at) in chunk.values().iter().zip(chunk.times()) {
-                    generator.on_event(value, *at, &mut self.current.watermark);
+                    if *at > timestamp_max {
+                        ignored += 1;
+                    } else {
+                        generator.on_event(value, *at, &mut self.current.watermark);
+                    }
                 }
+                self.count_ignored(ignored);
             }
             Running::Silent => {}
         }

@@ -48,7 +48,7 @@ pub(crate) struct Lateness<T> {
     pub allowed_ms: i64,
     /// The output for records whose windows have expired.
     pub late: Option<LateOutput<T>>,
-    /// For window joins: the event-time progress before a restore. The partners of older records may already be gone.
+    /// For window joins: the event-time progress that an earlier release stored.
     pub passed: Option<Passed>,
 }
 

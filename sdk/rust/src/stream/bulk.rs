@@ -108,7 +108,7 @@ impl<T: Data> Stream<T> {
             let watermarks = Rc::new(RefCell::new(watermarks));
             assembly.control(Rc::clone(&watermarks) as Rc<RefCell<dyn Control>>);
 
-            let observe = move |latest_ms| watermarks.borrow_mut().observe(latest_ms);
+            let observe = move |chained: &_| watermarks.borrow_mut().observe(chained);
             let operator = Linked::new(link, run, assembly.collector()?, observe);
             assembly.accept::<T>(0, Box::new(operator))
         };

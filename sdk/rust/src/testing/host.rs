@@ -33,6 +33,7 @@ struct Inner {
     outputs: Vec<Output>,
     accumulators: BTreeMap<(u32, String), Accumulated>,
     now_ms: i64,
+    future_ms_max: Option<i64>,
     max_parallelism: u64,
     /// Whether a flush is running, during which nothing may be emitted.
     is_flushing: bool,
@@ -101,6 +102,10 @@ impl ToyHost {
 
     pub fn take_outputs(&self) -> Vec<Output> {
         std::mem::take(&mut self.inner.borrow_mut().outputs)
+    }
+
+    pub fn set_future_ms_max(&self, limit_ms: i64) {
+        self.inner.borrow_mut().future_ms_max = Some(limit_ms);
     }
 
     /// Returns the first fault of the instance.
@@ -198,6 +203,11 @@ impl ToyHost {
 }
 
 impl Host for ToyHost {
+    fn timestamp_max(&self) -> i64 {
+        let inner = self.inner.borrow();
+        inner.future_ms_max.map_or(i64::MAX, |ms| inner.now_ms.saturating_add(ms))
+    }
+
     fn emit(&self, node: u32, port: u32, batch: &[u8]) {
         let mut inner = self.inner.borrow_mut();
         if inner.is_flushing {

@@ -2,6 +2,7 @@
 
 use std::marker::PhantomData;
 use std::rc::Rc;
+use std::time::Duration;
 
 use super::engine::{Bounds, Engine};
 use super::stand_ins::StandIns;
@@ -112,6 +113,15 @@ impl<I: Data, O: Data> OperatorHarness<I, O> {
         self.engine.set_processing_time(now_ms)
     }
 
+    /// Keeps timestamps that are further ahead of the processing time from advancing the watermark, as the option
+    /// `pipeline.max-future-timestamp` does.
+    pub fn set_max_future_timestamp(&mut self, limit: Duration) {
+        let limit_ms = i64::try_from(limit.as_millis()).unwrap_or(i64::MAX);
+        for task in self.engine.tasks.values() {
+            task.host.set_future_ms_max(limit_ms);
+        }
+    }
+
     /// Writes all changed state to the host, as before a checkpoint.
     pub fn flush(&mut self) -> Result<()> {
         self.engine.flush_all()
@@ -122,7 +132,7 @@ impl<I: Data, O: Data> OperatorHarness<I, O> {
         self.engine.replace_all()
     }
 
-    /// Stops with a savepoint and restores it: all state and all timers are kept, and the watermark starts anew.
+    /// Stops with a savepoint and restores it. State, timers and the watermarks of operators with keyed state are kept.
     pub fn restore(&mut self) -> Result<()> {
         self.engine.restore_all()
     }

@@ -9,7 +9,7 @@ use crate::batch::BatchWriter;
 use crate::error::{Error, Result};
 use crate::host::{Clock, Host, Subtask};
 use crate::program::Program;
-use crate::runtime::{Instance, OpenContext, Polled, StateDescriptor};
+use crate::runtime::{Instance, OpenContext, Polled, StateDescriptor, StateKind};
 
 /// Number of timers delivered at once. It is small so that tests cross chunk boundaries.
 const TIMER_CHUNK: usize = 3;
@@ -25,6 +25,8 @@ pub(super) struct Task {
     pub descriptors: Vec<StateDescriptor>,
     /// The nodes' watermarks, which a new instance receives.
     watermarks: BTreeMap<u32, i64>,
+    /// The watermarks that a savepoint stores: those of nodes with keyed state, but never the final one.
+    stored_watermarks: BTreeMap<u32, i64>,
     /// Each node's current split, and that split's watermark when it was selected. A new instance receives both.
     turns: BTreeMap<u32, (u32, i64)>,
 }
@@ -37,7 +39,16 @@ impl Task {
         let instance = build()?.open(Rc::clone(&host) as Rc<dyn Host>, &context)?;
         let descriptors = instance.states().to_vec();
         host.set_states(&descriptors);
-        Ok(Self { build, context, host, instance, descriptors, watermarks: BTreeMap::new(), turns: BTreeMap::new() })
+        Ok(Self {
+            build,
+            context,
+            host,
+            instance,
+            descriptors,
+            watermarks: BTreeMap::new(),
+            stored_watermarks: BTreeMap::new(),
+            turns: BTreeMap::new(),
+        })
     }
 
     /// Returns the output since the last call, or an error if the instance broke the contract.
@@ -58,7 +69,20 @@ impl Task {
         self.instance.poll(node, split, offset, bytes_max)
     }
 
+    fn watermark_of(&self, node: u32) -> i64 {
+        self.watermarks.get(&node).copied().unwrap_or(i64::MIN)
+    }
+
     pub fn watermark(&mut self, node: u32, timestamp: i64) -> Result<()> {
+        // After a restore, the inputs' watermark starts behind the node's.
+        if timestamp <= self.watermark_of(node) {
+            return Ok(());
+        }
+
+        let is_keyed = self.descriptors.iter().any(|state| state.node == node && state.kind == StateKind::Keyed);
+        if is_keyed && timestamp < i64::MAX {
+            self.stored_watermarks.insert(node, timestamp);
+        }
         self.watermarks.insert(node, timestamp);
         self.instance.watermark(node, timestamp)
     }
@@ -76,8 +100,8 @@ impl Task {
     pub fn fire(&mut self, node: u32, clock: Clock, up_to: i64) -> Result<bool> {
         let Some(due) = self.host.take_due(node, clock, up_to, TIMER_CHUNK) else { return Ok(false) };
         let watermark = match clock {
-            Clock::EventTime => up_to,
-            Clock::ProcessingTime => self.watermarks.get(&node).copied().unwrap_or(i64::MIN),
+            Clock::EventTime => up_to.max(self.watermark_of(node)),
+            Clock::ProcessingTime => self.watermark_of(node),
         };
         self.instance.timers(node, clock, watermark, &due)?;
         Ok(true)
@@ -85,7 +109,7 @@ impl Task {
 
     /// Asks a node for a periodic watermark.
     pub fn ask_for_watermark(&mut self, node: u32) -> Result<()> {
-        let watermark = self.watermarks.get(&node).copied().unwrap_or(i64::MIN);
+        let watermark = self.watermark_of(node);
         self.instance.timers(node, Clock::ProcessingTime, watermark, BatchWriter::new(true, true).finish())
     }
 
@@ -116,9 +140,9 @@ impl Task {
         Ok(())
     }
 
-    /// Simulates a restore from a savepoint: keeps all state and timers, but resets the watermarks.
+    /// Simulates a restore from a savepoint: keeps all state and timers, and the stored watermarks.
     pub fn restore(&mut self) -> Result<()> {
-        self.watermarks.clear();
+        self.watermarks.clone_from(&self.stored_watermarks);
         self.turns.clear();
         self.replace()
     }

@@ -50,8 +50,10 @@ enum Command {
     /// Advances the wall clock.
     Clock(i64),
     Discard,
-    /// Restores from a savepoint and sets the watermark back by this much.
+    /// Restores from a savepoint and sets the input's watermark back by this much.
     Restore(i64),
+    /// Only sets the input's watermark back.
+    Rewind(i64),
 }
 
 fn commands() -> impl Strategy<Value = Vec<Command>> {
@@ -225,6 +227,7 @@ fn play<O: Data>(harness: &mut OperatorHarness<Item, O>, commands: Vec<Command>)
                 clock += step;
                 harness.set_processing_time(clock).unwrap();
             }
+            Command::Rewind(back) => now -= back,
             Command::Discard => harness.discard_instance().unwrap(),
             Command::Restore(back) => {
                 harness.restore().unwrap();
@@ -234,6 +237,20 @@ fn play<O: Data>(harness: &mut OperatorHarness<Item, O>, commands: Vec<Command>)
     }
     harness.watermark(i64::MAX).unwrap();
     (records, harness.take_outputs().unwrap())
+}
+
+fn without_restores(commands: &[Command]) -> Vec<Command> {
+    let replace = |command: &Command| match command {
+        Command::Restore(back) => Command::Rewind(*back),
+        other => other.clone(),
+    };
+    commands.iter().map(replace).collect()
+}
+
+fn sorted(rows: &[Row]) -> Vec<(i64, i64, BTreeSet<u32>)> {
+    let mut rows: Vec<_> = rows.iter().map(|row| (row.start, row.end, row.numbers.iter().copied().collect())).collect();
+    rows.sort();
+    rows
 }
 
 proptest! {
@@ -254,8 +271,13 @@ proptest! {
         lateness in prop_oneof![Just(0), 0..20u64],
         cache in prop_oneof![Just(0u32), Just(1 << 20)],
     ) {
+        let (_, uninterrupted) = play(&mut harness(operator, windows, lateness, cache), without_restores(&commands));
         let mut harness = harness(operator, windows, lateness, cache);
         let (records, rows) = play(&mut harness, commands);
+        // A timer behind the restored watermark may fire sooner, and so with fewer records.
+        if !matches!(operator, Operator::Timers) {
+            prop_assert_eq!(sorted(&rows), sorted(&uninterrupted), "a restore changes no result");
+        }
         prop_assert_eq!(harness.kept().unwrap(), (0, 0), "nothing is left");
         let mut late = BTreeSet::new();
         // For each record, the windows whose results contain it.
@@ -319,9 +341,7 @@ proptest! {
         })
         .unwrap();
         let (records, rows) = play(&mut harness, commands);
-        // Only the entry for the join's event-time progress may remain.
-        let (state, timers) = harness.kept().unwrap();
-        prop_assert!(state <= 1 && timers == 0, "{} entries and {} timers are left", state, timers);
+        prop_assert_eq!(harness.kept().unwrap(), (0, 0), "nothing is left");
         let (late, joined): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.is_late);
         let late: Vec<u32> = late.into_iter().flat_map(|row| row.numbers.clone()).collect();
         prop_assert_eq!(late.iter().collect::<BTreeSet<_>>().len(), late.len());
@@ -340,16 +360,20 @@ proptest! {
 }
 
 #[test]
-fn a_window_that_fired_before_a_savepoint_gives_another_result() {
-    for windows in [Windows::Grid(10, 10), Windows::Grid(10, 5)] {
+fn after_a_drain_only_records_behind_the_last_real_watermark_are_late() {
+    for windows in [Windows::Grid(10, 10), Windows::Grid(10, 5), Windows::Session(5)] {
         let mut harness = harness(Operator::Reduce, windows, 0, 1 << 20);
         harness.push_batch([((0, vec![1]), 2), ((0, vec![2]), 25)]).unwrap();
         harness.watermark(14).unwrap();
-        assert!(harness.take_outputs().unwrap().iter().all(|row| row.numbers == [1]));
+        harness.watermark(i64::MAX).unwrap();
+        harness.take_outputs().unwrap();
+
         harness.restore().unwrap();
-        harness.push_at((0, vec![3]), 4).unwrap();
-        harness.watermark(14).unwrap();
-        let again = harness.take_outputs().unwrap();
-        assert!(again.contains(&row(TimeWindow { start: 0, end: 10 }, vec![3])), "{again:?}");
+        harness.push_batch([((0, vec![3]), 4), ((0, vec![4]), 45)]).unwrap();
+        harness.watermark(100).unwrap();
+
+        let rows = harness.take_outputs().unwrap();
+        let found: BTreeSet<_> = rows.into_iter().map(|row| (row.numbers, row.is_late)).collect();
+        assert_eq!(found, BTreeSet::from([(vec![3], true), (vec![4], false)]));
     }
 }

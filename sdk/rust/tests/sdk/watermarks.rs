@@ -252,3 +252,37 @@ fn a_reader_of_two_splits_with_very_different_times_loses_nothing() {
         assert_eq!(rows[1..], vec![("fast".to_owned(), 1); 50]);
     }
 }
+
+struct JustBehindEachRecord;
+
+impl WatermarkGenerator<i64> for JustBehindEachRecord {
+    fn on_event(&mut self, _: &i64, timestamp_ms: i64, output: &mut WatermarkOutput) {
+        output.emit_watermark(timestamp_ms - 1);
+    }
+
+    fn on_periodic_emit(&mut self, _: &mut WatermarkOutput) {}
+}
+
+#[test]
+fn a_record_too_far_in_the_future_is_kept_but_does_not_advance_the_watermark() {
+    let strategies: [fn() -> WatermarkStrategy<i64>; 2] = [
+        || WatermarkStrategy::monotonous(|at| *at),
+        || WatermarkStrategy::for_generator(|| JustBehindEachRecord, |at| *at),
+    ];
+    for strategy in strategies {
+        let mut harness = OperatorHarness::new(move |times: Stream<i64>| {
+            times.assign_timestamps_and_watermarks(strategy()).key_by(|_| 0u8).process(Watch)
+        })
+        .unwrap();
+        harness.set_processing_time(1_000).unwrap();
+        harness.set_max_future_timestamp(Duration::from_millis(100));
+
+        harness.push_batch([900, 1_101, 9_999].map(|at| (at, i64::MIN))).unwrap();
+        assert_eq!(harness.take_outputs().unwrap().len(), 3);
+
+        harness.push(1_100).unwrap();
+        harness.push(0).unwrap();
+        assert_eq!(harness.take_outputs().unwrap(), [899, 1_099]);
+        assert_eq!(harness.accumulated("numFutureTimestampsIgnored"), Some(millrace::Accumulated::LongCounter(2)));
+    }
+}

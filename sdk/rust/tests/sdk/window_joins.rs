@@ -168,9 +168,9 @@ fn a_record_that_was_late_before_a_restore_is_so_after_it() {
     harness.restore().unwrap();
     push(&mut harness, false, 5);
     assert_eq!(sorted(&mut harness), ["late 5"]);
-    push(&mut harness, false, 6);
-    push(&mut harness, true, 6);
-    assert_eq!(sorted(&mut harness), ["6-6@6"]);
+    push(&mut harness, false, 20);
+    push(&mut harness, true, 20);
+    assert_eq!(sorted(&mut harness), ["20-20@20"]);
 }
 
 #[test]

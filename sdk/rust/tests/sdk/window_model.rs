@@ -233,7 +233,9 @@ proptest! {
         harness.push_at((0, 1), again).unwrap();
         harness.watermark(1000).unwrap();
         let seen = harness.take_outputs().unwrap().iter().fold(0, |seen, sum| seen | sum.3);
-        prop_assert_eq!(seen, (2 << times.len()) - 1);
+        let was_late = harness.accumulated("numLateRecordsDropped").is_some();
+        prop_assert!(!was_late || again + lateness[1] <= watermark);
+        prop_assert_eq!(seen, (2 << times.len()) - if was_late { 2 } else { 1 });
         prop_assert_eq!(harness.kept().unwrap(), (0, 0));
     }
 }

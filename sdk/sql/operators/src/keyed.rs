@@ -63,6 +63,16 @@ pub trait Operator {
 /// Opens an operator.
 pub type Factory = Rc<dyn Fn(&mut States<'_, '_>) -> Result<Box<dyn Operator>>>;
 
+/// What an operator does with a `SUM` of integers that does not fit its type.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum SumOverflow {
+    #[default]
+    Fail,
+    /// The input is bounded, so an updating sum has until its end to fit again.
+    FailAtEnd,
+    Wrap,
+}
+
 #[derive(Clone)]
 pub struct Head {
     pub factory: Factory,
@@ -74,6 +84,7 @@ pub struct Head {
     pub watermark_delay_ms: Option<i64>,
     /// Whether each record gets its own output. Changes then do not depend on batches, so a restart repeats all of them.
     pub is_unbatched: bool,
+    pub sum_overflow: SumOverflow,
 }
 
 pub struct Context {
@@ -84,6 +95,8 @@ pub struct Context {
     pub(crate) now_ms: i64,
     pub(crate) dropped: Dropped,
     pub(crate) released_bytes: usize,
+    pub(crate) is_unbatched: bool,
+    pub(crate) sum_overflow: SumOverflow,
     began_late: bool,
     expires: bool,
     progress: Rc<Progress>,
@@ -105,10 +118,14 @@ impl Context {
         self.began_late || self.expires || self.progress.ttl_end_ms.get() > i64::MIN
     }
 
+    pub(crate) fn has_released_enough(&self) -> bool {
+        self.released_bytes >= RELEASED_BYTES_MAX
+    }
+
     /// If this call has released enough rows, sets a due timer again and returns `true`. The host fires it before it
     /// passes the watermark on.
     pub(crate) fn postpones(&mut self, clock: Clock, key: &[u8], time: i64) -> bool {
-        let is_full = self.released_bytes >= RELEASED_BYTES_MAX;
+        let is_full = self.has_released_enough();
         if is_full {
             // At the end of the input, only timers of event time fire.
             self.set_timer(if time == i64::MAX { Clock::EventTime } else { clock }, key, time);
@@ -179,6 +196,8 @@ pub fn open(raw: &mut RawContext<'_>, head: &Head, steps: &StepTree) -> Result<B
             now_ms: i64::MIN,
             dropped: Dropped::default(),
             released_bytes: 0,
+            is_unbatched: head.is_unbatched,
+            sum_overflow: head.sum_overflow,
             expires: head.ttl_ms.is_some(),
             began_late: raw.host.config(raw.node) == LATE,
             progress,
@@ -221,7 +240,9 @@ impl Keyed {
         let is_new = watermarks.is_empty();
         progress.ttl_end_ms.set(ttl_end_ms.unwrap_or_else(|| if is_new { i64::MIN } else { self.host.now_ms() }));
         // They differ after an unaligned checkpoint, whose rows in flight must not become late.
-        self.set_watermark(watermarks.into_iter().min().unwrap_or(i64::MIN));
+        let stored_watermark = watermarks.into_iter().min().unwrap_or(i64::MIN);
+        // The host restores the watermark too, except from snapshots of releases up to 0.4.
+        self.set_watermark(stored_watermark.min(self.host.restored_watermark_max()));
         self.is_restored = true;
         Ok(())
     }

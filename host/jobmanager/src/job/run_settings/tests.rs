@@ -121,3 +121,11 @@ fn the_disk_backend_is_stored_under_the_name_that_earlier_releases_know() {
         assert_eq!([stated, stored].map(state_backend), [Ok(StateBackendKind::Disk), Ok(StateBackendKind::Disk)]);
     }
 }
+
+#[test]
+fn a_watermark_is_a_date_a_time_or_milliseconds() {
+    for text in ["1970-01-02", "1970-01-02 00:00:00", "1970-01-02T01:00:00.000+01:00", "86400000"] {
+        assert_eq!(event_time(text), Ok(86_400_000), "{text}");
+    }
+    assert!(event_time("yesterday").is_err());
+}

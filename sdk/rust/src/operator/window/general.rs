@@ -263,9 +263,6 @@ where
     }
 
     fn on_timer(&mut self, clock: Clock, timestamp: i64, slot: u32, namespace: &[u8]) -> Result<()> {
-        if let (Some(passed), Clock::EventTime) = (&self.lateness.passed, clock) {
-            passed.fired(timestamp, self.context.watermark)?;
-        }
         let window = A::Window::from_bytes(namespace)?;
         let is_end = clock == Clock::EventTime && timestamp == i64::MAX;
         if is_end && self.assigner.clock() == Clock::ProcessingTime && window.max_timestamp() < i64::MAX {

@@ -4,8 +4,8 @@
 //! key's panes share one state value, so each record and each firing costs one look-up.
 //!
 //! Only a key's next window has a timer, and firing it sets the following timer. Timers normally stay in the guest
-//! until a flush. A restore resets the watermark, so a record may arrive for a window that has already fired. That
-//! window then emits another result.
+//! until a flush. A restored watermark may be behind windows that have fired, for example after a drain. A record
+//! for such a window makes it emit another result.
 //!
 //! Invariants: a key with panes has a timer, in the guest or the host, for its next firing or else its next clean-up.
 //! The cache never evicts a key with a timer in the guest. A timer for a key without panes has no effect.
@@ -272,9 +272,6 @@ where
     /// Fires the timers that some keys have for one timestamp.
     #[inline(never)]
     fn fire(&mut self, tick: &Tick, slots: &[u32]) -> Result<()> {
-        if let Some(passed) = &self.lateness.passed {
-            passed.fired(tick.timestamp, self.context.watermark).map_err(|error| self.label.error(error))?;
-        }
         let simple = tick.ending.filter(|(_, next)| self.lateness.allowed_ms == 0 && next.start == tick.kept_from);
         for &slot in slots {
             let fired = if let Some((window, next)) = simple
