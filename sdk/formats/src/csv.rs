@@ -14,6 +14,9 @@ use crate::typed::FIELDS_MAX;
 /// The default delimiter of fields.
 pub const DELIMITER: u8 = b',';
 
+/// Stands for null among the fields that the file source gives to a SQL table. It is not UTF-8, so no text equals it.
+pub const NULL_FIELD: &[u8] = b"\xff";
+
 /// The characters with a meaning.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Syntax {
@@ -58,6 +61,8 @@ pub struct CsvParser {
     open_since: Option<u64>,
     /// Whether the record has an undoubled quote inside quotes.
     stray: bool,
+    /// Whether spaces may precede the opening quote of a field.
+    pub skips_spaces: bool,
 }
 
 pub struct CsvRecord<'a> {
@@ -68,6 +73,11 @@ pub struct CsvRecord<'a> {
 }
 
 impl<'a> CsvRecord<'a> {
+    /// Returns a record of one empty field.
+    pub fn empty(position: u64) -> Self {
+        Self { position, data: &[], bounds: &[(0, 0)] }
+    }
+
     /// Returns the number of fields.
     #[allow(clippy::len_without_is_empty, reason = "a record has at least one field")]
     pub fn len(&self) -> usize {
@@ -100,7 +110,7 @@ impl CsvParser {
     pub fn new(syntax: Syntax, multiline: bool, fields_max: usize) -> Self {
         let unquoted = Vec::new();
         let bounds = Vec::new();
-        Self { syntax, multiline, fields_max, unquoted, bounds, open_since: None, stray: false }
+        Self { syntax, multiline, fields_max, unquoted, bounds, open_since: None, stray: false, skips_spaces: false }
     }
 
     /// Returns whether a record has begun but not ended.
@@ -155,6 +165,9 @@ impl CsvParser {
     fn split_quoted(&mut self, position: u64, mut rest: &[u8], mut quoted: bool) -> Result<bool, Malformed> {
         let several_lines = quoted;
         loop {
+            if !quoted && self.skips_spaces && self.syntax.delimiter != b' ' {
+                rest = &rest[rest.iter().take_while(|byte| **byte == b' ').count()..];
+            }
             if !quoted && rest.first().is_some_and(|first| Some(*first) == self.syntax.quote) {
                 (rest, quoted) = (&rest[1..], true);
             }
@@ -241,14 +254,9 @@ impl CsvParser {
         ends(after) || !self.syntax.is_strict && ends(&after[blanks..])
     }
 
-    /// Forgets a bad line, if the next record surely begins with the next line. Returns whether it does.
-    /// `unparsed` is the line if the parser has not seen it.
-    pub fn forget(&mut self, unparsed: Option<&[u8]>, has_single_lines: bool) -> bool {
-        if !has_single_lines {
-            return !self.is_open() && unparsed.is_none_or(|line| self.syntax.is_plain(line));
-        }
+    /// Forgets the record that has begun, so that the next line begins a new one.
+    pub fn reset(&mut self) {
         self.open_since = None;
-        true
     }
 
     /// Parses a text that is one record, such as a message. Returns `None` if it has none.
@@ -303,14 +311,15 @@ fn not_doubled(offset: u64) -> Malformed {
 }
 
 fn too_many_fields(offset: u64, limit: usize) -> Malformed {
-    bad_field_count(offset, &format!("more than the {limit} fields"))
+    bad_field_count(offset, format!("it has more than {limit} fields"))
 }
 
 /// Returns the error for a record with a wrong number of fields.
-pub fn bad_field_count(offset: u64, found: &str) -> Malformed {
-    let reason = format!("it has {found} expected from the first record of the file");
-    let remedy = "correct the record or the \"delimiter\" (SQL: 'csv.field-delimiter'); a field that contains the \
-                  delimiter must be quoted";
+pub fn bad_field_count(offset: u64, reason: String) -> Malformed {
+    let remedy = "check \"delimiter\" (SQL: 'csv.field-delimiter'), and quote the fields that contain it. If spaces \
+                  precede the quotes, set \"trim-spaces\" (SQL: 'csv.trim-spaces'). To leave out a footer, set \
+                  \"skip-prefix\" (SQL: 'csv.skip-prefix'); to skip malformed records, \"undecodable\" (SQL: \
+                  'csv.ignore-parse-errors')";
     Malformed::new(offset, reason, remedy)
 }
 

@@ -10,8 +10,10 @@ use millrace_formats::typed::{Cell, Chunk, Digits, Kind, RowType, convert_scalar
 
 use crate::format::filter::Bounds;
 
+pub const HIVE_NULL: &str = "__HIVE_DEFAULT_PARTITION__";
+
 /// The values of the folder for null: of Hive and Spark, and of Flink.
-const NULLS: [&str; 2] = ["__HIVE_DEFAULT_PARTITION__", "__DEFAULT_PARTITION__"];
+const NULLS: [&str; 2] = [HIVE_NULL, "__DEFAULT_PARTITION__"];
 
 /// Maximum length of a folder's name, in bytes: that of local file systems.
 const NAME_BYTES_MAX: usize = 255;
@@ -183,6 +185,33 @@ fn unescaped(text: &str) -> Option<String> {
     percent_encoding::percent_decode_str(text).decode_utf8().ok().map(Into::into)
 }
 
+/// Returns the escaped value of the innermost folder `NAME=VALUE` in a path.
+fn escaped_value<'a>(path: &'a str, name: &str) -> Option<&'a str> {
+    let named = |is_same: fn(&str, &str) -> bool| {
+        let mut folders = path.rsplit('/').skip(1).filter_map(|folder| folder.split_once('='));
+        folders.find(|(own, _)| unescaped(own).is_some_and(|own| is_same(&own, name)))
+    };
+    // Hive writes names in lower case.
+    named(str::eq).or_else(|| named(str::eq_ignore_ascii_case)).map(|(_, value)| value)
+}
+
+/// The value that a path has for a column of unknown type.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FolderValue {
+    Null,
+    Text(String),
+}
+
+/// Returns the value of a column that was not declared as a partition field, if the path has a folder for it.
+pub fn folder_value(path: &str, name: &str, null: Option<&str>) -> Option<FolderValue> {
+    let value = escaped_value(path, name)?;
+    // The last one is DuckDB's null.
+    if NULLS.contains(&value) || null == Some(value) || value == "NULL" {
+        return Some(FolderValue::Null);
+    }
+    unescaped(value).map(FolderValue::Text)
+}
+
 /// The field that has a line of text, beside the fields of its partition.
 pub const LINE_FIELD: &str = "@line";
 
@@ -200,15 +229,9 @@ impl Partition {
     pub fn of(path: &str, fields: Option<&RowType>, null: Option<&str>) -> Result<Self, ConnectorError> {
         let Some(fields) = fields else { return Ok(Self::default()) };
         let (mut row, mut members) = (Chunk::new(Arc::new(fields.clone())), Vec::new());
-        let folders = || path.rsplit('/').skip(1).filter_map(|folder| folder.split_once('='));
         for (field, column) in fields.fields().iter().zip(&mut row.rows.children) {
-            let named = |is_it: fn(&str, &str) -> bool| {
-                folders().find(|(name, _)| unescaped(name).is_some_and(|name| is_it(&name, &field.name)))
-            };
             let (kind, mut bytes, mut more) = (&field.of.kind, Vec::new(), Vec::new());
-            // Hive writes names in lower case.
-            let value =
-                named(str::eq).or_else(|| named(str::eq_ignore_ascii_case)).map(|(_, value)| (value, unescaped(value)));
+            let value = escaped_value(path, &field.name).map(|value| (value, unescaped(value)));
             let cell = match &value {
                 Some((value, _)) if NULLS.contains(value) || null == Some(value) => Ok(Cell::Null),
                 // DuckDB's null.

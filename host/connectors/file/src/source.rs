@@ -1,5 +1,7 @@
 //! The source `file`: checks its paths, and lists its splits.
 
+mod appended;
+pub mod counts;
 mod once;
 pub mod options;
 mod reader;
@@ -26,6 +28,7 @@ use crate::file_system::listing::Need;
 use crate::follow::revision::revise;
 use crate::follow::scan::enumerate;
 use crate::format::Wanted;
+use crate::stored;
 use crate::text::content::CHUNK_BYTES;
 use once::Lister;
 use options::FileSourceOptions;
@@ -128,11 +131,14 @@ impl SourceConnector for FileSource {
 
     async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
         let (lister, saved, roots) = (self.lister(reach), saved.clone(), reach.files.clone());
-        blocking(
-            move || {
-                if lister.options.follows() { revise(&saved, &lister.options, &roots) } else { lister.revise(saved) }
-            },
-        )
+        let options = &self.options;
+        // Saved splits are read as they were planned. Only a monitor has to continue the listing.
+        let was_followed = !saved.seen.as_deref().is_some_and(stored::is_encoded);
+        let can_follow = options.follows() || options.is_local_text() && options.monitor_interval.is_none();
+
+        blocking(move || {
+            if was_followed && can_follow { revise(&saved, &lister.options, &roots) } else { lister.revise(saved) }
+        })
         .await
     }
 
@@ -148,9 +154,15 @@ impl SourceConnector for FileSource {
         reach: &Reach,
     ) -> Result<Listing, ConnectorError> {
         let (lister, seen, roots) = (self.lister(reach), seen.map(<[u8]>::to_vec), reach.files.clone());
-        blocking(move || match lister.options.follows() {
-            true => enumerate(&lister.options, seen.as_deref(), &unfinished, readers, &roots, now_ms()),
-            false => lister.list(seen.as_deref(), readers),
+        blocking(move || {
+            if !lister.options.follows() {
+                return lister.list(seen.as_deref(), readers);
+            }
+            let seen = match seen {
+                Some(seen) if stored::is_encoded(&seen) => Some(lister.as_followed(&seen, &roots)?),
+                seen => seen,
+            };
+            enumerate(&lister.options, seen.as_deref(), &unfinished, readers, &roots, now_ms())
         })
         .await
     }

@@ -19,5 +19,10 @@ pub fn is_encoded(bytes: &[u8]) -> bool {
 }
 
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    postcard::from_bytes(bytes.strip_prefix(MAGIC)?).ok()
+    take(bytes).map(|(value, _)| value)
+}
+
+/// Decodes a value, and also returns what later releases have appended to it.
+pub fn take<T: DeserializeOwned>(bytes: &[u8]) -> Option<(T, &[u8])> {
+    postcard::take_from_bytes(bytes.strip_prefix(MAGIC)?).ok()
 }

@@ -5,10 +5,11 @@ use sql_scalar::{Cell, Field, Row, Type, Value};
 
 use crate::dialect::{Decimals, Dialect};
 use crate::native::Native;
+use crate::notation::Notation;
 use crate::options::Options;
 use crate::printer::Printer;
 use crate::table::TableError;
-use crate::text;
+use crate::{nulled, text};
 
 /// Flink quotes a longer text without looking at it.
 const UNQUOTED_CHARS_MAX: usize = 24;
@@ -24,7 +25,7 @@ pub struct Csv {
     pub partitions: usize,
     trims_spaces: bool,
     has_empty_strings: bool,
-    /// Whether records are read as lines, so that no field may contain a line break.
+    /// Whether a sink writes each record on one line, so that a line break in a field must be escaped.
     pub has_lines: bool,
     pub dialect: Dialect,
     pub quote: Option<u8>,
@@ -48,6 +49,7 @@ impl Csv {
             dialect: Dialect {
                 decimals: if is_plain { Decimals::Plain } else { Decimals::Scientific },
                 ignores_errors: options.is_on(&key("ignore-parse-errors"))?,
+                notation: Some(Notation::from_options(options, prefix)?),
                 ..Dialect::FLINK
             },
             quote: (!options.is_on(&key("disable-quote-character"))?).then_some(quote),
@@ -68,6 +70,10 @@ impl Csv {
         self.quote == Some(b'"') && self.escape.is_none() && !self.allows_comments
     }
 
+    pub fn has_escapes(&self) -> bool {
+        self.escape.is_some() && self.escape != self.quote
+    }
+
     pub fn holds(ty: &Type) -> bool {
         match ty {
             Type::Array(element) => !text::is_nested(element),
@@ -86,10 +92,9 @@ impl Csv {
         )
     }
 
-    /// Tells the host's source how the syntax differs from that of RFC 4180.
+    /// Tells the host's source about quotes, escapes and comments.
     pub fn configure(&self, source: &mut Native) {
         let text = |sign: Option<u8>| String::from_iter(sign.map(char::from));
-        source.set("delimiter", text(Some(self.delimiter)));
         if self.quote != Some(b'"') {
             source.set("quote", text(self.quote));
         }
@@ -120,12 +125,15 @@ impl Csv {
         let value = match ty {
             Type::Array(element) => list(&mut std::iter::repeat(&**element)),
             Type::Row(fields) if parts().count() == fields.len() => list(&mut fields.iter().map(|field| &field.ty)),
+            _ if field.is_empty() && (ty.is_numeric() || ty.is_timestamp()) => Ok(Value::Null),
             _ => text::parse(field, ty, self.dialect),
         };
-        // A sink writes null as an empty field, which has to be readable.
-        value.or_else(
-            |reason| if field.is_empty() || self.dialect.ignores_errors { Ok(Value::Null) } else { Err(reason) },
-        )
+        match value {
+            // A sink writes null as an empty field, which has to be readable.
+            Err(_) if field.trim().is_empty() => Ok(Value::Null),
+            Err(_) if self.dialect.ignores_errors => Ok(nulled::null()),
+            value => value,
+        }
     }
 
     pub fn write(

@@ -3,20 +3,23 @@
 use std::collections::VecDeque;
 
 use millrace_formats::connect::to_declared;
-use millrace_formats::csv::CsvParser;
+use millrace_formats::csv::{CsvParser, NULL_FIELD};
 use millrace_formats::json::Json;
 use millrace_formats::typed::Kind;
 use sql_scalar::{Change, Value};
 
 use crate::csv::Csv;
 use crate::fields::Fields;
-use crate::json::{Dialect, ReadValues, Reader};
+use crate::json::{Dialect, ReadValues, Reader, quote_non_finite};
 use crate::lost_changes;
 use crate::payload::{Codec, Debezium, Payload};
 use crate::text::{shown, utf8};
 
 /// Maximum number of values in the rows of one JSON array.
 const ARRAY_VALUES_MAX: usize = 4_000_000;
+
+const NOT_DATA_HINT: &str = "; if the line is not data, leave it out with 'csv.skip-lines' (a title), \
+                             'csv.skip-lines-after-header' (units) or 'csv.skip-prefix' (totals)";
 
 /// The rows of one record.
 #[derive(Default)]
@@ -68,7 +71,7 @@ impl Rows {
     /// Reads a payload into cleared rows.
     pub fn read(&mut self, payload: &Payload, bytes: &[u8]) -> Result<(), String> {
         let result = match &payload.codec {
-            Codec::Json(dialect) => self.read_json(payload, *dialect, bytes),
+            Codec::Json(dialect) => self.read_json(payload, *dialect, &quote_non_finite(bytes)),
             Codec::Debezium(debezium) => utf8(bytes).and_then(|text| self.read_event(payload, *debezium, text, true)),
             Codec::Csv(csv) => self.read_line(payload, csv, bytes),
             Codec::Fields(csv) => Fields::parse(bytes).and_then(|fields| {
@@ -183,7 +186,7 @@ impl Rows {
 
     fn read_line(&mut self, payload: &Payload, csv: &Csv, line: &[u8]) -> Result<(), String> {
         let mut parser = self.parser.take().unwrap_or_else(|| Box::new(csv.parser()));
-        let is_value = payload.fields.len() == 1 && !(csv.is_file && csv.quote.is_some());
+        let is_value = payload.fields.len() == 1;
         let result = parser.parse(line).and_then(|record| match record {
             Some(record) => self.read_csv(payload, csv, record.len(), |index| Ok(record.field(index))),
             None if is_value && line.trim_ascii().is_empty() => self.read_csv(payload, csv, 1, |_| Ok(b"")),
@@ -213,6 +216,10 @@ impl Rows {
 
     fn read_field(&mut self, payload: &Payload, csv: &Csv, index: usize, bytes: &[u8]) -> Result<(), String> {
         let Some(&position) = payload.positions.get(index).filter(|at| self.needed[**at]) else { return Ok(()) };
+        if csv.is_file && bytes == NULL_FIELD {
+            return Ok(());
+        }
+
         let field = &payload.fields[index];
         self.after[position] = utf8(bytes).and_then(|text| csv.parse(text, &field.ty)).map_err(|reason| {
             let is_header = bytes.trim_ascii().eq_ignore_ascii_case(field.name.as_bytes());
@@ -224,7 +231,8 @@ impl Rows {
                      'csv.ignore-parse-errors' = 'true' to read all invalid values as NULL"
                 }
             };
-            format!("`{}`: {reason}{hint}", field.name)
+            let may_be_label = csv.is_file && !is_header && !bytes.iter().any(u8::is_ascii_digit);
+            format!("`{}`: {reason}{hint}{}", field.name, if may_be_label { NOT_DATA_HINT } else { "" })
         })?;
         Ok(())
     }

@@ -110,9 +110,8 @@ def test_a_spreadsheet_gives_its_rows_or_names_the_option(sql: Sql) -> None:
         declared = table("t", "id INT, paid BOOLEAN", f"connector=filesystem path=in.csv format=csv csv.header=true {options}")
         return sql.rows(declared + "SELECT * FROM t")
 
-    for options, advice in [("", "csv.skip-lines"), ("csv.skip-lines=2", "csv.field-delimiter")]:
-        with pytest.raises(RuntimeError, match=advice):
-            rows(options)
+    with pytest.raises(RuntimeError, match='should "delimiter" be ";"'):
+        rows("csv.skip-lines=2 csv.field-delimiter=,")
     assert rows("csv.skip-lines=1 csv.field-delimiter=;") == [[1, True], [2, False]]
 
 

@@ -12,6 +12,7 @@ use crate::source::options::FileSourceOptions;
 use crate::source::split::Marks;
 use crate::text::compression::Codec;
 use crate::text::content::Content;
+use crate::text::json_syntax::is_document;
 use crate::text::mark::{Fingerprint, MARK_BYTES, Mark};
 use crate::text::text_form::TextForm;
 
@@ -63,7 +64,8 @@ impl Candidate {
     /// Returns the file from a position on.
     pub fn piece(&self, start: Mark, options: &FileSourceOptions) -> Piece {
         let mut piece = Piece::of_file(&self.found, options);
-        piece.is_sequential |= TextForm::of_mark(&self.head).encoding.is_some();
+        piece.is_sequential |= TextForm::of_head(&self.head, None).encoding.is_some();
+        piece.is_sequential |= options.detects_documents() && is_document(&self.head);
         piece.split.start = start.position;
         piece.split.origin.marks = Some(Marks { start, fingerprint: self.fingerprint });
         piece

@@ -102,7 +102,7 @@ impl Correction<'_> {
             let (first, last) = (run.first()?, &run.last()?.split);
             let start = match first.offset {
                 // An offset counts bytes of UTF-8.
-                Some(offset) if TextForm::of_mark(&self.file.head).encoding.is_none() => offset,
+                Some(offset) if TextForm::of_head(&self.file.head, options.encoding()).encoding.is_none() => offset,
                 Some(_) => return None,
                 None if first.split.start == 0 && first.split.origin.copied_bytes == 0 => Mark::bare(0),
                 None => first.split.origin.marks.filter(|_| self.file.codec == Codec::None)?.start,

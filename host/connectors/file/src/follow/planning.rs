@@ -12,8 +12,8 @@ use millrace_connector_api::{ConnectorError, FileRoots};
 use crate::file_system::stamp::FoundFile;
 use crate::source::options::FileSourceOptions;
 use crate::source::split::{FileSplit, Marks, Origin};
-use crate::text::compression::Codec;
 use crate::text::content::Content;
+use crate::text::json_syntax::{DETECTION_BYTES, is_document};
 use crate::text::mark::{Fingerprint, Mark};
 
 /// Maximum number of splits of one source.
@@ -39,10 +39,11 @@ impl Piece {
     pub fn of_file(file: &FoundFile, options: &FileSourceOptions) -> Self {
         let codec = options.codec(file.named_codec);
         let is_monitored = options.monitor_interval.is_some();
-        let origin = Origin { is_monitored, changed_ns: Some(file.changed_ns), ..Origin::default() };
+        let origin =
+            Origin { is_monitored, changed_ns: Some(file.changed_ns), may_be_document: true, ..Origin::default() };
         let path = file.path.as_os_str().as_bytes().to_vec();
         let split = FileSplit { path, start: 0, end: file.stamp.length, stamp: file.stamp, codec, origin, once: None };
-        Self { split, is_sequential: codec != Codec::None || options.multiline() }
+        Self { split, is_sequential: options.is_sequential(codec) }
     }
 }
 
@@ -59,6 +60,8 @@ pub fn cut(
     let mut splits = Vec::new();
     for Piece { split: whole, is_sequential } in pieces {
         let length = whole.end - whole.start;
+        let is_sequential =
+            is_sequential || length > split_bytes && options.detects_documents() && has_document(&whole, roots);
         let count = if is_sequential { length.min(1) } else { length.div_ceil(split_bytes) };
         if count.saturating_add(splits.len() as u64) > SPLITS_MAX {
             let what = "the input of the file source has too many splits".to_owned();
@@ -89,6 +92,12 @@ pub fn cut(
     Ok(splits)
 }
 
+/// Returns whether a split's file is a JSON document. If the file cannot be read, its readers report why.
+fn has_document(split: &FileSplit, roots: &FileRoots) -> bool {
+    let Ok((content, _)) = Content::open(split.path(), roots) else { return false };
+    content.bytes_at(0, DETECTION_BYTES).is_ok_and(|head| is_document(&head))
+}
+
 /// Returns the marks of the splits between these bounds, or `None` if the file has changed or cannot be read. Its
 /// readers then report why.
 fn marks_between(whole: &FileSplit, bounds: &[u64], roots: &FileRoots) -> Option<Vec<Marks>> {
@@ -112,6 +121,7 @@ mod tests {
 
     use super::*;
     use crate::file_system::stamp::FileStamp;
+    use crate::text::compression::Codec;
 
     fn plan(path: &str, length: u64, options: &str, parallelism: u32) -> Result<Vec<FileSplit>, ConnectorError> {
         let file = FoundFile {

@@ -11,7 +11,7 @@ use super::filter::Filter;
 use crate::partition::Partition;
 
 /// What a source wants of one file.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Wanted {
     /// Unless set, the rows have the types of the file.
     pub schema: Option<Arc<RowType>>,

@@ -1,20 +1,27 @@
 //! For files that are written once: finds those that the source has not planned yet, and cuts them into splits.
 //!
-//! Invariant: each version of a file is planned once, however many paths name it.
+//! Invariants:
+//! - Each version of a file is planned once, however many paths name it.
+//! - If a monitored text file has a fingerprint and its new version extends it, only the appended data is planned.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use crate::text::compression::Codec;
-use millrace_connector_api::{ConnectorError, Listing, OWN_FOLDER_SCHEME, Revision, Saved, now_ms};
+use millrace_connector_api::{ConnectorError, FileRoots, Listing, OWN_FOLDER_SCHEME, Revision, Saved, now_ms};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128;
 
+use super::appended::{extends, fingerprint};
 use super::options::FileSourceOptions;
-use super::split::{FileSplit, OnceSplit, decode};
-use crate::file_system::listing::Need;
-use crate::file_system::{FileSystems, Found};
+use super::split::{FileSplit, Marks, OnceSplit, Origin, unreadable};
+use crate::file_system::listing::{Need, list_files};
+use crate::file_system::{FileSystems, Found, in_parallel};
+use crate::follow::candidate::Candidate;
+use crate::follow::known::{self, Known};
 use crate::stored;
+use crate::text::compression::Codec;
+use crate::text::json_syntax::{DETECTION_BYTES, is_document};
+use crate::text::mark::{Fingerprint, Mark};
 
 /// Maximum number of files that the source knows, and of the splits of one listing.
 const FILES_MAX: u64 = 1_000_000;
@@ -26,6 +33,9 @@ const SPLIT_BYTES_MIN: u64 = 4 * 1024 * 1024;
 /// How long a file that has disappeared is remembered, in milliseconds. Its folder may have been out of reach.
 const REMEMBERED_MS: i64 = 10 * 60_000;
 
+/// Maximum number of new files that get a fingerprint in one listing. Each costs up to two requests.
+const NEW_FINGERPRINTS_MAX: usize = 1_000;
+
 #[derive(Default, Serialize, Deserialize)]
 struct Seen {
     paths: Vec<String>,
@@ -33,6 +43,35 @@ struct Seen {
     own_folder: Option<String>,
     /// By the hash of a file's path and version: since when listings miss it.
     files: BTreeMap<u128, Option<i64>>,
+    /// By the hash of a file's path: its last planned version as a key of `files`, and its fingerprint. Stored after the
+    /// other fields, where releases up to 0.4 ignore it.
+    #[serde(skip)]
+    fingerprints: BTreeMap<u128, (u128, Fingerprint)>,
+}
+
+impl Seen {
+    fn decode(bytes: &[u8]) -> Result<Self, ConnectorError> {
+        let (mut seen, rest): (Self, _) = stored::take(bytes).ok_or_else(|| unreadable(()))?;
+        if !rest.is_empty() {
+            seen.fingerprints = postcard::from_bytes(rest).map_err(unreadable)?;
+        }
+        Ok(seen)
+    }
+}
+
+fn version_key(path: &str, bytes: u64, version: &str) -> u128 {
+    xxh3_128(format!("{path}\0{bytes}\0{version}").as_bytes())
+}
+
+/// A version of a file that has not been planned before.
+struct NewFile {
+    file: Found,
+    /// The length of the earlier version that it extends, or 0.
+    start: u64,
+    fingerprint: Option<Fingerprint>,
+    /// Whether it has changed again since the listing, so that the next listing has to plan it.
+    is_outdated: bool,
+    split_count: u64,
 }
 
 pub struct Lister {
@@ -56,7 +95,7 @@ impl Lister {
             (None, Some(_)) => Need::Paths,
             (None, None) => self.options.need(),
         };
-        self.plan(self.find(need)?, seen.map(decode).transpose()?.unwrap_or_default(), readers)
+        self.plan(self.find(need)?, seen.map(Seen::decode).transpose()?.unwrap_or_default(), readers)
     }
 
     pub fn find(&self, need: Need) -> Result<Vec<Found>, ConnectorError> {
@@ -72,9 +111,13 @@ impl Lister {
 
     fn plan(&self, mut files: Vec<Found>, before: Seen, readers: u32) -> Result<Listing, ConnectorError> {
         let (now_ms, is_monitored) = (now_ms(), self.options.monitor_interval.is_some());
+        // A file that is being written keeps its fingerprint until its next version is planned.
+        let busy: HashSet<u128> =
+            files.iter().filter(|file| file.is_fresh).map(|file| xxh3_128(file.path.as_bytes())).collect();
+
         let mut known = BTreeMap::new();
         files.retain(|file| {
-            let hash = xxh3_128(format!("{}\0{}\0{}", file.path, file.bytes, file.version).as_bytes());
+            let hash = version_key(&file.path, file.bytes, &file.version);
             let is_new = !before.files.contains_key(&hash);
             let waits = is_new && is_monitored && file.is_fresh;
             !waits && known.insert(hash, None).is_none() && is_new && file.bytes > 0
@@ -85,31 +128,125 @@ impl Lister {
                 known.entry(hash).or_insert(Some(since));
             }
         }
-        let seen = Seen { paths: self.options.paths.clone(), own_folder: self.own_folder.clone(), files: known };
-        Ok(Listing { splits: self.cut(files, readers)?, seen: Some(stored::encode(&seen).into()) })
+
+        let new = |file| NewFile { file, start: 0, fingerprint: None, is_outdated: false, split_count: 1 };
+        let mut files: Vec<NewFile> = files.into_iter().map(new).collect();
+        let (paths, own_folder) = (self.options.paths.clone(), self.own_folder.clone());
+        let mut seen = Seen { paths, own_folder, files: known, fingerprints: before.fingerprints };
+        if is_monitored && self.options.format.is_text() {
+            self.find_appended(&mut files, &mut seen)?;
+        }
+        seen.fingerprints.retain(|path, (version, _)| busy.contains(path) || seen.files.contains_key(version));
+
+        let seen = stored::encode(&(&seen, &seen.fingerprints));
+        Ok(Listing { splits: self.cut(files, readers)?, seen: Some(seen.into()) })
     }
 
-    /// Returns whether several readers can share a file.
-    fn can_split(&self, path: &str) -> bool {
+    /// Finds the files that extend their earlier versions, and remembers the fingerprints of the new versions.
+    fn find_appended(&self, files: &mut Vec<NewFile>, seen: &mut Seen) -> Result<(), ConnectorError> {
+        // Names often sort by time, so the last files are the likeliest to grow.
+        in_parallel(files.iter_mut().rev().enumerate(), |(rank, new)| {
+            let earlier = seen.fingerprints.get(&xxh3_128(new.file.path.as_bytes())).map(|(_, earlier)| earlier);
+            if earlier.is_none() && rank >= NEW_FINGERPRINTS_MAX {
+                return Ok(());
+            }
+            match self.compare(new, earlier) {
+                Err(ConnectorError::FileLost { .. }) => new.is_outdated = true,
+                // The file's reader reports why it cannot be read.
+                Err(_) if earlier.is_none() => {}
+                compared => compared?,
+            }
+            Ok(())
+        })?;
+
+        for NewFile { file, fingerprint, is_outdated, .. } in files.iter() {
+            let version = version_key(&file.path, file.bytes, &file.version);
+            if *is_outdated {
+                seen.files.remove(&version);
+            } else if let Some(fingerprint) = fingerprint {
+                seen.fingerprints.insert(xxh3_128(file.path.as_bytes()), (version, *fingerprint));
+            }
+        }
+        files.retain(|new| !new.is_outdated);
+        Ok(())
+    }
+
+    fn compare(&self, new: &mut NewFile, earlier: Option<&Fingerprint>) -> Result<(), ConnectorError> {
+        if let Some(earlier) = earlier
+            && extends(&self.systems, &new.file, earlier)?
+        {
+            new.start = earlier.end.position;
+        }
+        new.fingerprint = Some(fingerprint(&self.systems, &new.file, new.file.bytes)?);
+        Ok(())
+    }
+
+    /// Returns whether several readers can share a file. If it cannot be read, its readers report why.
+    fn can_split(&self, file: &Found) -> bool {
         let options = &self.options;
-        !options.format.is_text() || options.codec(Codec::of_name(path.as_ref())) == Codec::None && !options.multiline()
+        if !options.format.is_text() {
+            return true;
+        }
+        if options.is_sequential(options.codec(Codec::of_name(file.path.as_ref()))) {
+            return false;
+        }
+
+        let head_bytes = file.bytes.min(DETECTION_BYTES as u64) as usize;
+        let read_head = || self.systems.of(&file.path).open(file)?.read_at(0, head_bytes);
+        !(options.detects_documents() && read_head().is_ok_and(|head| is_document(&head)))
     }
 
-    fn cut(&self, files: Vec<Found>, readers: u32) -> Result<Vec<Vec<u8>>, ConnectorError> {
-        let total = files.iter().map(|file| file.bytes).fold(0, u64::saturating_add);
+    fn cut(&self, mut files: Vec<NewFile>, readers: u32) -> Result<Vec<Vec<u8>>, ConnectorError> {
+        let total = files.iter().map(|new| new.file.bytes - new.start).fold(0, u64::saturating_add);
         let share = total.div_ceil(u64::from(readers.max(1)) * SPLITS_PER_READER);
         let split_bytes = share.max(SPLIT_BYTES_MIN).min(self.options.split_size.0);
+
+        let large: Vec<_> = files.iter_mut().filter(|new| new.start == 0 && new.file.bytes > split_bytes).collect();
+        in_parallel(large.into_iter(), |new| {
+            if self.can_split(&new.file) {
+                new.split_count = new.file.bytes.div_ceil(split_bytes);
+            }
+            Ok(())
+        })?;
+
         let mut splits = Vec::new();
-        for file in files {
-            let count = if self.can_split(&file.path) { file.bytes.div_ceil(split_bytes) } else { 1 };
+        for NewFile { file, start, fingerprint, split_count: count, .. } in files {
             if count.saturating_add(splits.len() as u64) > FILES_MAX {
                 return Err(too_many("splits", "increase \"split-size\""));
             }
-            let bound = |number: u64| (u128::from(file.bytes) * u128::from(number) / u128::from(count)) as u64;
+            let origin = Origin {
+                marks: fingerprint.map(|fingerprint| Marks { start: Mark::bare(start), fingerprint }),
+                pause_ms: (start > 0).then_some(u64::MAX),
+                may_be_document: true,
+                ..Origin::default()
+            };
+            let length = u128::from(file.bytes - start);
+            let bound = |number: u64| start + (length * u128::from(number) / u128::from(count)) as u64;
             let split = |number| OnceSplit { file: file.clone(), start: bound(number), end: bound(number + 1) };
-            splits.extend((0..count).map(|number| stored::encode(&split(number)).into()));
+            splits.extend((0..count).map(|number| stored::encode(&(split(number), origin.stored())).into()));
         }
         Ok(splits)
+    }
+
+    /// Converts a listing for a source that now follows its local files, so that it does not read them again.
+    pub fn as_followed(&self, seen: &[u8], roots: &FileRoots) -> Result<Vec<u8>, ConnectorError> {
+        let seen = Seen::decode(seen)?;
+        let mut followed = Vec::new();
+
+        for listed in list_files(&self.options.paths, roots, Need::Nothing)? {
+            let path = listed.path.to_string_lossy();
+            let version = version_key(&path, listed.stamp.length, &listed.stamp.modified_ns.to_string());
+            let Some(file) = Candidate::open(&listed, &self.options, roots)? else { continue };
+
+            let planned = if seen.files.contains_key(&version) {
+                let own_bytes = file.content().with_codec(Codec::None);
+                own_bytes.fingerprint(listed.stamp.length).map_err(ConnectorError::io("read", &listed.path))?
+            } else {
+                seen.fingerprints.get(&xxh3_128(path.as_bytes())).map(|(_, fingerprint)| *fingerprint)
+            };
+            followed.extend(planned.map(|fingerprint| Known::new(&file.found, file.codec, fingerprint, now_ms())));
+        }
+        known::Seen::Files(followed).encode(&self.options, roots)
     }
 
     /// Drops the splits of files that changed `paths` no longer name, and plans the files that were not seen before.
@@ -121,7 +258,7 @@ impl Lister {
             remedy: "point the source at the unread files only, give it a new uid, and run the job with \
                      --allow-non-restored-state (SQL: start without the savepoint)",
         };
-        let seen: Option<Seen> = saved.seen.as_deref().and_then(stored::decode);
+        let seen: Option<Seen> = saved.seen.as_deref().and_then(|seen| Seen::decode(seen).ok());
         let seen = seen.ok_or_else(|| refuse("it was saved with \"follow\" enabled"))?;
         if seen.own_folder != self.own_folder && seen.paths.iter().any(|path| path.starts_with(OWN_FOLDER_SCHEME)) {
             return Err(refuse("it is from another tenant or cluster"));

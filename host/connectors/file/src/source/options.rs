@@ -1,9 +1,10 @@
 //! The options of the `file` source.
 
 use crate::format::filter::Filter;
+use encoding_rs::Encoding;
 use millrace_connector_api::ConnectorError;
 use millrace_connector_api::options::{ByteSize, Span, first_fault, parse_options};
-use millrace_formats::csv::{DELIMITER, Syntax, delimiter};
+use millrace_formats::csv::{CsvParser, DELIMITER, Syntax, delimiter};
 use millrace_formats::typed::{FIELDS_MAX, RowType};
 use millrace_graph::Format;
 use schemars::JsonSchema;
@@ -27,6 +28,8 @@ pub enum FileFormat {
     Csv,
     /// each line is a JSON value
     JsonLines,
+    /// JSON Lines, pretty-printed values, or an array of records
+    Json,
     /// Apache Parquet, as typed rows
     Parquet,
     /// Avro container files, as typed rows
@@ -36,6 +39,10 @@ pub enum FileFormat {
 impl FileFormat {
     pub fn is_text(self) -> bool {
         !matches!(self, Self::Parquet | Self::Avro)
+    }
+
+    pub fn is_json(self) -> bool {
+        matches!(self, Self::JsonLines | Self::Json)
     }
 }
 
@@ -64,12 +71,24 @@ pub enum LostFiles {
     Skip,
 }
 
+/// What to do about a malformed record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Undecodable {
+    /// fail the job
+    #[default]
+    Fail,
+    /// count the record and continue
+    Skip,
+}
+
 /// Reads local files and S3 objects. By default, the source reads the files that exist when the job starts, up to their
 /// length at that time, and then finishes. See [object-storage.md](object-storage.md) for S3, Parquet, Avro and
 /// partitioning.
 ///
-/// Text must be UTF-8, or UTF-16 with a byte order mark. Lines end with LF or CRLF, or with CR in a file that contains
-/// no LF. Large files are split among subtasks, except for compressed files, UTF-16 files and CSV with `multiline`.
+/// Lines end with LF or CRLF, or with CR in a file that contains no LF. Large text files are split among subtasks if
+/// they are uncompressed UTF-8 with one record on each line. See [text-formats.md](text-formats.md) for CSV, JSON and
+/// encodings.
 ///
 /// When `follow` is enabled, other programs may append to a file while the job reads it. Without `monitor-interval`,
 /// the job ignores the appended data, except for the rest of an unfinished last line. If a file is replaced, truncated
@@ -92,9 +111,11 @@ pub struct FileSourceOptions {
     pub format: FileFormat,
     /// CSV and Parquet: the columns to read. CSV columns are emitted in this order, and may differ in case from the
     /// header; by default, all columns are read in each file's own order. For CSV without a header, list every column.
+    /// For `json`: the fields that the job uses, so that it can warn about one that no record has. A CSV or JSON column
+    /// that a file lacks is taken from a `NAME=VALUE` directory in its path.
     pub columns: Option<Vec<String>>,
     /// Alternative to `columns` that also declares types, so that records are typed rows. Parquet and Avro values are
-    /// converted to the declared types, and a column missing from a file is read as null.
+    /// converted to the declared types, and a column missing from a file is taken from its path or read as null.
     pub schema: Option<RowType>,
     /// CSV with `schema`: the text that represents null. By default, an empty field is null unless its type is
     /// `STRING`. With `escape`, a field equal to this text, such as `\N`, is not unescaped.
@@ -111,15 +132,29 @@ pub struct FileSourceOptions {
     /// format is then `raw`.
     #[serde(default)]
     pub chunks: bool,
-    /// JSON lines: whether to skip JSON validation, for use when the downstream operator validates each line itself.
+    /// JSON: whether to skip validation, for use when the downstream operator validates each record itself. With the
+    /// format `json` and `partitions`, the record's text is then in `@line`.
     #[serde(default)]
     pub unchecked: bool,
+    /// Format `json`: whether the records are Debezium events, whose rows contain the `columns`.
+    #[serde(default)]
+    pub change_events: bool,
+    /// Text formats: what to do about a malformed record.
+    #[serde(default)]
+    undecodable: Undecodable,
+    /// Text formats: the encoding of files without a byte order mark, such as `windows-1252` or `Shift_JIS`.
+    #[schemars(extend("default" = "UTF-8"))]
+    charset: Option<String>,
+    /// Format `lines`: whether to replace invalid bytes with U+FFFD where they would fail the job.
+    #[serde(default)]
+    pub replace_invalid: bool,
     /// Whether files may grow and be rotated, as logs do. If `false`, files are treated as immutable. Defaults to
     /// `true` for local text files without `partitions`.
     follow: Option<bool>,
-    /// CSV: the field delimiter, one ASCII character.
+    /// CSV: the field delimiter, one ASCII character. If it is not set, a header that contains the `columns` may also
+    /// use semicolons, tabs or `|`.
     #[schemars(extend("default" = char::from(DELIMITER)))]
-    delimiter: Option<String>,
+    pub delimiter: Option<String>,
     /// CSV: the quote character (ASCII), or an empty string to disable quoting.
     #[schemars(extend("default" = "\""))]
     quote: Option<String>,
@@ -132,12 +167,28 @@ pub struct FileSourceOptions {
     /// CSV: whether the first record contains the column names.
     #[schemars(extend("default" = HEADER))]
     header: Option<bool>,
-    /// CSV: whether quoted fields may contain line breaks.
+    /// CSV: whether quoted fields may contain line breaks. Format `json`: whether records may span or share lines,
+    /// which by default is detected from each file's first record.
     #[schemars(extend("default" = MULTILINE))]
-    multiline: Option<bool>,
-    /// CSV with a header: the number of lines to skip before the header, such as a title.
+    pub multiline: Option<bool>,
+    /// CSV: the number of lines to skip at the top of each file, such as a title.
     #[serde(default)]
     pub skip_lines: u16,
+    /// CSV with a header: the number of lines to skip below it, such as a row of units.
+    #[serde(default)]
+    pub skip_lines_after_header: u16,
+    /// CSV: skips the lines that begin with this text, such as `Total,`.
+    pub skip_prefix: Option<String>,
+    /// CSV: whether to remove the spaces around each field. If it is not set, the job keeps them, and warns if a header
+    /// has a space after each delimiter.
+    pub trim_spaces: Option<bool>,
+    /// CSV: whether `columns` are matched by position even if there is a header.
+    #[serde(default)]
+    by_position: bool,
+    /// CSV, set by SQL: whether `columns` are those of a table. Null is then the byte 0xFF, and records without a header
+    /// follow Flink's rules for a trailing delimiter and for missing fields.
+    #[serde(default)]
+    pub table: bool,
     /// CSV: whether to skip lines that contain only delimiters, which is how spreadsheets save empty rows. Such lines
     /// are kept in files named `part-…`, because sinks write a row of nulls that way.
     #[serde(default)]
@@ -152,8 +203,8 @@ pub struct FileSourceOptions {
     /// How often to check for new files and appended lines. By default, the source does not monitor its paths.
     pub monitor_interval: Option<Span>,
     /// With `monitor-interval`: how long a file must be idle before the source reads a last line that has no line
-    /// ending. By default, that line is read only when the job stops with `--drain`. For compressed files, UTF-16 and
-    /// CSV with `multiline`, the default is 5 s.
+    /// ending. By default, that line is read only when the job stops with `--drain`. For files that are
+    /// [usually delivered whole](files.md#incomplete-lines), the default is 5 s.
     pub last_line_timeout: Option<Span>,
     /// What to do if a file is removed or rewritten before the job has read it. Defaults to `skip` with
     /// `monitor-interval`, and to `fail` otherwise.
@@ -180,7 +231,7 @@ impl FileSourceOptions {
     }
 
     /// Returns whether the files are local text, which may grow and be rotated.
-    fn is_local_text(&self) -> bool {
+    pub fn is_local_text(&self) -> bool {
         self.format.is_text() && !self.paths.iter().any(|path| path.starts_with(S3_SCHEME))
     }
 
@@ -195,7 +246,10 @@ impl FileSourceOptions {
 
     /// Returns whether a line of CSV above the header is left out. If columns go by position, it may be a header without names.
     pub fn is_empty_row(&self, line: &[u8]) -> bool {
-        self.skip_empty_rows && self.columns.is_some() && line.iter().all(|byte| *byte == self.syntax().delimiter)
+        self.skip_empty_rows
+            && self.columns.is_some()
+            && !self.by_position
+            && line.iter().all(|byte| *byte == self.syntax().delimiter)
     }
 
     /// Returns the format of the rows' payloads.
@@ -205,7 +259,7 @@ impl FileSourceOptions {
             FileFormat::Lines if self.partitions.is_some() => Format::Json,
             FileFormat::Lines => Format::Raw,
             FileFormat::Csv if self.schema.is_none() => Format::Fields,
-            FileFormat::Csv | FileFormat::JsonLines | FileFormat::Parquet | FileFormat::Avro => Format::Json,
+            _ => Format::Json,
         }
     }
 
@@ -227,7 +281,7 @@ impl FileSourceOptions {
         ])?;
         if self.format != FileFormat::Csv {
             let csv_only = [
-                ("columns", self.columns.is_some() && self.format != FileFormat::Parquet),
+                ("columns", self.columns.is_some() && !matches!(self.format, FileFormat::Parquet | FileFormat::Json)),
                 ("schema", self.schema.is_some() && self.format.is_text()),
                 ("null-literal", self.null_literal.is_some()),
                 ("quote", self.quote.is_some()),
@@ -235,7 +289,12 @@ impl FileSourceOptions {
                 ("comments", self.comments),
                 ("delimiter", self.delimiter.is_some()),
                 ("header", self.header.is_some()),
-                ("multiline", self.multiline.is_some()),
+                ("multiline", self.multiline.is_some() && self.format != FileFormat::Json),
+                ("skip-lines-after-header", self.skip_lines_after_header > 0),
+                ("skip-prefix", self.skip_prefix.is_some()),
+                ("trim-spaces", self.trim_spaces.is_some()),
+                ("by-position", self.by_position),
+                ("table", self.table),
                 ("skip-lines", self.skip_lines > 0),
                 ("skip-empty-rows", self.skip_empty_rows),
             ];
@@ -267,20 +326,34 @@ impl FileSourceOptions {
         let is_useless = self.null_literal.is_some() && self.schema.is_none() && self.escape.is_none();
         first_fault([
             (self.follows() && !self.is_local_text(), "follow", "only local text files can be followed"),
+            (self.unchecked && !self.format.is_json(), "unchecked", "it applies only to JSON"),
+            (self.change_events && self.format != FileFormat::Json, "change-events", "it needs the format \"json\""),
             (
-                self.unchecked && self.format != FileFormat::JsonLines,
-                "unchecked",
-                "it applies only to the format \"json-lines\"",
+                self.replace_invalid && self.format != FileFormat::Lines,
+                "replace-invalid",
+                "it needs the format \"lines\"",
             ),
+            (self.skips_undecodable() && !is_text, "undecodable", "it applies only to text"),
+            (self.charset.is_some() && !is_text, "charset", "it applies only to text"),
+            (
+                self.charset.is_some() && self.named_encoding().is_none(),
+                "charset",
+                "the encoding is unknown; use a name such as UTF-8, windows-1252, ISO-8859-2, Shift_JIS or UTF-16LE",
+            ),
+            (self.skip_prefix.as_deref() == Some(""), "skip-prefix", "it must not be empty"),
+            (self.table && self.columns.is_none(), "table", "it needs \"columns\""),
             (self.chunks && self.schema.is_none(), "chunks", "it needs \"schema\""),
-            (self.partition_null.is_some() && self.partitions.is_none(), "partition-null", "it needs \"partitions\""),
             (self.s3.is_some() && in_s3 == 0, "s3", "no path begins with s3://"),
             (
                 self.schema.is_some() && self.columns.is_some(),
                 "columns",
                 "it cannot be combined with \"schema\", which already lists the columns",
             ),
-            (self.skip_lines > 0 && !self.header(), "skip-lines", "it requires a header line"),
+            (
+                self.skip_lines_after_header > 0 && !self.header(),
+                "skip-lines-after-header",
+                "it requires a header line",
+            ),
             (is_useless, "null-literal", "it needs \"schema\" or \"escape\""),
             (
                 self.compression != Compression::Auto && !is_text,
@@ -326,9 +399,38 @@ impl FileSourceOptions {
         self.multiline.unwrap_or(MULTILINE)
     }
 
-    /// Returns whether the user has said that each record of CSV has one line. The default only assumes it.
-    pub fn rules_out_multiline(&self) -> bool {
-        self.multiline == Some(false)
+    pub fn csv_parser(&self, delimiter: u8) -> CsvParser {
+        let mut parser = CsvParser::new(Syntax { delimiter, ..self.syntax() }, self.multiline(), FIELDS_MAX);
+        parser.skips_spaces = self.trim_spaces == Some(true);
+        parser
+    }
+
+    /// Returns whether CSV columns are looked up in the header.
+    pub fn matches_names(&self) -> bool {
+        self.header() && self.columns.is_some() && !self.by_position
+    }
+
+    pub fn skips_undecodable(&self) -> bool {
+        self.undecodable == Undecodable::Skip
+    }
+
+    fn named_encoding(&self) -> Option<&'static Encoding> {
+        Encoding::for_label_no_replacement(self.charset.as_ref()?.as_bytes())
+    }
+
+    /// Returns the configured encoding, unless it is UTF-8.
+    pub fn encoding(&self) -> Option<&'static Encoding> {
+        self.named_encoding().filter(|encoding| *encoding != encoding_rs::UTF_8)
+    }
+
+    /// Returns whether a text file with this compression can be read only from its beginning, whatever it contains.
+    pub fn is_sequential(&self, codec: Codec) -> bool {
+        codec != Codec::None || self.multiline() || self.encoding().is_some()
+    }
+
+    /// Returns whether the first bytes of each file decide if it is read line by line.
+    pub fn detects_documents(&self) -> bool {
+        self.format == FileFormat::Json && self.multiline.is_none()
     }
 }
 

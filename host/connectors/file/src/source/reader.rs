@@ -17,8 +17,11 @@ use async_trait::async_trait;
 use millrace_connector_api::{
     Backlog, BadRecords, ConnectorError, PollStatus, Polled, SourceReader, TaskLog, blocking,
 };
+use millrace_protocol::DataCounter;
 use millrace_wire::BatchBuilder;
 
+use super::appended::longer_version;
+use super::counts::Counts;
 use super::options::{FileSourceOptions, LostFiles};
 use super::reading::Reading;
 use super::split::{FileSplit, decode, decode_offset, encode_offset, unreadable};
@@ -30,6 +33,9 @@ use crate::text::waiting::{Patience, Wait};
 
 /// An error includes a line number only if the record lies within this many bytes. Otherwise it gives only the offset.
 const COUNTED_BYTES_MAX: u64 = 8 * 1024 * 1024 * 1024;
+
+/// Maximum number of skipped records that a reader describes in the log.
+const LOGGED_SKIPS_MAX: u32 = 20;
 
 /// Returns what is wanted of a file, unless no row of its partition can meet the filter.
 pub fn wanted(options: &FileSourceOptions, path: &str) -> Result<Option<Wanted>, ConnectorError> {
@@ -59,6 +65,10 @@ pub struct FileReader {
     /// Whether the job ends with the input that exists.
     is_ending: bool,
     errors: u64,
+    counts: Counts,
+    logged_skips: u32,
+    /// The last version of a file in which a read was tried again. Each version gets one more attempt.
+    retried: Option<Found>,
     /// The declared columns that the log has named, since a file lacks them.
     lacking: HashSet<String>,
     unread: Arc<Unread>,
@@ -98,6 +108,9 @@ impl FileReader {
             woken,
             is_ending,
             errors: 0,
+            counts: Counts::default(),
+            logged_skips: 0,
+            retried: None,
             lacking: HashSet::new(),
             unread,
             origins: Origins::default(),
@@ -113,7 +126,8 @@ impl FileReader {
         let stamp = blocking(move || Ok(path.metadata().ok().as_ref().map(FileStamp::of))).await?;
         let Some(patience) = wait.outcome(stamp) else {
             if let Some(report) = wait.report() {
-                self.log.line(&report);
+                self.log.warn(&report);
+                self.counts.add(DataCounter::UnterminatedLines, 1);
             }
             return Ok(Some(PollStatus::Idle { wait_ms: wait.poll_ms() }));
         };
@@ -138,7 +152,9 @@ impl FileReader {
             let (path, resumed) = (file.path.clone(), (!offset.is_empty()).then(|| decode(offset)).transpose()?);
             let reader =
                 blocking(move || TypedReader::open(&reading, (&file, split.start..split.end), wanted, resumed)).await?;
-            for name in reader.rows.lacking().into_iter().filter(|name| self.lacking.insert(name.clone())) {
+            let lacking = reader.rows.lacking();
+            self.counts.checked_columns(lacking.iter());
+            for name in lacking.into_iter().filter(|name| self.lacking.insert(name.clone())) {
                 self.log.warn(&format!(
                     "\"{path}\" has no column {name:?}; the column is read as null from every file that lacks it"
                 ));
@@ -185,9 +201,16 @@ impl FileReader {
         };
         std::mem::swap(&mut reader.row_positions, &mut self.origins.positions);
         // If the source has to set bad lines aside, it has to find them.
-        let is_unchecked = self.reading.options.unchecked && !self.bad_records.are_skipped();
-        reader.passes_undecodable = self.passes_undecodable || is_unchecked;
+        let options = &self.reading.options;
+        let is_unchecked = options.unchecked && (options.skips_undecodable() || !self.bad_records.are_skipped());
+        reader.passes_undecodable = is_unchecked || self.passes_undecodable && !options.skips_undecodable();
         let stopped = reader.read(out, max_bytes).await;
+        if let Some(error) = reader.report(&mut self.counts)
+            && self.logged_skips < LOGGED_SKIPS_MAX
+        {
+            self.logged_skips += 1;
+            self.log.warn(&format!("skipping a {error}"));
+        }
         std::mem::swap(&mut reader.row_positions, &mut self.origins.positions);
         self.origins.path.clone_from(&reader.opened().found.path);
         if let Some(mark) = reader.mark() {
@@ -225,6 +248,16 @@ impl FileReader {
     /// Decides how a split goes on after an error.
     async fn recover(&mut self, split: &[u8], error: ConnectorError) -> Result<PollStatus, ConnectorError> {
         let split = FileSplit::decode(split)?;
+        if matches!(error, ConnectorError::FileLost { .. }) && split.once.is_some() {
+            let (systems, planned) = (self.reading.systems.clone(), split.clone());
+            let longer = blocking(move || longer_version(&systems, &planned)).await?;
+            if longer.is_some() && longer != self.retried {
+                // The next poll continues in the new version.
+                self.retried = longer;
+                return Ok(PollStatus::More);
+            }
+        }
+
         let options = &self.reading.options;
         let is_monitored = options.monitor_interval.is_some();
         let skips = match (&error, options.lost_files) {
@@ -275,8 +308,16 @@ impl SourceReader for FileReader {
         Some(self.unread.clone())
     }
 
+    fn is_ready(&self, split: &[u8]) -> bool {
+        !self.waiting.get(split).is_some_and(Wait::has_timeout)
+    }
+
     fn take_errors(&mut self) -> u64 {
         std::mem::take(&mut self.errors)
+    }
+
+    fn take_counts(&mut self) -> Vec<(String, u64)> {
+        self.counts.take()
     }
 
     fn pass_undecodable(&mut self) {

@@ -10,8 +10,10 @@ mod monitored;
 mod revised;
 mod rotated;
 mod saved;
+mod tolerant;
 mod tools;
 mod unfinished;
+mod versions;
 
 use std::fs;
 use std::io::Write;

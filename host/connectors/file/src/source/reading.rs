@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use millrace_connector_api::{ConnectorError, FileRoots, blocking};
 
+use super::appended::longer_version;
 use super::options::FileSourceOptions;
 use super::split::FileSplit;
 use crate::file_system::stamp::FoundFile;
@@ -35,7 +36,8 @@ impl Reading {
 
     fn locate(&self, split: &FileSplit) -> Result<Located, ConnectorError> {
         let Some(file) = &split.once else { return locate(split, &self.options, &self.roots) };
-        let (piece, input) = self.piece(file, split.start..split.end)?;
+        let longer = longer_version(&self.systems, split)?;
+        let (piece, input) = self.piece(longer.as_ref().unwrap_or(file), split.start..split.end)?;
         let FileSplit { stamp, codec: named_codec, .. } = *split;
         Ok(Located {
             found: FoundFile { path: split.path().to_owned(), named_codec, stamp, changed_ns: 0, born_ns: None },

@@ -53,8 +53,13 @@ pub struct Origin {
     pub marks: Option<Marks>,
     /// Number of decompressed bytes that belong to splits of another file: the one that was compressed, or corrected.
     pub copied_bytes: u64,
-    /// Upper bound of the time for which the file ended at `start`, in milliseconds.
+    /// Upper bound of the time for which the file ended at `start`, in milliseconds. The maximum means that the file
+    /// counted as complete.
     pub pause_ms: Option<u64>,
+    /// False in the splits of releases up to 0.4. They read JSON by lines, and all splits of a file must agree on which
+    /// of them owns the elements of an array. Stored after the other fields, where those releases ignore it.
+    #[serde(skip)]
+    pub may_be_document: bool,
 }
 
 /// The marks of a split's bounds in the file's own bytes, compressed or not.
@@ -69,6 +74,21 @@ pub struct Marks {
 #[derive(Serialize, Deserialize)]
 enum Extension {
     V2(Origin),
+}
+
+impl Origin {
+    /// Returns what follows the fields of a stored split.
+    pub fn stored(self) -> impl Serialize {
+        (Extension::V2(self), self.may_be_document)
+    }
+
+    fn decode(bytes: &[u8]) -> Result<Self, ConnectorError> {
+        if bytes.is_empty() {
+            return Ok(Self::default());
+        }
+        let (Extension::V2(origin), rest) = postcard::take_from_bytes(bytes).map_err(unreadable)?;
+        Ok(Self { may_be_document: rest.first() == Some(&1), ..origin })
+    }
 }
 
 /// Returns the error for stored bytes that cannot be decoded.
@@ -87,24 +107,21 @@ impl FileSplit {
     }
 
     pub fn encode(&self) -> Result<Vec<u8>, ConnectorError> {
-        postcard::to_stdvec(&(self, self.stamp.inode, Extension::V2(self.origin))).map_err(unreadable)
+        postcard::to_stdvec(&(self, self.stamp.inode, self.origin.stored())).map_err(unreadable)
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, ConnectorError> {
         if stored::is_encoded(bytes) {
-            let OnceSplit { file, start, end } = decode(bytes)?;
+            let (OnceSplit { file, start, end }, rest) = stored::take(bytes).ok_or_else(|| unreadable(()))?;
             let stamp = FileStamp { length: file.bytes, modified_ns: 0, inode: None };
             let (path, codec) = (file.path.clone().into_bytes(), Codec::of_name(Path::new(&file.path)));
-            return Ok(Self { path, start, end, stamp, codec, origin: Origin::default(), once: Some(file) });
+            return Ok(Self { path, start, end, stamp, codec, origin: Origin::decode(rest)?, once: Some(file) });
         }
         let (mut split, mut rest): (Self, _) = postcard::take_from_bytes(bytes).map_err(unreadable)?;
         if !rest.is_empty() {
             (split.stamp.inode, rest) = postcard::take_from_bytes(rest).map_err(unreadable)?;
         }
-        if !rest.is_empty() {
-            let Extension::V2(origin) = postcard::from_bytes(rest).map_err(unreadable)?;
-            split.origin = origin;
-        }
+        split.origin = Origin::decode(rest)?;
         Ok(split)
     }
 }

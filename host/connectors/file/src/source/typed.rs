@@ -3,14 +3,16 @@
 use std::sync::Arc;
 
 use millrace_connector_api::{ConnectorError, blocking};
+use millrace_formats::typed::RowType;
 use millrace_wire::{BatchBuilder, BatchFlags};
 
-use super::options::FileFormat;
+use super::options::{FileFormat, FileSourceOptions};
 use super::reading::Reading;
 use crate::file_system::{Found, Watched};
 use crate::format::avro::AvroRows;
 use crate::format::parquet::ParquetRows;
 use crate::format::{Position, Rows, Wanted};
+use crate::partition::{Partition, folder_value};
 
 /// Maximum number of steps in one poll. Row groups that are left out add no rows, and must not keep a barrier waiting.
 const STEPS_MAX: usize = 1_000_000;
@@ -29,10 +31,19 @@ impl TypedReader {
         resumed: Option<Position>,
     ) -> Result<Self, ConnectorError> {
         let (piece, input) = reading.piece(file, range)?;
-        let rows = input.explain(match reading.options.format {
-            FileFormat::Avro => AvroRows::open(&piece, wanted, resumed).map(|rows| Box::new(rows) as Box<dyn Rows>),
-            _ => ParquetRows::open(piece, wanted, resumed).map(|rows| Box::new(rows) as _),
-        })?;
+        let options = &reading.options;
+        let open = |wanted: Wanted| {
+            input.explain(match options.format {
+                FileFormat::Avro => AvroRows::open(&piece, wanted, resumed).map(|rows| Box::new(rows) as Box<dyn Rows>),
+                _ => ParquetRows::open(piece.clone(), wanted, resumed).map(|rows| Box::new(rows) as _),
+            })
+        };
+
+        let mut rows = open(wanted.clone())?;
+        if let Some(fields) = with_path_columns(&file.path, &rows.lacking(), options) {
+            let partition = Partition::of(&file.path, Some(&fields), options.partition_null.as_deref())?;
+            rows = open(Wanted { partition, ..wanted })?;
+        }
         Ok(Self { input, rows })
     }
 
@@ -63,4 +74,18 @@ impl TypedReader {
         }
         Ok(Some(self))
     }
+}
+
+/// If the path has columns that the file lacks, returns them together with the declared partition fields.
+fn with_path_columns(path: &str, lacking: &[String], options: &FileSourceOptions) -> Option<RowType> {
+    let columns = options.schema.as_ref()?.fields().iter();
+    let mut fields: Vec<_> = columns
+        .filter(|field| lacking.contains(&field.name) && folder_value(path, &field.name, None).is_some())
+        .collect();
+    if fields.is_empty() {
+        return None;
+    }
+
+    fields.extend(options.partitions.iter().flat_map(RowType::fields));
+    RowType::new(fields.into_iter().map(|field| (field.name.clone(), field.of.clone()))).ok()
 }

@@ -61,7 +61,7 @@ impl Content {
     fn own_bytes(&self, position: u64) -> Bytes {
         match &self.store {
             Store::File(file) => Box::new(Section { file: Arc::clone(file), position, end: self.length }),
-            Store::Once(piece) => Box::new(Window::of_text(piece, position)),
+            Store::Once(piece) => Box::new(Window::of_text(piece, position).take(self.length.saturating_sub(position))),
         }
     }
 

@@ -3,74 +3,145 @@
 use millrace_connector_api::ConnectorError;
 use millrace_formats::csv::{CsvRecord, bad_field_count};
 
+use crate::partition::{FolderValue, folder_value};
 use crate::source::options::FileSourceOptions;
 
 /// Maximum number of column names in an error.
 const NAMES_SHOWN_MAX: usize = 50;
+
+/// The delimiters that spreadsheets and databases export.
+pub const DELIMITERS: [u8; 4] = *b",;\t|";
+
+/// Where the values of a column come from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CsvColumn {
+    Field(usize),
+    Folder(FolderValue),
+}
 
 /// Which fields of each record become columns of a row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CsvLayout {
     /// Number of fields that every record must have.
     pub fields: usize,
-    /// The fields to read, in the order of the row.
-    pub wanted: Vec<usize>,
+    /// The columns, in the order of the row.
+    pub wanted: Vec<CsvColumn>,
+    pub delimiter: u8,
+    /// Whether the header has a space after each delimiter.
+    pub is_padded: bool,
 }
 
 impl CsvLayout {
-    /// Derives the layout from the first record of the file.
-    pub fn of(path: &str, first: &CsvRecord<'_>, options: &FileSourceOptions) -> Result<Self, ConnectorError> {
+    /// Returns the layout that reads all fields in their own order.
+    pub fn all(fields: usize, delimiter: u8) -> Self {
+        Self { fields, wanted: (0..fields).map(CsvColumn::Field).collect(), delimiter, is_padded: false }
+    }
+
+    /// Returns the layout of a file that has the declared columns in order, except for those that its path names.
+    pub fn around_path_columns(path: &str, options: &FileSourceOptions) -> Self {
+        let mut layout = Self::all(0, options.syntax().delimiter);
+        for name in options.columns.iter().flatten() {
+            if let Some(value) = folder_value(path, name, options.partition_null.as_deref()) {
+                layout.wanted.push(CsvColumn::Folder(value));
+            } else {
+                layout.wanted.push(CsvColumn::Field(layout.fields));
+                layout.fields += 1;
+            }
+        }
+        layout
+    }
+
+    /// Derives the layout from the header, or else from the first record of the file.
+    pub fn of(
+        path: &str,
+        first: &CsvRecord<'_>,
+        delimiter: u8,
+        options: &FileSourceOptions,
+    ) -> Result<Self, ConnectorError> {
         let fields = first.len();
+        let names: Vec<&[u8]> = (0..fields).map(|at| first.field(at)).collect();
         let refuse = |reason| ConnectorError::Header { path: path.to_owned(), reason };
-        let has_return = |name: &[u8]| name.split(|byte| *byte == b'\r').skip(1).any(|rest| !rest.starts_with(b"\n"));
-        if options.header() && (0..fields).any(|at| has_return(first.field(at))) {
+        let has_return = |name: &&[u8]| name.split(|byte| *byte == b'\r').skip(1).any(|rest| !rest.starts_with(b"\n"));
+        if options.header() && names.iter().any(has_return) {
             return Err(refuse(
                 "some lines end with carriage returns and others with line feeds; use one kind of line ending"
                     .to_owned(),
             ));
         }
-        let wanted = match &options.columns {
-            None => (0..fields).collect(),
-            Some(columns) if options.header() => {
-                let names: Vec<&[u8]> = (0..fields).map(|at| first.field(at)).collect();
-                let is_title = !columns.iter().any(|column| find(&names, column).is_ok());
-                let hint = if is_title {
-                    "; if the header is not the first line, set \"skip-lines\" (SQL: 'csv.skip-lines')"
-                } else {
-                    ""
-                };
-                find_all(&names, columns).map_err(|reason| refuse(reason + hint))?
-            }
-            Some(columns) if columns.len() == fields => (0..fields).collect(),
-            Some(columns) => {
+
+        let mut layout = Self::all(fields, delimiter);
+        layout.is_padded = options.header() && fields > 1 && names[1..].iter().all(|name| name.starts_with(b" "));
+        let Some(columns) = &options.columns else { return Ok(layout) };
+
+        if options.matches_names() {
+            let is_title = !columns.iter().any(|column| matches!(find(&names, column), Ok(Some(_))));
+            let hint = if is_title {
+                "; if the header is not the first line, set \"skip-lines\" (SQL: 'csv.skip-lines')"
+            } else {
+                ""
+            };
+            let in_path = |column: &str| folder_value(path, column, options.partition_null.as_deref());
+            layout.wanted = find_all(&names, columns, in_path).map_err(|reason| refuse(reason + hint))?;
+        } else if columns.len() != fields {
+            let with_path = Self::around_path_columns(path, options);
+            // A table compares each record with its columns itself.
+            if with_path.fields == fields {
+                layout.wanted = with_path.wanted;
+            } else if !options.table {
                 let count = columns.len();
                 return Err(refuse(format!("its first record has {fields} fields, but \"columns\" names {count}")));
             }
-        };
-        Ok(Self { fields, wanted })
+        }
+        Ok(layout)
     }
 
-    /// Returns the error for a record whose number of fields differs from the others.
-    pub fn mismatch(&self, path: &str, record: &CsvRecord<'_>) -> ConnectorError {
-        let found = format!("{} fields instead of the {}", record.len(), self.fields);
-        ConnectorError::malformed(path, bad_field_count(record.position, &found))
+    /// Fails for a record with an unexpected number of fields, unless Flink would read it into a table.
+    pub fn check_field_count(
+        &self,
+        path: &str,
+        record: &CsvRecord<'_>,
+        options: &FileSourceOptions,
+    ) -> Result<(), ConnectorError> {
+        let (found, expected) = (record.len(), self.fields);
+        let reason = if options.table && !options.header() {
+            let ends_with_delimiter = found == expected + 1 && record.field(expected).is_empty();
+            if ends_with_delimiter || found < expected && options.skips_undecodable() {
+                return Ok(());
+            }
+            format!("it has {found} fields, but the table has {expected}")
+        } else {
+            format!("it has {found} fields instead of the {expected} expected from the first record of the file")
+        };
+        Err(ConnectorError::malformed(path, bad_field_count(record.position, reason)))
     }
 }
 
-/// Returns the indices of columns. Two columns that differ in letter case must not both mean the same field.
-fn find_all(names: &[&[u8]], columns: &[String]) -> Result<Vec<usize>, String> {
-    let wanted: Vec<usize> = columns.iter().map(|column| find(names, column)).collect::<Result<_, _>>()?;
+/// Finds each column in the header, or else in the path. Two columns that differ in letter case must not both mean the
+/// same field.
+fn find_all(
+    names: &[&[u8]],
+    columns: &[String],
+    in_path: impl Fn(&str) -> Option<FolderValue>,
+) -> Result<Vec<CsvColumn>, String> {
+    let mut wanted = Vec::new();
     let mut meant: Vec<Option<&str>> = vec![None; names.len()];
-    for (&at, column) in wanted.iter().zip(columns) {
+
+    for column in columns {
+        let Some(at) = find(names, column)? else {
+            let value = in_path(column).ok_or_else(|| format!("it has no column \"{column}\"; {}", shown(names)))?;
+            wanted.push(CsvColumn::Folder(value));
+            continue;
+        };
         if let Some(other) = meant[at].replace(column).filter(|other| other.trim_ascii() != column.trim_ascii()) {
             return Err(format!("it has only one of the columns \"{other}\" and \"{column}\"; {}", shown(names)));
         }
+        wanted.push(CsvColumn::Field(at));
     }
     Ok(wanted)
 }
 
 /// Returns the index of a column. Unless a name matches exactly, blanks around it are ignored, and then letter case.
-fn find(names: &[&[u8]], column: &str) -> Result<usize, String> {
+fn find(names: &[&[u8]], column: &str) -> Result<Option<usize>, String> {
     let places = |is_it: &dyn Fn(&[u8]) -> bool| -> Vec<usize> {
         names.iter().enumerate().filter(|(_, name)| is_it(name)).map(|(at, _)| at).collect()
     };
@@ -83,8 +154,8 @@ fn find(names: &[&[u8]], column: &str) -> Result<usize, String> {
         found = places(&|name| String::from_utf8_lossy(name.trim_ascii()).to_lowercase() == lower);
     }
     match found[..] {
-        [at] => Ok(at),
-        [] => Err(format!("it has no column \"{column}\"; {}", shown(names))),
+        [at] => Ok(Some(at)),
+        [] => Ok(None),
         _ => Err(format!("it has several columns \"{column}\"; {}", shown(names))),
     }
 }
@@ -96,7 +167,7 @@ fn shown(names: &[&[u8]]) -> String {
     if shown.len() < names.len() {
         shown.push(format!("… ({} columns)", names.len()));
     }
-    let other = [';', '\t', '|', ','].into_iter().find(|other| names.len() == 1 && names[0].contains(&(*other as u8)));
+    let other = DELIMITERS.into_iter().find(|other| names.len() == 1 && names[0].contains(other)).map(char::from);
     let hint = other.map_or_else(String::new, |other| {
         format!(" (should \"delimiter\" be {:?}? In SQL it is 'csv.field-delimiter')", other.to_string())
     });

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use millrace_connector_api::ConnectorError;
 
 /// A file type: signature offset, signature, description and remedy.
@@ -51,7 +52,7 @@ fn is_binary(head: &[u8]) -> bool {
 }
 
 /// Fails if a file that begins with these bytes is not text.
-pub fn check_is_text(path: &Path, head: &[u8]) -> Result<(), ConnectorError> {
+pub fn check_is_text(path: &Path, head: &[u8], encoding: Option<&Encoding>) -> Result<(), ConnectorError> {
     let refuse = |what, remedy| Err(ConnectorError::NotText { path: path.display().to_string(), what, remedy });
     let has = |kind: &&Kind| head.get(kind.0..).is_some_and(|rest| rest.starts_with(kind.1));
     if let Some((_, _, what, remedy)) = KINDS.iter().find(has) {
@@ -67,12 +68,14 @@ pub fn check_is_text(path: &Path, head: &[u8]) -> Result<(), ConnectorError> {
     }
     // Detects UTF-16 by the zero byte in each ASCII character. UTF-8 validation would accept those bytes.
     match head.first_chunk().map(|first: &[u8; 4]| first.map(|byte| byte == 0)) {
-        Some([false, true, false, true]) => {
-            refuse("UTF-16 without a byte order mark", "convert it with `iconv -f UTF-16LE -t UTF-8`")
-        }
-        Some([true, false, true, false]) => {
-            refuse("UTF-16 without a byte order mark", "convert it with `iconv -f UTF-16BE -t UTF-8`")
-        }
+        Some([false, true, false, true]) if encoding != Some(UTF_16LE) => refuse(
+            "UTF-16 without a byte order mark",
+            "set \"charset\" (SQL: 'csv.charset', 'json.charset' or 'raw.charset') to UTF-16LE",
+        ),
+        Some([true, false, true, false]) if encoding != Some(UTF_16BE) => refuse(
+            "UTF-16 without a byte order mark",
+            "set \"charset\" (SQL: 'csv.charset', 'json.charset' or 'raw.charset') to UTF-16BE",
+        ),
         _ => Ok(()),
     }
 }

@@ -82,8 +82,8 @@ impl Input {
         if let Guard::Version(input) = &guard {
             input.explain(Ok(()))?;
         }
-        check_is_text(&found.path, &head)?;
-        let form = TextForm::of_mark(&head);
+        let form = TextForm::of_head(&head, options.encoding());
+        check_is_text(&found.path, &head, form.encoding)?;
         let is_plain = content.codec == Codec::None && form.encoding.is_none();
         // Without a monitor, appended bytes are not the job's input, except for the rest of an unfinished line.
         let content = match (is_monitored, is_plain) {
@@ -96,7 +96,7 @@ impl Input {
         let text = Box::new(io::empty());
         let mut input = Self { opened, is_truncated: false, planned: split.stamp, content, guard, text };
         let found = input.find_form(&head, options.format == FileFormat::Csv);
-        let found = found.and_then(|()| input.find_range(split, is_compressed_copy));
+        let found = found.and_then(|()| input.find_range(split, is_compressed_copy, options));
         input.text = input.decoded(input.checked(found.and_then(|()| input.content.stream()))?);
         Ok(input)
     }
@@ -132,8 +132,16 @@ impl Input {
     }
 
     /// Translates the split's bounds to positions in the text.
-    fn find_range(&mut self, split: &FileSplit, is_compressed_copy: bool) -> io::Result<()> {
-        if !self.opened.is_monitored && !self.opened.is_plain {
+    fn find_range(
+        &mut self,
+        split: &FileSplit,
+        is_compressed_copy: bool,
+        options: &FileSourceOptions,
+    ) -> io::Result<()> {
+        let is_appended = split.origin.pause_ms.is_some();
+        // A job may get a charset when it resumes, and its splits then keep their bounds.
+        let has_charset = options.encoding().is_some() && self.content.codec == Codec::None;
+        if !(self.opened.is_monitored || self.opened.is_plain || is_appended || has_charset) {
             // The planner did not know the encoding. If the encoding prevents splitting, the first split reads all.
             self.opened.range = if split.start == 0 { split.origin.copied_bytes..u64::MAX } else { 0..0 };
             return Ok(());
@@ -179,12 +187,12 @@ impl Input {
     }
 
     /// Fails unless a reader can resume at a position. This detects a log that was truncated and has grown again.
-    pub fn check_resumes(&self, at: &Mark) -> Result<(), ConnectorError> {
+    pub fn check_resumes(&self, at: &Mark, goes_by_lines: bool) -> Result<(), ConnectorError> {
         let Opened { form, is_plain, is_monitored, range, .. } = &self.opened;
         if !is_plain || at.position <= form.begin || at.position >= range.end {
             return Ok(());
         }
-        let begins_line = self.checked(self.content.bytes_at(at.position - 1, 1))? == [form.line_end];
+        let begins_line = !goes_by_lines || self.checked(self.content.bytes_at(at.position - 1, 1))? == [form.line_end];
         // A monitor does not plan a file again for a change between its marks, so its readers go on as well.
         if begins_line && (*is_monitored || self.checked(self.content.has_mark(at))?) {
             return Ok(());

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use memchr::{memchr, memrchr};
+use memchr::{memchr, memchr_iter, memrchr};
 use millrace_connector_api::{ConnectorError, blocking};
 use millrace_formats::line::{Line, LineEnd, Malformed};
 use millrace_types::RECORD_BYTES_MAX;
@@ -40,6 +40,8 @@ pub struct LineReader {
     pub waits: bool,
     /// See [`Input::is_truncated`].
     pub is_truncated: bool,
+    /// The buffer keeps the text from this position on, so that the reader can return to it.
+    pub kept_from: Option<u64>,
     path: Arc<str>,
     /// `None` while a blocking thread uses the input. Stays `None` if that call is cancelled.
     input: Option<Input>,
@@ -78,6 +80,7 @@ impl LineReader {
             opened,
             waits: false,
             is_truncated: false,
+            kept_from: None,
             input: Some(input),
             line_end: form.line_end,
             short_end: if form.line_end == b'\r' { LineEnd::CarriageReturn } else { LineEnd::Newline },
@@ -117,7 +120,41 @@ impl LineReader {
         self.bytes[self.begin - skipped..self.begin].iter().any(|byte| !matches!(byte, b'\r' | b'\n'))
     }
 
-    /// Returns the unfinished last line.
+    /// Returns whether the buffer reaches the present end of the file.
+    pub fn has_ended(&self) -> bool {
+        self.ended
+    }
+
+    /// Returns whether the buffer reaches the end of the file, and the reader does not wait for more.
+    pub fn is_complete(&self) -> bool {
+        self.ended && !self.waits && !self.is_truncated
+    }
+
+    /// Returns the lines that were taken since a kept position, without the last line end.
+    pub fn text_since(&self, position: u64) -> &[u8] {
+        let text = &self.bytes[(position - self.base) as usize..self.begin];
+        text.strip_suffix(b"\r\n").or_else(|| text.strip_suffix(&[self.line_end])).unwrap_or(text)
+    }
+
+    /// Returns the number of lines that were taken since a kept position.
+    pub fn lines_since(&self, position: u64) -> usize {
+        memchr_iter(self.line_end, self.text_since(position)).count() + 1
+    }
+
+    /// Returns to a kept position.
+    pub fn rewind(&mut self, position: u64) {
+        self.begin = 0;
+        self.drop_front((position - self.base) as usize);
+    }
+
+    /// Returns to the second of the lines that were taken since a kept position.
+    pub fn rewind_to_line_after(&mut self, position: u64) {
+        if let Some(line_end) = memchr(self.line_end, self.text_since(position)) {
+            self.rewind(position + line_end as u64 + 1);
+        }
+    }
+
+    /// Returns the buffered text that has not been taken.
     pub fn rest(&self) -> &[u8] {
         &self.bytes[self.begin..self.filled]
     }
@@ -156,7 +193,7 @@ impl LineReader {
         }
         let position = self.position();
         if next > self.valid {
-            let (error, begin) = (self.bad_utf8(), self.begin);
+            let (error, begin) = (self.invalid_text(position, self.base + self.valid as u64), self.begin);
             self.drop_front(next - begin);
             return Ok(Next::NotUtf8(Line { content: &self.bytes[begin..content_end], position, end }, error));
         }
@@ -189,19 +226,29 @@ impl LineReader {
         self.valid = self.begin + valid;
     }
 
-    fn bad_utf8(&self) -> ConnectorError {
-        let at = self.base + self.valid as u64;
-        let reason = format!("byte {at} is not valid UTF-8");
-        let remedy = "convert the file to UTF-8: on Windows `iconv -f WINDOWS-1252 -t UTF-8` is often right";
-        ConnectorError::bad_record(&self.path, self.position(), reason, remedy)
+    /// Returns the error for a record that has an invalid byte at `at`.
+    pub fn invalid_text(&self, record: u64, at: u64) -> ConnectorError {
+        let encoding = self.opened.form.encoding.unwrap_or(encoding_rs::UTF_8).name();
+        let remedy = "set \"charset\" (SQL: 'csv.charset', 'json.charset' or 'raw.charset') to the file's encoding, \
+                      which is often windows-1252; or skip such records with \"undecodable\" (SQL: the format's \
+                      'ignore-parse-errors')";
+        ConnectorError::bad_record(&self.path, record, format!("byte {at} is not valid {encoding}"), remedy)
     }
 
     /// Reads another chunk.
     pub async fn refill(&mut self) -> Result<(), ConnectorError> {
+        self.read_more(self.stop.saturating_sub(self.base + self.filled as u64)).await
+    }
+
+    /// Reads a little more, for a look at the beginning of a file whose split may lie elsewhere.
+    pub async fn peek_further(&mut self) -> Result<(), ConnectorError> {
+        self.read_more(0).await
+    }
+
+    async fn read_more(&mut self, needed_bytes: u64) -> Result<(), ConnectorError> {
         self.compact();
-        let rest = self.stop.saturating_sub(self.base + self.filled as u64).saturating_add(OVERHANG_BYTES);
         // The longer the last record of the split is, the more is read at once.
-        let rest = rest.max((self.filled - self.begin) as u64);
+        let rest = needed_bytes.saturating_add(OVERHANG_BYTES).max((self.filled - self.begin) as u64);
         let want = usize::try_from(rest).map_or(self.chunk_bytes, |rest| rest.min(self.chunk_bytes));
         if self.bytes.len() < self.filled + want {
             // Doubles the buffer for a long record, so that it is copied only a few times.
@@ -225,7 +272,8 @@ impl LineReader {
 
     /// Moves the bytes that are not taken yet to the front.
     fn compact(&mut self) {
-        let taken = self.begin.saturating_sub(MARK_BYTES);
+        let kept = self.kept_from.map_or(self.begin, |position| (position - self.base) as usize);
+        let taken = kept.saturating_sub(MARK_BYTES);
         if taken == 0 {
             return;
         }
@@ -239,8 +287,8 @@ impl LineReader {
     }
 
     /// See [`Input::check_resumes`].
-    pub async fn check_resumes(&mut self, at: Mark) -> Result<(), ConnectorError> {
-        self.with_input(move |input| input.check_resumes(&at)).await
+    pub async fn check_resumes(&mut self, at: Mark, goes_by_lines: bool) -> Result<(), ConnectorError> {
+        self.with_input(move |input| input.check_resumes(&at, goes_by_lines)).await
     }
 
     /// See [`Input::line_start`].
@@ -286,7 +334,8 @@ impl LineReader {
         }
     }
 
-    fn drop_front(&mut self, count: usize) {
+    /// Takes buffered bytes without validating them.
+    pub fn drop_front(&mut self, count: usize) {
         self.begin += count;
         self.scanned = self.begin;
         // Dropped bytes were not checked, so the check restarts here.

@@ -1,44 +1,62 @@
-//! Reads the records of one split into batches.
+//! Reads the records of one split into batches, for every text format and store.
+//!
+//! Invariant: all readers of a file agree on where its records begin, also after a malformed one.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_connector_api::{BadRecords, ConnectorError};
-use millrace_formats::csv::{CsvParser, Fed};
-use millrace_formats::line::Line;
-use millrace_formats::typed::FIELDS_MAX;
+use millrace_formats::line::{Line, LineEnd};
+use millrace_protocol::DataCounter;
 use millrace_wire::{BatchBuilder, BatchFlags};
-use serde::de::IgnoredAny;
 
-use super::csv_layout::CsvLayout;
+use super::content::CHUNK_BYTES;
+use super::csv_head;
+use super::csv_records::CsvRecords;
 use super::input::Opened;
+use super::json_columns::JsonColumns;
+use super::json_document::{self, Element, JsonDocument};
+use super::json_syntax::JsonLayout;
 use super::lines::{LineReader, Next};
 use super::mark::Mark;
 use super::records::{RecordKind, Records};
-use super::waiting::{Patience, Wait, last_line_timeout};
+use super::rejects::Rejects;
+use super::waiting::{Patience, WHOLE_FILE_TIMEOUT, Wait, last_line_timeout, may_have_timed_out};
 use crate::partition::Partition;
+use crate::source::counts::Counts;
 use crate::source::options::{FileFormat, FileSourceOptions};
 use crate::source::reading::Reading;
 use crate::source::split::FileSplit;
-use crate::text::content::CHUNK_BYTES;
+
+/// If malformed records are tolerated, a quote that is still open at the end of a monitored file counts as a stray one
+/// after this many lines, or once the file is idle. Otherwise one bad record would hold up a log for ever.
+const AWAITED_LINES_MAX: usize = 1_000;
 
 /// An open split.
 pub struct SplitReader {
     lines: LineReader,
-    /// `None` if not even the form of the file is known yet, because its first record is unfinished.
+    options: Arc<FileSourceOptions>,
+    /// `None` if the split's first record cannot be found yet, because an earlier one is unfinished.
     records: Option<Records>,
+    /// Set if the records are JSON values that do not go by lines.
+    document: Option<JsonDocument>,
     /// Records that begin here or later belong to other splits.
     end: u64,
-    /// Where the next record begins.
+    /// Where the last record has ended.
     position: u64,
-    /// The time after which an unfinished last line counts as complete.
+    /// The time after which an unfinished last record counts as complete.
     timeout: Option<Duration>,
+    patience: Patience,
     /// Whether the split begins with the rest of a line that may have counted as complete before.
     pub begins_late: bool,
     /// If set, gets the position of each row in the batch.
     pub row_positions: Vec<u64>,
-    /// Whether a line of JSON lines is emitted even if it is not JSON.
+    /// Whether a JSON record is emitted even if it is malformed.
     pub passes_undecodable: bool,
-    bad_records: BadRecords,
+    rejects: Rejects,
+    /// What has not been reported yet: lines whose invalid bytes were replaced, and spaces in the header.
+    replaced_lines: u64,
+    is_padded: bool,
 }
 
 /// Why reading stopped.
@@ -51,6 +69,13 @@ pub enum Stopped {
     Waits(Wait),
 }
 
+/// What has to happen after the buffered text has been used.
+enum Step {
+    Refill,
+    SkipLongLine,
+    Stop(Stopped),
+}
+
 impl SplitReader {
     /// Opens a split at a position from [`SplitReader::mark`], or at its first record if that is `None`.
     pub async fn open(
@@ -61,91 +86,117 @@ impl SplitReader {
         partition: Partition,
         bad_records: BadRecords,
     ) -> Result<Self, ConnectorError> {
-        let options = &*reading.options;
-        let mut lines = LineReader::open(split, reading).await?;
-        let timeout = last_line_timeout(options, &lines.opened);
-        let waits = patience.waits_for(&lines.opened, timeout);
-        lines.waits = waits;
-        let records = match options.format {
-            // Carriage returns end lines only if no line feed follows, as one does after a progress bar.
-            _ if waits && lines.opened.form.line_end == b'\r' => None,
-            FileFormat::JsonLines => Some(RecordKind::Json),
-            FileFormat::Csv => {
-                let layout = read_layout(&mut lines, options).await?;
-                if !options.header() {
-                    // The first record is data too.
-                    lines = LineReader::open(split, reading).await?;
-                    lines.waits = waits;
-                }
-                layout.map(|layout| RecordKind::csv(layout, options))
-            }
-            _ => Some(RecordKind::Lines),
-        };
-        let records = records.map(|kind| Records::new(kind, partition));
+        let options = &reading.options;
+        let lines = LineReader::open(split, reading).await?;
         let Opened { range, begins_truncated, .. } = lines.opened.clone();
         let mut reader = Self {
-            position: 0,
+            timeout: last_line_timeout(options, &lines.opened, &lines.opened.found.stamp),
             lines,
-            records,
+            options: Arc::clone(options),
+            records: None,
+            document: None,
             end: range.end,
-            timeout,
+            position: 0,
+            patience: if split.once.is_some() { Patience::None } else { patience },
             begins_late: false,
             row_positions: Vec::new(),
             passes_undecodable: false,
-            bad_records,
+            rejects: Rejects::new(options, bad_records),
+            replaced_lines: 0,
+            is_padded: false,
         };
-        match resumed {
-            _ if reader.records.is_none() => {}
-            Some(mark) => {
-                reader.lines.check_resumes(mark).await?;
-                reader.lines.advance_to(mark.position).await?;
-            }
-            None if range.start > reader.lines.position() => {
-                reader.skip_to(range.start, options).await?;
-                let has_paused = split
-                    .origin
-                    .pause_ms
-                    .zip(timeout)
-                    .is_some_and(|(ms, timeout)| Duration::from_millis(ms) >= timeout);
-                reader.begins_late = has_paused && !begins_truncated && reader.lines.has_text_after(range.start);
-            }
-            None => {}
+        reader.lines.waits = reader.patience.waits_for(reader.opened(), reader.timeout);
+
+        let Some(kind) = reader.read_head(split).await? else { return Ok(reader) };
+        reader.records = Some(Records::new(kind, partition));
+        reader.is_padded &= resumed.is_none() && split.start == 0;
+
+        let goes_by_lines = reader.document.is_none();
+        if let Some(mark) = resumed {
+            reader.lines.check_resumes(mark, goes_by_lines).await?;
+            reader.lines.advance_to(mark.position).await?;
         }
         reader.position = reader.lines.position();
+
+        if resumed.is_none() && range.start > reader.position {
+            reader.skip_to(range.start).await?;
+            reader.begins_late = goes_by_lines
+                && !begins_truncated
+                && may_have_timed_out(options, reader.opened(), split)
+                && reader.lines.has_text_after(range.start);
+        }
         Ok(reader)
     }
 
+    /// Finds out what the file's records look like. Returns `None` if its writer has not got that far.
+    async fn read_head(&mut self, split: &FileSplit) -> Result<Option<RecordKind>, ConnectorError> {
+        let Self { lines, options, .. } = self;
+        // Carriage returns end lines only if no line feed follows, as one does after a progress bar.
+        if lines.waits && lines.opened.form.line_end == b'\r' {
+            return Ok(None);
+        }
+
+        Ok(Some(match options.format {
+            FileFormat::Csv => {
+                let Some(layout) = csv_head::read_layout(lines, options).await? else { return Ok(None) };
+                self.is_padded = layout.is_padded && options.trim_spaces.is_none();
+                RecordKind::Csv(Box::new(CsvRecords::new(layout, options)))
+            }
+            FileFormat::Json => {
+                let Some((layout, first)) = json_document::read_layout(lines).await? else { return Ok(None) };
+                let is_document = layout != JsonLayout::Lines && split.origin.may_be_document;
+                if options.multiline.unwrap_or(is_document) {
+                    self.document = Some(JsonDocument::new(layout));
+                    // Its brackets show whether a record is complete, so no default timeout is needed.
+                    self.timeout = options.last_line_timeout.map(|timeout| timeout.0);
+                    lines.waits = self.patience.waits_for(&lines.opened, self.timeout);
+                }
+                let columns = JsonColumns::new(&lines.shared_path(), &first, options);
+                RecordKind::Json { columns, is_unchecked: options.unchecked }
+            }
+            FileFormat::JsonLines => RecordKind::JsonLines,
+            _ => RecordKind::Lines,
+        }))
+    }
+
     /// Skips the records that begin before a position.
-    async fn skip_to(&mut self, start: u64, options: &FileSourceOptions) -> Result<(), ConnectorError> {
+    async fn skip_to(&mut self, start: u64) -> Result<(), ConnectorError> {
         let Opened { is_plain, is_monitored, .. } = self.lines.opened;
-        if is_plain && is_monitored && options.format == FileFormat::JsonLines {
+        if self.document.is_none() && !self.options.multiline() {
+            if !(is_plain && is_monitored && self.options.format.is_json()) {
+                // Starts one byte early, so that skipping a line does not skip a record that begins exactly at `start`.
+                self.lines.advance_to(start - 1).await?;
+                self.lines.skip_line().await?;
+                self.position = self.lines.position();
+                return Ok(());
+            }
             // An earlier split may have read a closed value without its line end. Nothing else must follow the value.
             let line_start = self.lines.line_start(start).await?;
             self.lines.advance_to(line_start).await?;
-        } else if !options.multiline() {
-            // Starts one byte early, so that skipping a line does not skip a record that begins exactly at `start`.
-            self.lines.advance_to(start - 1).await?;
-            return self.lines.skip_line().await;
         }
+
         let end = std::mem::replace(&mut self.end, start);
-        self.end = loop {
-            let stopped = self.read(&mut BatchBuilder::new(BatchFlags::default()), CHUNK_BYTES).await?;
-            // They belong to an earlier split. That has not reported a line whose beginning it has emitted.
-            let is_json = options.format == FileFormat::JsonLines;
-            if let Some(bad) = self.bad_records.take().into_iter().find(|bad| is_json && begins_with_value(&bad.bytes))
-            {
-                return Err(bad.error);
-            }
-            match stopped {
-                Stopped::Full => {}
-                Stopped::End => break end,
+        self.rejects.is_catching_up = true;
+        self.passes_undecodable = self.document.is_some();
+        let mut stopped = Stopped::Full;
+        while let Stopped::Full = stopped {
+            stopped = self.read(&mut BatchBuilder::new(BatchFlags::default()), CHUNK_BYTES).await?;
+        }
+        self.rejects.is_catching_up = false;
+        self.end = end;
+
+        if let Stopped::Waits(_) = stopped {
+            let spans_lines = self.document.is_some() || self.records.as_ref().is_some_and(Records::is_open);
+            if spans_lines && self.rejects.are_tolerated() {
+                // If the unfinished record turns out to be malformed, its later lines are records of this split.
+                self.records = None;
+            } else {
                 // The unfinished record belongs to an earlier split, and no other begins in this one.
-                Stopped::Waits(_) => {
-                    self.records = Some(Records::new(RecordKind::Lines, Partition::default()));
-                    break 0;
-                }
+                self.records = Some(Records::new(RecordKind::Lines, Partition::default()));
+                self.document = None;
+                self.end = 0;
             }
-        };
+        }
         Ok(())
     }
 
@@ -153,122 +204,190 @@ impl SplitReader {
         &self.lines.opened
     }
 
-    /// Returns where the next record begins, or `None` if that is not known yet.
+    /// Returns where reading resumes, or `None` if that is not known yet.
     pub fn mark(&self) -> Option<Mark> {
         (self.records.is_some() && !self.opened().form.is_undecided).then(|| self.lines.mark(self.position))
+    }
+
+    /// Counts what the last read has noticed. Returns the error of the first record that it has skipped.
+    pub fn report(&mut self, counts: &mut Counts) -> Option<ConnectorError> {
+        counts.add(DataCounter::SkippedRecords, std::mem::take(&mut self.rejects.skipped));
+        counts.add(DataCounter::InvalidLines, std::mem::take(&mut self.replaced_lines));
+        counts.add(DataCounter::PaddedFiles, std::mem::take(&mut self.is_padded).into());
+
+        if let Some(Records { kind: RecordKind::Json { columns, .. }, .. }) = &self.records
+            && self.options.columns.is_some()
+            && !self.row_positions.is_empty()
+        {
+            counts.checked_columns(columns.missing());
+        }
+        self.rejects.first_error.take()
     }
 
     /// Appends about `max_bytes` of rows. After an error, the rows up to [`SplitReader::mark`] are in `out`.
     pub async fn read(&mut self, out: &mut BatchBuilder, max_bytes: usize) -> Result<Stopped, ConnectorError> {
         let target = out.byte_len().saturating_add(max_bytes.max(1));
+        let skipped_before = self.rejects.skipped;
         loop {
-            match self.fill(out, target)? {
-                None => self.lines.refill().await?,
-                Some(Stopped::End) => {
+            let step = if self.document.is_some() { self.fill_values(out, target) } else { self.fill(out, target) };
+            match step? {
+                // Skipped records fill no batch, and a long run of them must not keep a checkpoint waiting.
+                Step::Refill if self.rejects.skipped > skipped_before => return Ok(Stopped::Full),
+                Step::Refill => self.lines.refill().await?,
+                Step::SkipLongLine => {
+                    self.lines.kept_from = None;
+                    self.lines.skip_line().await?;
+                }
+                Step::Stop(Stopped::End) => {
                     self.lines.check_unchanged().await?;
                     return Ok(Stopped::End);
                 }
-                Some(stopped) => return Ok(stopped),
+                Step::Stop(stopped) => return Ok(stopped),
             }
         }
     }
 
-    /// Appends rows from the buffered text. Returns `None` if it needs more text.
-    fn fill(&mut self, out: &mut BatchBuilder, target: usize) -> Result<Option<Stopped>, ConnectorError> {
+    /// Appends rows from the buffered lines.
+    fn fill(&mut self, out: &mut BatchBuilder, mut target: usize) -> Result<Step, ConnectorError> {
         let path = self.lines.shared_path();
-        // A poll ends at a bad record, so that its task sets it aside in its turn.
-        let mut has_skipped = false;
         while let Some(records) = &mut self.records {
             if !records.is_open() {
                 self.position = self.lines.position();
                 if self.position >= self.end {
-                    return Ok(Some(Stopped::End));
+                    return Ok(Step::Stop(Stopped::End));
                 }
-                if out.byte_len() >= target || has_skipped {
-                    return Ok(Some(Stopped::Full));
+                if out.byte_len() >= target {
+                    return Ok(Step::Stop(Stopped::Full));
                 }
             }
-            let was_open = records.is_open();
-            let mut skip = |records: &mut Records, line: Line<'_>, is_parsed: bool, error| {
-                if was_open || !records.forget((!is_parsed).then_some(line.content)) {
-                    return Err(error);
+
+            let taken = match self.lines.next() {
+                Ok(Next::Line(line)) => records.take(&path, line, !self.passes_undecodable, out),
+                Ok(Next::NotUtf8(line, _)) if self.options.replace_invalid && !self.rejects.are_tolerated() => {
+                    self.replaced_lines += 1;
+                    let text = String::from_utf8_lossy(line.content);
+                    records.take(&path, Line { content: text.as_bytes(), ..line }, false, out)
                 }
-                has_skipped = true;
-                self.bad_records.add(line.content, Some(format!("byte {} of \"{path}\"", line.position)), error)
+                Ok(Next::NotUtf8(line, error)) => records.take_invalid(&path, line, error),
+                Ok(Next::NeedMore) => {
+                    self.lines.kept_from = Some(self.position);
+                    return Ok(Step::Refill);
+                }
+                Ok(Next::Unfinished | Next::End) => match self.at_end_of_file(&path) {
+                    Ok(Some(step)) => return Ok(step),
+                    Ok(None) => continue,
+                    Err(error) => Err(error),
+                },
+                Err(too_long) if !self.options.skips_undecodable() => return Err(too_long),
+                Err(too_long) if records.is_open() => Err(too_long),
+                Err(too_long) => {
+                    self.rejects.add(&path, self.position, &[], too_long)?;
+                    return Ok(Step::SkipLongLine);
+                }
             };
-            match self.lines.next()? {
-                Next::NotUtf8(line, error) => skip(records, line, false, error)?,
-                Next::Line(line) => {
-                    match records.take(&path, line, !self.passes_undecodable, out) {
-                        Err(_) if self.passes_undecodable && records.is_json() => {
-                            out.push(None, None, line.content);
-                        }
-                        Err(error) => skip(records, line, true, error)?,
-                        Ok(()) => {}
+
+            match taken {
+                Ok(()) => self.row_positions.resize(out.rows(), self.position),
+                Err(error) => {
+                    if self.reject(&path, error)? {
+                        target = 0;
                     }
-                    self.row_positions.resize(out.rows(), self.position);
-                }
-                Next::NeedMore => return Ok(None),
-                Next::Unfinished => {
-                    let rest = self.lines.rest();
-                    // A wrong line is passed on as a whole, or its end would become a record.
-                    let is_decided = records.is_decided(rest)
-                        && !((self.passes_undecodable || self.bad_records.are_skipped())
-                            && millrace_formats::json::checked(rest).is_err());
-                    if !self.lines.opened.is_plain || !is_decided {
-                        break;
-                    }
-                    self.lines.waits = false;
-                }
-                Next::End => {
-                    if records.is_open() && self.lines.waits {
-                        break;
-                    }
-                    records.finish(&path)?;
-                    return Ok(Some(Stopped::End));
                 }
             }
         }
-        Ok(Some(Stopped::Waits(Wait::new(&self.lines.opened.found, self.lines.is_truncated, self.timeout))))
+        Ok(self.wait())
     }
-}
 
-fn begins_with_value(line: &[u8]) -> bool {
-    matches!(line.trim_ascii_start().first(), Some(b'{' | b'[' | b'"'))
-        && serde_json::Deserializer::from_slice(line)
-            .into_iter::<IgnoredAny>()
-            .next()
-            .is_some_and(|value| value.is_ok())
-}
+    /// Decides what to do when no complete line is left. Returns `None` if the rest can be read as a line, and fails if
+    /// a quote is not going to be closed.
+    fn at_end_of_file(&mut self, path: &str) -> Result<Option<Step>, ConnectorError> {
+        let Some(records) = &self.records else { return Ok(Some(self.wait())) };
+        let rest = self.lines.rest();
+        let is_within_line = !rest.is_empty() || self.lines.is_truncated;
 
-/// Reads the columns from the first record of the file. A file without records has no columns. Returns `None` if the
-/// first record is unfinished.
-async fn read_layout(lines: &mut LineReader, options: &FileSourceOptions) -> Result<Option<CsvLayout>, ConnectorError> {
-    let path = lines.shared_path();
-    let mut parser = CsvParser::new(options.syntax(), options.multiline(), FIELDS_MAX);
-    let malformed = |error| ConnectorError::malformed(&path, error);
-    let mut above = options.skip_lines;
-    loop {
-        match lines.next()? {
-            Next::Line(_) | Next::NotUtf8(..) if above > 0 => above -= 1,
-            Next::Line(line) => {
-                if let Fed::Record(first) = parser.feed(line).map_err(malformed)?
-                    && !first.is_blank()
-                    && !options.is_empty_row(line.content)
-                {
-                    return CsvLayout::of(&path, &first, options).map(Some);
+        if records.is_open() {
+            let mut waits = self.lines.waits || is_within_line;
+            if self.rejects.are_tolerated() && !self.lines.is_truncated {
+                waits &= self.lines.lines_since(self.position) < AWAITED_LINES_MAX;
+                if !is_within_line {
+                    self.timeout.get_or_insert(WHOLE_FILE_TIMEOUT);
+                    waits &= self.patience.waits_for(self.opened(), self.timeout);
                 }
             }
-            Next::NotUtf8(_, error) => return Err(error),
-            Next::NeedMore => lines.refill().await?,
-            Next::Unfinished => return Ok(None),
-            Next::End => {
-                if parser.is_open() && lines.waits {
-                    return Ok(None);
-                }
-                parser.finish().map_err(malformed)?;
-                return Ok(Some(CsvLayout { fields: 0, wanted: Vec::new() }));
+            return if waits { Ok(Some(self.wait())) } else { records.finish(path).map(|()| None) };
+        }
+        if !is_within_line {
+            return Ok(Some(Step::Stop(Stopped::End)));
+        }
+
+        // A malformed line is passed on as a whole, or its end would become a record.
+        let survives_errors = self.passes_undecodable || self.rejects.are_tolerated();
+        let is_decided =
+            records.is_decided(rest) && !(survives_errors && millrace_formats::json::checked(rest).is_err());
+        if !self.lines.opened.is_plain || !is_decided {
+            return Ok(Some(self.wait()));
+        }
+        self.lines.waits = false;
+        Ok(None)
+    }
+
+    /// Leaves out the malformed record that begins at the position, or fails. Returns whether the poll has to end.
+    #[cold]
+    fn reject(&mut self, path: &str, error: ConnectorError) -> Result<bool, ConnectorError> {
+        let options = &self.options;
+        let Some(records) = &mut self.records else { return Err(error) };
+        let has_open_quote = records.is_open();
+
+        if options.format == FileFormat::Csv && !options.skips_undecodable() {
+            // Without column names, the first record sets the number of fields, and it may be the bad one.
+            let is_text = std::str::from_utf8(self.lines.text_since(self.position)).is_ok();
+            let is_width_unsure = !options.header() && options.columns.is_none() && is_text;
+            // The record may be a good one of several lines, in a job that has not set `multiline`.
+            let is_end_unsure = has_open_quote && options.multiline.is_none();
+            if is_width_unsure || is_end_unsure {
+                return Err(error);
             }
         }
+
+        if has_open_quote {
+            // The quote was a stray one, so the lines that it has swallowed are records of their own.
+            records.reset();
+            self.lines.rewind_to_line_after(self.position);
+        }
+        self.rejects.add(path, self.position, self.lines.text_since(self.position), error)?;
+
+        // The task sets a record aside in its turn. Reading lines twice takes time without filling the batch.
+        Ok(!options.skips_undecodable() || has_open_quote)
+    }
+
+    /// Appends rows from the buffered part of a JSON document.
+    fn fill_values(&mut self, out: &mut BatchBuilder, target: usize) -> Result<Step, ConnectorError> {
+        let path = self.lines.shared_path();
+        while let (Some(records), Some(document)) = (&mut self.records, &mut self.document) {
+            let (start, taken) = match document.next(&path, &mut self.lines, self.end)? {
+                Element::Record(position) => {
+                    let record = Line { content: &document.record, position, end: LineEnd::Newline };
+                    (position, records.take(&path, record, !self.passes_undecodable, out))
+                }
+                Element::Bad(position, error) => (position, Err(error)),
+                Element::NeedMore => return Ok(Step::Refill),
+                Element::Unfinished => break,
+                Element::End => return Ok(Step::Stop(Stopped::End)),
+            };
+
+            let is_bad = taken.is_err();
+            taken.or_else(|error| self.rejects.add(&path, start, &document.record, error))?;
+            self.row_positions.resize(out.rows(), start);
+            self.position = self.lines.position();
+
+            if is_bad || out.byte_len() >= target {
+                return Ok(Step::Stop(Stopped::Full));
+            }
+        }
+        Ok(self.wait())
+    }
+
+    fn wait(&self) -> Step {
+        Step::Stop(Stopped::Waits(Wait::new(&self.lines.opened.found, self.lines.is_truncated, self.timeout)))
     }
 }

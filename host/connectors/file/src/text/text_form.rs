@@ -18,7 +18,7 @@ const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 /// The encoding and line ends of a text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TextForm {
-    /// The encoding that the file declares, if it is not UTF-8.
+    /// The encoding of the file, if it is not UTF-8.
     pub encoding: Option<&'static Encoding>,
     /// Where UTF-8 text begins: after a byte order mark.
     pub begin: u64,
@@ -29,10 +29,10 @@ pub struct TextForm {
 }
 
 impl TextForm {
-    /// Detects the encoding and the start of the text from the byte order mark.
-    pub fn of_mark(head: &[u8]) -> Self {
-        let encoding =
-            Encoding::for_bom(head).map(|(encoding, _)| encoding).filter(|found| *found != encoding_rs::UTF_8);
+    /// Detects the encoding and the start of the text. A byte order mark takes precedence over the configured encoding.
+    pub fn of_head(head: &[u8], configured: Option<&'static Encoding>) -> Self {
+        let marked = Encoding::for_bom(head).map(|(encoding, _)| encoding);
+        let encoding = marked.or(configured).filter(|found| *found != encoding_rs::UTF_8);
         let begin = if head.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() as u64 } else { 0 };
         let is_undecided = matches!(head, [0xff] | [0xfe] | [0xef] | [0xef, 0xbb]);
         Self { encoding, begin, line_end: b'\n', is_undecided }
@@ -69,7 +69,8 @@ impl TextForm {
     }
 }
 
-/// Converts text in another encoding to UTF-8, without its byte order mark.
+/// Converts text in another encoding to UTF-8, without its byte order mark. A malformed sequence becomes a byte that is
+/// invalid in UTF-8, so that only its record fails.
 pub struct Transcoder<R> {
     source: R,
     encoding: &'static Encoding,
@@ -92,16 +93,29 @@ impl<R: Read> Transcoder<R> {
     fn decode(&mut self) -> io::Result<()> {
         let count = self.source.read(&mut self.bytes)?;
         self.ended = count == 0;
-        let room = self.decoder.max_utf8_buffer_length_without_replacement(count);
-        self.text.resize(room.ok_or(io::ErrorKind::OutOfMemory)?, 0);
-        let (result, _, written) =
-            self.decoder.decode_to_utf8_without_replacement(&self.bytes[..count], &mut self.text, self.ended);
-        if matches!(result, DecoderResult::Malformed(..)) {
-            let what = format!("it has a {} byte order mark, but is not valid in that encoding", self.encoding.name());
+        let mut rest = &self.bytes[..count];
+        let mut written = 0;
+
+        loop {
+            let room = self.decoder.max_utf8_buffer_length_without_replacement(rest.len());
+            self.text.resize(written + room.ok_or(io::ErrorKind::OutOfMemory)? + 1, 0);
+            let (result, read, added) =
+                self.decoder.decode_to_utf8_without_replacement(rest, &mut self.text[written..], self.ended);
+            rest = &rest[read..];
+            written += added;
+
+            if !matches!(result, DecoderResult::Malformed(..)) {
+                break;
+            }
             // At the end only the beginning of a character is left, which a writer may still complete.
-            let kind = if self.ended { io::ErrorKind::UnexpectedEof } else { io::ErrorKind::InvalidData };
-            return Err(io::Error::new(kind, what));
+            if self.ended {
+                let what = format!("it ends within a {} character", self.encoding.name());
+                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, what));
+            }
+            self.text[written] = 0xff;
+            written += 1;
         }
+
         self.text.truncate(written);
         self.taken = 0;
         Ok(())

@@ -10,9 +10,17 @@ use millrace_connector_api::now_ms;
 use super::input::Opened;
 use crate::file_system::stamp::{FileStamp, FoundFile, age_ms};
 use crate::source::options::FileSourceOptions;
+use crate::source::split::FileSplit;
 
 /// The default `last-line-timeout` of files that no program writes line by line with long pauses.
-const WHOLE_FILE_TIMEOUT: Duration = Duration::from_secs(5);
+pub const WHOLE_FILE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A file that took longer to write than the slowest copy is a log. Such a copy needs this time, in milliseconds, and one
+/// more for each so many bytes.
+const COPY_START_MS: u64 = 500;
+const COPY_BYTES_PER_MS: u64 = 100;
+
+const NANOS_PER_MS: i128 = 1_000_000;
 
 /// Time after which the log says what a split waits for.
 const REPORTED_AFTER: Duration = Duration::from_secs(10);
@@ -25,9 +33,35 @@ const POLL_MAX: Duration = Duration::from_secs(60);
 const POLLS_PER_WAIT: u32 = 8;
 
 /// Returns the time without writes after which a file's last line is complete, or `None` if only a drain says so.
-pub fn last_line_timeout(options: &FileSourceOptions, opened: &Opened) -> Option<Duration> {
-    let is_log = opened.is_plain && opened.form.line_end == b'\n' && !options.multiline();
-    options.last_line_timeout.map(|timeout| timeout.0).or((!is_log).then_some(WHOLE_FILE_TIMEOUT))
+pub fn last_line_timeout(options: &FileSourceOptions, opened: &Opened, stamp: &FileStamp) -> Option<Duration> {
+    if let Some(timeout) = options.last_line_timeout {
+        return Some(timeout.0);
+    }
+
+    // A table without a header fills a short record with nulls, so that nothing would reveal half a line.
+    let hides_cut_lines = options.skips_undecodable() && !options.header();
+    let is_delivered_whole = options.partitions.is_some() || options.multiline() && !hides_cut_lines;
+    // A closed JSON value is read without any timeout.
+    let expects_whole_files = is_delivered_whole && !options.format.is_json();
+
+    let copy_ns = i128::from(COPY_START_MS + stamp.length / COPY_BYTES_PER_MS) * NANOS_PER_MS;
+    let born_ns = opened.found.born_ns.and_then(|born_ns| i128::try_from(born_ns).ok());
+    let grows_slowly = born_ns.is_some_and(|born_ns| stamp.modified_ns - born_ns > copy_ns);
+
+    let is_log = opened.form.line_end == b'\n' && (grows_slowly || opened.is_plain && !expects_whole_files);
+    (!is_log).then_some(WHOLE_FILE_TIMEOUT)
+}
+
+/// Returns whether the file ended at the start of a split for so long that its last line may have counted as complete.
+pub fn may_have_timed_out(options: &FileSourceOptions, opened: &Opened, split: &FileSplit) -> bool {
+    let Some(pause_ms) = split.origin.pause_ms else { return false };
+    if pause_ms == u64::MAX {
+        return true;
+    }
+
+    let modified_ns = split.stamp.modified_ns - i128::from(pause_ms) * NANOS_PER_MS;
+    let before = FileStamp { length: split.start, modified_ns, ..split.stamp };
+    last_line_timeout(options, opened, &before).is_some_and(|timeout| Duration::from_millis(pause_ms) >= timeout)
 }
 
 /// Returns how much of a timeout is left for a file.
@@ -79,6 +113,11 @@ impl Wait {
             return Some(Patience::UntilTimeout);
         }
         self.timeout.filter(|timeout| self.since.elapsed() >= *timeout).map(|_| Patience::SpentOn(self.stamp))
+    }
+
+    /// Returns whether the last record will be read even if the file does not grow.
+    pub fn has_timeout(&self) -> bool {
+        self.timeout.is_some()
     }
 
     /// Returns the time until the next poll, in milliseconds.

@@ -1,4 +1,5 @@
-//! The connector `filesystem`. The host converts Parquet and Avro; text is converted here.
+//! The connector `filesystem`. The host converts Parquet and Avro. It also finds the records of text files, whose values
+//! are converted here.
 
 use crate::schema::schema;
 use millrace::graph::Format;
@@ -26,7 +27,15 @@ const LINE: &str = "@line";
 const SOURCE: &[Mapping<'_>] = &[
     ("source.monitor-interval", "monitor-interval", Kind::Duration),
     ("source.last-line-timeout", "last-line-timeout", Kind::Duration),
+    ("partition.default-name", "partition-null", Kind::Text),
     ("source.lost-files", "lost-files", FAIL_OR_SKIP),
+];
+
+/// The options that leave out lines of a CSV file. A table that has one could not read back what it writes.
+const SKIPPED_LINES: &[Mapping<'_>] = &[
+    ("csv.skip-lines", "skip-lines", Kind::Number),
+    ("csv.skip-lines-after-header", "skip-lines-after-header", Kind::Number),
+    ("csv.skip-prefix", "skip-prefix", Kind::Text),
 ];
 
 const SINK: &[Mapping<'_>] = &[
@@ -35,7 +44,6 @@ const SINK: &[Mapping<'_>] = &[
 ];
 
 const IGNORED: &[&str] = &[
-    "partition.default-name",
     "source.report-statistics",
     "sink.rolling-policy.check-interval",
     "sink.rolling-policy.inactivity-interval",
@@ -77,28 +85,28 @@ pub fn open(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     if !table.partition_keys.is_empty() {
         sink.set("partition-by", names_at(table, &table.partition_keys));
         source.set("partitions", schema(&fields_at(table, &table.partition_keys)));
-        for native in [&mut source, &mut sink] {
-            native.copy(options, &[("partition.default-name", "partition-null", Kind::Text)])?;
-        }
+        sink.copy(options, &[("partition.default-name", "partition-null", Kind::Text)])?;
     }
     let is_typed = matches!(format, "parquet" | "avro");
+    let is_bounded = options.text("source.monitor-interval").is_none();
+    if !is_typed && !is_bounded && !path.starts_with("s3://") {
+        source.set("follow", true);
+    }
     let configure = if is_typed { typed_files } else { text_files };
     let Files { source, sink, reading, writing: (edge, layout) } = configure(options, format, source, sink)?;
 
     // Subtasks would share a file in pieces, and write a file each.
     let is_single = layout.payload.codec.has_changes();
-    let is_bounded = options.text("source.monitor-interval").is_none();
     let endpoint = Endpoint { is_single, ..source.endpoint(reading.0, layout.payload.codec.source_mode(), &path) };
     let source = decoder::source(table, endpoint, is_bounded, reading.1).and_then(|opened| match is_typed {
         true => chunks::source(table, projected(table, opened, source, true)?, layout.payload.clone()),
-        false if table.partition_keys.is_empty() => Ok(opened),
         false => projected(table, opened, source, false),
     });
     let endpoint = Endpoint { is_single, ..sink.endpoint(edge, layout.payload.codec.sink_mode(), &path) };
-    let sink = match (format == "csv").then(|| options.text("csv.skip-lines")).flatten().filter(|lines| *lines != "0") {
-        Some(_) => Err(TableError::at(
-            "csv.skip-lines",
-            "'csv.skip-lines' applies only to reading; remove it from the WITH options of a table that is written",
+    let sink = match read_only_option(options, format) {
+        Some(key) => Err(TableError::at(
+            &key,
+            format!("'{key}' applies only to reading; remove it from the WITH options of a table that is written"),
         )),
         None if is_typed => chunk_sink::sink(table, endpoint, layout.payload),
         None if !table.partition_keys.is_empty() => chunk_sink::lines_sink(table, endpoint, &layout.payload, LINE),
@@ -107,14 +115,33 @@ pub fn open(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     Ok(Access { source, sink: sink.map(|sink| Sink { warning, ..sink }), lookup: None })
 }
 
+/// Returns an option that describes files which the sink cannot write.
+fn read_only_option(options: &Options<'_>, format: &str) -> Option<String> {
+    let is_read_only = |(key, value): &&(String, String)| {
+        let is_utf8 = value.replace('-', "").eq_ignore_ascii_case("UTF8");
+        let skips_lines = SKIPPED_LINES.iter().any(|(own, ..)| own == key) && value != "0";
+        skips_lines || *key == format!("{format}.charset") && !is_utf8
+    };
+    options.table.options.iter().find(is_read_only).map(|(key, _)| key.clone())
+}
+
 /// Lets the host leave out the partitions, row groups and columns that no query uses.
 fn projected(table: &Table, source: Source, native: Native, is_typed: bool) -> Result<Source, TableError> {
     let (stored, table) = (Payload::without(table, Codec::Json(Dialect::TYPED), &table.partition_keys)?, table.clone());
     Ok(source.projected(native, move |native, needed, uses| {
-        if is_typed {
+        if is_typed && !stored.is_via_text {
             native.set("schema", stored.schema(needed).unwrap_or_else(|| format!("`{}` BOOLEAN", chunks::NO_FIELD)));
         }
-        filter(&table, uses).into_iter().for_each(|filter| native.set("filter", filter));
+        if native.text("format") == Some("json") {
+            let used: Vec<usize> =
+                stored.positions.iter().copied().filter(|at| needed.get(*at) != Some(&false)).collect();
+            if !used.is_empty() {
+                native.set("columns", names_at(&table, &used));
+            }
+        }
+        if is_typed || !table.partition_keys.is_empty() {
+            filter(&table, uses).into_iter().for_each(|filter| native.set("filter", filter));
+        }
     }))
 }
 
@@ -177,8 +204,12 @@ fn typed_files(options: &Options<'_>, format: &str, mut source: Native, mut sink
         options.choice("parquet.write.int64.timestamp", &["true"])?;
     }
     lake::copy_compression(options, if format == "parquet" { "parquet.compression" } else { "avro.codec" }, &mut sink)?;
-    let writing = (Format::Raw, Layout::plain(payload));
-    Ok(Files { source, sink, reading: writing.clone(), writing })
+    let mut reading = (Format::Raw, Layout::plain(payload.clone()));
+    if payload.is_via_text {
+        source.set("chunks", false);
+        reading.0 = Format::Json;
+    }
+    Ok(Files { source, sink, reading, writing: (Format::Raw, Layout::plain(payload)) })
 }
 
 fn text_files(options: &Options<'_>, format: &str, mut source: Native, mut sink: Native) -> Result<Files, TableError> {
@@ -186,9 +217,11 @@ fn text_files(options: &Options<'_>, format: &str, mut source: Native, mut sink:
     let mut codec = Codec::from_options(options, "", format)?;
     if let Codec::Csv(csv) = &mut codec {
         csv.is_file = true;
-        csv.skips_empty_rows = options.choice("csv.empty-rows", &["skip", "keep"])? != Some("keep")
-            && (options.is_on("csv.header")? || options.is_on("csv.ignore-first-line")?);
-        csv.has_lines = !is_split_by_host(options, csv)? || options.flag("csv.multiline")? == Some(false);
+        let has_header = options.is_on("csv.header")? || options.is_on("csv.ignore-first-line")?;
+        csv.skips_empty_rows = options.choice("csv.empty-rows", &["skip", "keep"])? != Some("keep") && has_header;
+        // Without a header, a sink escapes line breaks if it can, so that other programs can read line by line.
+        let quotes_line_breaks = options.flag("csv.multiline")?.unwrap_or(has_header || !csv.has_escapes());
+        csv.has_lines = csv.quote.is_none() || !quotes_line_breaks;
     }
     let mut layout = Layout::plain(Payload::without(table, codec.clone(), &table.partition_keys)?);
     let suffix = match &codec {
@@ -207,6 +240,11 @@ fn text_files(options: &Options<'_>, format: &str, mut source: Native, mut sink:
         native.set("format", "lines");
         native.copy(options, &[("compression", "compression", Kind::Choice(&["none", "gzip", "zstd"]))])?;
     }
+    source.copy(options, &[(&format!("{format}.charset"), "charset", Kind::Text)])?;
+    if codec.ignores_errors() {
+        source.set("undecodable", "skip");
+    }
+
     let mut edge = Format::Raw;
     if !table.partition_keys.is_empty() {
         let mut fields = fields_at(table, &table.partition_keys);
@@ -221,40 +259,40 @@ fn text_files(options: &Options<'_>, format: &str, mut source: Native, mut sink:
         edge = Format::Json;
     }
     let mut files = Files { source, sink, reading: (edge, layout.clone()), writing: (Format::Raw, layout.clone()) };
-    if let Codec::Csv(csv) = codec {
-        files.configure_csv(options, csv, layout.payload)?;
-    } else if edge == Format::Raw && codec.edge_format() == Format::Json && !codec.ignores_errors() {
-        // The host then need not wait for the line end after the last object of a monitored file.
-        files.source.set("format", "json-lines");
-        // Events of Debezium have no fast decoder that would spare the check.
-        let is_unchecked_json = !codec.has_changes();
-        if is_unchecked_json {
-            files.source.set("unchecked", true);
-        }
-        files.reading = (Format::Json, Layout { is_unchecked_json, ..layout });
+    match codec {
+        Codec::Csv(csv) => files.configure_csv(options, csv, layout.payload)?,
+        // As in Flink, a stray byte does not stop a log.
+        Codec::Raw(_) => files.source.set("replace-invalid", true),
+        _ => files.configure_json(options, format, &codec)?,
     }
     Ok(files)
 }
 
-fn is_split_by_host(options: &Options<'_>, csv: &Csv) -> Result<bool, TableError> {
-    let is_plain = csv.is_standard() && options.table.partition_keys.is_empty() && !csv.dialect.ignores_errors;
-    Ok(is_plain
-        || options.is_on("csv.header")?
-        || options.is_on("csv.ignore-first-line")?
-        || options.is_on("csv.multiline")?)
-}
-
 impl Files {
-    /// Lets the host split the records where it can: only it knows where a file begins, and sees more than one line.
+    fn configure_json(&mut self, options: &Options<'_>, format: &str, codec: &Codec) -> Result<(), TableError> {
+        self.source.set("format", "json");
+        self.source.set("change-events", codec.has_changes());
+        self.source.copy(options, &[(&format!("{format}.multiline"), "multiline", Kind::Flag)])?;
+
+        // The decoder validates each record anyway. Only a strict table also rejects what Flink's parser tolerates: in the
+        // decoder if its fast path spares most records that check, and otherwise in the host.
+        let is_strict = options.table.partition_keys.is_empty() && !codec.ignores_errors();
+        self.source.set("unchecked", !(is_strict && codec.has_changes()));
+        self.reading.0 = Format::Json;
+        self.reading.1.is_unchecked_json = is_strict && !codec.has_changes();
+        Ok(())
+    }
+
+    /// Lets the host split the records: only it knows where a file begins, and sees more than one line.
     fn configure_csv(&mut self, options: &Options<'_>, mut csv: Csv, payload: Payload) -> Result<(), TableError> {
         let is_by_name = options.is_on("csv.header")?;
         let has_header = options.is_on("csv.ignore-first-line")? || is_by_name;
         let multiline = options.flag("csv.multiline")?;
+        self.source.copy(options, SKIPPED_LINES)?;
         if !has_header {
-            options.refuse("csv.skip-lines", "needs 'csv.header' = 'true'")?;
+            options.refuse("csv.skip-lines-after-header", "needs 'csv.header' = 'true'")?;
             options.choice("csv.empty-rows", &["keep"])?;
         } else {
-            self.source.copy(options, &[("csv.skip-lines", "skip-lines", Kind::Number)])?;
             let names: Vec<_> =
                 payload.fields.iter().map(|field| Column::of(&[Value::Str(field.name.as_str().into())])).collect();
             let positions: Vec<_> = (0..names.len()).collect();
@@ -269,23 +307,26 @@ impl Files {
             .map_err(|reason| TableError::at("csv.header", reason))?;
             self.sink.set("header", String::from_utf8_lossy(&header));
         }
-        if is_split_by_host(options, &csv)? {
-            self.source.set("format", "csv");
-            self.source.set("header", has_header);
-            self.source.set("multiline", multiline.unwrap_or(true));
-            csv.configure(&mut self.source);
-            if csv.skips_empty_rows {
-                self.source.set("skip-empty-rows", true);
-            }
-            if is_by_name {
-                self.source.set("columns", payload.names());
-            }
-            let mut metadata = std::mem::take(&mut self.reading.1.metadata);
-            csv.partitions = metadata.len();
-            (1..).zip(metadata.iter_mut().rev()).for_each(|(from_end, it)| it.origin = Origin::Partition(from_end));
-            let layout = Layout { metadata, ..Layout::plain(Payload { codec: Codec::Fields(csv), ..payload }) };
-            self.reading = (Format::Fields, layout);
+
+        self.source.set("format", "csv");
+        self.source.set("table", true);
+        self.source.set("columns", payload.names());
+        self.source.set("header", has_header);
+        self.source.set("by-position", !is_by_name);
+        self.source.set("multiline", multiline.unwrap_or(csv.quote.is_some()));
+        self.source.set("skip-empty-rows", csv.skips_empty_rows);
+        self.source.copy(options, &[("csv.trim-spaces", "trim-spaces", Kind::Flag)])?;
+        // Otherwise the host may detect another delimiter from the header.
+        if options.text("csv.field-delimiter").is_some() {
+            self.source.set("delimiter", char::from(csv.delimiter).to_string());
         }
+        csv.configure(&mut self.source);
+
+        let mut metadata = std::mem::take(&mut self.reading.1.metadata);
+        csv.partitions = metadata.len();
+        (1..).zip(metadata.iter_mut().rev()).for_each(|(from_end, it)| it.origin = Origin::Partition(from_end));
+        let layout = Layout { metadata, ..Layout::plain(Payload { codec: Codec::Fields(csv), ..payload }) };
+        self.reading = (Format::Fields, layout);
         Ok(())
     }
 }

@@ -137,8 +137,9 @@ fn a_file_of_csv_lines_reads_back_what_it_does_not_refuse() {
     let columns = [("v", Type::STRING)];
     for (options, json, line) in [
         ("", r#""""#, Some(r#""""#)),
-        ("", r#""a\nb""#, None),
-        (r#"csv.escape-character=""#, r#""a\nb""#, None),
+        ("", r#""a\nb""#, Some("\"a\nb\"")),
+        ("csv.multiline=false", r#""a\nb""#, None),
+        (r#"csv.multiline=false csv.escape-character=""#, r#""a\nb""#, None),
         ("csv.disable-quote-character=true", "\"#a\"", None),
         (r"csv.escape-character=\ csv.disable-quote-character=true", "\"#a\"", Some(r"\#a")),
         ("csv.disable-quote-character=true", r#""a,b""#, None),
@@ -150,7 +151,9 @@ fn a_file_of_csv_lines_reads_back_what_it_does_not_refuse() {
             table(&columns, &format!("connector=filesystem path=/a format=csv csv.allow-comments=true {options}"));
         assert_eq!(copy(&stream(&columns, ""), format!(r#"{{"v":{json}}}"#), &file).ok().as_deref(), line);
         if let Some(line) = line {
-            assert_eq!(copy(&file, line, &stream(&columns, "")).unwrap(), format!(r#"{{"v":{json}}}"#));
+            // The host splits the records of a file, with the parser that also reads messages.
+            let messages = stream(&columns, &format!("format=csv csv.allow-comments=true {options}"));
+            assert_eq!(copy(&messages, line, &stream(&columns, "")).unwrap(), format!(r#"{{"v":{json}}}"#));
         }
     }
 }

@@ -29,7 +29,7 @@ fn bytes_that_are_no_utf8_are_found() {
             let case = Case::new("t", b"1\n2\n\"\xc3\xa9\xff\"\n", &options).sized(chunk_bytes, 1 << 16);
             let (offset, reason, remedy) = bad_record(&case);
             assert_eq!((offset, reason.as_str()), (4, "byte 7 is not valid UTF-8"), "{format}");
-            assert!(remedy.contains("iconv"));
+            assert!(remedy.contains("charset"));
         }
     }
 }
@@ -89,8 +89,8 @@ fn unchecked_json_is_left_to_its_reader() {
 fn csv_that_does_not_fit_its_header_is_refused() {
     for (text, offset, named) in [
         ("a,b\n1,2\n3\n", 8, "it has 1 fields instead of the 2"),
-        ("a,b\n1,2,3\n", 4, "more than the 2 fields"),
-        ("a,b\n\"1\",2,3\n", 4, "more than the 2 fields"),
+        ("a,b\n1,2,3\n", 4, "3 fields instead of the 2"),
+        ("a,b\n\"1\",2,3\n", 4, "3 fields instead of the 2"),
         ("a,b\n1,\"2\n", 4, "a quote is not closed before the line ends"),
         ("a,\"b\n", 0, "a quote is not closed before the line ends"),
         ("a,b\n\"x \"y\", z\",1\n", 4, "a quote inside of a quoted field is not doubled"),
@@ -107,7 +107,11 @@ fn columns_that_are_not_there_are_named_with_those_that_are() {
     for (text, options, named) in [
         ("a,b\r1,2\n", r#", "columns": ["a"]"#, "carriage returns"),
         ("a,b\n1,2\n", r#", "columns": ["c"]"#, "it has no column \"c\"; its columns are \"a\", \"b\""),
-        ("a;b\n1;2\n", r#", "columns": ["a"]"#, "its columns are \"a;b\" (should \"delimiter\" be \";\"? In SQL"),
+        (
+            "a;b\n1;2\n",
+            r#", "columns": ["a"], "delimiter": ",""#,
+            "its columns are \"a;b\" (should \"delimiter\" be \";\"? In SQL",
+        ),
         ("a\u{feff} ,b\n1,2\n", r#", "columns": ["a"]"#, "its columns are \"a\\u{feff} \", \"b\""),
         ("a,a\n1,2\n", r#", "columns": ["a"]"#, "several columns \"a\""),
         ("Id,ID\n1,2\n", r#", "columns": ["id"]"#, "several columns \"id\"; its columns are \"Id\", \"ID\""),

@@ -34,7 +34,7 @@ fn csv_has_a_limit_of_columns() {
         Case::new("t", joined(&[line.clone(), line]).as_bytes(), r#", "format": "csv""#).read()
     };
     assert_eq!(fields(&read(FIELDS_MAX).unwrap()), [numbered(0..FIELDS_MAX)]);
-    assert!(read(FIELDS_MAX + 1).unwrap_err().to_string().contains("more than the 10000 fields"));
+    assert!(read(FIELDS_MAX + 1).unwrap_err().to_string().contains("more than 10000 fields"));
 }
 
 #[test]

@@ -1,0 +1,214 @@
+//! Malformed records, JSON layouts, encodings and path columns, in combination with splits, restarts and growth.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::time::{Duration, UNIX_EPOCH};
+
+use millrace_connector_api::SourceReader;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+
+use super::monitored::{Monitored, NONE};
+use super::{Case, Rows, fields, gzip, texts};
+use crate::source::split::FileSplit;
+
+const JSON: &str = r#", "format": "json""#;
+const SKIP: &str = r#", "undecodable": "skip""#;
+const CSV: &str = r#", "format": "csv", "multiline": true"#;
+
+/// Returns the rows and the counters, after checking that reading can resume from every offset.
+fn read_counting(case: &Case) -> (Rows, BTreeMap<String, u64>) {
+    let mut reader = case.reader();
+    let mut rows = Vec::new();
+    for split in case.splits().unwrap() {
+        let (mut offset, mut is_finished) = (Vec::new(), false);
+        while !is_finished {
+            let more;
+            (more, offset, is_finished) = case.poll(&mut reader, &split, &offset).unwrap();
+            rows.extend(more);
+        }
+    }
+    case.check(&rows).unwrap();
+    (rows, reader.take_counts().into_iter().collect())
+}
+
+fn values(rows: &Rows) -> Vec<Value> {
+    rows.iter().map(|row| serde_json::from_slice(row).unwrap()).collect()
+}
+
+fn laid_out(records: &[Value], layout: usize) -> String {
+    let compact: Vec<String> = records.iter().map(Value::to_string).collect();
+    let pretty: Vec<String> = records.iter().map(|record| format!("{record:#}")).collect();
+    match layout {
+        0 => compact.join("\n"),
+        1 => compact.concat(),
+        2 => pretty.join("\n"),
+        3 => json!(records).to_string(),
+        4 => format!("{:#}\n", json!(records)).replace('\n', "\r\n"),
+        5 => records.chunks(2).flat_map(|pair| [json!(pair).to_string(), "\n".to_owned()]).collect(),
+        _ => format!("```json\n// [\"{{\n[ /* ] */ {},\n]\n```\n", pretty.join(", ").replace("\n}", ", // }\n}")),
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 5_000 } else { 100 }))]
+    #[test]
+    fn json_has_the_same_records_in_every_layout_and_however_it_grows(
+        strings in prop::collection::vec(r#"[\]\[{}",:/*\\ é\n]{0,5}"#, 1..6), layout in 0usize..7,
+        is_compressed: bool, skips: bool, chunk_bytes in 5usize..80,
+        pieces in prop::collection::vec((1usize..40, any::<bool>()), 0..12),
+    ) {
+        let records: Vec<Value> = strings.iter().map(|text| json!({"a": [{"b": text}, {}, 1], "c": text})).collect();
+        let text = laid_out(&records, layout).into_bytes();
+        let (name, content) = if is_compressed { ("a.gz", gzip(&text)) } else { ("a", text) };
+        let options = format!(r#"{JSON}, "split-size": 30 {}"#, if skips { SKIP } else { "" });
+
+        let (rows, counts) = read_counting(&Case::new(name, &content, &options).sized(chunk_bytes, 1));
+        prop_assert_eq!(&values(&rows), &records);
+        prop_assert!(counts.is_empty());
+
+        let mut job = Monitored::new("", &format!(r#"{options}, "last-line-timeout": "1 h""#));
+        let mut rest = &content[..];
+        for (length, restarts) in pieces {
+            job.append(name, rest.split_off(..length.min(rest.len())).unwrap());
+            job.scan();
+            if restarts {
+                job.restart();
+            }
+            job.try_read().unwrap();
+        }
+        job.append(name, rest);
+        job.scan();
+        job.reader.drain();
+        job.try_read().unwrap();
+        prop_assert_eq!(values(&job.rows), records);
+        prop_assert_eq!(job.case.logged(), NONE);
+    }
+
+    #[test]
+    fn exactly_the_bad_csv_records_are_skipped(
+        kinds in prop::collection::vec(0usize..8, 0..12), is_compressed: bool, chunk_bytes in 3usize..50,
+    ) {
+        const GOOD: [&str; 3] = ["plain", "a\n7,b,c\n\nd", "say \"hi\", twice"];
+        const BAD: [&[u8]; 5] = [b"\"stray,x", b"a,b,c", b"\"a\n7,b\",c,d", b"\"caf\xe9\n7,b\",c", b"short"];
+
+        let mut text = b"id,note,last\n".to_vec();
+        let mut expected = Vec::new();
+        for (id, kind) in kinds.iter().enumerate() {
+            if let Some(note) = GOOD.get(*kind) {
+                text.extend(format!("{id},\"{}\",z\n", note.replace('"', "\"\"")).bytes());
+                expected.push([id.to_string(), (*note).to_owned(), "z".to_owned()]);
+            } else {
+                text.extend([b"0,", BAD[kind - GOOD.len()], b"\n"].concat());
+            }
+        }
+
+        let (name, content) = if is_compressed { ("a.gz", gzip(&text)) } else { ("a", text) };
+        let (rows, counts) = read_counting(&Case::new(name, &content, &format!("{CSV}{SKIP}")).sized(chunk_bytes, 1));
+        let skipped = counts.get("numRecordsSkipped").copied().unwrap_or(0);
+        prop_assert_eq!(skipped, (kinds.len() - expected.len()) as u64);
+        prop_assert_eq!(fields(&rows), expected);
+    }
+
+    #[test]
+    fn any_text_is_read_to_its_end_if_bad_records_are_skipped(text in r#"[\]\[{}",:/*\\`a1 \n\r\x0b]{0,40}"#, format in 0usize..3) {
+        let table = format!(r#"{CSV}, "table": true, "header": false, "columns": ["a", "b"]"#);
+        let options = [JSON, r#", "format": "json", "multiline": true"#, &table][format];
+        Case::new("a", text.as_bytes(), &format!(r#"{options}{SKIP}, "split-size": 9"#)).sized(7, 1).read().unwrap();
+    }
+}
+
+#[test]
+fn a_damaged_json_record_costs_only_itself() {
+    for bad_at in 0..3 {
+        let record = |id| json!({"id": id, "tags": [{"k": if id == bad_at { "bad" } else { "ok" }}], "z": id + 70});
+        let mut records: Vec<Value> = (0..3).map(record).collect();
+        let files = [0, 2, 4].map(|layout| laid_out(&records, layout));
+        records.remove(bad_at);
+
+        for text in files {
+            let at = text.find("bad").unwrap();
+            let after = |from: usize, sign: char| from + text[from..].find(sign).unwrap();
+            let opening = text[..at].rfind('[').unwrap();
+            let lost = [after(at, '"'), after(at, '}'), after(at, ']'), after(after(at, 'z'), '}'), opening];
+
+            for (position, byte) in lost.map(|position| (position, b' ')).into_iter().chain([(at, 0xe9)]) {
+                let mut damaged = text.clone().into_bytes();
+                damaged[position] = byte;
+                let shown = String::from_utf8_lossy(&damaged);
+                assert!(Case::new("a", &damaged, JSON).read().is_err(), "{shown}");
+
+                let (rows, counts) = read_counting(&Case::new("a", &damaged, &format!("{JSON}{SKIP}")));
+                assert_eq!((&values(&rows), counts["numRecordsSkipped"]), (&records, 1), "{shown}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_truncated_array_is_an_error() {
+    for text in ["[", "[{}", "[{},\n", "[{},{\"a\""] {
+        let error = Case::new("a", text.as_bytes(), JSON).read().unwrap_err();
+        assert!(error.to_string().contains("closed"), "{text}: {error}");
+    }
+}
+
+#[test]
+fn json_splits_of_earlier_releases_still_go_by_lines() {
+    let mut case = Case::new("a", b"[{},{},{}]\n[{}]\n", r#", "format": "json-lines", "split-size": 6"#);
+    let mut first = case.splits().unwrap().remove(0);
+    first.pop();
+    assert!(!FileSplit::decode(&first).unwrap().origin.may_be_document);
+
+    case.options = case.options.replace("json-lines", "json");
+    assert_eq!(texts(&case.read_split(&first, &[]).unwrap().0), ["[{},{},{}]"]);
+}
+
+#[test]
+fn a_stray_quote_does_not_hold_up_a_log() {
+    let mut job = Monitored::new("", &format!("{CSV}{SKIP}"));
+    for text in ["a,b\n1,\"x\n2,y\n", "3,z\n"] {
+        job.append("a", text);
+        job.scan();
+        job.try_read().unwrap();
+    }
+
+    File::open(job.path("a")).unwrap().set_modified(UNIX_EPOCH).unwrap();
+    job.try_read().unwrap();
+    assert_eq!(fields(&job.rows), [["2", "y"], ["3", "z"]]);
+    assert_eq!(job.reader.take_counts(), [("numRecordsSkipped".to_owned(), 1)]);
+}
+
+#[test]
+fn a_slowly_written_csv_file_has_no_timeout_that_would_split_its_last_line() {
+    let mut job = Monitored::new("", CSV);
+    job.append("a", "a,b\n1,2");
+    let file = File::open(job.path("a")).unwrap();
+    // Not every file system records when a file was created.
+    let Ok(created) = file.metadata().unwrap().created() else { return };
+
+    file.set_modified(created + Duration::from_secs(2)).unwrap();
+    assert_eq!(job.scan_and_read(), NONE);
+    assert!(job.reader.is_ready(&job.splits[0].0), "only a line with a timeout holds the watermark");
+
+    job.append("a", "3\n");
+    file.set_modified(created + Duration::from_secs(20)).unwrap();
+    job.scan();
+    job.try_read().unwrap();
+    assert_eq!(fields(&job.rows), [["1", "23"]]);
+    assert_eq!(job.case.logged(), NONE);
+}
+
+#[test]
+fn lines_above_a_header_are_not_dropped_if_they_may_be_data() {
+    let case = Case::new("a", b"1,2\na,b\n3,4\n", r#", "format": "csv", "columns": ["a"]"#);
+    assert!(case.read().unwrap_err().to_string().contains("skip-lines"));
+}
+
+#[test]
+fn an_invalid_sequence_in_another_encoding_costs_only_its_line() {
+    let case = Case::new("a", b"\x95\x5c\n\x81\n\x82\xa0\n", &format!(r#", "charset": "Shift_JIS"{SKIP}"#));
+    let (rows, counts) = read_counting(&case.sized(2, 1));
+    assert_eq!(texts(&rows), ["表", "あ"]);
+    assert_eq!(counts["numRecordsSkipped"], 1);
+}

@@ -1,0 +1,195 @@
+//! Reads the top of a CSV file: finds its header and delimiter, and decides where each column comes from.
+
+use millrace_connector_api::ConnectorError;
+use millrace_formats::csv::{CsvRecord, Fed};
+use millrace_formats::line::{Line, LineEnd};
+
+use super::csv_layout::{CsvLayout, DELIMITERS};
+use super::lines::{LineReader, Next};
+use crate::source::options::FileSourceOptions;
+
+/// How much of a file is searched for its header, or for its usual number of fields.
+const SAMPLE_LINES_MAX: usize = 100;
+const SAMPLE_BYTES_MAX: u64 = 1024 * 1024;
+
+/// Returns the layout of a file, and leaves the reader at its first row. Returns `None` if the file's writer has not got
+/// that far.
+pub async fn read_layout(
+    lines: &mut LineReader,
+    options: &FileSourceOptions,
+) -> Result<Option<CsvLayout>, ConnectorError> {
+    if !skip_lines(lines, options.skip_lines).await? {
+        return Ok(None);
+    }
+
+    let layout = if options.table && !options.header() {
+        layout_of_table(lines, options).await?
+    } else {
+        layout_of_first_record(lines, options).await?
+    };
+    lines.kept_from = None;
+
+    if layout.is_none() || !skip_lines(lines, options.skip_lines_after_header).await? {
+        return Ok(None);
+    }
+    Ok(layout)
+}
+
+/// Returns false if one of the lines is unfinished.
+async fn skip_lines(lines: &mut LineReader, mut count: u16) -> Result<bool, ConnectorError> {
+    while count > 0 {
+        match lines.next()? {
+            Next::Line(_) | Next::NotUtf8(..) => count -= 1,
+            Next::NeedMore => lines.refill().await?,
+            Next::Unfinished => return Ok(false),
+            Next::End => break,
+        }
+    }
+    Ok(true)
+}
+
+async fn layout_of_first_record(
+    lines: &mut LineReader,
+    options: &FileSourceOptions,
+) -> Result<Option<CsvLayout>, ConnectorError> {
+    let path = lines.shared_path();
+    let delimiter = options.syntax().delimiter;
+    let mut parser = options.csv_parser(delimiter);
+    let malformed = |error| ConnectorError::malformed(&path, error);
+    let mut start = 0;
+
+    let layout = loop {
+        if !parser.is_open() {
+            start = lines.position();
+            lines.kept_from = Some(start);
+        }
+        match lines.next()? {
+            Next::NotUtf8(_, error) if options.header() => break Err(error),
+            Next::Line(line) | Next::NotUtf8(line, _) => match parser.feed(line) {
+                Ok(Fed::Record(first)) if !first.is_blank() && !options.is_empty_row(line.content) => {
+                    break CsvLayout::of(&path, &first, delimiter, options);
+                }
+                Ok(_) => {}
+                Err(error) => break Err(malformed(error)),
+            },
+            Next::NeedMore => lines.refill().await?,
+            Next::Unfinished => return Ok(None),
+            Next::End => {
+                if parser.is_open() && lines.waits {
+                    return Ok(None);
+                }
+                break parser.finish().map(|()| CsvLayout::all(0, delimiter)).map_err(malformed);
+            }
+        }
+    };
+
+    if !options.header() || layout.is_err() {
+        lines.rewind(start);
+    }
+    if layout.is_err() && options.matches_names() {
+        let sample = Sample::read(lines).await?;
+        if let Some((found, end)) = sample.find_header(&path, options) {
+            lines.advance_to(end).await?;
+            return Ok(Some(found));
+        }
+        if sample.is_unfinished {
+            return Ok(None);
+        }
+    }
+    layout.map(Some)
+}
+
+/// Without a header, only the number of fields says whether the file contains the columns that its path names.
+async fn layout_of_table(
+    lines: &mut LineReader,
+    options: &FileSourceOptions,
+) -> Result<Option<CsvLayout>, ConnectorError> {
+    let with_path = CsvLayout::around_path_columns(&lines.shared_path(), options);
+    let whole = CsvLayout::all(with_path.wanted.len(), with_path.delimiter);
+    if whole.fields == with_path.fields {
+        return Ok(Some(whole));
+    }
+
+    let sample = Sample::read(lines).await?;
+    let counts = sample.field_counts(options);
+    if counts.is_empty() && sample.is_unfinished {
+        return Ok(None);
+    }
+
+    // The majority decides, because any one record may be malformed.
+    let votes = |layout: &CsvLayout| counts.iter().filter(|count| **count == layout.fields).count();
+    Ok(Some(if votes(&with_path) > votes(&whole) { with_path } else { whole }))
+}
+
+/// The next lines of a file.
+#[derive(Default)]
+struct Sample {
+    /// Each line, with the position after it.
+    lines: Vec<(Vec<u8>, u64)>,
+    is_unfinished: bool,
+}
+
+impl Sample {
+    /// Leaves the reader where it was.
+    async fn read(lines: &mut LineReader) -> Result<Self, ConnectorError> {
+        let start = lines.position();
+        lines.kept_from = Some(start);
+        let mut sample = Self::default();
+
+        while sample.lines.len() < SAMPLE_LINES_MAX && lines.position() - start < SAMPLE_BYTES_MAX {
+            match lines.next() {
+                Ok(Next::Line(line) | Next::NotUtf8(line, _)) => {
+                    let content = line.content.to_vec();
+                    sample.lines.push((content, lines.position()));
+                }
+                Ok(Next::NeedMore) => lines.refill().await?,
+                Ok(Next::Unfinished) => {
+                    sample.is_unfinished = true;
+                    break;
+                }
+                // A line that is too long is reported when it is read as a record.
+                Ok(Next::End) | Err(_) => break,
+            }
+        }
+
+        lines.rewind(start);
+        Ok(sample)
+    }
+
+    /// Looks for a line that names the columns, with any usual delimiter. Also returns the position after that line.
+    fn find_header(&self, path: &str, options: &FileSourceOptions) -> Option<(CsvLayout, u64)> {
+        let configured = [options.syntax().delimiter];
+        let delimiters: &[u8] = if options.delimiter.is_some() { &configured } else { &DELIMITERS };
+
+        delimiters.iter().find_map(|&delimiter| {
+            let mut parser = options.csv_parser(delimiter);
+            let mut values_above = 0;
+            for (content, end) in &self.lines {
+                let Ok(Some(record)) = parser.parse(content) else { continue };
+                if let Ok(layout) = CsvLayout::of(path, &record, delimiter, options) {
+                    // A line with as many values as the header may be data, which must not be dropped silently.
+                    return (values_above < count_values(&record)).then_some((layout, *end));
+                }
+                values_above = values_above.max(count_values(&record));
+            }
+            None
+        })
+    }
+
+    fn field_counts(&self, options: &FileSourceOptions) -> Vec<usize> {
+        let mut parser = options.csv_parser(options.syntax().delimiter);
+        let mut counts = Vec::new();
+        for (content, _) in &self.lines {
+            match parser.feed(Line { content, position: 0, end: LineEnd::Newline }) {
+                Ok(Fed::Record(record)) => counts.push(record.len()),
+                Ok(Fed::Blank | Fed::Continues) => {}
+                Err(_) => parser.reset(),
+            }
+        }
+        counts
+    }
+}
+
+fn count_values(record: &CsvRecord<'_>) -> usize {
+    (0..record.len()).filter(|at| !record.field(*at).trim_ascii().is_empty()).count()
+}

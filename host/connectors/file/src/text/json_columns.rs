@@ -1,0 +1,158 @@
+//! Compares JSON records with the columns that a job expects. A column comes from the file's path if the file lacks it,
+//! and is reported if the path lacks it too.
+//!
+//! Invariant: a record is parsed only if its text contains the name of such a column.
+
+use memchr::memchr;
+use memchr::memmem::Finder;
+use millrace_formats::json::Reader;
+use millrace_formats::text::{label, write_string};
+
+use crate::partition::{FolderValue, folder_value};
+use crate::source::options::FileSourceOptions;
+
+struct Column {
+    name: String,
+    quoted_name: Finder<'static>,
+    /// Whether writers spell the name without escapes.
+    is_plain: bool,
+}
+
+impl Column {
+    fn new(name: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            quoted_name: Finder::new(&format!("\"{name}\"")).into_owned(),
+            is_plain: name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-. @".contains(&byte)),
+        }
+    }
+
+    fn may_be_in(&self, record: &[u8]) -> bool {
+        self.quoted_name.find(record).is_some() || !self.is_plain && memchr(b'\\', record).is_some()
+    }
+}
+
+/// An object that becomes a row.
+struct Object {
+    /// The position after its opening brace.
+    inside: usize,
+    names: Vec<String>,
+}
+
+#[derive(Default)]
+pub struct JsonColumns {
+    /// The columns that come from the path, each with `"NAME":VALUE`.
+    from_path: Vec<(Column, Vec<u8>)>,
+    /// The columns that no record has had so far.
+    unseen: Vec<Column>,
+    has_events: bool,
+    completed: Vec<u8>,
+}
+
+impl JsonColumns {
+    pub fn new(path: &str, first_record: &[u8], options: &FileSourceOptions) -> Self {
+        let mut columns = Self { has_events: options.change_events, ..Self::default() };
+        columns.unseen = options.columns.iter().flatten().map(|name| Column::new(name)).collect();
+        columns.note_names(first_record);
+        if columns.has_events {
+            return columns;
+        }
+
+        for column in std::mem::take(&mut columns.unseen) {
+            let mut member = label(&column.name);
+            match folder_value(path, &column.name, options.partition_null.as_deref()) {
+                Some(FolderValue::Text(text)) => write_string(&text, &mut member),
+                Some(FolderValue::Null) => member.extend_from_slice(b"null"),
+                None => {
+                    columns.unseen.push(column);
+                    continue;
+                }
+            }
+            columns.from_path.push((column, member));
+        }
+        columns
+    }
+
+    pub fn missing(&self) -> impl Iterator<Item = &String> {
+        self.unseen.iter().map(|column| &column.name)
+    }
+
+    /// Returns a record with the columns of its path. A value in the record takes precedence.
+    #[inline]
+    pub fn complete<'a>(&'a mut self, record: &'a [u8]) -> &'a [u8] {
+        if self.unseen.iter().any(|column| column.may_be_in(record)) {
+            self.note_names(record);
+        }
+        if self.from_path.is_empty() {
+            return record;
+        }
+
+        self.add_path_columns(record);
+        &self.completed
+    }
+
+    fn note_names(&mut self, record: &[u8]) {
+        for object in objects(record, self.has_events) {
+            self.unseen.retain(|column| !object.names.contains(&column.name));
+        }
+    }
+
+    fn add_path_columns(&mut self, record: &[u8]) {
+        let lacks_all = record.starts_with(b"{") && !self.from_path.iter().any(|(column, _)| column.may_be_in(record));
+        let rows: &[Object] =
+            if lacks_all { &[Object { inside: 1, names: Vec::new() }] } else { &objects(record, false) };
+
+        self.completed.clear();
+        let mut copied = 0;
+        for object in rows {
+            self.completed.extend_from_slice(&record[copied..object.inside]);
+            copied = object.inside;
+
+            for (_, member) in self.from_path.iter().filter(|(column, _)| !object.names.contains(&column.name)) {
+                self.completed.extend_from_slice(member);
+                self.completed.push(b',');
+            }
+            if record[copied..].trim_ascii_start().starts_with(b"}") {
+                self.completed.pop_if(|last| *last == b',');
+            }
+            // The caller rejects such a record.
+            if self.completed.len() > millrace_types::RECORD_BYTES_MAX as usize {
+                return;
+            }
+        }
+        self.completed.extend_from_slice(&record[copied..]);
+    }
+}
+
+/// Returns the rows of a record: the record itself, the elements of an array, or the old and new row of an event.
+fn objects(record: &[u8], is_event: bool) -> Vec<Object> {
+    let mut found = Vec::new();
+    let mut reader = Reader::new(std::str::from_utf8(record).unwrap_or_default(), ());
+
+    // Whoever validates the record reports its errors.
+    let _ = match reader.peek() {
+        Some(b'[') => reader.elements(&mut |reader| read_row(reader, &mut found)),
+        _ if is_event => read_event(&mut reader, true, &mut found),
+        _ => read_row(&mut reader, &mut found),
+    };
+    found
+}
+
+fn read_event(reader: &mut Reader<'_>, is_outer: bool, found: &mut Vec<Object>) -> Result<(), String> {
+    reader.members(|reader, name| match name {
+        "payload" if is_outer => read_event(reader, false, found),
+        "before" | "after" => read_row(reader, found),
+        _ => reader.skip().map(drop),
+    })
+}
+
+fn read_row(reader: &mut Reader<'_>, found: &mut Vec<Object>) -> Result<(), String> {
+    if reader.peek() != Some(b'{') {
+        return reader.skip().map(drop);
+    }
+
+    let mut object = Object { inside: reader.position + 1, names: Vec::new() };
+    reader.members(|reader, name| reader.skip().map(|_| object.names.push(name.to_owned())))?;
+    found.push(object);
+    Ok(())
+}
