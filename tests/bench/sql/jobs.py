@@ -7,14 +7,18 @@ from dataclasses import replace
 from pathlib import Path
 from statistics import geometric_mean, median
 
+import aggregates
 import duckdb
 import topics
+import untidy
 import workloads
 from engines import Flink, Millrace
 from workloads import Case
 
 ROWS = 1_000_000
 KEYS = 1_000_000
+# At ten times the input, a row may cost this many times as much.
+GROWTH_MAX = 2
 # The nanoseconds per row of each engine.
 Costs = dict[str, float]
 
@@ -74,7 +78,7 @@ class Jobs:
             cells = [f"{costs[name]:,.0f}" if name in costs else "" for name in ["Millrace", *ratios]]
             cells += [f"{costs[name] / costs['Millrace']:.2f}" if name in costs else "" for name in ratios]
             print(f"| {case.name} | {' | '.join(cells)} |", flush=True)
-            for name in peers if case.name.startswith(("json", "topic")) else []:
+            for name in peers if case.name.startswith(("json", "untidy", "topic")) else []:
                 ratios[name].append(costs[name] / costs["Millrace"])
         for name, each in ratios.items():
             if each:
@@ -82,6 +86,10 @@ class Jobs:
 
     def files(self) -> None:
         self.beside_others(workloads.file_cases(self.folder, ROWS))
+
+    def untidy(self) -> None:
+        untidy.make_file(self.folder)
+        self.beside_others(untidy.cases(self.folder, ROWS))
 
     def topics(self, server: Path) -> None:
         with topics.broker(server) as address:
@@ -99,6 +107,23 @@ class Jobs:
             small, large = (self.costs(case, {"Millrace": ("Millrace", 1)})["Millrace"] for case in pair)
             name = pair[0].name.split("/")[0]
             print(f"| {name} | {pair[0].rows:,} | {small:,.0f} | {large:,.0f} | {large / small:.2f} |", flush=True)
+
+    def growth(self, names: list[str]) -> None:
+        print("\nNanoseconds a row at ten times the input, and their ratio to those at the small input:")
+        print(f"\n| function | {' | '.join(aggregates.FORMS)} |\n| --- |" + " ---: |" * len(aggregates.FORMS))
+        misses = []
+        for name in names or aggregates.FUNCTIONS:
+            cells = []
+            for form in aggregates.FORMS:
+                small, large = (
+                    self.costs(case, {"Millrace": ("Millrace", 1)})["Millrace"] for case in aggregates.pair(name, form)
+                )
+                cells.append(f"{large:,.0f} ({large / small:.2f})")
+                if large > GROWTH_MAX * small:
+                    misses.append(f"{name} ({form})")
+            print(f"| {name} | {' | '.join(cells)} |", flush=True)
+        if misses:
+            print(f"The cost of a row grows more than {GROWTH_MAX} times for: {', '.join(misses)}")
 
     def subtasks(self) -> None:
         print("\n| job | elapsed ns a row, one subtask | two | ratio |\n| --- |" + " ---: |" * 3)

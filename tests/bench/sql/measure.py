@@ -4,9 +4,11 @@ Usage: just bench-sql [OPTIONS] [QUERY...]
 
 The parts:
   files     JSON, CSV or Parquet in a file -> filter, reshape, window or join -> JSON lines in a file
+  untidy    the jobs on JSON, with spaces, escapes, nested and missing fields, and keys in random order
   topics    the four jobs on JSON, from Kafka to Kafka; needs Maven
   state     GROUP BY and a join over up to a million scattered keys
   shapes    queries whose cost per row must not depend on the size of a group, at one size and at ten times that size
+  growth    the same for every aggregate function, in every kind of aggregation
   subtasks  the jobs on files with one subtask and with two, by the clock
   delay     the time to a query's first row, and from a single row to its result
   nexmark   the suite's q0 to q22
@@ -29,6 +31,7 @@ from statistics import geometric_mean, median
 sys.path.append(str(Path(__file__).resolve().parents[2] / "oracles/sql"))
 
 import delay
+from aggregates import FUNCTIONS
 from check import check
 from engines import Flink, Millrace, call
 from jobs import Jobs
@@ -43,7 +46,7 @@ RATE = 10_000
 DIFFERENCE_S_MIN = 0.1
 # On a shared machine, one round can be off by half.
 ROUNDS = 3
-PARTS = ["files", "topics", "state", "shapes", "subtasks", "delay", "nexmark"]
+PARTS = ["files", "untidy", "topics", "state", "shapes", "growth", "subtasks", "delay", "nexmark"]
 STATELESS = {"q0", "q1", "q2", "q10", "q13", "q14", "q21", "q22"}
 
 
@@ -96,6 +99,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument(
         "--part", action="append", choices=[*PARTS, "large"], help="by default all but large, unless a query is named"
     )
+    parser.add_argument("--function", action="append", default=[], choices=FUNCTIONS, help="limits the part growth")
     parser.add_argument("--rounds", type=int, default=ROUNDS)
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--check", action="store_true", help="compare the final rows of a short run instead")
@@ -112,15 +116,19 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def measure_jobs(jobs: Jobs, parts: list[str]) -> None:
+def measure_jobs(jobs: Jobs, parts: list[str], functions: list[str]) -> None:
     if "files" in parts:
         jobs.files()
+    if "untidy" in parts:
+        jobs.untidy()
     if "topics" in parts:
         jobs.topics(ROOT / "target/release/millrace-test-server")
     if "state" in parts:
         jobs.state()
     if "shapes" in parts:
         jobs.shapes()
+    if "growth" in parts:
+        jobs.growth(functions)
     if "subtasks" in parts:
         jobs.subtasks()
 
@@ -150,7 +158,7 @@ def main() -> None:
         if millrace and "delay" in options.part:
             delay.measure(millrace.cluster)
         if millrace and set(options.part) - {"delay", "nexmark", "large"}:
-            measure_jobs(Jobs(millrace, flink, folder, options.rounds), options.part)
+            measure_jobs(Jobs(millrace, flink, folder, options.rounds), options.part, options.function)
         queries = [replace(query, events=options.events or query.events) for query in queries]
         if "nexmark" in options.part:
             measure(flink, millrace, queries, folder, options.rounds)

@@ -25,6 +25,8 @@ components.query = { path = "query.wasm", runtime = "sql", files = ["query.sql"]
 LATEST = "(SELECT * FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY i % 700 ORDER BY i DESC) = 1)"
 SLIDING = "TABLE({}(TABLE t, DESCRIPTOR(ts), INTERVAL '1' SECOND, INTERVAL '5' SECOND)) GROUP BY k, window_start, window_end"
 DISTINCT = "SELECT k, COUNT(DISTINCT v % 300), COUNT(*) FROM"
+COLLECTED = "SELECT CARDINALITY(ARRAY_AGG(v)), CAST(2 * PERCENTILE(v, 0.5) AS INT), COALESCE(COLLECT(v > 500)[TRUE], 0) FROM"
+COLLECTED_BY_DUCKDB = "SELECT COUNT(*), CAST(2 * median(v) AS INT), COUNT(*) FILTER (v > 500) FROM"
 # Each has three integers. DuckDB's form follows, if it differs.
 QUERIES = [
     ["SELECT v % 50, COUNT(DISTINCT v), SUM(v) FROM t GROUP BY v % 50"],
@@ -35,6 +37,8 @@ QUERIES = [
     ["SELECT k, i, v FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY v, i) <= 100"],
     [f"SELECT k, i, v FROM {LATEST} QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY v, i) <= 70"],
     ["SELECT k, i, SUM(v) OVER (PARTITION BY k ORDER BY v, i ROWS 3 PRECEDING) FROM t"],
+    [f"{COLLECTED} {LATEST} GROUP BY k", f"{COLLECTED_BY_DUCKDB} {LATEST} GROUP BY k"],
+    [f"{COLLECTED} {SLIDING.format('HOP')}", f"{COLLECTED_BY_DUCKDB} t, range(5) back(j) GROUP BY k, ms // 1000 - j"],
     [f"{DISTINCT} {SLIDING.format('HOP')}", f"{DISTINCT} t, range(5) back(j) GROUP BY k, ms // 1000 - j"],
     [
         f"{DISTINCT} {SLIDING.format('CUMULATE')}",
@@ -43,6 +47,7 @@ QUERIES = [
 ]
 # These come last, and have a time to live.
 EXPIRING = [
+    [f"SELECT a.i, a.v, b.n FROM {LATEST} a LEFT JOIN (SELECT v, COUNT(*) AS n FROM t GROUP BY v) b ON a.v + 1 = b.v"],
     ["SELECT v % 40, COUNT(DISTINCT v), SUM(v) FROM t GROUP BY v % 40"],
     ["SELECT n % 3, MIN(n), COUNT(DISTINCT n) FROM (SELECT SUM(v) AS n FROM t GROUP BY i % 90) GROUP BY n % 3"],
 ]

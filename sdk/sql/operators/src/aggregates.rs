@@ -1,15 +1,18 @@
 //! Aggregate functions, and the operators of `GROUP BY`.
 
 mod aggregator;
+mod backlog;
 mod calls;
 mod combiner;
 mod exact;
 mod function;
 mod generations;
 mod group;
+mod lists;
 mod members;
 mod slices;
 mod spans;
+mod sum_overflow;
 mod window;
 
 pub(crate) use aggregator::Aggregator;
@@ -21,4 +24,5 @@ pub use function::Function;
 pub(crate) use generations::Generations;
 pub use group::GroupAggregate;
 pub use members::Changing;
+pub(crate) use sum_overflow::{Withheld, check_sums};
 pub use window::{Assigner, WindowAggregate, Windowing};

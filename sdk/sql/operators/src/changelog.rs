@@ -82,14 +82,21 @@ impl Operator for Latest {
 pub struct Check {
     /// Whether what follows has only rows that came through here.
     drops_unknown: bool,
-    /// A key has several rows while a transaction exchanges keys. The newest one counts.
+    /// Whether events can arrive twice, as when Debezium repeats its snapshot.
+    may_repeat: bool,
+    /// A key has several rows while a transaction exchanges keys, or after a repeated insert. The newest one counts.
     rows: ValueState,
     older: Overflow,
 }
 
 impl Check {
-    pub fn new(states: &mut States<'_, '_>, drops_unknown: bool) -> Self {
-        Self { drops_unknown, rows: ValueState::new(states, "rows"), older: Overflow::new(states, "rows", true) }
+    pub fn new(states: &mut States<'_, '_>, drops_unknown: bool, may_repeat: bool) -> Self {
+        Self {
+            drops_unknown,
+            may_repeat,
+            rows: ValueState::new(states, "rows"),
+            older: Overflow::new(states, "rows", true),
+        }
     }
 }
 
@@ -113,19 +120,36 @@ impl Operator for Check {
             let stored = rows.last().cloned();
             let mut before = stored.as_ref().map(bytes);
             if let Some(old) = record.before {
-                let is_exact = self.older.remove(scope, &Value::Bytes(old.into()))?
-                    || rows.iter().position(|row| bytes(row) == old).map(|position| rows.remove(position)).is_some();
+                let is_newest = self.may_repeat && before == Some(old);
+                let is_removed = !is_newest
+                    && (self.older.remove(scope, &Value::Bytes(old.into()))?
+                        || rows
+                            .iter()
+                            .position(|row| bytes(row) == old)
+                            .map(|position| rows.remove(position))
+                            .is_some());
                 let knows_all = !context.may_have_missed_rows();
-                if !is_exact {
-                    match before {
-                        Some(known) if knows_all || is_part_of(old, known)? => drop(rows.pop()),
-                        Some(_) => context.output.push_encoded(Some(old), None, &[])?,
-                        None if knows_all && self.drops_unknown => context.dropped.deletes += 1,
-                        None => before = Some(old),
+                let replaces_any_row = knows_all || (self.may_repeat && record.after.is_some());
+                match before {
+                    _ if is_removed => {}
+                    Some(known) if replaces_any_row || is_newest || is_part_of(old, known)? => {
+                        rows.pop();
+                        // An exchange of keys would have deleted the older rows first, so they are earlier versions of this one.
+                        if self.may_repeat && record.after.is_none() {
+                            rows.clear();
+                            self.older.clear(scope)?;
+                        }
                     }
+                    Some(_) => context.output.push_encoded(Some(old), None, &[])?,
+                    None if knows_all && self.drops_unknown => context.dropped.deletes += 1,
+                    None => before = Some(old),
                 }
             }
-            rows.extend(record.after.map(|row| Value::Bytes(row.into())));
+
+            let is_repeated = self.may_repeat && record.after == rows.last().map(bytes);
+            if !is_repeated {
+                rows.extend(record.after.map(|row| Value::Bytes(row.into())));
+            }
             self.older.balance(scope, rows)?;
             context.output.push_encoded(before, rows.last().map(bytes), &[])?;
         }

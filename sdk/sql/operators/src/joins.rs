@@ -3,6 +3,7 @@
 mod broadcast;
 mod interval;
 mod pair;
+mod partners;
 mod range_index;
 mod ranges;
 mod regular;

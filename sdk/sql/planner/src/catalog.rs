@@ -30,6 +30,7 @@ impl Bound {
     }
 }
 
+#[derive(Clone)]
 pub(crate) enum Object {
     Table(Box<TableDefinition>),
     View(Bound),
@@ -53,6 +54,17 @@ pub(crate) struct Function {
     pub remote: Remote,
 }
 
+/// All that a catalog has under one name, which may be nothing.
+#[derive(Default)]
+pub(crate) struct Definition {
+    pub object: Option<Object>,
+    pub function: Option<usize>,
+    /// With its position among the views.
+    pub view: Option<(usize, WrittenView)>,
+    pub statement: Option<String>,
+    pub fault: Option<String>,
+}
+
 #[derive(Default)]
 pub(crate) struct Catalog {
     pub objects: BTreeMap<String, Object>,
@@ -70,6 +82,8 @@ pub(crate) struct Catalog {
     pub statements: BTreeMap<String, String>,
     /// Why objects that were declared earlier do not work any more. They can still be dropped.
     pub broken: BTreeMap<String, String>,
+    /// The entries that are temporary, each with the definition that it hides.
+    pub temporary: BTreeMap<String, Definition>,
     /// The tenant's catalog, while the script uses it. The script's own objects hide those of the same name.
     pub lasting: Option<Box<Self>>,
     /// The entries that were looked up.
@@ -135,7 +149,10 @@ impl Catalog {
     }
 
     pub fn function_names(&self) -> Vec<String> {
-        self.layers().flat_map(|layer| &layer.functions).map(|number| self.function_at(*number).name.clone()).collect()
+        let mut seen = BTreeSet::new();
+        let names =
+            self.layers().flat_map(|layer| &layer.functions).map(|number| self.function_at(*number).name.clone());
+        names.filter(|name| seen.insert(name.to_uppercase())).collect()
     }
 
     /// Adds what a table inherits by `LIKE`. Its own parts take precedence.

@@ -12,11 +12,12 @@ mod materialized;
 mod outcome;
 mod passwords;
 mod printing;
+mod shadowing;
 
 use std::collections::BTreeMap;
 
 use millrace::Environment;
-use sql_syntax::ast::{Insert, Located, ObjectKind, Statement};
+use sql_syntax::ast::{Located, ObjectKind, Statement};
 use sql_syntax::{Position, Result, parse};
 
 use crate::catalog::{Catalog, entry_name};
@@ -106,8 +107,9 @@ fn plan_statements(
             answer = answers::answer(at, &statement, &catalog, &session)?;
             let is_lasting = is_lasting(at, &statement, is_temporary, &catalog)?;
             // A session keeps the columns that it has got, and does not ask again.
-            let completed = inference.complete(&mut statement, &catalog, is_lasting)?;
-            let completed = completed.map(|table| format!("CREATE OR REPLACE TEMPORARY {}", printing::table(table)));
+            let completed = inference.complete(&mut statement, &catalog, is_lasting, is_temporary)?;
+            let temporary = if is_temporary { "TEMPORARY " } else { "" };
+            let completed = completed.map(|table| format!("CREATE OR REPLACE {temporary}{}", printing::table(table)));
             let text = completed.as_deref().unwrap_or(file.text[at.offset..end].trim_end());
             // The text may end in a comment.
             let ending = match statement {
@@ -119,11 +121,11 @@ fn plan_statements(
             declarations.extend(ending.iter().flat_map(|ending| [text, ending]));
             let subject = subject(&statement).map(|(kind, name)| (kind, name.clone()));
             let insert = match (statement, subject) {
-                (statement, Some((kind, name))) if is_lasting => {
-                    LastingStatement { lasting, catalog: &mut catalog, session: &session, kind, name }
-                        .execute(statement)?
-                }
-                (statement, Some((kind, name))) => match declare(statement, &mut catalog) {
+                (statement, Some((kind, name))) if is_lasting => catalog.on_permanent(kind, &name, |catalog| {
+                    LastingStatement { lasting, catalog, session: &session, kind, name: name.clone() }
+                        .execute(statement)
+                })?,
+                (statement, Some((kind, name))) => match catalog.declare(statement, kind, &name, is_temporary) {
                     // Others may have dropped what it uses. That must not end the session.
                     Err(error) if options.continues && number == 0 && lasting.usage.is_some() => {
                         catalog.forget(kind, &name.text);
@@ -175,21 +177,4 @@ fn is_lasting(at: Position, statement: &Statement, is_temporary: bool, catalog: 
         }
         (lasting, _) => Ok(lasting.is_some() && !is_temporary && !(is_change && catalog.has(kind, &name.text))),
     }
-}
-
-/// Executes a statement about one of the script's own objects. Returns the `INSERT` that fills a table with `AS`.
-fn declare(statement: Statement, catalog: &mut Catalog) -> Result<Option<Insert>> {
-    match statement {
-        Statement::CreateTable { table, on_conflict, query, has_data } => {
-            return Ok(catalog.create_table(*table, on_conflict, query)?.filter(|_| has_data));
-        }
-        Statement::AlterTable { name, if_exists, change } => catalog.alter_table(&name, if_exists, change)?,
-        Statement::CreateView { view, on_conflict, written } => catalog.create_view(&view, &written, on_conflict)?,
-        Statement::CreateFunction { function, on_conflict, written } => {
-            catalog.create_function(function, &written, on_conflict)?;
-        }
-        Statement::Drop { kind, name, if_exists } => catalog.remove(kind, &name, if_exists)?,
-        _ => {}
-    }
-    Ok(None)
 }

@@ -8,7 +8,8 @@ use millrace::runtime::StateKind;
 use sql_scalar::Value;
 
 use super::calls::{Call, Calls, Distinct, Input, Lane, Running};
-use super::function::{Function, increase, kept};
+use super::function::{Accumulator, Function, increase};
+use super::lists::{self, kept};
 use crate::codec::{self, int};
 use crate::keyed::Context;
 use crate::sort_key::{self, SortKey};
@@ -17,6 +18,8 @@ use crate::steps::RowWriter;
 
 pub(crate) struct Aggregator {
     pub(super) calls: Calls,
+    /// The accumulator and the offset of each `SUM` of integers.
+    integer_sums: Vec<(Accumulator, usize)>,
     takes_deletes: bool,
     /// For each value and call: how often the call has it. Without deletes, one byte says whether it has.
     seen: Table,
@@ -33,6 +36,7 @@ pub(crate) struct Aggregator {
 struct Kept {
     candidates: SortedState,
     overflow: Overflow,
+    defers_removals: bool,
 }
 
 impl Kept {
@@ -52,6 +56,9 @@ impl Kept {
             Ok(())
         } else if running.has_overflow {
             add_ordered(&mut self.overflow, scope, running, state, value, weight)
+        } else if weight < 0 && self.defers_removals && running.call.function == Function::Array {
+            lists::remove_later(state, value);
+            Ok(())
         } else {
             running.accumulator.add(state, value, weight)
         }
@@ -70,19 +77,54 @@ pub(super) fn append_name_in_set(lane: &Lane, value: &Value, out: &mut Vec<u8>) 
 
 impl Aggregator {
     pub fn new(states: &mut States<'_, '_>, calls: &[Call], takes_deletes: bool) -> Self {
+        let calls = Calls::new(calls, takes_deletes);
         Self {
-            calls: Calls::new(calls, takes_deletes),
+            integer_sums: calls.results.iter().filter(|(call, _)| call.is_integer_sum()).cloned().collect(),
+            calls,
             takes_deletes,
             seen: Table::on(states.declare("distinct", StateKind::Keyed, false)),
             kept: Kept {
                 candidates: SortedState::declare(states, "candidates", false),
                 overflow: Overflow::new(states, "values", false),
+                defers_removals: false,
             },
             generations: ValueState::on(states.declare("generations", StateKind::Keyed, false)),
             names: Names::default(),
             slots: Vec::new(),
             is_prolonging: false,
         }
+    }
+
+    /// Makes deletes from arrays cheap, for an operator that does not read its results after each row.
+    pub(super) fn deferring_removals(mut self) -> Self {
+        self.kept.defers_removals = true;
+        self
+    }
+
+    /// Applies the deferred removals, so that they are not worked out again for each result.
+    pub(super) fn apply_removals(&self, state: &mut [Value]) {
+        for running in self.calls.all().filter(|running| running.call.function == Function::Array) {
+            lists::apply_removals(&mut state[running.offset..]);
+        }
+    }
+
+    /// Returns whether the state of a call grows with the input.
+    pub(super) fn collects(&self) -> bool {
+        self.calls.all().any(|running| running.call.function.collects())
+    }
+
+    /// See [`Accumulator::size`].
+    pub(super) fn size(&self, state: &[Value]) -> usize {
+        if !Self::has_rows(state) {
+            return 0;
+        }
+        self.calls.results.iter().map(|(accumulator, offset)| accumulator.size(&state[*offset..])).sum()
+    }
+
+    /// Returns whether all sums of integers fit their types.
+    #[inline(always)]
+    pub fn sums_fit(&self, state: &[Value]) -> bool {
+        self.integer_sums.iter().all(|(accumulator, offset)| accumulator.fits(&state[*offset..]))
     }
 
     pub fn width(&self) -> usize {
@@ -336,8 +378,7 @@ fn add_ordered(
     if is_last && kept(state).len() > KEPT_MAX {
         let mut values = kept(state).to_vec();
         overflow.balance(scope, &mut values)?;
-        state[0] = Value::Int(values.len() as i64);
-        state[1] = Value::List(values.into());
+        lists::replace_all(state, values.into());
     }
     Ok(())
 }

@@ -1,18 +1,19 @@
 //! The aggregate functions that the others are made of. Their state is a few values, which begin as nulls.
 
-use std::rc::Rc;
+use std::fmt;
 
 use millrace::{Error, Result};
-use sql_scalar::{Type, Value};
+use sql_scalar::{Type, Value, count_tree};
 
 use super::exact::ExactSum;
+use super::lists::{self, ELEMENTS_MAX, kept};
 use crate::codec::{float, int, list};
 
-/// Maximum number of values that one accumulator keeps.
-const ELEMENTS_MAX: usize = 1_000_000;
+/// A result shares the values of a distribution, so each costs only this part of a value that is copied.
+const SHARED_DIVISOR: usize = 8;
 const DECIMAL_BOUND: u128 = 10u128.pow(38);
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Function {
     Count,
     Sum,
@@ -25,6 +26,8 @@ pub enum Function {
     /// The sum of the squared distances from the mean, of doubles.
     Deviation,
     Multiset,
+    /// A count tree of rows with a value and its frequency. Only `PERCENTILE OF` can read it.
+    Distribution,
     /// All values. This function and the following ones also take nulls.
     Array,
     /// The value that has this many before it.
@@ -40,7 +43,43 @@ pub enum Function {
     PartitionSize,
 }
 
+/// Uids are made of this text. A distribution reads the state of the array that release 0.4 used, and so has its name.
+impl fmt::Debug for Function {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = match self {
+            Self::Count => "Count",
+            Self::Sum => "Sum",
+            Self::Mean => "Mean",
+            Self::Min => "Min",
+            Self::Max => "Max",
+            Self::First => "First",
+            Self::Last => "Last",
+            Self::Deviation => "Deviation",
+            Self::Multiset => "Multiset",
+            Self::Distribution | Self::Array => "Array",
+            Self::Rank => "Rank",
+            Self::DenseRank => "DenseRank",
+            Self::PartitionSize => "PartitionSize",
+            Self::Nth(offset) => return write!(out, "Nth({offset})"),
+            Self::Lag(offset) => return write!(out, "Lag({offset})"),
+            Self::Lead(offset) => return write!(out, "Lead({offset})"),
+        };
+        out.write_str(name)
+    }
+}
+
 impl Function {
+    /// Returns whether its state is a count tree and the number of distinct values. Up to release 0.4 it was a list, which is
+    /// converted when it first changes.
+    fn counts_values(self) -> bool {
+        matches!(self, Self::Multiset | Self::Distribution)
+    }
+
+    /// Returns whether its state grows with its input.
+    pub(super) fn collects(self) -> bool {
+        self == Self::Array || self.counts_values()
+    }
+
     pub fn looks_ahead(self) -> bool {
         matches!(self, Self::Lead(_) | Self::PartitionSize)
     }
@@ -50,7 +89,7 @@ impl Function {
 pub(crate) struct Accumulator {
     function: Function,
     ty: Type,
-    /// Whether the state is a length and a list of values, with room for more.
+    /// Whether the state is a list or a count tree of values.
     pub keeps_values: bool,
     /// Whether the state is a count, an exact sum, and for a deviation that of the squares.
     is_exact: bool,
@@ -61,36 +100,14 @@ pub(super) fn increase(count: &mut Value, by: i64) {
     count.set(Value::Int(int(count) + by));
 }
 
-pub(super) fn kept(state: &[Value]) -> &[Value] {
-    &list(&state[1])[..int(&state[0]) as usize]
-}
-
-fn keep(state: &mut [Value], value: &Value) -> Result<()> {
-    let length = kept(state).len();
-    if length == ELEMENTS_MAX {
-        return Err(Error::msg(format_args!(
-            "an aggregate would have to store over {ELEMENTS_MAX} values for one group; use smaller groups"
-        )));
+fn add_to_tree(state: &mut [Value], value: &Value, count: i64) -> Result<()> {
+    count_tree::check_room(&state[0], count).map_err(Error::msg)?;
+    let added = count_tree::add(&mut state[0], value, count);
+    increase(&mut state[1], added.distinct_values);
+    if int(&state[1]) > ELEMENTS_MAX as i64 {
+        return Err(lists::too_many_values());
     }
-    if length == list(&state[1]).len() {
-        state[1] =
-            Value::List(kept(state).iter().cloned().chain(std::iter::repeat_n(Value::Null, length / 2 + 1)).collect());
-    }
-    if let Value::List(values) = &mut state[1] {
-        Rc::make_mut(values)[length] = value.clone();
-    }
-    state[0] = Value::Int(length as i64 + 1);
     Ok(())
-}
-
-fn forget(state: &mut [Value], position: usize) {
-    let length = kept(state).len();
-    if let Value::List(values) = &mut state[1] {
-        let rest = &mut Rc::make_mut(values)[position..length];
-        rest[0] = Value::Null;
-        rest.rotate_left(1);
-    }
-    state[0] = Value::Int(length as i64 - 1);
 }
 
 impl Accumulator {
@@ -100,7 +117,7 @@ impl Accumulator {
             Function::Count | Function::Sum | Function::Mean | Function::Deviation | Function::Lag(0) => false,
             Function::Rank | Function::DenseRank | Function::Lead(_) | Function::PartitionSize => false,
             Function::Min | Function::Max | Function::First | Function::Last => takes_deletes,
-            Function::Multiset | Function::Array | Function::Nth(_) | Function::Lag(_) => true,
+            Function::Multiset | Function::Distribution | Function::Array | Function::Nth(_) | Function::Lag(_) => true,
         };
         let is_exact = takes_deletes
             && matches!((function, ty), (Function::Sum | Function::Deviation, Type::Float | Type::Double));
@@ -155,6 +172,7 @@ impl Accumulator {
         match self.function {
             _ if !self.takes(value) => {}
             Function::Count => increase(&mut state[0], weight),
+            _ if self.function.counts_values() => self.add_counted(state, value, weight)?,
             _ if self.keeps_values => self.add_kept(state, value, weight)?,
             _ if self.is_exact => self.add_exact(state, float(value), weight)?,
             Function::Sum | Function::Mean => self.add_sum(state, value, weight)?,
@@ -181,19 +199,47 @@ impl Accumulator {
         sums.try_for_each(|(sum, factor)| ExactSum::update(sum, number, factor, weight))
     }
 
+    fn has_tree(&self, state: &[Value]) -> bool {
+        self.function.counts_values() && matches!(state[0], Value::List(_))
+    }
+
+    fn convert_list_to_tree(&self, state: &mut [Value]) -> Result<()> {
+        if !matches!(state[0], Value::Int(_)) {
+            return Ok(());
+        }
+        let old = [std::mem::take(&mut state[0]), std::mem::take(&mut state[1])];
+        kept(&old).iter().try_for_each(|value| self.add_counted(state, value, 1))
+    }
+
+    fn add_counted(&self, state: &mut [Value], value: &Value, weight: i64) -> Result<()> {
+        self.convert_list_to_tree(state)?;
+        match (self.function, list(value)) {
+            (Function::Distribution, [value, frequency]) => add_to_tree(state, value, weight * int(frequency)),
+            _ => add_to_tree(state, value, weight),
+        }
+    }
+
+    /// Returns the cost of loading and emitting the state, as a number of values.
+    pub(super) fn size(&self, state: &[Value]) -> usize {
+        match self.function {
+            Function::Distribution if self.has_tree(state) => int(&state[1]) as usize / SHARED_DIVISOR,
+            Function::Multiset if self.has_tree(state) => int(&state[1]) as usize,
+            function if function.collects() => kept(state).len(),
+            _ => 0,
+        }
+    }
+
     fn add_kept(&self, state: &mut [Value], value: &Value, weight: i64) -> Result<()> {
         if weight < 0 {
-            if let Some(position) = kept(state).iter().position(|other| other == value) {
-                forget(state, position);
-            }
+            lists::remove(state, value);
             return Ok(());
         }
         match self.function {
             Function::Nth(before) if kept(state).len() > before => return Ok(()),
-            Function::Lag(after) if kept(state).len() > after => forget(state, 0),
+            Function::Lag(after) if kept(state).len() > after => lists::remove_at(state, 0),
             _ => {}
         }
-        keep(state, value)
+        lists::push(state, value)
     }
 
     /// Adds the sum of `count` values, or subtracts it if `count` is negative.
@@ -204,7 +250,7 @@ impl Accumulator {
             _ if int(&state[0]) == 0 => Value::Null,
             Type::Double => Value::Float(float(&state[1]) + float(value) * sign as f64),
             Type::Float => Value::Float(f64::from(float(&state[1]) as f32 + float(value) as f32 * sign as f32)),
-            _ if self.function == Function::Mean || matches!(self.ty, Type::Decimal(..)) => {
+            _ => {
                 let sum =
                     state[1].unscaled().unwrap_or(0).checked_add(value.unscaled().unwrap_or(0) * i128::from(sign));
                 let sum = sum.filter(|sum| sum.unsigned_abs() < DECIMAL_BOUND);
@@ -212,7 +258,6 @@ impl Accumulator {
                     Error::msg("a SUM has over 38 digits; cast its argument to DOUBLE, or to a smaller scale")
                 })?)
             }
-            _ => Value::Int(int(&state[1]).wrapping_add(int(value).wrapping_mul(sign))),
         };
         Ok(())
     }
@@ -237,6 +282,16 @@ impl Accumulator {
 
     fn merge_any(&self, state: &mut [Value], other: &[Value]) -> Result<()> {
         match self.function {
+            _ if self.has_tree(other) && state[0].is_null() => {
+                state[..2].clone_from_slice(&other[..2]);
+                Ok(())
+            }
+            _ if self.has_tree(other) => {
+                self.convert_list_to_tree(state)?;
+                count_tree::entries(&other[0])
+                    .into_iter()
+                    .try_for_each(|(value, count)| add_to_tree(state, value, count))
+            }
             _ if self.keeps_values => kept(other).iter().try_for_each(|value| self.add(state, value, 1)),
             Function::Sum | Function::Mean => self.add_sum(state, &other[1], int(&other[0])),
             Function::Deviation => {
@@ -244,6 +299,30 @@ impl Accumulator {
                 Ok(())
             }
             _ => self.add(state, &other[0], 1),
+        }
+    }
+
+    pub(super) fn is_integer_sum(&self) -> bool {
+        self.function == Function::Sum && self.ty.is_integer()
+    }
+
+    /// Returns `false` if [`Self::result`] is a sum of integers that has wrapped around.
+    #[inline(always)]
+    pub fn fits(&self, state: &[Value]) -> bool {
+        match state {
+            [_, Value::Int(sum), ..] if self.function == Function::Sum => self.wrapped(*sum) == *sum,
+            [_, Value::Wide(_), ..] => !self.is_integer_sum(),
+            _ => true,
+        }
+    }
+
+    #[inline(always)]
+    fn wrapped(&self, sum: i64) -> i64 {
+        match self.ty {
+            Type::TinyInt => (sum as i8).into(),
+            Type::SmallInt => (sum as i16).into(),
+            Type::Int => (sum as i32).into(),
+            _ => sum,
         }
     }
 
@@ -260,7 +339,12 @@ impl Accumulator {
 
     fn any_result(&self, state: &[Value]) -> Value {
         match (self.function, &self.ty) {
-            _ if self.keeps_values => self.result_of(kept(state)).unwrap_or_default(),
+            (Function::Distribution, _) if self.has_tree(state) => state[0].clone(),
+            (Function::Multiset, _) if self.has_tree(state) => {
+                let entries = count_tree::entries(&state[0]).into_iter();
+                Value::List(entries.flat_map(|(value, count)| [value.clone(), Value::Int(count)]).collect())
+            }
+            _ if self.keeps_values => self.result_of_list(state).unwrap_or_default(),
             (Function::Sum | Function::Mean | Function::Deviation, _) if int(&state[0]) == 0 => Value::Null,
             (Function::Mean, _) if let [Value::Int(count @ 1..), Value::Int(sum), ..] = state => {
                 Value::Int(sum / count)
@@ -271,14 +355,13 @@ impl Accumulator {
             }
             (_, Type::Float) if self.is_exact => Value::Float((ExactSum::read(&state[1]).total() as f32).into()),
             _ if self.is_exact => Value::Float(ExactSum::read(&state[1]).total()),
-            (Function::Sum, Type::TinyInt) => Value::Int((int(&state[1]) as i8).into()),
-            (Function::Sum, Type::SmallInt) => Value::Int((int(&state[1]) as i16).into()),
-            (Function::Sum, Type::Int) => Value::Int((int(&state[1]) as i32).into()),
+            _ if self.is_integer_sum() => Value::Int(self.wrapped(state[1].unscaled().unwrap_or(0) as i64)),
             _ => state[self.width() - 1].clone(),
         }
     }
 
-    fn result_of(&self, values: &[Value]) -> Option<Value> {
+    fn result_of_list(&self, state: &[Value]) -> Option<Value> {
+        let values = kept(state);
         match self.function {
             Function::Min => values.iter().min().cloned(),
             Function::Max => values.iter().max().cloned(),
@@ -292,7 +375,7 @@ impl Accumulator {
                 let runs = sorted.chunk_by(Value::eq);
                 Some(Value::List(runs.flat_map(|run| [run[0].clone(), Value::Int(run.len() as i64)]).collect()))
             }
-            _ => (!values.is_empty()).then(|| Value::List(values.into())),
+            _ => (!values.is_empty()).then(|| Value::List(lists::remaining(state))),
         }
     }
 }

@@ -1,12 +1,14 @@
 //! `GROUP BY` without windows. Its rows are the key and the results. A batch changes each group's row at most once.
 
 use millrace::Result;
-use sql_scalar::{Buffer, Value};
+use sql_scalar::{Buffer, Change, Value};
 
 use super::aggregator::Aggregator;
+use super::backlog::{Backlog, Collecting};
 use super::calls::{Call, Input};
 use super::generations::Generations;
 use super::members::{Changing, Members};
+use super::sum_overflow::Withheld;
 use crate::codec::{self, PartialDecoder, Record, bytes};
 use crate::keyed::{Context, Operator};
 use crate::state::{Cache, Names, Scope, Slot, States, ValueState};
@@ -15,6 +17,7 @@ pub struct GroupAggregate {
     groups: ValueState,
     aggregator: Aggregator,
     members: Option<Members>,
+    withheld: Withheld,
     /// Whether a group's first row is all that counts. Later ones do not prolong its life, since they are not passed on.
     is_distinct: bool,
     calls: usize,
@@ -25,18 +28,20 @@ pub struct GroupAggregate {
 }
 
 impl GroupAggregate {
-    pub fn new(states: &mut States<'_, '_>, calls: &[Call], input: Option<&Changing>) -> Self {
-        let aggregator = Aggregator::new(states, calls, input.is_some());
-        Self {
+    pub fn open(states: &mut States<'_, '_>, calls: &[Call], input: Option<&Changing>) -> Box<dyn Operator> {
+        let aggregator = Aggregator::new(states, calls, input.is_some()).deferring_removals();
+        let operator = Box::new(Self {
             groups: ValueState::new(states, "groups"),
             decoder: PartialDecoder::new(aggregator.columns()),
             aggregator,
             members: input.map(|input| Members::new(states, input)),
+            withheld: Withheld::new(states),
             is_distinct: calls.is_empty() && input.is_none(),
             rows: Buffer::default(),
             calls: calls.len(),
             earlier: Buffer::default(),
-        }
+        });
+        if operator.aggregator.collects() { Box::new(Backlog::new(states, operator)) } else { operator }
     }
 
     #[inline]
@@ -123,7 +128,8 @@ impl GroupAggregate {
                         .for_each_result(self.groups.get(slot), |result| _ = earlier.next().map(|it| it.set(result)));
                 }
                 self.generations().watch(record.key, slot, context)?;
-                touched.push((slot, record.key, had_rows));
+                let did_fit = !had_rows || self.aggregator.sums_fit(self.groups.get(slot));
+                touched.push((slot, record.key, had_rows, did_fit));
             }
             let scope = Scope { key: record.key, prefix: &self.aggregator.generation(&mut self.groups, slot, context) };
             let state = self.groups.get_or_nulls(slot, self.aggregator.width());
@@ -134,18 +140,34 @@ impl GroupAggregate {
                 starts = ends;
             }
         }
-        for (position, (slot, key, had_rows)) in touched.into_iter().enumerate() {
+        if self.members.is_some() && self.aggregator.collects() {
+            touched.iter().for_each(|(slot, ..)| self.aggregator.apply_removals(self.groups.get_mut(*slot)));
+        }
+        for (position, (slot, key, had_rows, did_fit)) in touched.into_iter().enumerate() {
             let state = self.groups.get(slot);
             let has_rows = Aggregator::has_rows(state);
-            context.output.push_with([had_rows.then_some(true), has_rows.then_some(false)], |is_earlier, row| {
-                row.encoded(key)?;
-                if is_earlier {
-                    row.values(&self.earlier.values[position * self.calls..][..self.calls]);
-                } else {
-                    self.aggregator.write_results(state, row);
-                }
-                Ok(())
-            })?;
+            let earlier = if had_rows { &self.earlier.values[position * self.calls..][..self.calls] } else { &[] };
+            let fits = !has_rows || self.aggregator.sums_fit(state);
+            if did_fit && fits {
+                context.output.push_with(
+                    [had_rows.then_some(true), has_rows.then_some(false)],
+                    |is_earlier, row| {
+                        row.encoded(key)?;
+                        if is_earlier {
+                            row.values(earlier);
+                        } else {
+                            self.aggregator.write_results(state, row);
+                        }
+                        Ok(())
+                    },
+                )?;
+            } else {
+                let mut after = codec::to_row(key)?;
+                let before = [&after[..], earlier].concat();
+                self.aggregator.append_results(state, &mut after);
+                let change = Change { before: had_rows.then_some(&before), after: has_rows.then_some(&after) };
+                self.withheld.push(key, change, [did_fit, fits], context)?;
+            }
             if !has_rows {
                 *self.groups.get_mut(slot) = Vec::new();
             }
@@ -193,12 +215,25 @@ impl Operator for GroupAggregate {
     }
 
     fn advance(&mut self, key: &[u8], time: i64, context: &mut Context) -> Result<()> {
+        self.withheld.check(key, time, context)?;
         self.generations().check(key, time, context)
     }
 
     fn caches(&mut self) -> Vec<&mut dyn Cache> {
         let mut caches = self.aggregator.caches_with(&mut self.groups);
+        caches.push(&mut self.withheld.rows);
         caches.extend(self.members.as_mut().map(|members| &mut members.state as &mut dyn Cache));
         caches
+    }
+}
+
+impl Collecting for GroupAggregate {
+    fn size(&mut self, key: &[u8]) -> Result<usize> {
+        let slot = self.groups.slot(Scope::of(key), &[])?;
+        Ok(self.aggregator.size(self.groups.get(slot)))
+    }
+
+    fn forgets_rows(&self) -> bool {
+        self.members.as_ref().is_some_and(|members| members.state.expires())
     }
 }

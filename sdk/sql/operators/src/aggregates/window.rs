@@ -2,14 +2,16 @@
 
 use std::ops::Range;
 
-use millrace::Result;
+use millrace::{Clock, Result};
 use sql_scalar::{Settings, Value};
 
 use super::aggregator::Aggregator;
+use super::backlog::{Backlog, Collecting};
 use super::calls::{Call, Input, Running};
 use super::members::{Changing, Members};
 use super::slices::Slices;
 use super::spans::Spans;
+use super::sum_overflow::check_sums;
 use crate::codec::{self, PartialDecoder, Record, bytes, int};
 use crate::keyed::{Context, Operator};
 use crate::sort_key::{leading_int, of_int};
@@ -58,8 +60,15 @@ struct Logic {
 }
 
 impl WindowAggregate {
-    pub fn new(states: &mut States<'_, '_>, windowing: &Windowing, calls: &[Call], input: Option<&Changing>) -> Self {
-        let aggregator = Aggregator::new(states, calls, input.is_some());
+    pub fn open(
+        states: &mut States<'_, '_>,
+        windowing: &Windowing,
+        calls: &[Call],
+        input: Option<&Changing>,
+    ) -> Box<dyn Operator> {
+        let aggregator = Aggregator::new(states, calls, input.is_some()).deferring_removals();
+        // A session that collects its rows keeps only the first ones in its slice.
+        let grows = aggregator.collects() && !windowing.collects;
         let overlapping = match windowing.assigner {
             Assigner::Aligned(windows) if windows.size > windows.step && windows.size % windows.step == 0 => {
                 Some(windows)
@@ -77,13 +86,14 @@ impl WindowAggregate {
             members: input.map(|input| Members::new(states, input)),
             collected: SortedState::new(states, "collected"),
         };
-        Self {
+        let operator = Box::new(Self {
             keys: ValueState::new(states, "windows"),
             logic,
             row: vec![Value::Null; decoder.width()],
             decoder,
             partial: Vec::new(),
-        }
+        });
+        if grows { Box::new(Backlog::new(states, operator)) } else { operator }
     }
 }
 
@@ -250,6 +260,7 @@ impl Logic {
         if !Aggregator::has_rows(state) {
             return Ok(());
         }
+        check_sums(self.aggregator.sums_fit(state), context.sum_overflow)?;
         context.output.push_with([None, Some(())], |(), row| {
             row.encoded(key)?;
             self.aggregator.write_results(state, row);
@@ -386,5 +397,36 @@ impl Operator for WindowAggregate {
         caches.extend(self.logic.spans.iter_mut().flat_map(Spans::caches));
         caches.extend(self.logic.members.as_mut().map(|members| &mut members.state as &mut dyn Cache));
         caches
+    }
+}
+
+impl Collecting for WindowAggregate {
+    fn size(&mut self, key: &[u8]) -> Result<usize> {
+        let slot = self.keys.slot(Scope::of(key), &[])?;
+        let aggregator = &self.logic.aggregator;
+        let slices = self.keys.get(slot).get(1..).unwrap_or_default().chunks(2 + aggregator.width());
+        Ok(slices.map(|slice| aggregator.size(&slice[2..])).sum())
+    }
+
+    fn window_clock(&self) -> Option<Clock> {
+        Some(self.logic.windowing.time.clock())
+    }
+
+    fn closing_time(&mut self, record: &Record<'_>, context: &Context) -> Result<i64> {
+        let Windowing { assigner, time, zone, .. } = &self.logic.windowing;
+        let is_open = |end: &i64| self.logic.is_open(*end, context);
+        let mut first = i64::MAX;
+        for (row, _) in record.weighted() {
+            self.decoder.read(row, &mut self.row)?;
+            let time =
+                self.logic.local_time(time.column().map_or(&Value::Null, |column| &self.row[column]), context)?;
+            let end = match assigner {
+                Assigner::Aligned(windows) => windows.ends(time).find(is_open),
+                Assigner::Session(gap) => Some(time + gap).filter(is_open),
+                Assigner::Attached => Some(time + 1).filter(is_open),
+            };
+            first = end.map_or(first, |end| first.min(closing_time(end, zone)));
+        }
+        Ok(first)
     }
 }

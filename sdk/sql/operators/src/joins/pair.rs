@@ -48,6 +48,9 @@ pub struct Join {
     pub takes_deletes: [bool; 2],
     /// The unique key of a side whose sender may forget rows.
     pub forgotten_keys: [Option<Vec<usize>>; 2],
+    /// Whether a side has a unique key, and whether it has at most one row for each key of the join.
+    pub has_key: [bool; 2],
+    pub is_unique: [bool; 2],
     /// Whether a side has the same rows for ever, which therefore do not expire.
     pub is_constant: [bool; 2],
     /// What has to hold besides equal keys, on both rows.

@@ -6,6 +6,7 @@ use millrace::Result;
 use sql_scalar::{Change, Evaluator, Value};
 
 use super::pair::{Join, JoinKind, Pair, push_joined};
+use super::partners::Partners;
 use super::range_index::RangeIndex;
 use super::ranges::Ranges;
 use super::side::{ByRange, Candidates, Side, Stored};
@@ -16,6 +17,7 @@ use crate::state::{Cache, Scope, SortedState, States};
 
 pub struct RegularJoin {
     sides: [Side; 2],
+    partners: Option<Partners>,
     before: Pair,
     after: Pair,
     spare: Pair,
@@ -46,14 +48,22 @@ impl RegularJoin {
         let sides = [side(0, "left")?, side(1, "right")?];
         let is_plain =
             join.kind == JoinKind::Inner && join.takes_deletes == [false; 2] && join.forgotten_keys == [None, None];
-        Ok(Self { sides, before: Pair::new(join)?, after: Pair::new(join)?, spare: Pair::new(join)?, ranges, is_plain })
+        Ok(Self {
+            sides,
+            partners: Partners::new(states, join)?,
+            before: Pair::new(join)?,
+            after: Pair::new(join)?,
+            spare: Pair::new(join)?,
+            ranges,
+            is_plain,
+        })
     }
 
     /// Returns whether a stored row that matches both rows of an update has no change to pass on.
     fn ignores_lasting_matches(&self, own: usize, context: &Context) -> bool {
         let output = &context.output;
         match self.after.kind {
-            _ if self.sides[own].expires || output.passes_unchanged => false,
+            _ if context.may_have_missed_rows() || output.passes_unchanged => false,
             JoinKind::Inner => !self.after.columns(own).any(|column| output.reads(column)),
             kind => !kind.emits_pairs() && own == 1,
         }
@@ -80,6 +90,24 @@ impl RegularJoin {
             sought = vec![between];
         }
         self.sides[1 - own].by_range.as_mut().map_or(Ok(None), |by_range| by_range.index.search(scope, &sought))
+    }
+
+    /// Returns the rows of the other side that a change has to be compared with.
+    #[inline(always)]
+    fn candidates<'a>(&mut self, own: usize, record: &Record<'a>, context: &Context) -> Result<Candidates<'a>> {
+        let all = self.sides[1 - own].rows.seek(Scope::of(record.key), None)?;
+        let listed = if all.is_large() { self.search(own, record, context)? } else { None };
+        Ok(listed.map_or(Candidates::All(all), |keys| Candidates::Listed(keys.into_iter())))
+    }
+
+    /// See [`Partners::apply`].
+    fn retract_expired_pairs(&mut self, own: usize, record: &Record<'_>, context: &mut Context) -> Result<bool> {
+        if self.partners.is_none() || !context.may_have_missed_rows() {
+            return Ok(false);
+        }
+        let others = self.candidates(own, record, context)?;
+        let Some(partners) = &mut self.partners else { return Ok(false) };
+        partners.apply(own, record, &mut self.sides, others, &mut context.output)
     }
 
     /// Emits the pairs of an inner join. The output tests their condition.
@@ -126,13 +154,12 @@ impl RegularJoin {
     fn apply(&mut self, own: usize, record: &Record<'_>, context: &mut Context) -> Result<bool> {
         let scope = Scope::of(record.key);
         let kind = self.after.kind;
+        let had_expired_pairs = self.retract_expired_pairs(own, record, context)?;
         let had = record.before.map(|row| self.sides[own].remove(scope, row)).transpose()?.flatten();
         let is_known = had.is_some() || record.before.is_none();
         let record = Record { before: had.and(record.before), ..*record };
-        let all = self.sides[1 - own].rows.seek(scope, None)?;
-        let has_others = all.may_have_entries();
-        let listed = if all.is_large() { self.search(own, &record, context)? } else { None };
-        let others = listed.map_or(Candidates::All(all), |keys| Candidates::Listed(keys.into_iter()));
+        let others = self.candidates(own, &record, context)?;
+        let has_others = !matches!(&others, Candidates::All(all) if !all.may_have_entries());
         let [mut lost, mut found] = [0; 2];
         if kind == JoinKind::Inner {
             self.emit_pairs(own, others, &record, context)?;
@@ -157,7 +184,8 @@ impl RegularJoin {
                 Change { before: self.before.single(own, matches > 0), after: self.after.single(own, found > 0) };
             (0..copies).try_for_each(|_| context.output.push(change))?;
         }
-        Ok(is_known && !(kind.emits_pairs() && kind.counts_matches(own) && had.is_some_and(|matches| matches > lost)))
+        let misses_pairs = kind.emits_pairs() && kind.counts_matches(own) && had.is_some_and(|matches| matches > lost);
+        Ok(had_expired_pairs || (is_known && !misses_pairs))
     }
 
     /// Compares a change with the rows of the side `other`, and returns the matches of its old and of its new row.
@@ -249,6 +277,7 @@ impl Operator for RegularJoin {
             caches.extend([rows as &mut dyn Cache, index.cache()]);
             caches.extend(by_range.iter_mut().flat_map(|by_range| by_range.index.caches()));
         }
+        caches.extend(self.partners.iter_mut().flat_map(Partners::caches));
         caches
     }
 }

@@ -119,6 +119,12 @@ impl Side {
         }
     }
 
+    /// Returns how often a side with deletes has a row.
+    pub fn copies(&mut self, scope: Scope<'_>, row: &[u8]) -> Result<u32> {
+        let Some(entry) = self.rows.get(scope, row)? else { return Ok(0) };
+        Ok(self.parse(&entry)?.copies)
+    }
+
     /// Removes a copy of a row, and returns its matches if it is known.
     pub fn remove(&mut self, scope: Scope<'_>, row: &[u8]) -> Result<Option<u32>> {
         let Some(entry) = self.rows.get(scope, row)? else { return Ok(None) };

@@ -8,7 +8,7 @@ use sql_scalar::{Change, Type, Value};
 use super::over::Frame;
 use super::partition::{Changes, Partitions, ROWS_MAX, align, for_each_key};
 use super::segments::{Extent, Region, Segment, regions};
-use crate::aggregates::{Accumulator, Call, Function};
+use crate::aggregates::{Accumulator, Call, Function, Withheld};
 use crate::codec::{self, Record};
 use crate::keyed::{Context, Operator};
 use crate::sort_key::{self, SortKey};
@@ -30,6 +30,7 @@ pub struct ChangingOver {
     /// `None` if any change can change all results.
     extent: Option<Extent>,
     segments: Summaries<Vec<Segment>>,
+    withheld: Withheld,
 }
 
 fn extent(frame: Frame, calls: &[Call]) -> Option<Extent> {
@@ -63,6 +64,8 @@ fn extent(frame: Frame, calls: &[Call]) -> Option<Extent> {
 struct Results {
     entries: Vec<Entry>,
     rows: Vec<Vec<Value>>,
+    /// Whether the sums of each row fit their types.
+    fits: Vec<bool>,
 }
 
 impl ChangingOver {
@@ -70,7 +73,14 @@ impl ChangingOver {
         let mut partitions = Partitions::new(states, order, None, input);
         // Its own state never expires, so it does not know whether that of its sender does.
         partitions.index.has_ttl = true;
-        Self { frame, calls: calls.to_vec(), partitions, extent: extent(frame, calls), segments: Summaries::default() }
+        Self {
+            frame,
+            calls: calls.to_vec(),
+            partitions,
+            extent: extent(frame, calls),
+            segments: Summaries::default(),
+            withheld: Withheld::new(states),
+        }
     }
 
     fn are_peers(&self, one: &[Value], other: &[Value]) -> bool {
@@ -102,12 +112,14 @@ impl ChangingOver {
             }
         }
         made.push(Segment { upto: upto.map(<[u8]>::to_vec), rows: rows.len() - start, states: Vec::new() });
+        let mut fits = vec![true; rows.len()];
         for (position, call) in self.calls.iter().enumerate() {
             let state = earlier(region.changed.start).and_then(|earlier| earlier.states.get(position));
-            self.append(call, state, &mut rows, history, &mut made)?;
+            self.append(call, state, &mut rows, &mut fits, history, &mut made)?;
         }
         out.entries.extend(entries.drain(history..));
         out.rows.extend(rows.drain(history..));
+        out.fits.extend(fits.drain(history..));
         Ok(made)
     }
 
@@ -117,6 +129,7 @@ impl ChangingOver {
         call: &Call,
         state: Option<&Vec<Value>>,
         rows: &mut [Vec<Value>],
+        fits: &mut [bool],
         history: usize,
         segments: &mut [Segment],
     ) -> Result<()> {
@@ -159,6 +172,9 @@ impl ChangingOver {
                 {
                     let result = accumulator.result(&state);
                     rows[first_peer..=position].iter_mut().for_each(|row| row.push(result.clone()));
+                    if !accumulator.fits(&state) {
+                        fits[first_peer..=position].fill(false);
+                    }
                     first_peer = position + 1;
                 }
             }
@@ -206,10 +222,10 @@ impl ChangingOver {
             self.segments.offer(key, segments);
         }
         align(&before.entries, &after.entries).into_iter().try_for_each(|[old, new]| {
-            context.output.push(Change {
-                before: old.map(|old| &before.rows[old][..]),
-                after: new.map(|new| &after.rows[new][..]),
-            })
+            let change =
+                Change { before: old.map(|old| &before.rows[old][..]), after: new.map(|new| &after.rows[new][..]) };
+            let fits = [old.is_none_or(|old| before.fits[old]), new.is_none_or(|new| after.fits[new])];
+            self.withheld.push(key, change, fits, context)
         })
     }
 }
@@ -223,9 +239,14 @@ impl Operator for ChangingOver {
         for_each_key(records, |key, records| self.process_key(key, records, context))
     }
 
+    fn advance(&mut self, key: &[u8], time: i64, context: &mut Context) -> Result<()> {
+        self.withheld.check(key, time, context)
+    }
+
     fn caches(&mut self) -> Vec<&mut dyn Cache> {
         let mut caches = self.partitions.caches();
         caches.push(&mut self.segments);
+        caches.push(&mut self.withheld.rows);
         caches
     }
 }

@@ -4,7 +4,7 @@ use millrace::{Clock, Result};
 use sql_scalar::{Change, Value};
 
 use super::by_time::InOrder;
-use crate::aggregates::{Aggregator, Call, Generations};
+use crate::aggregates::{Aggregator, Call, Generations, check_sums};
 use crate::codec::{self, int};
 use crate::keyed::Context;
 use crate::sort_key::{leading_int, of_int};
@@ -88,6 +88,7 @@ impl InOrder for Over {
 
     fn finish(&mut self, key: &[u8], mut row: Vec<Value>, context: &mut Context) -> Result<()> {
         let slot = self.partitions.slot(Scope::of(key), &[])?;
+        check_sums(self.aggregator.sums_fit(self.partitions.get(slot)), context.sum_overflow)?;
         self.aggregator.append_results(self.partitions.get(slot), &mut row);
         context.output.push(Change::insert(&row))
     }

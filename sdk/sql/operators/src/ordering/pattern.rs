@@ -7,9 +7,9 @@ use millrace::{Clock, Error, Result};
 use sql_scalar::{Change, Evaluator, Expr, Settings, Type, Value};
 
 use super::by_time::InOrder;
-use crate::aggregates::{Accumulator, Function};
+use crate::aggregates::{Accumulator, Function, check_sums};
 use crate::codec::{self, int, list};
-use crate::keyed::Context;
+use crate::keyed::{Context, SumOverflow};
 use crate::state::{Cache, Scope, States, ValueState};
 use crate::time::Time;
 
@@ -74,12 +74,24 @@ pub struct Matcher {
     conditions: Vec<Evaluator>,
     references: Vec<OpenReference>,
     width: usize,
+    sum_overflow: SumOverflow,
     /// A key's runs, in the order of their starts.
     runs: ValueState,
 }
 
+fn reads(expr: &Expr, column: usize) -> bool {
+    expr.as_column() == Some(column)
+        || expr.as_call().is_some_and(|(_, parts)| parts.iter().any(|part| reads(part, column)))
+}
+
 impl Matcher {
-    pub fn new(states: &mut States<'_, '_>, time: Time, pattern: &Pattern, settings: &Settings) -> Result<Self> {
+    pub fn new(
+        states: &mut States<'_, '_>,
+        time: Time,
+        pattern: &Pattern,
+        settings: &Settings,
+        sum_overflow: SumOverflow,
+    ) -> Result<Self> {
         let mut width = ACCUMULATORS;
         let mut references = Vec::new();
         for Reference { term, function, argument, ty } in &pattern.references {
@@ -103,12 +115,21 @@ impl Matcher {
                 .collect::<Result<_>>()?,
             references,
             width,
+            sum_overflow,
             runs: ValueState::new(states, "runs"),
         })
     }
 
-    fn values(&self, run: &[Value]) -> Vec<Value> {
-        self.references.iter().map(|reference| reference.accumulator.result(&run[reference.offset..])).collect()
+    /// Returns the values of the references, for a condition or for the result.
+    fn values(&self, run: &[Value], condition: Option<&Expr>) -> Result<Vec<Value>> {
+        let mut values = Vec::with_capacity(self.references.len());
+        for (column, OpenReference { accumulator, offset, .. }) in self.references.iter().enumerate() {
+            let state = &run[*offset..];
+            let is_unused = || condition.is_some_and(|condition| !reads(condition, column));
+            check_sums(accumulator.fits(state) || is_unused(), self.sum_overflow)?;
+            values.push(accumulator.result(state));
+        }
+        Ok(values)
     }
 
     fn is_complete(&self, run: &[Value]) -> bool {
@@ -127,7 +148,7 @@ impl Matcher {
                 Err(error) => failure = Err(error),
             }
         }
-        if !self.conditions[term].is_true(&self.values(&run))? {
+        if !self.conditions[term].is_true(&self.values(&run, Some(&self.pattern.terms[term].condition))?)? {
             return Ok(None);
         }
         failure?;
@@ -178,7 +199,7 @@ impl Matcher {
                      SKIP TO NEXT ROW",
                 ));
             }
-            context.output.push(Change::insert(&[codec::to_row(key)?, self.values(run)].concat()))?;
+            context.output.push(Change::insert(&[codec::to_row(key)?, self.values(run, None)?].concat()))?;
             runs.retain(|run| int(&list(run)[START]) >= resume);
         }
         Ok(())

@@ -83,7 +83,7 @@ fn compose(
                 row(vec![cast(value.clone(), &Type::Double)?, frequency.first().cloned().unwrap_or_else(|| int(1))]);
             call(
                 "PERCENTILE OF",
-                vec![of(Function::Array, &counted, Type::Array(counted.ty.clone().into())), fractions.clone()],
+                vec![of(Function::Distribution, &counted, Type::Array(counted.ty.clone().into())), fractions.clone()],
             )?
         }
         ("PERCENTILE", _) => {

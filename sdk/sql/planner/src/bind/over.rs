@@ -15,7 +15,7 @@ use crate::exprs::{
     AGGREGATE, GROUP_WINDOW, GROUPING, OVER, SUBQUERY, as_placeholder, case, int, intern, placeholder, rewrite, row,
     test, truth, walk,
 };
-use crate::plan::{Op, Order, Rank, Rel, make};
+use crate::plan::{Op, Order, Rank, Rel, make, time_order};
 
 /// The placeholders that are resolved before those of `OVER`.
 pub(super) const EARLIER: [&str; 4] = [AGGREGATE, GROUPING, GROUP_WINDOW, SUBQUERY];
@@ -192,13 +192,19 @@ impl<'b> Binder<'b> {
                 is_descending,
                 nulls_first,
             };
-            let order = keys.iter().zip(directions).map(key).collect();
+            let order: Vec<Order> = keys.iter().zip(directions).map(key).collect();
             let partition = keys[directions.len()..].to_vec();
             let own = functions.iter().filter(|(window, ..)| *window == number);
             appended.extend(own.clone().map(|(_, part, _)| *part));
             let op = match frame {
                 Some(frame) => {
-                    Op::Over { partition, order, frame, calls: own.filter_map(|(.., call)| call.clone()).collect() }
+                    let mut calls: Vec<_> = own.filter_map(|(.., call)| call.clone()).collect();
+                    // The next window finds a retracted row by its bytes, and may have stored it with release 0.4's array.
+                    if appended.len() < functions.len() && time_order(rel, &order).is_none() {
+                        let distributions = calls.iter_mut().filter(|call| call.function == Function::Distribution);
+                        distributions.for_each(|call| call.function = Function::Array);
+                    }
+                    Op::Over { partition, order, frame, calls }
                 }
                 None => Op::Rank(Rank { partition, order, first: 1, last: None }),
             };

@@ -61,7 +61,8 @@ impl Binder<'_> {
         let (function, value) = match as_placeholder(expr, AGGREGATE) {
             Some((number, [value, filter])) => {
                 let Aggregate { function, is_distinct } = self.aggregates[number];
-                if is_distinct || calls(value, AGGREGATE) || function == Function::Array && *filter != truth(true) {
+                let is_array = matches!(function, Function::Array | Function::Distribution);
+                if is_distinct || calls(value, AGGREGATE) || is_array && *filter != truth(true) {
                     return at.fail(
                         "MATCH_RECOGNIZE does not support DISTINCT aggregates, nested aggregates or filtered array \
                          aggregates; compute the value in an outer query",

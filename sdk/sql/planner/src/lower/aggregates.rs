@@ -114,7 +114,7 @@ impl Lowering<'_> {
                 parameters: &calls.clone(),
                 inputs: vec![(&flow, port(None))],
                 updates: flow.updates.or((!calls.is_empty()).then_some(rel.at)),
-                factory: Rc::new(move |states| Ok(Box::new(GroupAggregate::new(states, &calls, changing.as_ref())))),
+                factory: Rc::new(move |states| Ok(GroupAggregate::open(states, &calls, changing.as_ref()))),
                 expires: true,
                 fields,
             });
@@ -139,9 +139,7 @@ impl Lowering<'_> {
             details: format!("{details} in {}", describe(window.assigner)),
             parameters: &(calls.clone(), window.assigner, time, windowing.zone.zone_name().to_owned()),
             inputs: vec![(&flow, port(Some(&windowing)))],
-            factory: Rc::new(move |states| {
-                Ok(Box::new(WindowAggregate::new(states, &windowing, &calls, changing.as_ref())))
-            }),
+            factory: Rc::new(move |states| Ok(WindowAggregate::open(states, &windowing, &calls, changing.as_ref()))),
             expires: false,
             fields: [fields, window_fields(window)].concat(),
             updates: None,

@@ -28,6 +28,12 @@ struct Side {
     time: Time,
 }
 
+impl Side {
+    fn is_unique(&self) -> bool {
+        self.flow.key.as_ref().is_some_and(|unique| unique.iter().all(|column| self.key.contains(column)))
+    }
+}
+
 /// Returns whether a relation consists of `VALUES` alone.
 fn is_constant(rel: &Node) -> bool {
     !matches!(rel.op, Op::Scan(_)) && rel.inputs.iter().all(|input| is_constant(input))
@@ -161,6 +167,8 @@ impl Lowering<'_> {
             widths: flows.map(Flow::width),
             takes_deletes: flows.map(Flow::is_updating),
             forgotten_keys: flows.map(Flow::forgotten_key),
+            has_key: flows.map(|flow| flow.key.is_some()),
+            is_unique: [&left, &right].map(Side::is_unique),
             is_constant: [0, 1].map(|side| is_constant(&rel.inputs[side])),
             condition: condition.clone(),
             settings: settings.clone(),

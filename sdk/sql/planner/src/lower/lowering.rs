@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use millrace::graph::{Format, NodeKind};
 use sql_operators::STATE_VERSION;
-use sql_operators::keyed::{Factory, Head};
+use sql_operators::keyed::{Factory, Head, SumOverflow};
 use sql_operators::relay::Relay;
 use sql_operators::steps::Step;
 use sql_scalar::{COUNTED, Expr, ExprKind, Settings, Type};
@@ -64,9 +64,8 @@ impl<'a> Lowering<'a> {
         let content = digest(&(name, parameters, sources));
         let ttl_ms = self.session.ttl_ms.filter(|_| expires);
         let cache_bytes = self.session.cache_bytes;
-        // The time to live may change in an upgrade, but two statements with different ones share nothing.
-        let identity = digest(&(content, self.session.ttl_ms));
-        let node = self.find_or_add(identity, &|graph| {
+        let sum_overflow = self.sum_overflow();
+        let node = self.find_or_add(self.identity(&content), &|graph| {
             let fingerprint = format!("sql-{STATE_VERSION}-{content:032x}");
             // If idleness passed through here, the first subtask to wake up would make the results of the others late. An
             // operator with a watermark of its own is never idle.
@@ -77,6 +76,7 @@ impl<'a> Lowering<'a> {
                 cache_bytes,
                 watermark_delay_ms: Some(0),
                 is_unbatched: false,
+                sum_overflow,
             };
             let is_single = inputs.iter().any(|(flow, port)| matches!(port, Step::Forward) && graph.is_single(flow));
             let is_merging =
@@ -110,7 +110,7 @@ impl<'a> Lowering<'a> {
         let content = digest(&(name, flow.digest(), key));
         let ttl_ms = self.session.ttl_ms;
         let cache_bytes = self.session.cache_bytes;
-        let node = self.find_or_add(digest(&(content, ttl_ms)), &|graph| {
+        let node = self.find_or_add(self.identity(&content), &|graph| {
             let fingerprint = format!("sql-{STATE_VERSION}-{content:032x}");
             let head = Head {
                 factory: factory.clone(),
@@ -119,6 +119,7 @@ impl<'a> Lowering<'a> {
                 cache_bytes,
                 watermark_delay_ms: None,
                 is_unbatched: false,
+                sum_overflow: SumOverflow::default(),
             };
             let title = if key.is_empty() {
                 name.to_owned()
@@ -151,6 +152,21 @@ impl<'a> Lowering<'a> {
         }
     }
 
+    pub(super) fn sum_overflow(&self) -> SumOverflow {
+        if self.session.wraps_sums {
+            SumOverflow::Wrap
+        } else if self.graph.has_endless_source {
+            SumOverflow::Fail
+        } else {
+            SumOverflow::FailAtEnd
+        }
+    }
+
+    /// These options may change in an upgrade, so they are no part of a uid. But statements that differ in them share nothing.
+    fn identity(&self, content: &dyn Debug) -> Digest {
+        digest(&(content, self.session.ttl_ms, self.session.wraps_sums))
+    }
+
     pub(super) fn find_or_add(&mut self, identity: Digest, add: &dyn Fn(&mut Graph) -> usize) -> usize {
         let known = self.graph.shared.iter().find(|(known, _)| *known == identity).map(|(_, node)| *node);
         known.unwrap_or_else(|| {
@@ -173,7 +189,7 @@ impl<'a> Lowering<'a> {
         // On an edge of JSON, JavaScript would round large integers before the function's wrapper sees them.
         let (label, format) = if is_lookup { ("Lookup", Format::Json) } else { ("Call", Format::Raw) };
         let content = digest(&(name, target, result.to_string(), flow.digest()));
-        let node = self.find_or_add(digest(&(content, &remote.kind, self.session.ttl_ms)), &|graph| {
+        let node = self.find_or_add(self.identity(&(content, &remote.kind)), &|graph| {
             let is_single = graph.is_single(&flow);
             let asked =
                 graph.add(label, content, &format!("{label} {name}"), remote.kind.clone(), Code::Foreign, is_single);
@@ -236,6 +252,7 @@ fn merged(graph: &mut Graph, flow: &Flow, port: &Step, reader: Digest) -> Flow {
                 cache_bytes: None,
                 watermark_delay_ms: Some(0),
                 is_unbatched: false,
+                sum_overflow: SumOverflow::default(),
             };
             let node = graph.add("relay", reader, "HoldWatermark", own_kind(), Code::Keyed(head), false);
             graph.nodes[node].node.generates_watermarks = true;

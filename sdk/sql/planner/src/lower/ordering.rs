@@ -243,6 +243,7 @@ impl Lowering<'_> {
         let sorted = Sorted::new(rel, partition, order, true, &used)?;
         let flow = self.lower(&rel.inputs[0], &[], &sorted.exprs)?;
         let settings = self.session.settings.clone();
+        let sum_overflow = self.sum_overflow();
         let within_ms = pattern.within_ms;
         let mut pattern = pattern.clone();
         pattern
@@ -268,7 +269,7 @@ impl Lowering<'_> {
             updates: None,
             factory: Rc::new(move |states| {
                 Ok(Box::new(ByTime::new(
-                    Box::new(Matcher::new(states, time, &pattern, &settings)?),
+                    Box::new(Matcher::new(states, time, &pattern, &settings, sum_overflow)?),
                     states,
                     time,
                     &order,

@@ -13,7 +13,7 @@ use sql_syntax::Result;
 use sql_tables::{ChangelogMode, Sink};
 
 use super::changes::Replay;
-use super::flow::{Flow, digest};
+use super::flow::{Digest, Flow, digest};
 use super::graph::Code;
 use super::lowering::Lowering;
 use crate::exprs::{is_pure, test, truth};
@@ -91,8 +91,8 @@ impl Lowering<'_> {
         Ok(())
     }
 
-    /// Adds an operator that gets no rows, and whose uid stands for which rows a table gets. An upgrade that changes them is
-    /// then refused: the table would keep rows that no delete reaches any more, and lack those that never change again.
+    /// Records which rows a table gets, and how their columns are computed. An upgrade that changes either is then refused: it
+    /// would not reach the rows that never change again.
     fn remember_rows(&mut self, table: &ResolvedTable, sink: &Sink, flow: &Flow) {
         if flow.changes.origins.is_empty() {
             return;
@@ -102,10 +102,25 @@ impl Lowering<'_> {
         let key: Vec<_> = (0..flow.width()).filter(is_key).map(|column| flow.fields[column].digest).collect();
         // Metadata columns add an operator to a copy, but no row.
         let rows = (!self.copies_upserts).then_some((flow.rows, key));
+        let name = &table.table.name;
+        self.add_marker(&format!("RowsOf {name}"), flow, digest(&(&sink.endpoint.identity, rows)));
+
+        // Columns that are only copied are left out, so that a mirror can follow its table when one is added or dropped.
+        let columns = table.table.columns.iter().zip(&flow.fields).enumerate();
+        let computed: BTreeSet<_> = columns
+            .filter(|(position, (column, field))| !is_key(position) && column.name != field.name)
+            .map(|(_, (column, field))| (&column.name, field.digest))
+            .collect();
+        if !table.table.primary_key.is_empty() {
+            self.add_marker(&format!("ValuesOf {name}"), flow, digest(&(&sink.endpoint.identity, computed)));
+        }
+    }
+
+    /// Adds an operator that gets no rows, and whose uid stands for `content`.
+    fn add_marker(&mut self, name: &str, flow: &Flow, content: Digest) {
         let none = self.step(flow.clone(), &[truth(false)], &[Vec::new()]);
-        let none = Flow { rows: digest(&(&sink.endpoint.identity, rows)), ..none };
         let relay: Factory = Rc::new(|_| Ok(Box::new(Relay)));
-        self.transparent(&format!("RowsOf {}", table.table.name), none, &Step::Forward, &relay);
+        self.transparent(name, Flow { rows: content, ..none }, &Step::Forward, &relay);
     }
 
     pub fn finish(&mut self, target: &Target) {

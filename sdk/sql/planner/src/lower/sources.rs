@@ -162,11 +162,14 @@ impl Lowering<'_> {
         let (columns, exprs) = passed(input, &key.iter().chain(others).copied().collect::<Vec<_>>());
         let mut flow = self.lower(input, &[], &exprs)?;
         let key: Vec<usize> = (0..key.len()).collect();
-        if retracting.is_some() {
+        if let Some(scan) = retracting {
             flow.changes.sender = Sender::State;
             // A sink may have rows from elsewhere, whereas an operator could take an unknown row for another one.
             let drops_unknown = self.feeds_state;
-            let check: Factory = Rc::new(move |states| Ok(Box::new(Check::new(states, drops_unknown))));
+            // Only our own reader of the database is known to send each change once.
+            let may_repeat =
+                !scan.table.table.options.iter().any(|(key, value)| key == "connector" && value == "postgres-cdc");
+            let check: Factory = Rc::new(move |states| Ok(Box::new(Check::new(states, drops_unknown, may_repeat))));
             let name = if drops_unknown { "CheckChanges" } else { "CompleteChanges" };
             let flow = self.transparent(name, flow, &Step::Hash(key), &check);
             self.graph.note_late_start(flow.tails[0].node, &flow.changes.origins);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use millrace::graph::NativeConnector;
 use sql_scalar::Settings;
-use sql_syntax::ast::{Name, ObjectKind, OnConflict, Statement, TableDefinition};
+use sql_syntax::ast::{Name, OnConflict, Statement, TableDefinition};
 use sql_syntax::{Result, quoted_name};
 
 use super::declarations::NO_COLUMNS;
@@ -64,10 +64,11 @@ impl Inference<'_> {
         statement: &'s mut Statement,
         catalog: &Catalog,
         is_lasting: bool,
+        is_temporary: bool,
     ) -> Result<Option<&'s TableDefinition>> {
         let Statement::CreateTable { table, on_conflict, query: None, .. } = statement else { return Ok(None) };
         let layer = catalog.lasting.as_deref().filter(|_| is_lasting).unwrap_or(catalog);
-        let exists = *on_conflict != OnConflict::Replace && layer.has(ObjectKind::Table, &table.name.text);
+        let exists = *on_conflict != OnConflict::Replace && layer.has_table(&table.name.text, is_temporary);
         if exists || !table.columns.is_empty() || table.like.is_some() {
             return Ok(None);
         }

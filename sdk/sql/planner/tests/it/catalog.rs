@@ -95,3 +95,26 @@ fn the_catalog_takes_no_password() {
         ",
     );
 }
+
+#[test]
+fn temporary_objects_hide_those_of_either_catalog() {
+    check(
+        "
+        CREATE TEMPORARY VIEW IF NOT EXISTS t AS SELECT 1 AS own; DESCRIBE t => [own
+        CREATE TEMPORARY VIEW w AS SELECT 1 AS own; CREATE VIEW w AS TABLE t; DESCRIBE w => [own
+        CREATE TEMPORARY VIEW w AS SELECT 1 AS own; CREATE TABLE w LIKE t | DESCRIBE w => [k
+        CREATE TEMPORARY TABLE t LIKE t; DROP TEMPORARY TABLE t; DROP TEMPORARY TABLE IF EXISTS t | SHOW TABLES => [m t v]
+        DROP TEMPORARY VIEW v => is not temporary
+        ",
+    );
+    for catalog in ["millrace", "default_catalog"] {
+        let both = format!(
+            "USE CATALOG {catalog}; CREATE FUNCTION f(INT) RETURNS INT AS 'c.old'; CREATE TEMPORARY FUNCTION F(INT) RETURNS INT AS 'c.new';"
+        );
+        check(&format!(
+            "{both} EXPLAIN SELECT f(1) => c.new
+             {both} SHOW USER FUNCTIONS => [F]
+             {both} DROP TEMPORARY FUNCTION f; DROP TEMPORARY FUNCTION IF EXISTS f; EXPLAIN SELECT f(1) => c.old"
+        ));
+    }
+}

@@ -60,3 +60,26 @@ fn checked_changes_keep_their_order_and_may_exchange_keys() {
         assert_eq!(rows(&script, &[("c.json", &changes)], 1, Some(4)).unwrap(), expected, "{query}");
     }
 }
+
+#[test]
+fn a_deleted_row_stays_deleted_after_repeated_events() {
+    let row = |total: i32| format!(r#"{{"id":1,"city":"Oslo","total":{total}}}"#);
+    let insert = |op: &str, total| format!(r#"{{"after":{},"op":"{op}"}}"#, row(total));
+    let update = |old, new| format!(r#"{{"before":{},"after":{},"op":"u"}}"#, row(old), row(new));
+    let delete = |total| format!(r#"{{"before":{},"op":"d"}}"#, row(total));
+    let histories = [
+        vec![insert("r", 5), update(5, 6), delete(6)],
+        vec![insert("c", 5), delete(5), delete(5)],
+        vec![insert("r", 6), r#"{"before":{"id":1},"op":"d"}"#.to_owned()],
+        vec![update(5, 6), update(6, 8), update(5, 6), update(6, 8), delete(8)],
+        (10..40).map(|total| insert("r", total)).chain([delete(39)]).collect(),
+    ];
+    for (history, ttl) in histories.iter().flat_map(|history| [(history, "0"), (history, "1 d")]) {
+        let changes = INSERTS.to_owned() + &history.join("\n");
+        for (call, expected) in [("SUM(total)", "[7]"), ("COUNT(*)", "[1]")] {
+            let table = orders("PRIMARY KEY NOT ENFORCED");
+            let script = format!("SET 'table.exec.state.ttl' = '{ttl}'; {table} SELECT {call} FROM orders");
+            assert_eq!(rows(&script, &[("c.json", &changes)], 1, Some(1)).unwrap(), expected, "{changes}");
+        }
+    }
+}

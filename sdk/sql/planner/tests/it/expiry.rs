@@ -1,11 +1,12 @@
 //! Rows come at random times. A group with a time to live has all its rows since its last long pause, and leaves nothing behind.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Rc;
 
-use millrace::testing::{PipelineHarness, PipelineOptions};
+use millrace::testing::PipelineHarness;
 use serde_json::{Value, json};
-use sql_planner::{File, Options, plan};
+
+use crate::engine::fold;
+use crate::scripts;
 
 const TTL_MS: i64 = 1000;
 const TABLE: &str = "
@@ -14,8 +15,7 @@ const TABLE: &str = "
     WITH ('connector' = 'stream', 'stream' = 's');";
 
 fn start(query: &str, seed: u64) -> millrace::Result<PipelineHarness> {
-    let script = Rc::new(plan(&[File { name: String::new(), text: format!("{TABLE}{query}") }], &Options::default())?);
-    PipelineHarness::new(move |env, _| script.build(env), &PipelineOptions::new().discard_instances(seed))
+    scripts::start(&format!("{TABLE}{query}"), Some(seed))
 }
 
 fn check(query: &str, mut random: u64) -> millrace::Result<()> {
@@ -71,4 +71,54 @@ fn late_rows_leave_no_distinct_values_of_sliding_windows() {
     }
     job.watermark(100_000).unwrap();
     assert_eq!(job.state().unwrap().iter().find(|entry| entry.name != "progress").map(|entry| &entry.name), None);
+}
+
+/// Orders change often, and are all deleted in the end. Customers change so seldom that they expire in between.
+fn check_join(query: &str, customer_key: &str, mut random: u64) -> millrace::Result<()> {
+    let table = |name: &str, key: &str| {
+        format!(
+            "CREATE TABLE {name} (id INT {key}, k INT, v INT) WITH ('connector' = 'stream', 'stream' = '{name}', 'format' = 'debezium-json');"
+        )
+    };
+    let mut job = start(&(table("o", "PRIMARY KEY NOT ENFORCED") + &table("c", customer_key) + query), random)?;
+    let mut below = |bound: u64| {
+        random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (random >> 33) % bound
+    };
+
+    let mut current: BTreeMap<(&str, u64), Value> = BTreeMap::new();
+    for step in 0..=60 {
+        job.set_processing_time(step * 400)?;
+        for (table, id) in [("c", below(6)), ("o", 0), ("o", 1), ("o", 2)] {
+            let before = current.remove(&(table, id));
+            let after =
+                (step < 60 && below(5) > 0).then(|| json!({ "id": id, "k": id / 2 + below(8) / 7, "v": below(4) }));
+            let op = match (&before, &after) {
+                (None, None) => continue,
+                (None, _) => "c",
+                (_, None) => "d",
+                _ => "u",
+            };
+            job.push(table, json!({ "op": op, "before": before, "after": after }).to_string(), None)?;
+            current.extend(after.map(|row| ((table, id), row)));
+        }
+    }
+    assert_eq!(fold(&job.take_lines("results")?)?, "", "{query} {customer_key}");
+    Ok(())
+}
+
+#[test]
+fn a_deleted_row_leaves_no_pair_with_an_expired_partner() {
+    let queries = [
+        "SELECT * FROM o LEFT JOIN c ON o.k = c.id",
+        "SELECT * FROM o JOIN c ON o.k = c.id AND o.v >= c.v",
+        "SELECT * FROM c RIGHT JOIN o ON o.k = c.k",
+        "SELECT c.v FROM o LEFT JOIN c ON o.k = c.id",
+        "SELECT * FROM o LEFT JOIN c ON o.id = c.id",
+        "SELECT * FROM o JOIN c ON o.id = c.id",
+    ];
+    for (query, seed) in queries.iter().zip(1..) {
+        check_join(query, "PRIMARY KEY NOT ENFORCED", seed).unwrap();
+    }
+    check_join(queries[0], "", 7).unwrap();
 }

@@ -1,5 +1,6 @@
 //! Tests of whole scripts, without a cluster.
 
+mod aggregates;
 mod cases;
 mod catalog;
 mod changes;

@@ -1,9 +1,11 @@
 //! Runs scripts whose inputs are part of the test.
 
 use std::path::Path;
+use std::rc::Rc;
 
 use millrace::Result;
-use sql_planner::File;
+use millrace::testing::{PipelineHarness, PipelineOptions};
+use sql_planner::{File, Options, plan};
 
 use crate::engine::run;
 
@@ -15,4 +17,11 @@ pub fn rows(script: &str, inputs: &[(&str, &str)], parallelism: u32, seed: Optio
     let files = [File { name: String::new(), text: script.to_owned() }];
     let table = run(&files, Some(folder.display().to_string()), parallelism, seed)?;
     Ok(table.lines().skip(1).collect::<Vec<_>>().join(" "))
+}
+
+/// Starts a script on streams. With a seed, its instances are replaced at random.
+pub fn start(script: &str, seed: Option<u64>) -> Result<PipelineHarness> {
+    let script = Rc::new(plan(&[File { name: String::new(), text: script.to_owned() }], &Options::default())?);
+    let options = seed.map_or_else(PipelineOptions::new, |seed| PipelineOptions::new().discard_instances(seed));
+    PipelineHarness::new(move |env, _| script.build(env), &options)
 }

@@ -115,3 +115,22 @@ fn the_declarations_after_a_script_have_its_new_table_without_its_query() {
     let again = plan(&[File { name: String::new(), text }], &Options::default()).unwrap();
     assert!(matches!(again.outcome, sql_planner::Outcome::Declared));
 }
+
+#[test]
+fn a_temporary_object_hides_a_permanent_one_until_it_is_dropped() {
+    check(
+        "
+        CREATE TEMPORARY TABLE IF NOT EXISTS e LIKE n; SELECT COUNT(*) FROM e => [1]
+        CREATE TEMPORARY VIEW e AS SELECT * FROM e WHERE id > 1; SELECT COUNT(*) FROM e => [2]
+        CREATE TEMPORARY VIEW e AS TABLE n; CREATE OR REPLACE TEMPORARY VIEW e AS TABLE n; DROP TEMPORARY VIEW e; SELECT COUNT(*) FROM e => [3]
+        CREATE TEMPORARY TABLE e LIKE n; CREATE TEMPORARY TABLE e LIKE n => exists already
+        CREATE TEMPORARY TABLE e LIKE n; CREATE TABLE e LIKE n => exists already
+        CREATE TEMPORARY TABLE e LIKE n; ALTER TABLE e RENAME TO f; DROP TEMPORARY TABLE f; SELECT COUNT(*) FROM e => [3]
+        CREATE TEMPORARY VIEW v AS SELECT 1; CREATE VIEW v AS SELECT 2; TABLE v => [1]
+        CREATE TEMPORARY VIEW v AS SELECT 1; CREATE VIEW v AS SELECT 2; DROP VIEW v; TABLE v => [2]
+        CREATE TEMPORARY VIEW v AS SELECT 1; CREATE TABLE v WITH ('connector' = 'blackhole') AS TABLE n => hides the table
+        DROP TEMPORARY TABLE IF EXISTS e; SELECT COUNT(*) FROM e => [3]
+        DROP TEMPORARY TABLE e => is not temporary
+        ",
+    );
+}

@@ -95,3 +95,28 @@ fn the_order_of_declared_columns_changes_no_uid() {
     });
     assert_eq!(before.unwrap(), after.unwrap());
 }
+
+#[test]
+fn an_upgrade_notices_a_changed_expression_but_may_copy_another_column() {
+    let script = |columns: &str, select: &str| {
+        let options = "'connector' = 'stream', 'format' = 'debezium-json'";
+        uids(format!(
+            "CREATE TABLE t (id INT PRIMARY KEY NOT ENFORCED, a INT, b INT, c INT) WITH ({options}, 'stream' = 't', 'changelog-mode' = 'all');
+             CREATE TABLE o (id INT PRIMARY KEY NOT ENFORCED, a INT, b INT {columns}) WITH ({options}, 'stream' = 'o');
+             INSERT INTO o SELECT id, {select} FROM t"
+        ))
+    };
+    let before = script("", "a, b * 2").unwrap();
+    for (columns, select, is_accepted) in [
+        ("", "a AS x, (b * 2) AS y", true),
+        (", c INT", "a, b * 2, c", true),
+        ("", "a, b * 3", false),
+        ("", "a, b", false),
+        ("", "a + 1, b * 2", false),
+        ("", "c AS a, b * 2", false),
+        (", c INT", "a, b * 2, a + b", false),
+    ] {
+        let after = script(columns, select).unwrap();
+        assert_eq!(before.iter().all(|uid| after.contains(uid)), is_accepted, "{select}");
+    }
+}

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::coercion::coerce;
+use crate::count_tree;
 use crate::expr::Expr;
 use crate::function::{Function, strict, string};
 use crate::json::Json;
@@ -12,18 +13,16 @@ use crate::types::Type;
 use crate::value::Value;
 
 pub const FUNCTIONS: &[Function] = &[
-    // Rows of a value and its frequency, and the fractions.
+    // The values with their frequencies, and the fractions.
     strict("PERCENTILE OF", "ARRAY, DOUBLE | ARRAY, ARRAY", percentile_type, |a| {
-        let mut counted: Vec<_> =
-            a[0].items().iter().filter_map(|row| Some((row.items().first()?, row.items().get(1)?.int()))).collect();
-        counted.sort_unstable();
+        let tree = as_count_tree(&a[0])?;
         match &a[1] {
             Value::List(fractions) => fractions
                 .iter()
-                .map(|fraction| percentile(&counted, fraction))
+                .map(|fraction| percentile(&tree, fraction))
                 .collect::<Outcome<_>>()
                 .map(Value::of_items),
-            fraction => percentile(&counted, fraction),
+            fraction => percentile(&tree, fraction),
         }
     }),
     // The texts of arrays, or of objects. Flink declares this length, but does not enforce it.
@@ -38,19 +37,27 @@ fn percentile_type(arguments: &mut [Expr]) -> Outcome<Type> {
     coerce(&mut arguments[1], &ty).map(|()| ty)
 }
 
+/// An aggregate gives either a count tree, or an array with rows of a value and its frequency.
+fn as_count_tree(values: &Value) -> Outcome {
+    if count_tree::total(values) > 0 {
+        return Ok(values.clone());
+    }
+
+    let mut tree = Value::Null;
+    for [value, frequency] in values.items().iter().filter_map(|row| row.entries().first()) {
+        count_tree::check_room(&tree, frequency.int())?;
+        count_tree::add(&mut tree, value, frequency.int());
+    }
+    Ok(tree)
+}
+
 /// Interpolates between the two nearest of the sorted values.
-fn percentile(counted: &[(&Value, i64)], fraction: &Value) -> Outcome {
+fn percentile(tree: &Value, fraction: &Value) -> Outcome {
     let &Value::Float(fraction @ 0.0..=1.0) = fraction else { return Err("a fraction must be from 0 to 1".into()) };
-    let total: i128 = counted.iter().map(|(_, count)| i128::from(*count)).sum();
+    let total = count_tree::total(tree);
     let position = fraction * (total - 1) as f64 + 1.0;
-    let [lower, upper] = [position.floor(), position.ceil()].map(|wanted| {
-        let mut passed = 0.0;
-        let found = counted.iter().find(|(_, count)| {
-            passed += *count as f64;
-            passed >= wanted
-        });
-        found.or(counted.last()).map_or(f64::NAN, |(value, _)| value.float())
-    });
+    let [lower, upper] = [position.floor(), position.ceil()]
+        .map(|place| count_tree::nth(tree, (place as i64).min(total) - 1).map_or(f64::NAN, Value::float));
     let between = (position.ceil() - position) * lower + (position - position.floor()) * upper;
     Ok(Value::Float(if lower == upper { lower } else { between }))
 }
