@@ -49,7 +49,7 @@ fn a_value_that_does_not_fit_is_refused_with_its_place() -> Result<()> {
         ("INT", r#""1""#, "the string \"1\" does not fit"),
         ("STRING", "1", "expected a value of the type STRING at byte 5"),
         ("FLOAT", "1e39", "too large"),
-        ("DECIMAL(5, 2)", r#""1.234""#, "never rounded"),
+        ("DECIMAL(5, 2)", r#""1.234""#, "within the precision and the scale"),
         ("DECIMAL(5, 2)", "1000", "does not fit"),
         ("BINARY(2)", r#""YQ==""#, "base64"),
         ("DATE", r#""2100-02-29""#, "write 2026-01-31"),

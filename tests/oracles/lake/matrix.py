@@ -9,7 +9,7 @@ import math
 import re
 import struct
 import uuid
-from decimal import Decimal, InvalidOperation
+from decimal import ROUND_HALF_UP, Context, Decimal, InvalidOperation
 from fractions import Fraction
 
 import fastavro
@@ -263,16 +263,17 @@ def is_right(kind, value, declared, found):
         return (kind in ["boolean", "integer"] and value == found) or value == json.dumps(found)
     if name in ["DATE", "TIME", "TIMESTAMP", "TIMESTAMP_LTZ"]:
         kind, value = nanoseconds(value) if kind == "text" else (kind, value)
-        kinds = {"DATE": ["date"], "TIME": ["time"], "TIMESTAMP": ["timestamp", "instant"], "TIMESTAMP_LTZ": ["instant"]}
+        kinds = {"DATE": ["date"], "TIME": ["time"], "TIMESTAMP": ["date", "timestamp", "instant"], "TIMESTAMP_LTZ": ["instant"]}
         return kind in kinds[name] and nanoseconds(found)[1] == value - value % 10 ** (9 - int(digits or 0))
     if kind not in ["integer", "decimal", "float32", "float64", "text"]:
         return False
     if name in ["FLOAT", "DOUBLE"]:
         rounded = single if name == "FLOAT" else float
-        return (
-            rounded(float(found)) == value if kind == "integer" else is_same_float(rounded(float(found)), rounded(float(value)))
-        )
-    return Decimal(found) == Decimal(value) or kind == "float64" and value % 1 != 0 and Decimal(found) == Decimal(repr(value))
+        return is_same_float(rounded(float(found)), rounded(float(value)))
+    if scale := re.fullmatch(r"DECIMAL\(\d+, (\d+)\)", declared):
+        digits = Decimal(repr(value) if kind == "float64" and value % 1 != 0 else value)
+        return Decimal(found) == digits.quantize(Decimal(f"1e-{scale[1]}"), ROUND_HALF_UP, Context(prec=38))
+    return Decimal(found) == Decimal(value)
 
 
 def check(store, cells):

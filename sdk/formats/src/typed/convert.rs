@@ -1,8 +1,8 @@
 //! The one table that says how a value of one type becomes a value of another: a stored one of the declared type, or a
 //! declared one of the type that its target has.
 //!
-//! Invariant: a value is converted exactly, or refused. There are two exceptions, which the declared type asks for: a
-//! fraction becomes the nearest `FLOAT` or `DOUBLE`, and a reader drops the digits of a second beyond the precision.
+//! Invariant: a value is converted exactly, or refused. The exceptions are those that the declared type asks for: a number
+//! becomes the nearest `FLOAT` or `DOUBLE`, and a reader rounds to a decimal's scale and truncates to a time's precision.
 
 use std::sync::Arc;
 
@@ -13,16 +13,17 @@ use super::schema::{Field, Kind, RowType, Type};
 use super::validate::IS_NULL;
 use crate::calendar::DAY_SECONDS;
 use crate::json::within;
+use crate::numbers::parse_scaled;
 use crate::time::{TimeText, unit_ns};
 
 /// The dates that stand for `-infinity` and `infinity`: the first and the last New Year's Day whose microseconds fit 64
 /// bits, in the years -290307 and 294247.
 pub const INFINITE_DAYS: [i64; 2] = [-106_751_981, 106_751_982];
 
-/// What happens to the digits of a second that the new type lacks.
+/// What happens to the fractional digits that a time or a decimal has no room for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Digits {
-    /// As Flink's readers do.
+    /// As in Flink's readers, a time is truncated, and a decimal is rounded half up.
     Drop,
     /// For sinks.
     Refuse,
@@ -111,8 +112,8 @@ fn apply<'a>(
 ) -> Result<Cell<'a>, String> {
     let converted = match (rule, cell, to) {
         (Rule::Same, ..) => Some(cell),
-        (Rule::Exact, ..) => exact(cell, from, to),
-        (Rule::Approximate, ..) => approximate(cell, from, to),
+        (Rule::Exact, ..) => exact(cell, from, to).or_else(|| decimal(&text_of(cell, from), to, digits)),
+        (Rule::Approximate, ..) => approximate(cell, from, to, digits),
         (Rule::Instant, Cell::Instant(seconds, nanos), _) => instant((seconds, nanos), to, digits),
         (Rule::Bytes, Cell::Bytes(bytes), Kind::String) => {
             return str::from_utf8(bytes)
@@ -128,6 +129,7 @@ fn apply<'a>(
         }
         (Rule::FromText, Cell::Bytes(bytes), _) => match str::from_utf8(bytes.trim_ascii()) {
             Ok(given) if to.is_temporal() => temporal(given, to, digits),
+            Ok(given) if matches!(to, Kind::Decimal { .. }) => decimal(given, to, digits),
             Ok(given) => return parse_text(to, given, text),
             Err(_) => None,
         },
@@ -167,7 +169,14 @@ fn exact(cell: Cell<'_>, from: &Kind, to: &Kind) -> Option<Cell<'static>> {
     }
 }
 
-fn approximate(cell: Cell<'_>, from: &Kind, to: &Kind) -> Option<Cell<'static>> {
+/// Reads the text of a number, if the new type is a decimal.
+fn decimal(number: &str, to: &Kind, digits: Digits) -> Option<Cell<'static>> {
+    let Kind::Decimal { precision, scale } = to else { return None };
+    let scaled = parse_scaled(number, *scale).filter(|scaled| scaled.is_exact || digits == Digits::Drop)?;
+    (scaled.rounded.unsigned_abs() < 10_u128.pow((*precision).into())).then_some(Cell::Decimal(scaled.rounded))
+}
+
+fn approximate(cell: Cell<'_>, from: &Kind, to: &Kind, digits: Digits) -> Option<Cell<'static>> {
     let whole = match cell {
         Cell::Float(number) if *to == Kind::Double => return Some(Cell::Double(number.into())),
         Cell::Double(number) if *to == Kind::Float => {
@@ -185,13 +194,12 @@ fn approximate(cell: Cell<'_>, from: &Kind, to: &Kind) -> Option<Cell<'static>> 
         _ => None,
     };
     match (whole, to) {
-        // An integer that is rounded would be another id.
-        (Some(number), Kind::Float) => (number as f32 as i128 == number).then_some(Cell::Float(number as f32)),
-        (Some(number), _) => (number as f64 as i128 == number).then_some(Cell::Double(number as f64)),
+        (Some(number), Kind::Float) => Some(Cell::Float(number as f32)),
+        (Some(number), _) => Some(Cell::Double(number as f64)),
+        (None, Kind::Decimal { .. }) => decimal(&text_of(cell, from), to, digits),
         (None, _) => match parse_text(to, &text_of(cell, from), &mut Vec::new()).ok()? {
             Cell::Float(number) => Some(Cell::Float(number)),
             Cell::Double(number) => Some(Cell::Double(number)),
-            Cell::Decimal(digits) => Some(Cell::Decimal(digits)),
             _ => None,
         },
     }

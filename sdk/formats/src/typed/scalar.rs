@@ -168,7 +168,7 @@ fn hint(kind: &Kind) -> String {
     let time =
         |example: &str, digits: &u8| format!(": write {example}, with at most {digits} digits after the seconds");
     match kind {
-        Kind::Decimal { .. } => ", and decimals are never rounded".to_owned(),
+        Kind::Decimal { .. } => ": it must be a number within the precision and the scale".to_owned(),
         Kind::Bytes | Kind::Binary(_) => ": write base64".to_owned(),
         Kind::Date => ": write 2026-01-31".to_owned(),
         Kind::Time(digits) => time("08:00:00", digits),
