@@ -77,7 +77,7 @@ fn of_declared(kind: &Kind, declared: &typed::Kind, json: &str) -> Result<Option
             let text: String = serde_json::from_str(json).map_err(|error| error.to_string())?;
             Some(format!("\\x{}", hex::encode(text)))
         }
-        (Kind::Text, typed::Kind::Bytes) => {
+        (Kind::Text | Kind::Char, typed::Kind::Bytes) => {
             let bytes = STANDARD.decode(&*string(json)?).map_err(|_| "binary values must be in base64")?;
             Some(String::from_utf8(bytes).ok().filter(|text| !text.contains('\0')).ok_or("its bytes are not text")?)
         }

@@ -50,6 +50,9 @@ pub struct Options {
     columns: Option<Names>,
     /// Columns with their [declared types](postgres.md#declared-types), to which their values are converted.
     row_type: Option<RowType>,
+    /// Whether to remove the trailing spaces of [`char(n)` values](postgres.md#fixed-length-strings).
+    #[serde(default)]
+    trim_char: bool,
     /// Whether a key that is missing or does not fit its column's type matches no row, instead of failing the job.
     #[serde(default)]
     ignore_invalid_keys: bool,
@@ -104,6 +107,7 @@ impl Options {
             key: self.key.0.clone(),
             columns: self.columns.clone().map(|names| names.0),
             row_type: self.row_type.clone(),
+            trims_char: self.trim_char,
             ignores_invalid_keys: self.ignore_invalid_keys,
         };
         let cache = self.cache_ttl.map(|ttl| Cache::new(ttl.0, self.cache_size.0 as usize));

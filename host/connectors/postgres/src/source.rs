@@ -40,13 +40,11 @@ use millrace_graph::Format;
 
 use self::offset::Offset;
 use self::options::SnapshotMode;
-use self::reader::Reader;
+use self::reader::{Reader, SPLIT, TRIMMED_SPLIT};
 use crate::client::Mode;
 use crate::error::Error;
 
 pub use self::options::Options;
-
-const SPLIT: &[u8] = b"postgres";
 
 pub struct PostgresSource(Options);
 
@@ -102,7 +100,7 @@ impl SourceConnector for PostgresSource {
 
     async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
         let Some((split, offset)) = saved.splits.first() else { return Ok(None) };
-        if split != SPLIT {
+        if split != SPLIT && split != TRIMMED_SPLIT {
             return Err(ConnectorError::BadSplit { connector: "postgres" });
         }
         let (offset, database) = (Offset::decode(offset)?, self.0.database());
@@ -119,7 +117,8 @@ impl SourceConnector for PostgresSource {
     }
 
     async fn splits(&self, _: Option<&[u8]>, _: u32, _: &Reach) -> Result<Listing, ConnectorError> {
-        Ok(vec![SPLIT.to_vec()].into())
+        let split = if self.0.trim_char { TRIMMED_SPLIT } else { SPLIT };
+        Ok(vec![split.to_vec()].into())
     }
 
     async fn remove(&self, reach: &Reach) -> Result<Vec<String>, ConnectorError> {

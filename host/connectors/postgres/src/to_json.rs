@@ -92,6 +92,7 @@ pub fn convert<T>(
     kind.check(declared)?;
     let (stored, mut parsed, mut converted) = (kind.typed(), Vec::new(), Vec::new());
     let (cell, stored) = match kind {
+        Kind::Char => (Cell::Bytes(text.trim_end_matches(' ').as_bytes()), stored),
         Kind::Boolean => (Cell::Boolean(text == "t"), stored),
         Kind::Integer | Kind::Real | Kind::Float | Kind::Uuid => (parse_text(&stored, text, &mut parsed)?, stored),
         Kind::Bytes => {
@@ -148,6 +149,7 @@ pub fn write_value(kind: &Kind, declared: Option<&typed::Kind>, text: &str, out:
             let mut rest = text.find('{').map(|at| &text[at..]).ok_or(BAD_ARRAY)?;
             write_array((element, item_of(declared)), *delimiter, &mut rest, DIMENSIONS_MAX, out)?;
         }
+        Kind::Char => write_string(text.trim_end_matches(' '), out),
         _ => write_string(text, out),
     }
     Ok(())

@@ -37,6 +37,8 @@ pub enum Kind {
     OtherTime,
     Timestamp,
     TimestampWithZone,
+    /// `char(n)`, which is read without the spaces that pad it.
+    Char,
     /// Every other type, JSON included.
     Text,
     Array {
@@ -48,6 +50,17 @@ pub enum Kind {
 impl Kind {
     pub fn is_time(&self) -> bool {
         matches!(self, Self::Date | Self::TimeOfDay | Self::OtherTime | Self::Timestamp | Self::TimestampWithZone)
+    }
+
+    /// Returns the kind as which a column is read. Unless it is trimmed, `char(n)` is plain text.
+    pub fn as_read(&self, trims_char: bool) -> Self {
+        match self {
+            Self::Char if !trims_char => Self::Text,
+            Self::Array { element, delimiter } => {
+                Self::Array { element: Box::new(element.as_read(trims_char)), delimiter: *delimiter }
+            }
+            _ => self.clone(),
+        }
     }
 
     /// Returns the type that the table of conversions knows it as. An array has that of its elements.
@@ -64,7 +77,7 @@ impl Kind {
             Self::TimeOfDay => typed::Kind::Time(6),
             Self::Timestamp => typed::Kind::Timestamp(6),
             Self::TimestampWithZone => typed::Kind::TimestampLtz(6),
-            Self::Bits | Self::OtherTime | Self::Text => typed::Kind::String,
+            Self::Bits | Self::OtherTime | Self::Char | Self::Text => typed::Kind::String,
             Self::Array { element, .. } => element.typed(),
         }
     }
@@ -90,7 +103,8 @@ impl Kind {
             16 => Self::Boolean,
             17 => Self::Bytes,
             20 | 21 | 23 | 26 => Self::Integer,
-            25 | 1042 | 1043 => Self::Text,
+            25 | 1043 => Self::Text,
+            1042 => Self::Char,
             700 => Self::Real,
             701 => Self::Float,
             790 => Self::Money(money),
@@ -105,6 +119,14 @@ impl Kind {
             _ => return None,
         })
     }
+}
+
+/// Returns the precision and the scale in the type modifier of a `numeric`, unless it is unconstrained.
+pub fn numeric_digits(modifier: i32) -> Option<(i32, i32)> {
+    const HEADER_BYTES: i32 = 4;
+
+    // The scale is a signed number in the lowest 11 bits.
+    (modifier >= 0).then(|| ((modifier - HEADER_BYTES) >> 16, (modifier - HEADER_BYTES) << 21 >> 21))
 }
 
 /// The kinds of a database's types.

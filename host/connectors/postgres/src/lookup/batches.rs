@@ -17,7 +17,7 @@ use crate::client::{Connection, Encoding, Session, fields, identifier};
 use crate::error::{Error, Result, shortened};
 use crate::from_json::{text_array, to_text};
 use crate::to_json::{Member, write_row};
-use crate::types::{Kind, Kinds};
+use crate::types::{Kind, Kinds, numeric_digits};
 
 /// Maximum number of keys in a query.
 const KEYS_MAX: usize = 1_000;
@@ -44,6 +44,7 @@ pub struct Query {
     pub key: Vec<String>,
     pub columns: Option<Vec<String>>,
     pub row_type: Option<RowType>,
+    pub trims_char: bool,
     pub ignores_invalid_keys: bool,
 }
 
@@ -185,7 +186,7 @@ fn key_text(kind: &Kind, declared: Option<&typed::Kind>, json: &str) -> Result<O
     text.map_err(|reason| Error::unusable(format!("{} cannot be a key: {reason}", shortened(json)), INVALID_KEY))
 }
 
-/// A time that is declared with fewer digits stands for all that are read as it.
+/// A time or a decimal that is declared with fewer digits stands for all that are read as it.
 fn condition(column: &Column, key: &str, query: &Query) -> String {
     let name = identifier(&column.name);
     match query.row_type.as_ref().and_then(|row| row.kind_of(&column.name)) {
@@ -196,7 +197,22 @@ fn condition(column: &Column, key: &str, query: &Query) -> String {
         ) if column.kind.is_time() => {
             format!("t.{name} BETWEEN {key} AND {key} + interval '{} microseconds'", unit_ns(*digits) / 1_000 - 1)
         }
+        Some(typed::Kind::Decimal { scale, .. }) if has_more_digits(column, *scale) => {
+            // The range lets the server use an index. A scan rounds the text of a float, so this does too.
+            let rounded = |number: &str| format!("round({number}::text::numeric, {scale})");
+            let range = format!("t.{name} BETWEEN {key} - 1e-{scale} AND {key} + 1e-{scale}");
+            format!("{range} AND {} = {}", rounded(&format!("t.{name}")), rounded(key))
+        }
         _ => format!("t.{name} {} {key}", column.operator("=")),
+    }
+}
+
+/// Returns whether a column's numbers may have more than `scale` digits after the point.
+fn has_more_digits(column: &Column, scale: u8) -> bool {
+    match column.kind {
+        Kind::Real | Kind::Float => true,
+        Kind::Numeric => numeric_digits(column.type_modifier).is_none_or(|(_, stored)| stored > scale.into()),
+        _ => false,
     }
 }
 
@@ -223,8 +239,10 @@ async fn plan(connection: &mut Connection, query: &Query) -> Result<Plan> {
     );
     let parse = |at: usize| format!("(SELECT count(k::{}) FROM unnest(${}::text[]) k)", key[at].type_name, at + 1);
     let check_sql = format!("SELECT {}", each(", ", &parse));
-    let members =
-        columns.iter().map(|column| Member::new(&column.name, column.kind.clone(), query.row_type.as_ref())).collect();
+    let members = columns
+        .iter()
+        .map(|column| Member::new(&column.name, column.kind.as_read(query.trims_char), query.row_type.as_ref()))
+        .collect();
     Ok(Plan {
         sql,
         check_sql,

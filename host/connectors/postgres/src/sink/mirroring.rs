@@ -202,8 +202,9 @@ pub async fn read(
 ) -> Result<()> {
     let Some(table) = find(connection, name, options).await? else { return Ok(()) };
     let columns = || table.columns.iter().filter(|column| description.columns.iter().any(|it| it.name == column.name));
-    let members: Vec<Member> =
-        columns().map(|column| Member::new(&column.name, column.kind.clone(), None).keeping_bounds(true)).collect();
+    let members: Vec<Member> = columns()
+        .map(|column| Member::new(&column.name, column.kind.as_read(false), None).keeping_bounds(true))
+        .collect();
     let names: Vec<String> = columns().map(|column| identifier(&column.name)).collect();
     connection
         .start::<&str>(&format!("SELECT {} FROM {}", names.join(", "), table.alone()), &[], Encoding::Text)

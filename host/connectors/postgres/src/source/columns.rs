@@ -21,14 +21,14 @@ pub struct Columns {
 
 impl Columns {
     /// Returns `None` if a field is not published, or has the form that only JSON gives it: an array, or a string of another type.
-    pub fn new(declared: &RowType, columns: &[Column]) -> Option<Self> {
+    pub fn new(declared: &RowType, columns: &[Column], trims_char: bool) -> Option<Self> {
         let find = |field: &typed::Field| {
             let at = columns.iter().position(|column| column.name == field.name)?;
             let is_direct = match field.of.kind {
-                typed::Kind::String => matches!(columns[at].kind, Kind::Text | Kind::Numeric | Kind::Uuid),
+                typed::Kind::String => matches!(columns[at].kind, Kind::Text | Kind::Char | Kind::Numeric | Kind::Uuid),
                 _ => field.of.kind.is_scalar(),
             };
-            is_direct.then(|| (at, columns[at].kind.clone()))
+            is_direct.then(|| (at, columns[at].kind.as_read(trims_char)))
         };
         let stored = declared.fields().iter().map(find).collect::<Option<_>>()?;
         Some(Self { chunk: Chunk::new(Arc::new(declared.clone())), stored, bytes: 0 })

@@ -118,13 +118,14 @@ pub async fn copy(
             let names = table.columns.iter().map(|column| column.name.as_str());
             offset.tables[at].follow(table.columns_hash(), names, options, log)?;
             let members = table.columns.iter().map(|column| {
-                Member::new(&column.name, column.kind.clone(), table.row_type.as_ref()).keeping_bounds(options.describe)
+                Member::new(&column.name, column.kind.as_read(options.trim_char), table.row_type.as_ref())
+                    .keeping_bounds(options.describe)
             });
             let events = Events::new(&options.url.database, &table.table.name, members.collect(), Vec::new());
             let verb = if offset.tables[at].ranges.is_empty() { "begins" } else { "resumes" };
             log.line(&format!("the snapshot of {} {verb}", events.name));
             let declared = table.row_type.as_ref().filter(|_| options.chunks && chunks.may_combine);
-            chunks.columns = declared.and_then(|declared| Columns::new(declared, &table.columns));
+            chunks.columns = declared.and_then(|declared| Columns::new(declared, &table.columns, options.trim_char));
             copy_table(connection, options, table, &events, (offset, at), (chunks, gauges)).await?;
             gauges.tables_to_copy.fetch_sub(1, Ordering::Relaxed);
         }

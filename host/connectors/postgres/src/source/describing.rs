@@ -11,7 +11,7 @@ use super::source_table::{Declared, SourceTable};
 use crate::catalog::Table;
 use crate::client::Connection;
 use crate::error::{Error, Result};
-use crate::types::{Kind, Kinds, NESTING_MAX};
+use crate::types::{Kind, Kinds, NESTING_MAX, numeric_digits};
 
 /// Maximum number of types that are remembered.
 const KNOWN_MAX: usize = 10_000;
@@ -24,7 +24,6 @@ const TYPE: &str = "\
     FROM pg_type WHERE oid = $1";
 
 const INTEGERS: [u32; 2] = [21, 23];
-const HEADER_BYTES: i32 = 4;
 
 #[derive(Default)]
 pub struct Describer {
@@ -128,11 +127,13 @@ impl Describer {
 
 /// Returns a type that holds the values exactly.
 fn typed(kind: &Kind, oid: u32, modifier: i32) -> String {
-    let precision = (modifier - HEADER_BYTES) >> 16;
-    let scale = (modifier - HEADER_BYTES) << 21 >> 21;
     match kind {
         Kind::Integer if INTEGERS.contains(&oid) => "INT".to_owned(),
-        Kind::Numeric if modifier >= 0 && precision <= PRECISION_MAX.into() && (0..=precision).contains(&scale) => {
+        Kind::Numeric
+            if let Some((precision, scale)) = numeric_digits(modifier)
+                && precision <= PRECISION_MAX.into()
+                && (0..=precision).contains(&scale) =>
+        {
             format!("DECIMAL({precision}, {scale})")
         }
         Kind::Money(money) => format!("DECIMAL(19, {})", money.digits),

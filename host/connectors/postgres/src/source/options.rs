@@ -68,6 +68,9 @@ pub struct Options {
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, String>")]
     pub row_types: BTreeMap<String, Option<RowType>>,
+    /// Whether to remove the trailing spaces of [`char(n)` values](postgres.md#fixed-length-strings).
+    #[serde(default)]
+    pub trim_char: bool,
     /// With `initial-only`: whether to emit plain rows instead of change events, possibly as
     /// [columnar chunks](typed-rows.md#columns) of the columns in `row-type`. The stream's format is then `raw`.
     #[serde(default)]

@@ -20,6 +20,10 @@ use super::options::{Options, SnapshotMode};
 use super::reading::Reading;
 use super::status::Status;
 
+/// The source's only split records whether the job has started with `trim-char`.
+pub const SPLIT: &[u8] = b"postgres";
+pub const TRIMMED_SPLIT: &[u8] = b"postgres trim-char";
+
 /// Maximum number of chunks that are read ahead.
 const CHUNKS_AHEAD: usize = 4;
 
@@ -55,6 +59,21 @@ impl Reader {
             may_combine: true,
             running: None,
             checkpointed: VecDeque::new(),
+        }
+    }
+
+    /// A restored job reads `char(n)` as it did before. Otherwise its deletes would not match the rows in its state.
+    fn keep_trimming_of(&mut self, split: &[u8]) {
+        let was_trimmed = split == TRIMMED_SPLIT;
+        if self.reading.options.trim_char != was_trimmed
+            && let Some(reading) = Arc::get_mut(&mut self.reading)
+        {
+            reading.options.trim_char = was_trimmed;
+            let how = if was_trimmed { "without" } else { "with" };
+            reading.context.log.line(&format!(
+                "any char(n) values are read {how} their trailing spaces, as in the restored state; to change that, \
+                 run the job without its savepoint"
+            ));
         }
     }
 
@@ -103,11 +122,12 @@ impl SourceReader for Reader {
 
     async fn poll(
         &mut self,
-        _: &[u8],
+        split: &[u8],
         offset: &[u8],
         out: &mut BatchBuilder,
         max_bytes: usize,
     ) -> Result<Polled, ConnectorError> {
+        self.keep_trimming_of(split);
         self.wanted_bytes.store(max_bytes, Ordering::Relaxed);
         let mut running = match self.running.take().filter(|running| running.offset == offset) {
             Some(running) => running,

@@ -83,7 +83,10 @@ impl<'a> Relations<'a> {
         let mut members = Vec::new();
         for column in columns {
             let kind = self.kinds.of(session.connection().await?, column.type_oid).await?;
-            members.push(Member::new(column.name, kind, row_type.as_ref()).keeping_bounds(self.options.describe));
+            members.push(
+                Member::new(column.name, kind.as_read(self.options.trim_char), row_type.as_ref())
+                    .keeping_bounds(self.options.describe),
+            );
         }
         let names: Vec<String> = columns.iter().map(|column| column.name.to_owned()).collect();
         let added = table.added_columns(session, &names, self.options).await?;

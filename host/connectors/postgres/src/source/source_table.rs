@@ -127,7 +127,7 @@ impl SourceTable {
                     "declare only the columns that the change events contain, or start from a new snapshot",
                 ));
             };
-            added.push((Member::new(name, self.columns[at].kind.clone(), row_type), value));
+            added.push((Member::new(name, self.columns[at].kind.as_read(options.trim_char), row_type), value));
         }
         Ok(added)
     }
