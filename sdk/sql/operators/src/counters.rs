@@ -18,6 +18,7 @@ impl Dropped {
             ("numLateRecordsDropped", late_rows),
             ("numDeletesDropped", deletes),
             ("numRecordsSkipped", records),
+            ("numValuesReadAsNull", sql_tables::take_nulled_values()),
             ("numNullRowsDropped", sql_scalar::take_rejected()),
         ] {
             if count > 0 {

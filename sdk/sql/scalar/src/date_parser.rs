@@ -5,13 +5,20 @@
 
 use crate::calendar::{self, DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 use crate::date_pattern::{DatePattern, Dialect, MONTHS, Piece, WEEKDAYS};
+use crate::limits::excerpt;
 use crate::settings::parse_offset;
 
 const DIGITS_MAX: usize = 9;
 /// In the lenient dialect, years of two digits begin here. Java moves this year with the clock, which a replay could not repeat.
 const CENTURY_START: i64 = 1950;
+/// In a table's input, they begin where POSIX has them begin.
+const INPUT_CENTURY_START: i64 = 1969;
 
-pub struct DateParser(DatePattern);
+pub struct DateParser {
+    pattern: DatePattern,
+    /// See [`Self::for_input`].
+    is_for_input: bool,
+}
 
 pub struct Parsed {
     pub local_ms: i64,
@@ -36,7 +43,7 @@ struct Fields {
 }
 
 impl DateParser {
-    pub fn new(pattern: &str, dialect: Dialect) -> Result<Self, String> {
+    pub(crate) fn new(pattern: &str, dialect: Dialect) -> Result<Self, String> {
         let pattern = DatePattern::new(pattern, dialect)?;
         let unreadable = if pattern.is_simple { "YwWGu" } else { "YwWGQeV" };
         if let Some(letter) = pattern.letters().find(|letter| unreadable.contains(*letter)) {
@@ -44,7 +51,25 @@ impl DateParser {
                 "the date pattern letter {letter} is supported only for formatting; parse dates with yyyy, MM and dd"
             ));
         }
-        Ok(Self(pattern))
+        Ok(Self { pattern, is_for_input: false })
+    }
+
+    /// Returns a parser for the values of a table. Unlike Java's, it needs no leading zeros, takes a fraction of any length,
+    /// and rejects a day that its month does not have.
+    pub fn for_input(pattern: &str, has_date: bool) -> Result<Self, String> {
+        let parser = Self { is_for_input: true, ..Self::new(pattern, Dialect::DateTimeFormatter)? };
+        let has = |letters: &str| parser.pattern.letters().any(|letter| letters.contains(letter));
+
+        let mistake = if has_date && !has("yu") {
+            "has no year (yyyy)"
+        } else if (has("d") && !has("ML")) || (has_date && has("m") && !has("HkhK")) {
+            "lacks the month or the hour: MM is the month, and mm is the minute"
+        } else if has("hK") && !has("a") {
+            "has a 12-hour clock without AM or PM: add a, or write HH"
+        } else {
+            return Ok(parser);
+        };
+        Err(format!("the pattern '{}' {mistake}", excerpt(pattern)))
     }
 
     /// Fails at the abbreviation of a zone, which Java might know.
@@ -53,7 +78,7 @@ impl DateParser {
         let mut before_optional = Vec::new();
         // How many optional sections have to end before reading goes on.
         let mut skipped = 0;
-        for (at, piece) in self.0.pieces.iter().enumerate() {
+        for (at, piece) in self.pattern.pieces.iter().enumerate() {
             match piece {
                 Piece::BeginOptional if skipped > 0 => skipped += 1,
                 Piece::EndOptional if skipped > 0 => skipped -= 1,
@@ -72,21 +97,21 @@ impl DateParser {
                 }
             }
         }
-        Ok(self.resolve(&fields).filter(|_| text.is_empty() || self.0.is_simple))
+        Ok(self.resolve(&fields).filter(|_| text.is_empty() || self.pattern.is_simple))
     }
 
     fn names_zones(&self, letter: char) -> bool {
-        letter == 'z' || letter == 'Z' && self.0.is_simple
+        letter == 'z' || letter == 'Z' && self.pattern.is_simple
     }
 
     /// Unless the dialect is lenient, a field that occurs twice needs the same value, as when `mm` was meant to be `MM`.
     fn set(&self, field: &mut Option<i64>, value: i64) -> Option<()> {
-        (field.replace(value).is_none_or(|earlier| earlier == value) || self.0.is_simple).then_some(())
+        (field.replace(value).is_none_or(|earlier| earlier == value) || self.pattern.is_simple).then_some(())
     }
 
     fn field(&self, at: usize, text: &mut &str, fields: &mut Fields) -> Option<()> {
-        let Piece::Field(letter, count) = self.0.pieces[at] else { return None };
-        let is_simple = self.0.is_simple;
+        let Piece::Field(letter, count) = self.pattern.pieces[at] else { return None };
+        let is_simple = self.pattern.is_simple;
         if is_simple {
             *text = text.trim_start_matches([' ', '\t']);
         }
@@ -99,6 +124,9 @@ impl DateParser {
         let (field, value) = match letter {
             'y' if is_simple && count <= 2 && digits.len() == 2 => {
                 (&mut fields.year, CENTURY_START + (number - CENTURY_START).rem_euclid(100))
+            }
+            'y' | 'u' if self.is_for_input && count <= 2 && digits.len() == 2 => {
+                (&mut fields.year, INPUT_CENTURY_START + (number - INPUT_CENTURY_START).rem_euclid(100))
             }
             'y' | 'u' => (&mut fields.year, if count == 2 && !is_simple { 2000 + number } else { number }),
             'M' | 'L' => (&mut fields.month, number),
@@ -117,14 +145,18 @@ impl DateParser {
     /// Returns how many digits belong to a field. Those of the numbers that follow without a gap do not.
     fn width(&self, at: usize, letter: char, count: usize, text: &str) -> Option<usize> {
         let found = text.bytes().take_while(u8::is_ascii_digit).count();
-        let widths = self.0.pieces[at + 1..].iter().map_while(|piece| match *piece {
+        let widths = self.pattern.pieces[at + 1..].iter().map_while(|piece| match *piece {
             Piece::Field(letter, count) if is_number(letter, count) => Some(count),
             _ => None,
         });
         let reserved: usize = widths.sum();
+        let follows_field = matches!(self.pattern.pieces[..at].last(), Some(Piece::Field(..)));
+        let stands_alone = reserved == 0 && !follows_field;
         let width = match (letter, count) {
-            _ if self.0.is_simple && reserved == 0 => found,
-            _ if self.0.is_simple => count.min(found),
+            _ if self.pattern.is_simple && reserved == 0 => found,
+            _ if self.pattern.is_simple => count.min(found),
+            ('S', _) if self.is_for_input && reserved == 0 => found,
+            ('M' | 'L' | 'd' | 'H' | 'h', 2) if self.is_for_input && stands_alone => found.min(count),
             ('S', _) => count,
             (_, 1) | ('D', 2) | ('y' | 'u', 3) => found.saturating_sub(reserved).max(count),
             _ => count,
@@ -133,13 +165,14 @@ impl DateParser {
     }
 
     fn word(&self, letter: char, count: usize, text: &mut &str, fields: &mut Fields) -> Option<()> {
-        let is_simple = self.0.is_simple;
+        let is_simple = self.pattern.is_simple;
         let mut eat = |word: &str| {
             let split = text.split_at_checked(word.len()).filter(|(start, _)| start.eq_ignore_ascii_case(word));
             split.map(|(_, rest)| *text = rest).is_some()
         };
-        let mut name =
-            |full: &&'static str| if is_simple { eat(full) || eat(&full[..3]) } else { eat(self.0.name(full, count)) };
+        let mut name = |full: &&'static str| {
+            if is_simple { eat(full) || eat(&full[..3]) } else { eat(self.pattern.name(full, count)) }
+        };
         match letter {
             'M' | 'L' => self.set(&mut fields.month, MONTHS.iter().position(&mut name)? as i64 + 1),
             'E' => self.set(&mut fields.weekday, WEEKDAYS.iter().position(&mut name)? as i64),
@@ -167,7 +200,7 @@ impl DateParser {
         let first = calendar::add_months(new_year, month as i32 - 1);
         let days = match fields.day_of_year {
             Some(day) => new_year + day - 1,
-            None if self.0.is_simple => first + day - 1,
+            None if self.pattern.is_simple || self.is_for_input => first + day - 1,
             None => first + day.min(calendar::days_in_month(year, month as u32).into()) - 1,
         };
         let (found_year, found_month, found_day) = calendar::civil_from_days(days);
@@ -183,7 +216,7 @@ impl DateParser {
             && fields.half.is_none_or(|half| half == hour % 24 / 12)
             && fields.hour_of_half.is_none_or(|own| own == hour % 12);
         let local_ms =
-            days.checked_mul(DAY_MS)?.checked_add(ms).filter(|_| self.0.is_simple || (is_date && is_time))?;
+            days.checked_mul(DAY_MS)?.checked_add(ms).filter(|_| self.pattern.is_simple || (is_date && is_time))?;
         Some(Parsed { local_ms, nanos: (nanos % 1_000_000) as u32, offset_ms: fields.offset_ms })
     }
 }

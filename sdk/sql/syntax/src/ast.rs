@@ -156,14 +156,7 @@ pub struct TableDefinition {
 
 #[derive(Clone)]
 pub enum ColumnKind {
-    Stored {
-        ty: Type,
-        is_required: bool,
-        has_required_parts: bool,
-        time_digits: Vec<u8>,
-        metadata: Option<String>,
-        is_virtual: bool,
-    },
+    Stored { ty: Type, is_required: bool, has_required_parts: bool, metadata: Option<String>, is_virtual: bool },
     Computed(Expr),
 }
 

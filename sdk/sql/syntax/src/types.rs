@@ -65,7 +65,6 @@ impl Parser {
             "DATE" => Type::Date,
             "TIME" => {
                 let digits = self.size(0..=9, 0)? as u8;
-                self.time_digits.push(digits);
                 self.eat("WITHOUT TIME ZONE");
                 Type::Time(digits.min(3))
             }

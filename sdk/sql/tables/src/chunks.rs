@@ -145,10 +145,6 @@ fn check_times(column: &typed::Column, kind: &Kind) -> Result<(), String> {
     if kind.is_temporal() && (0..column.len).any(|row| is_far(&row)) {
         return Err("it is more than a million years from now; declare it as a STRING".to_owned());
     }
-    let is_fine = |row| matches!(column.get(row), Cell::Instant(_, nanos) if nanos % times::MILLISECOND_NS != 0);
-    if matches!(kind, Kind::Time(4..)) && (0..column.len).any(is_fine) {
-        return Err(format!("it has microseconds{}", times::TOO_FINE));
-    }
     column.children.iter().zip(kind.parts()).try_for_each(|(child, of)| check_times(child, &of.kind))
 }
 

@@ -21,7 +21,9 @@ use sql_scalar::Settings;
 
 use self::access::Access;
 pub use self::stored::STORED;
+use crate::notation;
 use crate::options::Options;
+use crate::payload::converts_via_text;
 use crate::table::{Remote, Sink, Source, Table, TableError};
 
 type Open = fn(&Options<'_>, &Settings) -> Result<Access, TableError>;
@@ -69,6 +71,7 @@ fn open(table: &Table, settings: &Settings) -> Result<Access, TableError> {
     if let (Some(1), Ok(sink)) = (options.number::<u64>("sink.parallelism")?, &mut access.sink) {
         sink.endpoint.is_single = true;
     }
+    converts_via_text(&options)?;
     options.finish()?;
     Ok(access)
 }
@@ -79,19 +82,11 @@ pub fn check(table: &Table) -> Result<(), TableError> {
 }
 
 pub fn source(table: &Table, settings: &Settings) -> Result<Source, TableError> {
-    open(&as_read(table), settings)?.source
-}
-
-/// Asks for all digits of the times that were declared with more than SQL has, so that a value with more is refused.
-fn as_read(table: &Table) -> Table {
-    let mut read = table.clone();
-    for (at, digits) in &table.cut_times {
-        read.columns[*at].ty = crate::times::with_all_digits(&table.columns[*at].ty, &mut digits.iter());
-    }
-    read
+    open(table, settings)?.source
 }
 
 pub fn sink(table: &Table, settings: &Settings) -> Result<Sink, TableError> {
+    notation::check_writable(table)?;
     open(table, settings)?.sink
 }
 
@@ -103,6 +98,5 @@ pub fn lookup(
     needed: &[usize],
     settings: &Settings,
 ) -> Result<Option<Remote>, TableError> {
-    let table = &as_read(table);
     open(table, settings)?.lookup.map(|lookup| lookup(table, keys, needed)).transpose()
 }

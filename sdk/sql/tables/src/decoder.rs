@@ -14,6 +14,7 @@ use crate::json::{self, Dialect, ReadValues, Reader};
 use crate::kafka_record::{part_names, read_headers};
 use crate::layout::{Envelope, Layout};
 use crate::metadata::{Metadata, Origin};
+use crate::nulled;
 use crate::payload::{Codec, Debezium, Payload};
 use crate::rows::Rows;
 use crate::table::{ChangelogMode, Decoder, Endpoint, Source, Table, TableError};
@@ -37,7 +38,8 @@ pub fn source(table: &Table, endpoint: Endpoint, is_bounded: bool, layout: Layou
         let is_needed = |at| needed.get(at) != Some(&false) || plan.upsert_key.contains(&at);
         let needed: Vec<_> = (0..plan.table.columns.len()).map(is_needed).collect();
         let has_inserts = plan.upsert_key.is_empty() && !matches!(plan.layout.envelope, Envelope::Json(_));
-        let fast = FastDecoder::new(&plan.layout.payload, &needed).filter(|_| has_inserts);
+        let fast = FastDecoder::new(&plan.layout.payload, &needed)
+            .filter(|_| has_inserts && !plan.layout.payload.codec.has_custom_notation());
         Box::new(RecordDecoder { plan: plan.clone(), fast, key: Rows::new(needed.clone()), rows: Rows::new(needed) })
     };
     Ok(Source { endpoint, is_bounded, decoder: Rc::new(decoder), projection: None, sharing: None })
@@ -69,7 +71,7 @@ impl Decoder for RecordDecoder {
             let columns = chunk.columns(rows.needed.len());
             let whole = Span::new(record.payload_onwards(), record.payload.len());
             let value = if is_plain { Some(whole) } else { plan.unwrap(&record, &rows.needed, key, columns, row) };
-            if value.and_then(|value| fast.read(value, columns, row)).is_none() {
+            if value.and_then(|value| nulled::attempt(|| fast.read(value, columns, row))).is_none() {
                 return chunk.abandon_row();
             }
             chunk.rows += 1;
@@ -190,10 +192,13 @@ impl RecordDecoder {
 
 /// Refuses what the host's source would, had it checked the line.
 fn check_json(line: &[u8]) -> Result<(), String> {
-    serde_json::from_slice::<IgnoredAny>(line).map(drop).map_err(|error| {
+    serde_json::from_slice::<IgnoredAny>(&json::quote_non_finite(line)).map(drop).map_err(|error| {
         let remedy =
             if error.is_eof() { "if a program is still writing the file, run the job again later; " } else { "" };
-        format!("it is not one JSON value ({error}); {remedy}`jq -c . FILE` puts each value of a document on one line")
+        format!(
+            "it is not one JSON value ({error}); {remedy}set 'json.multiline' = 'true' if records span or share lines \
+             or contain comments or trailing commas, or 'json.ignore-parse-errors' = 'true' to skip malformed records"
+        )
     })
 }
 

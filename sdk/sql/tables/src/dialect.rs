@@ -1,5 +1,7 @@
 //! The ways in which formats differ when they spell a value.
 
+use crate::notation::Notation;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Times {
     /// `2026-01-31 08:00:00`
@@ -18,7 +20,7 @@ pub enum Decimals {
     Quoted,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone, Copy)]
 pub struct Dialect {
     pub times: Times,
     pub decimals: Decimals,
@@ -34,6 +36,10 @@ pub struct Dialect {
     pub refuses_placeholders: bool,
     /// Whether the host sends `{"@error":…}` for a value that does not fit its declared type.
     pub has_errors: bool,
+    /// Whether a `CHAR(n)` loses the spaces with which a database has padded it.
+    pub trims_char: bool,
+    /// Without one, only the standard spellings are read.
+    pub notation: Option<&'static Notation>,
 }
 
 impl Dialect {
@@ -48,6 +54,8 @@ impl Dialect {
         omits_nulls: false,
         refuses_placeholders: false,
         has_errors: false,
+        trims_char: false,
+        notation: None,
     };
     pub const FLINK: Self = Self { times: Times::Sql, decimals: Decimals::Scientific, coerces: true, ..Self::TYPED };
     /// Every row has all columns, so a missing one is misspelled.

@@ -100,7 +100,7 @@ impl PayloadWriter {
 
     #[inline]
     pub fn write(&mut self, row: Row<'_>, is_delete: bool, out: &mut Vec<u8>) -> Result<(), String> {
-        let Payload { codec, fields, positions } = &self.payload;
+        let Payload { codec, fields, positions, .. } = &self.payload;
         match codec {
             Codec::Json(_) => self.object.write(row, &mut self.printer, out)?,
             Codec::Csv(csv) | Codec::Fields(csv) => csv.write(fields, positions, row, &mut self.printer, out)?,

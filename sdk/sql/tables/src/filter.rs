@@ -3,7 +3,7 @@
 //! Invariant: the filter holds for every row for which a use of the table has all its conditions true.
 
 use serde_json::{Value as Json, json};
-use sql_scalar::{Expr, Type};
+use sql_scalar::{Expr, Type, Value};
 
 use crate::dialect::Dialect;
 use crate::table::Table;
@@ -41,6 +41,10 @@ fn of(table: &Table, condition: &Expr, depth: usize) -> Option<Json> {
         let value = literal.as_literal().filter(|value| is_exact && !value.is_null() && !text::is_nested(own))?;
         let mut written = Vec::new();
         text::write(value, other, Dialect::TYPED, &mut written);
+        // Such a comparison ignores trailing spaces, which the host does not.
+        if matches!(own, Type::Char(_)) && arguments.iter().any(is_padded_literal) {
+            return None;
+        }
         // The host would take it for a reference to a secret.
         Some(json!([operator, column.name, text::utf8(&written).ok().filter(|text| !text.contains("${"))?]))
     };
@@ -55,6 +59,10 @@ fn of(table: &Table, condition: &Expr, depth: usize) -> Option<Json> {
         (">" | ">=", [a, b]) => compare(name, a, b).or_else(|| compare(&name.replace('>', "<"), b, a)),
         _ => None,
     }
+}
+
+fn is_padded_literal(expr: &Expr) -> bool {
+    matches!(expr.as_literal(), Some(Value::Str(text)) if text.ends_with(' '))
 }
 
 /// Returns the column whose values an expression has. One for a watermark follows those of the table.

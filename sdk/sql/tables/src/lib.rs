@@ -20,6 +20,8 @@ mod maps;
 mod metadata;
 mod native;
 mod nexmark;
+mod notation;
+mod nulled;
 mod options;
 mod payload;
 mod printer;
@@ -36,6 +38,7 @@ mod units;
 
 pub use connectors::{STORED, check, lookup, sink, source};
 pub use functions::{check_function_type, function};
+pub use nulled::take_nulled_values;
 pub use results::results;
 pub use schema::{columns_of, schema};
 pub use shared_slot::shared_source;

@@ -6,10 +6,10 @@
 use std::cell::RefCell;
 use std::str::FromStr;
 
+use millrace_formats::json::shown;
 use sql_scalar::suggestion;
 
 use crate::table::{Table, TableError};
-use crate::text::shown;
 use crate::units;
 
 /// Options and their names before Flink 1.11, which Nexmark still uses.

@@ -6,6 +6,7 @@ use sql_scalar::{Field, Type};
 
 use crate::csv::Csv;
 use crate::dialect::{Decimals, Dialect, Times};
+use crate::notation::Notation;
 use crate::options::Options;
 use crate::raw::Raw;
 use crate::table::{ChangelogMode, Table, TableError};
@@ -43,7 +44,7 @@ impl Debezium {
         let is_upsert = mode == Some("upsert") || metadata.is_some();
         let skips_truncates = options.choice("debezium.skipped.operations", &["t", "none"])? == Some("t");
         Ok(Self {
-            dialect: Dialect { refuses_placeholders: true, ..dialect },
+            dialect: Dialect { refuses_placeholders: true, trims_char: trims_char(options)?, ..dialect },
             is_upsert,
             skips_truncates,
             has_old_rows: mode == Some("all"),
@@ -64,7 +65,10 @@ impl Codec {
                 Self::Debezium(Debezium::from_options(options, json_dialect(options, &prefix)?)?)
             }
             "raw" => {
-                options.choice(&format!("{prefix}charset"), &["UTF-8"])?;
+                // Only the file source converts other encodings.
+                if !options.text("connector").is_some_and(|name| name.eq_ignore_ascii_case("filesystem")) {
+                    options.choice(&format!("{prefix}charset"), &["UTF-8"])?;
+                }
                 let order = options.choice(&format!("{prefix}endianness"), &["big-endian", "little-endian"])?;
                 Self::Raw(Raw { is_little_endian: order == Some("little-endian") })
             }
@@ -73,12 +77,23 @@ impl Codec {
         })
     }
 
-    pub fn ignores_errors(&self) -> bool {
+    fn dialect(&self) -> Option<&Dialect> {
         match self {
-            Self::Json(dialect) | Self::Debezium(Debezium { dialect, .. }) => dialect.ignores_errors,
-            Self::Csv(csv) | Self::Fields(csv) => csv.dialect.ignores_errors,
-            Self::Raw(_) => false,
+            Self::Json(dialect) | Self::Debezium(Debezium { dialect, .. }) => Some(dialect),
+            Self::Csv(csv) | Self::Fields(csv) => Some(&csv.dialect),
+            Self::Raw(_) => None,
         }
+    }
+
+    pub fn ignores_errors(&self) -> bool {
+        self.dialect().is_some_and(|dialect| dialect.ignores_errors)
+    }
+
+    /// Returns whether the standard spelling of a value may mean something else, so that the fast decoder would misread it.
+    pub fn has_custom_notation(&self) -> bool {
+        let Some(notation) = self.dialect().and_then(|dialect| dialect.notation) else { return false };
+        // Only the fast decoder of CSV looks for the null literal.
+        notation.is_custom || (matches!(self, Self::Json(_)) && notation.null_literal.is_some())
     }
 
     pub fn has_changes(&self) -> bool {
@@ -105,6 +120,15 @@ impl Codec {
     }
 }
 
+pub fn trims_char(options: &Options<'_>) -> Result<bool, TableError> {
+    Ok(options.flag("trim-char")? != Some(false))
+}
+
+/// Returns whether stored values travel as the JSON of their own types, which SQL then parses as the declared ones.
+pub fn converts_via_text(options: &Options<'_>) -> Result<bool, TableError> {
+    Ok(options.choice("type-conversion", &["direct", "text"])? == Some("text"))
+}
+
 pub fn json_dialect(options: &Options<'_>, prefix: &str) -> Result<Dialect, TableError> {
     let key = |name: &str| format!("{prefix}{name}");
     options.ignore(&[&key("decode.json-parser.enabled")]);
@@ -117,6 +141,7 @@ pub fn json_dialect(options: &Options<'_>, prefix: &str) -> Result<Dialect, Tabl
         ignores_errors: options.is_on(&key("ignore-parse-errors"))?,
         requires_fields: options.is_on(&key("fail-on-missing-field"))?,
         omits_nulls: options.is_on(&key("encode.ignore-null-fields"))?,
+        notation: Some(Notation::from_options(options, prefix)?),
         ..Dialect::FLINK
     };
     if dialect.ignores_errors && dialect.requires_fields {
@@ -131,6 +156,8 @@ pub struct Payload {
     pub fields: Vec<Field>,
     /// The column of each field.
     pub positions: Vec<usize>,
+    /// See [`converts_via_text`]. The host then gets no schema.
+    pub is_via_text: bool,
 }
 
 impl Payload {
@@ -152,7 +179,7 @@ impl Payload {
         };
         match fields.iter().find(|field| !holds(&field.ty)) {
             Some(Field { name, ty }) => Err(TableError::at(name, format!("the column `{name}` is {ty}, but {rule}"))),
-            None => Ok(Self { codec, fields, positions }),
+            None => Ok(Self { codec, fields, positions, is_via_text: converts_via_text(&Options::new(table))? }),
         }
     }
 
@@ -165,7 +192,7 @@ impl Payload {
     /// Returns the host's schema of the fields that are needed, if any is. Columns beyond the list are needed.
     pub fn schema(&self, needed: &[bool]) -> Option<String> {
         let fields = self.fields.iter().zip(&self.positions).filter(|(_, at)| needed.get(**at) != Some(&false));
-        Some(schema(fields.map(|(field, _)| field))).filter(|schema| !schema.is_empty())
+        Some(schema(fields.map(|(field, _)| field))).filter(|schema| !schema.is_empty() && !self.is_via_text)
     }
 
     /// As `schema`, for whole records, which may be Debezium's events.

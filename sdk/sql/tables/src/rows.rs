@@ -223,16 +223,13 @@ impl Rows {
         let field = &payload.fields[index];
         self.after[position] = utf8(bytes).and_then(|text| csv.parse(text, &field.ty)).map_err(|reason| {
             let is_header = bytes.trim_ascii().eq_ignore_ascii_case(field.name.as_bytes());
-            let hint = match is_header {
-                true => "; if the file has a header, add 'csv.header' = 'true' to the table's WITH options",
-                false if bytes.iter().any(u8::is_ascii_digit) => "",
-                false => {
-                    "; in the table's WITH options, set 'csv.null-literal' to read this text as NULL, or \
-                     'csv.ignore-parse-errors' = 'true' to read all invalid values as NULL"
-                }
-            };
-            let may_be_label = csv.is_file && !is_header && !bytes.iter().any(u8::is_ascii_digit);
-            format!("`{}`: {reason}{hint}{}", field.name, if may_be_label { NOT_DATA_HINT } else { "" })
+            if is_header {
+                let hint = "if the file has a header, add 'csv.header' = 'true' to the table's WITH options";
+                return format!("`{}`: {reason}; {hint}", field.name);
+            }
+
+            let may_be_label = csv.is_file && !bytes.first().is_some_and(u8::is_ascii_digit);
+            format!("`{}`: {reason}{}", field.name, if may_be_label { NOT_DATA_HINT } else { "" })
         })?;
         Ok(())
     }

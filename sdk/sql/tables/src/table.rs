@@ -19,8 +19,6 @@ pub struct Table {
     /// The columns that are `NOT NULL`, and those that have such parts.
     pub required: Vec<usize>,
     pub with_required_parts: Vec<usize>,
-    /// The columns that have a `TIME` with more digits than SQL has, each with the digits of all its times.
-    pub cut_times: Vec<(usize, Vec<u8>)>,
     /// The `WITH` clause. No key occurs twice.
     pub options: Vec<(String, String)>,
 }

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use sql_scalar::{Settings, Type, Value, write_text};
 
 use crate::dialect::{Decimals, Dialect, Times};
-use crate::times;
+use crate::{nulled, times};
 
 const TRUTHS: [&str; 12] = ["true", "false", "t", "f", "yes", "no", "y", "n", "1", "0", "on", "off"];
 
@@ -24,42 +24,51 @@ pub fn is_nested(ty: &Type) -> bool {
 
 #[cold]
 pub fn misfit(text: &str, ty: &Type) -> String {
-    let hint = match ty {
-        _ if times::is_temporal(ty) && text.parse::<i64>().is_ok() => {
-            "; declare the column as BIGINT, and convert it in a computed column"
-        }
-        Type::Time(4..) => return format!("{} is not a valid TIME{}", shown(text), times::TOO_FINE),
-        Type::Date => {
-            ", such as '2026-01-31'; for another format, declare the column as STRING, and add a computed column \
-             such as d AS TO_DATE(text, 'dd.MM.yyyy')"
-        }
-        Type::Boolean => "; true, t, yes, y, 1 and on are true, and their opposites false",
-        _ if ty.is_numeric()
-            && text.contains([',', ' ', '\u{a0}', '\u{202f}'])
-            && text.contains(|letter: char| letter.is_ascii_digit()) =>
-        {
-            "; for a decimal comma, thousands separators or a unit, declare the column as STRING, and add a computed \
-             column such as n AS CAST(REPLACE(text, ',', '') AS DOUBLE) for 1,234.5, or CAST(TRANSLATE(text, ',.', \
-             '.') AS DOUBLE) for 1.234,5"
-        }
+    let example = match ty {
+        Type::Date => ", such as '2026-01-31'",
         Type::TimestampLtz(_) => ", such as '2026-01-31 08:00:00Z'; a time without a zone is a TIMESTAMP",
-        Type::Timestamp(_) => {
-            ", such as '2026-01-31 08:00:00'; for another format, declare the column as STRING, and add a computed \
-             column such as t AS TO_TIMESTAMP(text, 'dd.MM.yyyy HH:mm')"
-        }
+        Type::Timestamp(_) => ", such as '2026-01-31 08:00:00'",
         _ => "",
     };
-    format!("{} is not a valid {ty}{hint}", shown(text))
+    format!("{} is not a valid {ty}{example}", shown(text))
 }
 
 pub fn parse(text: &str, ty: &Type, dialect: Dialect) -> Result<Value, String> {
     if ty.is_string() {
-        return Ok(Value::Str(text.into()));
+        let is_padded = dialect.trims_char && matches!(ty, Type::Char(_));
+        return Ok(Value::Str(if is_padded { text.trim_end_matches(' ') } else { text }.into()));
     }
-    parse_trimmed(text.trim_ascii(), ty, dialect).ok_or_else(|| misfit(text, ty))
+
+    let trimmed = text.trim_ascii();
+    let Some(notation) = dialect.notation else {
+        return parse_standard(trimmed, ty, dialect).ok_or_else(|| misfit(text, ty));
+    };
+    if notation.null_literal.as_deref() == Some(trimmed) {
+        return Ok(Value::Null);
+    }
+    if notation.has_only_true && *ty == Type::Boolean {
+        return Ok(Value::Bool(trimmed.eq_ignore_ascii_case("true")));
+    }
+    if !notation.is_custom
+        && let Some(value) = parse_standard(trimmed, ty, dialect)
+    {
+        return Ok(value);
+    }
+
+    let value = if ty.is_numeric() {
+        notation.numbers.to_standard(trimmed).and_then(|number| parse_standard(&number, ty, dialect))
+    } else if times::is_temporal(ty) {
+        notation.times.parse(trimmed, ty)
+    } else {
+        parse_standard(trimmed, ty, dialect)
+    };
+    value.ok_or_else(|| match notation.hint(trimmed, ty) {
+        Some(hint) => format!("{} is not a valid {ty}; {hint}", shown(text)),
+        None => misfit(text, ty),
+    })
 }
 
-fn parse_trimmed(text: &str, ty: &Type, dialect: Dialect) -> Option<Value> {
+fn parse_standard(text: &str, ty: &Type, dialect: Dialect) -> Option<Value> {
     match ty {
         Type::Boolean if text.is_empty() => dialect.coerces.then_some(Value::Null),
         Type::Boolean => {
@@ -67,8 +76,11 @@ fn parse_trimmed(text: &str, ty: &Type, dialect: Dialect) -> Option<Value> {
             words.iter().position(|word| word.eq_ignore_ascii_case(text)).map(|at| Value::Bool(at % 2 == 0))
         }
         Type::TinyInt | Type::SmallInt | Type::Int | Type::BigInt | Type::YearMonthInterval | Type::DayTimeInterval => {
-            // Spreadsheets write a whole number as 7.0.
-            let with_point = || text.trim_end_matches('0').strip_suffix('.').filter(|_| dialect.coerces)?.parse().ok();
+            // Spreadsheets write a whole number as 7.0 or 1.2E+03.
+            let with_point = || {
+                let scaled = numbers::parse_scaled(text, 0).filter(|scaled| scaled.is_exact && dialect.coerces)?;
+                scaled.truncated.try_into().ok()
+            };
             integer(text.parse().ok().or_else(with_point)?, ty)
         }
         Type::Float => text.parse::<f32>().ok().map(|number| Value::Float(number.into())),
@@ -76,7 +88,7 @@ fn parse_trimmed(text: &str, ty: &Type, dialect: Dialect) -> Option<Value> {
         Type::Decimal(precision, scale) => {
             let unscaled = numbers::parse_scaled(text, *scale)?.rounded;
             let fits = unscaled.abs() < 10i128.saturating_pow((*precision).into());
-            if fits { Some(Value::decimal(unscaled)) } else { dialect.coerces.then_some(Value::Null) }
+            if fits { Some(Value::decimal(unscaled)) } else { dialect.coerces.then(nulled::null) }
         }
         Type::Binary(_) | Type::Varbinary(_) => STANDARD.decode(text).ok().map(|bytes| Value::Bytes(bytes.into())),
         _ if times::is_temporal(ty) => times::parse(text, ty),

@@ -2,12 +2,9 @@
 
 use millrace_formats::time::{TimeText, put_date, put_time, unit_ns};
 use sql_scalar::calendar::{DAY_SECONDS, SECOND_MS};
-use sql_scalar::{Field, Type, Value};
+use sql_scalar::{Type, Value};
 
 pub const MILLISECOND_NS: u32 = 1_000_000;
-
-pub const TOO_FINE: &str =
-    "; TIME values have only milliseconds: declare TIME(3) to drop further digits, or STRING to keep them";
 
 pub fn is_temporal(ty: &Type) -> bool {
     ty.is_timestamp() || matches!(ty, Type::Date | Type::Time(_))
@@ -17,19 +14,6 @@ pub fn precision(ty: &Type) -> u8 {
     match ty {
         Type::Time(digits) | Type::Timestamp(digits) | Type::TimestampLtz(digits) => *digits,
         _ => 0,
-    }
-}
-
-/// Makes a `TIME(9)` of each time in a type that was `declared` with more digits than SQL has.
-pub fn with_all_digits(ty: &Type, declared: &mut std::slice::Iter<'_, u8>) -> Type {
-    let mut inner = |ty: &Type| with_all_digits(ty, declared);
-    match ty {
-        Type::Array(element) => Type::Array(inner(element).into()),
-        Type::Multiset(element) => Type::Multiset(inner(element).into()),
-        Type::Map(key, value) => Type::Map(inner(key).into(), inner(value).into()),
-        Type::Row(fields) => Type::Row(fields.iter().map(|it| Field { ty: inner(&it.ty), ..it.clone() }).collect()),
-        Type::Time(_) if declared.next() > Some(&3) => Type::Time(9),
-        _ => ty.clone(),
     }
 }
 
@@ -56,9 +40,7 @@ pub fn parse(text: &str, ty: &Type) -> Option<Value> {
     let mut text = TimeText::new(text, true);
     let value = match ty {
         Type::Date => Value::Int(text.date()?),
-        Type::Time(_) => {
-            from_seconds(text.time().filter(|(_, nanos)| precision(ty) <= 3 || nanos % MILLISECOND_NS == 0)?, ty)
-        }
+        Type::Time(_) => from_seconds(text.time()?, ty),
         _ => from_seconds(text.moment(!matches!(ty, Type::Timestamp(_)))?, ty),
     };
     text.has_ended().then_some(value)

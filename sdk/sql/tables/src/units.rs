@@ -1,6 +1,6 @@
 //! Durations and sizes in Flink's notation.
 
-use crate::text::shown;
+use millrace_formats::json::shown;
 
 fn with_unit(text: &str, factor: fn(&str) -> Option<u64>) -> Option<u64> {
     let text = text.trim_ascii();

@@ -186,3 +186,25 @@ def test_a_group_that_comes_again_counts_once_and_any_change_prolongs_a_row(sql:
         time.sleep(0.35)
     post(sql, "parts", {"op": "c", "after": {"k": 1, "v": 5}}, {"op": "c", "after": {"k": 3, "v": 9}})
     until(lambda: postgres.run("TABLE totals"), ["groups|3", "last|3"])
+
+
+@pytest.mark.parametrize(("first_options", "code"), [("", "a"), ("trim-char=false", "a  ")])
+def test_a_restored_job_reads_char_values_as_it_did_before(sql: Sql, postgres: Postgres, first_options: str, code: str) -> None:
+    name = f"codes{len(code)}"
+    postgres.run(f"""
+        CREATE TABLE {name} (id int PRIMARY KEY, code char(3)); ALTER TABLE {name} REPLICA IDENTITY FULL;
+        CREATE TABLE {name}_counts (code text PRIMARY KEY, n int); INSERT INTO {name} VALUES (1, 'a'), (2, 'a');
+    """)
+
+    def count(options: str) -> str:
+        return (
+            table("t", "id INT, code CHAR(3)", postgres.cdc(name) + options)
+            + table("o", "code STRING PRIMARY KEY NOT ENFORCED, n BIGINT", postgres.jdbc(f"{name}_counts"))
+            + "INSERT INTO o SELECT code, COUNT(*) FROM t GROUP BY code"
+        )
+
+    sql.start(count(first_options))
+    until(lambda: postgres.run(f"TABLE {name}_counts"), [f"{code}|2"])
+    sql.start(stop(sql) + count(""))
+    postgres.run(f"DELETE FROM {name} WHERE id = 1")
+    until(lambda: postgres.run(f"TABLE {name}_counts"), [f"{code}|1"])

@@ -5,6 +5,7 @@ import json
 import random
 import sys
 from datetime import UTC, datetime
+from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
@@ -156,16 +157,12 @@ def test_money_has_the_digits_of_its_locale(sql: Sql, postgres: Postgres) -> Non
         postgres.run("ALTER DATABASE shop RESET lc_monetary")
 
 
-def test_a_time_keeps_its_declared_digits_or_is_refused(sql: Sql) -> None:
+def test_a_time_is_truncated_to_milliseconds(sql: Sql) -> None:
     columns = {"fine": pa.array([1], pa.time64("us")), "m": pa.array([[("a", 1), ("a", 2)]], pa.map_(pa.string(), pa.int8()))}
     pq.write_table(pa.table(columns), sql.folder / "parquet")
     (sql.folder / "csv").write_text("00:00:00.000001\n")
     for form in ["parquet", "csv"]:
-        with pytest.raises(RuntimeError, match="only milliseconds"):
-            sql.rows(table("t", "fine TIME(6)", files(form, form)) + "SELECT * FROM t")
-    pq.write_table(pa.table({"all": pa.array([[1]], pa.list_(pa.time64("us")))}), sql.folder / "nested")
-    with pytest.raises(RuntimeError, match="only milliseconds"):
-        sql.rows(table("t", "`all` ARRAY<TIME(6)>", files("nested", "parquet")) + "SELECT * FROM t")
+        assert sql.rows(table("t", "fine TIME(6)", files(form, form)) + "SELECT * FROM t") == [["00:00:00.000"]]
     (sql.folder / "json").write_text('{"r": {"a": "10:00:00.123456", "b": "10:00:00.123"}}\n')
     assert sql.rows(table("t", "r ROW<a TIME(3), b TIME(6)>", files("json", "json")) + "SELECT r.a = r.b FROM t") == [[True]]
     # Of a key that is stored twice, the last one counts.
@@ -254,8 +251,7 @@ def test_a_look_up_finds_the_times_that_a_scan_reads(sql: Sql, postgres: Postgre
     tables = "".join(table(name, "id INT, t TIMESTAMP(3), clock TIME(6)", postgres.jdbc("fine")) for name in "ab")
     found = "SELECT a.id, b.{} FROM (SELECT id, t, PROCTIME() AS p FROM a) a JOIN b FOR SYSTEM_TIME AS OF a.p ON a.t = b.t"
     assert sql.rows(tables + found.format("id")) == [[1, 1], [2, 2]]
-    with pytest.raises(RuntimeError, match="only milliseconds"):
-        sql.rows(tables + found.format("clock"))
+    assert sql.rows(tables + found.format("clock")) == [[1, "08:00:00.000"], [2, "08:00:00.000"]]
     by_day = "SELECT id FROM (SELECT CURRENT_DATE AS t, PROCTIME() AS p FROM a) a JOIN c FOR SYSTEM_TIME AS OF a.p ON a.t = c.t"
     with pytest.raises(RuntimeError, match="cannot become"):
         sql.rows(tables + table("c", "id INT, t DATE", postgres.jdbc("fine")) + by_day)
@@ -276,3 +272,55 @@ def test_a_scan_gives_each_row_once_in_chunks_and_between_them(sql: Sql, postgre
         sql.run(copy)
     sql.run(copy, "-D", "execution.failed-records=skip")
     assert pq.read_table(sql.folder / "out").num_rows == 19999
+
+
+@pytest.mark.parametrize("form", ["parquet", "avro"])
+def test_numbers_are_rounded_to_their_declared_types(sql: Sql, form: str) -> None:
+    row = {"a": 0.1 + 0.2, "b": Decimal("-1.005"), "c": 2**53 + 1, "d": "2.345"}
+    decimal = {"type": "bytes", "logicalType": "decimal", "precision": 4, "scale": 3}
+    pq.write_table(pa.Table.from_pylist([row]), sql.folder / "parquet")
+    write_avro(sql.folder / "avro", {"a": "double", "b": decimal, "c": "long", "d": "string"}, [row])
+
+    declared = table("t", "a DECIMAL(5, 2), b DECIMAL(5, 2), c DOUBLE, d DECIMAL(5, 2)", files(form, form))
+    assert sql.rows(declared + "SELECT a, b, c = POWER(2, 53), d FROM t") == [["0.30", "-1.01", True, "2.35"]]
+
+
+def test_conversion_via_text_gives_the_values_of_release_0_3(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
+    row = {"f": 0.1, "b": b"\xff"}
+    pq.write_table(pa.Table.from_pylist([row], pa.schema({"f": pa.float32(), "b": pa.binary()})), sql.folder / "parquet")
+    postgres.run(r"CREATE TABLE textual AS SELECT 0.1::real AS f, '\xff'::bytea AS b")
+    schema = {"type": "record", "name": "r", "fields": [{"name": "f", "type": "float"}, {"name": "b", "type": "bytes"}]}
+    fastavro.schemaless_writer(value := io.BytesIO(), schema, row)
+    kafka.send("textual", {"value": value.getvalue()})
+    topic = kafka.options("textual") + f"format=avro avro.schema={json.dumps(schema).replace(' ', '')} "
+
+    for options in [files("parquet", "parquet"), postgres.jdbc("textual"), topic]:
+        declared = table("t", "f DOUBLE, b STRING", options + "type-conversion=text")
+        assert sql.rows(declared + "SELECT * FROM t WHERE b = '/w=='") == [["0.1", "/w=="]]
+
+
+def test_a_lookup_finds_the_decimals_that_a_scan_reads(sql: Sql, postgres: Postgres) -> None:
+    postgres.run(
+        "CREATE TABLE rounded (id int, n numeric, f real); INSERT INTO rounded VALUES (1, 1.005, 1.005), (2, 1.004, 1.004)"
+    )
+    tables = "".join(table(name, "id INT, n DECIMAL(5, 2), f DECIMAL(5, 2)", postgres.jdbc("rounded")) for name in "ab")
+    found = (
+        "SELECT a.id, b.id FROM (SELECT *, PROCTIME() AS p FROM a) a JOIN b FOR SYSTEM_TIME AS OF a.p ON a.n = b.n AND a.f = b.f"
+    )
+    assert sql.rows(tables + found) == [[1, 1], [2, 2]]
+
+
+def test_char_values_compare_as_in_postgres(sql: Sql, postgres: Postgres) -> None:
+    postgres.run("""
+        CREATE TABLE fixed (id int PRIMARY KEY, c char(8), v varchar(8), a char(3)[]);
+        INSERT INTO fixed VALUES (1, 'open', 'returned', '{x}'), (2, 'returned', 'open', '{y}'), (3, ' open', '', '{}');
+    """)
+    conditions = ["c = 'open'", "c = 'open  '", "c <= 'open'", "c IN ('open ', 'x')", "c <> CAST('open' AS CHAR(8))"]
+    conditions += ["CHAR_LENGTH(c) = 4", "c || '!' = 'open!'", "c IN (SELECT v FROM fixed)"]
+    query = " UNION ALL ".join(f"SELECT {at}, id FROM fixed WHERE {condition}" for at, condition in enumerate(conditions))
+    columns = "id INT, c CHAR(8), v VARCHAR(8), a ARRAY<STRING>"
+    scanned = table("fixed", columns, postgres.jdbc("fixed"))
+    assert [f"{at}|{id}" for at, id in sql.rows(scanned + query)] == postgres.run(query)
+
+    found = "SELECT f.c, f.a FROM (SELECT v, PROCTIME() AS p FROM fixed) k JOIN fixed FOR SYSTEM_TIME AS OF k.p f ON k.v = f.c"
+    assert sql.rows(scanned + found) == [["open", ["x"]], ["returned", ["y"]]]

@@ -47,16 +47,14 @@ impl ResolvedTable {
             definition.options.iter().any(|(key, it)| key.text == "connector" && it.eq_ignore_ascii_case(STORED));
         let mut columns = Vec::new();
         let mut required = Vec::new();
-        let (mut with_required_parts, mut cut_times) = (Vec::new(), Vec::new());
+        let mut with_required_parts = Vec::new();
         for (name, kind) in &definition.columns {
-            if let ColumnKind::Stored { ty, is_required, has_required_parts, time_digits, metadata, is_virtual } = kind
+            if let ColumnKind::Stored { ty, is_required, has_required_parts, metadata, is_virtual } = kind
                 && !(is_sink && *is_virtual)
             {
                 if *is_required || (!is_stored && definition.primary_key.iter().any(|key| key.text == name.text)) {
                     required.push(columns.len());
                 }
-                let is_cut = time_digits.iter().any(|digits| *digits > 3) && metadata.is_none();
-                cut_times.extend(is_cut.then(|| (columns.len(), time_digits.clone())));
                 with_required_parts.extend(has_required_parts.then_some(columns.len()));
                 columns.push(Column { name: name.text.clone(), ty: ty.clone(), metadata: metadata.clone() });
             }
@@ -107,7 +105,6 @@ impl ResolvedTable {
                 columns,
                 required,
                 with_required_parts,
-                cut_times,
                 options: texts(&options),
             },
             is_stored,

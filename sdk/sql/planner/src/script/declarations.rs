@@ -43,7 +43,6 @@ impl Catalog {
                         ty: column.ty,
                         is_required: false,
                         has_required_parts: false,
-                        time_digits: Vec::new(),
                         metadata: None,
                         is_virtual: false,
                     };

@@ -134,7 +134,24 @@ fn order(a: &Value, b: &Value) -> Option<Ordering> {
     if let (Value::Float(a), Value::Float(b)) = (a, b) { a.partial_cmp(b) } else { Some(a.cmp(b)) }
 }
 
+/// Databases' `CHAR(n)` values are read without their padding, but still have to equal a constant that has it.
+fn ignore_padding(site: &mut Site) {
+    let mut operands = site.nodes.iter().zip(&site.context.types);
+    let has_char = operands.any(|(node, ty)| node.constant().is_none() && matches!(ty, Type::Char(_)));
+    let is_padded = |node: &Node| matches!(node.constant(), Some(Value::Str(text)) if text.ends_with(' '));
+    if !has_char || !site.nodes.iter().any(is_padded) {
+        return;
+    }
+
+    let trim = |value: &Value| match value {
+        Value::Str(text) => Ok(Value::of_str(text.trim_end_matches(' '))),
+        other => Ok(other.clone()),
+    };
+    site.nodes = std::mem::take(&mut site.nodes).into_iter().map(|node| Node::unary(node, trim)).collect();
+}
+
 fn comparison(mut site: Site) -> Outcome<Node> {
+    ignore_padding(&mut site);
     let left = site.take(0);
     let right = site.take(1);
     let outcomes @ [if_less, if_equal, if_greater] = ['<', '=', '>'].map(|sign| site.context.name.contains(sign));
@@ -180,6 +197,7 @@ fn is_in(mut site: Site) -> Outcome<Node> {
     if let Type::Row(_) = site.ty(0) {
         return Ok(site.with_nulls(row_is_in));
     }
+    ignore_padding(&mut site);
     let sought = site.take(0);
     let listed = site.nodes.split_off(1);
     let sortable =

@@ -11,7 +11,7 @@ use crate::layout::Layout;
 use crate::metadata::{self, Direction, INSTANT, Origin};
 use crate::native::{FAIL_OR_SKIP, Kind, Mapping, Native};
 use crate::options::Options;
-use crate::payload::{Codec, Debezium, Payload, names_at};
+use crate::payload::{Codec, Debezium, Payload, names_at, trims_char};
 use crate::table::{ChangelogMode, Endpoint, Source, Table, TableError};
 use crate::{chunks, decoder, shared_slot};
 
@@ -102,12 +102,16 @@ pub fn cdc(options: &Options<'_>, settings: &Settings) -> Result<Access, TableEr
         };
     let is_bounded = snapshot == "initial-only";
     let has_old_rows = snapshot != "never";
-    let codec = Codec::Debezium(Debezium { has_old_rows, ..Debezium::from_options(options, Dialect::POSTGRES)? });
+    let mut debezium = Debezium { has_old_rows, ..Debezium::from_options(options, Dialect::POSTGRES)? };
+    // The host trims instead. It knows the stored types, and how a restored job has read them.
+    debezium.dialect.trims_char = false;
+    let codec = Codec::Debezium(debezium);
     let mode = if is_bounded { ChangelogMode::Append } else { codec.source_mode() };
 
     let mut native = connection(options, url)?;
     native.set("tables", vec![name.as_str()]);
     native.set("snapshot", snapshot);
+    native.set("trim-char", trims_char(options)?);
     if is_bounded {
         // A snapshot needs no slot, but Flink demands its name.
         options.ignore(&["slot.name"]);
@@ -162,6 +166,9 @@ pub fn jdbc(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     sink.copy(options, SINK)?;
     asker.copy(options, LOOKUP)?;
     check_cache(options)?;
+    for reader in [&mut source, &mut asker] {
+        reader.set("trim-char", trims_char(options)?);
+    }
     source.set("tables", vec![name]);
     source.set("snapshot", "initial-only");
 

@@ -6,7 +6,7 @@ use millrace_formats::numbers;
 use sql_scalar::{Field, Type, Value};
 
 use crate::dialect::Dialect;
-use crate::{lost_changes, maps, text};
+use crate::{lost_changes, maps, nulled, text};
 
 pub type Reader<'a> = millrace_formats::json::Reader<'a, Dialect>;
 
@@ -59,7 +59,7 @@ impl ReadValues for Reader<'_> {
         match present(self, ty) {
             Err(reason) if self.dialect.ignores_errors && !lost_changes::is_one(&reason) => {
                 self.position = start;
-                self.skip().map(|_| Value::Null)
+                self.skip().map(|_| nulled::null())
             }
             result => result,
         }
@@ -135,6 +135,8 @@ fn unquoted(word: &str, ty: &Type, dialect: Dialect) -> Result<Value, String> {
             word.parse().ok().or_else(with_fraction).and_then(|number| text::integer(number, ty))
         }
         Type::Binary(_) | Type::Varbinary(_) => None,
+        // A table's separators apply only to numbers in strings.
+        _ if ty.is_numeric() => return text::parse(word, ty, Dialect { notation: None, ..dialect }),
         _ => return text::parse(word, ty, dialect),
     };
     value.ok_or_else(|| text::misfit(word, ty))

@@ -15,7 +15,6 @@ pub fn table(columns: &[(&str, Type)], options: &str) -> Table {
         partition_keys: Vec::new(),
         required: Vec::new(),
         with_required_parts: Vec::new(),
-        cut_times: Vec::new(),
         options: options.map(|(key, value)| (key.into(), value.into())).collect(),
     }
 }

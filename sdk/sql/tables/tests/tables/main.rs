@@ -4,4 +4,5 @@
 mod changes;
 mod formats;
 mod harness;
+mod notations;
 mod options;
