@@ -10,6 +10,7 @@ pub(crate) mod checkpoints;
 pub(crate) mod cluster;
 pub(crate) mod config;
 mod copying;
+mod data_warnings;
 pub(crate) mod dev;
 mod drain;
 mod embedded;

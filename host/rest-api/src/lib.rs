@@ -63,7 +63,7 @@ pub use job_details::{
 };
 pub use jobs::{JobIdWithStatus, JobList, JobStatusInfo, JobSummary, JobsOverview, TaskCounts};
 pub use metrics::{
-    AggregatedMetric, AttemptAccumulators, FlameGraph, FlameNode, JobAccumulators, SubtaskAccumulators,
+    AggregatedMetric, AttemptAccumulators, DataWarning, FlameGraph, FlameNode, JobAccumulators, SubtaskAccumulators,
     SubtaskBackpressure, SubtasksAccumulators, UserAccumulator, VertexAccumulators, VertexBackpressure,
 };
 pub use peek::{PeekedRecord, PeekedRecords};

@@ -89,6 +89,22 @@ pub struct JobAccumulators {
     pub user_task_accumulators: Vec<UserAccumulator>,
     /// The values as Java objects in Base64, by name, if requested.
     pub serialized_user_task_accumulators: BTreeMap<String, String>,
+    /// What the accumulators say about rows that the job has dropped, skipped or misread. Flink lacks this field.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub data_warnings: Vec<DataWarning>,
+}
+
+/// One reason why a job's result may lack data.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct DataWarning {
+    /// The accumulator's name, such as `numLateRecordsDropped`.
+    pub counter: String,
+    /// Its value, over all operators and across restarts.
+    pub count: u64,
+    /// What has happened, and why.
+    pub reason: String,
+    /// What to change.
+    pub remedy: String,
 }
 
 /// `GET /jobs/:jobid/vertices/:vertexid/accumulators`.

@@ -4,6 +4,7 @@
 //! the same name are merged over all subtasks and operators. If two kinds share a name, both are shown.
 
 mod java;
+mod warnings;
 
 use std::collections::BTreeMap;
 
@@ -11,11 +12,12 @@ use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use millrace_jobmanager::{ClusterFigures, JobInfo, TenantDispatcher};
+use millrace_protocol::DataCounts;
 use millrace_rest_api::{
     AttemptAccumulators, JobAccumulators, SubtaskAccumulators, SubtasksAccumulators, UserAccumulator,
     VertexAccumulators,
 };
-use millrace_types::{Accumulated, Accumulators, AttemptId};
+use millrace_types::{Accumulated, Accumulators, AttemptId, NodeId};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -62,9 +64,8 @@ impl Merged {
 
     /// Adds the accumulators of a subtask's current attempt.
     fn add_subtask(&mut self, subject: &Subject<'_>) {
-        match subject.detail {
-            Some(detail) => detail.operators.iter().for_each(|operator| self.add(&operator.accumulators)),
-            None => subject.subtask.accumulators.values().for_each(|accumulators| self.add(accumulators)),
+        for (_, accumulators) in by_operator(subject) {
+            self.add(accumulators);
         }
     }
 
@@ -84,6 +85,14 @@ impl Merged {
         let is_one = |name: &String| self.0.keys().filter(|(other, _)| other == name).count() == 1;
         let of_one_kind = self.0.iter().filter(|((name, _), _)| is_one(name));
         of_one_kind.map(|((name, _), value)| (name.clone(), java::serialized(*value))).collect()
+    }
+}
+
+/// Returns the accumulators of each operator in a subtask's current attempt.
+fn by_operator<'a>(subject: &Subject<'a>) -> Vec<(NodeId, &'a Accumulators)> {
+    match subject.detail {
+        Some(detail) => detail.operators.iter().map(|operator| (operator.node, &operator.accumulators)).collect(),
+        None => subject.subtask.accumulators.iter().map(|(node, accumulators)| (*node, accumulators)).collect(),
     }
 }
 
@@ -126,11 +135,16 @@ async fn job(
 ) -> Answer<JobAccumulators> {
     let (job, figures) = look(&state, &tenant, &id).await?;
     let mut merged = Merged::default();
+    let mut counts: BTreeMap<NodeId, DataCounts> = BTreeMap::new();
     for vertex in 0..job.view.graph.vertices.len() {
         let tasks = Tasks::new(&job, &figures, vertex);
-        tasks.iter().flat_map(Tasks::subjects).for_each(|subject| merged.add_subtask(&subject));
+        for (node, accumulators) in tasks.iter().flat_map(Tasks::subjects).flat_map(|subject| by_operator(&subject)) {
+            merged.add(accumulators);
+            counts.entry(node).or_default().add_accumulators(accumulators);
+        }
     }
     Ok(Json(JobAccumulators {
+        data_warnings: warnings::warnings(counts.into_values()),
         job_accumulators: Vec::new(),
         user_task_accumulators: merged.shown(),
         serialized_user_task_accumulators: if query.serialized { merged.serialized() } else { BTreeMap::new() },

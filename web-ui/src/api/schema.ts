@@ -290,6 +290,12 @@ export type components = {
         DataSets: {
             dataSets: unknown[];
         };
+        DataWarning: {
+            count: number;
+            counter: string;
+            reason: string;
+            remedy: string;
+        };
         DeclarationPlan: {
             action: string;
             differences: string[];
@@ -476,6 +482,7 @@ export type components = {
             "write-records-complete": boolean;
         };
         JobAccumulators: {
+            "data-warnings"?: components["schemas"]["DataWarning"][];
             "job-accumulators": unknown[];
             "serialized-user-task-accumulators": {
                 [key: string]: string;
@@ -1561,6 +1568,7 @@ export type ConfigEntry = components['schemas']['ConfigEntry'];
 export type ConnectorDescription = components['schemas']['ConnectorDescription'];
 export type CreatorQuery = components['schemas']['CreatorQuery'];
 export type DataSets = components['schemas']['DataSets'];
+export type DataWarning = components['schemas']['DataWarning'];
 export type DeclarationPlan = components['schemas']['DeclarationPlan'];
 export type DeclarationRequest = components['schemas']['DeclarationRequest'];
 export type DeclaredJob = components['schemas']['DeclaredJob'];

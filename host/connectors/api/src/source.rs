@@ -127,6 +127,12 @@ pub trait SourceReader: Send {
         0
     }
 
+    /// Returns what to add to the source's accumulators since the last call, by name. Users see a warning for each of
+    /// the [data counters](millrace_protocol::DataCounter).
+    fn take_counts(&mut self) -> Vec<(String, u64)> {
+        Vec::new()
+    }
+
     /// Tells the reader that the job is drained. Its next polls must not wait for the rest of a record.
     fn drain(&mut self) {}
 

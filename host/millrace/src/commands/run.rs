@@ -15,7 +15,7 @@ use crate::cli::Run;
 use crate::commands::attach::upload_with;
 use crate::commands::failures::Failures;
 use crate::commands::staging::Staging;
-use crate::commands::{client, print_json};
+use crate::commands::{client, data_warnings, print_json};
 use crate::config::parse_definitions;
 use crate::paths::absolute_arguments;
 use crate::programs::{absolute_endpoints, with_own_arguments};
@@ -93,16 +93,18 @@ async fn run_staged(options: &Run, staging: &mut Staging) -> Result<()> {
     let is_finished = details.state == JobStatus::Finished;
     let fetched = if is_finished { staging.conclude(&client, &job, &progress).await } else { Ok(()) };
     progress.done();
+    let data_warnings = data_warnings::report(&client, &job).await;
     if options.cluster.json {
-        let duration = details.duration;
-        print_json(
-            &json!({ "jobid": job, "status": details.state, "duration": duration, "rows": rows, "warnings": warnings }),
-        )?;
+        print_json(&json!({
+            "jobid": job,
+            "status": details.state,
+            "duration": details.duration,
+            "rows": rows,
+            "warnings": warnings,
+            "data-warnings": data_warnings,
+        }))?;
     }
     report(&client, &details, is_quiet).await?;
-    if options.program.from.is_some() {
-        program::warn_of_late_records(&client, &job).await;
-    }
     fetched
 }
 
@@ -116,6 +118,7 @@ pub(super) async fn follow(
     let mut next = 0;
     let mut failures = Failures::default();
     let mut has_explained_wait = false;
+    let mut dropped_rows = data_warnings::Watch::new();
     loop {
         let history = failures.ask(client, job).await?;
         let details = client.job(job).await?;
@@ -131,6 +134,10 @@ pub(super) async fn follow(
         {
             progress.note(&format!("Waiting: {waiting}."));
             has_explained_wait = true;
+        }
+
+        if is_running {
+            dropped_rows.new_lines(client, job).await.iter().for_each(|line| progress.warn(line));
         }
 
         progress.set_step(job_line(&details));

@@ -7,7 +7,7 @@ use millrace_types::JobStatus;
 use serde_json::json;
 
 use crate::cli::Stop;
-use crate::commands::{POLL, absolute_folder, client, print_json, resolve_job, savepoint};
+use crate::commands::{POLL, absolute_folder, client, data_warnings, print_json, resolve_job, savepoint};
 use crate::progress::{Progress, println_stdout};
 
 pub(crate) async fn run(options: Stop) -> Result<()> {
@@ -20,8 +20,9 @@ pub(crate) async fn run(options: Stop) -> Result<()> {
         ..StopRequest::default()
     };
     let (location, status) = stop(&client, &job, &request, json).await?;
+    let warnings = data_warnings::report(&client, &job).await;
     if json {
-        return print_json(&json!({ "jobid": job, "status": status, "location": location }));
+        return print_json(&json!({ "jobid": job, "status": status, "location": location, "data-warnings": warnings }));
     }
     println_stdout(&format!("Job {job} is {status}. Its savepoint: {location}"));
     Ok(())

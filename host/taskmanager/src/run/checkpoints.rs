@@ -2,12 +2,13 @@
 //!
 //! Invariant: a snapshot is taken between two calls of the operators, when all their output has passed down the chain.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_protocol::{CheckpointDecline, ReaderSnapshot, SnapshotFigures, ToJobManager, UpgradeOrder};
+use millrace_protocol::{CheckpointDecline, DataCounts, ReaderSnapshot, SnapshotFigures, ToJobManager, UpgradeOrder};
 use millrace_task_core::{Orders, TaskBody, TaskProtocol};
-use millrace_types::{Alignment, Barrier, CheckpointId, CrashPoints, Failure, FailureKind, SnapshotKind};
+use millrace_types::{Alignment, Barrier, CheckpointId, CrashPoints, Failure, FailureKind, NodeId, SnapshotKind};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 
@@ -34,6 +35,8 @@ pub(crate) struct Snapshots {
     pub uploads: Uploads,
     pub crash_points: CrashPoints,
     pub upgrades: Upgrades,
+    /// The uid of each of the task's operators.
+    pub uids: BTreeMap<NodeId, String>,
 }
 
 /// Parts of a snapshot that do not come from the operators.
@@ -110,6 +113,14 @@ impl Operators<'_> {
         guests.for_each(|guest| guest.sign(&mut operators));
         if let Some((uid, reader)) = extras.reader {
             operators.entry(uid).or_default().reader = Some(reader);
+        }
+        for (node, accumulators) in self.shared.metrics.accumulators() {
+            let counts = DataCounts::of(&accumulators);
+            if !counts.is_empty()
+                && let Some(uid) = self.snapshots.uids.get(&node)
+            {
+                counts.write_notes(&mut operators.entry(uid.clone()).or_default().fingerprints);
+            }
         }
         let first_barrier = extras.begun.map_or(began, |begun| begun.at);
         let since_trigger = steady_clock().since_ms(barrier.triggered_at);

@@ -9,8 +9,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use millrace_connector_api::{ConnectorError, LeaderLink};
 use millrace_protocol::{
-    FAILED_PERCENT_OPTION, FailedRecordReport, FailedRecordSettings, LeaderCall, OperatorCounter, TaskDeployment,
-    too_many_failed,
+    DataCounter, FAILED_PERCENT_OPTION, FailedRecordReport, FailedRecordSettings, LeaderCall, OperatorCounter,
+    TaskDeployment, too_many_failed,
 };
 use millrace_rest_api::{FailedRecord, RecordContent};
 use millrace_types::{AttemptId, CheckpointId, Failure, FailureKind, NodeId, Timestamp};
@@ -123,6 +123,7 @@ impl Reporter {
         if let Some(metrics) = shared.metrics.operator(node) {
             metrics.add(OperatorCounter::RecordsFailed, 1);
         }
+        shared.metrics.add_count(node, DataCounter::FailedRecords.name(), 1);
         let mut letter = BatchBuilder::new(BatchFlags::default());
         letter.push(None, None, &json);
         Ok(letter.finish_view())

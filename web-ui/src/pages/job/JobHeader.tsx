@@ -44,9 +44,16 @@ export function JobHeader({ job, failures }: JobHeaderProps) {
         {job.state === "RUNNING" && <DatabaseFacts job={job.jid} />}
       </dl>
       {job["waiting-for"] !== undefined && <p className="banner tone-warn" role="status">Waiting: {job["waiting-for"]}</p>}
+      <DataWarnings job={job.jid} />
       <LastFailure job={job} failures={failures} />
     </div>
   );
+}
+
+/** Shows how many rows the job has dropped or skipped, and what to change. */
+function DataWarnings({ job }: { job: string }) {
+  const warnings = usePath<JobAccumulators>(`/jobs/${job}/accumulators`).data?.["data-warnings"] ?? [];
+  return warnings.map(({ counter, reason, remedy }) => <p key={counter} className="banner tone-warn">{reason}. {remedy}.</p>);
 }
 
 /** Shows how far the job's sources of database changes have come. */

@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, ensure};
-use millrace_client::Client;
 use millrace_jobmanager::is_path_endpoint;
 
 use crate::cli::Run;
 use crate::programs::runs_program;
-use crate::text;
 
 /// A restart lets the job identify the record that fails it.
 const FEW_RESTARTS: &[(&str, &str)] = &[
@@ -48,14 +46,4 @@ pub(super) fn limit_restarts(options: &Run, is_temporary: bool, configuration: &
         Some(_) => return,
     };
     configuration.extend(strategy.iter().map(|(option, value)| ((*option).to_owned(), (*value).to_owned())));
-}
-
-pub(super) async fn warn_of_late_records(client: &Client, job: &str) {
-    let counters = client.accumulators(job).await.map(|all| all.user_task_accumulators).unwrap_or_default();
-    if let Some(late) = counters.iter().find(|counter| counter.name == "numLateRecordsDropped") {
-        let count = text::one_line(&late.value);
-        eprintln!(
-            "Warning: {count} records arrived after their window had closed, and were dropped. Raise --max-delay."
-        );
-    }
 }

@@ -7,7 +7,8 @@ use millrace_client::Client;
 use millrace_client::api::{SqlDescription, cells};
 
 use super::table::{Change, Table};
-use super::view::{self, Live};
+use super::view::Live;
+use crate::commands::data_warnings::Watch;
 use crate::text;
 
 /// How long the server waits for changes before it answers.
@@ -24,11 +25,12 @@ impl std::fmt::Display for Interrupted {
     }
 }
 
-pub(super) async fn show(client: &Client, job: &str, query: &SqlDescription, json: bool) -> Result<()> {
+/// Returns the query's final table, unless it has printed the changes one by one.
+pub(super) async fn read(client: &Client, job: &str, query: &SqlDescription, json: bool) -> Result<Option<Table>> {
     let is_live = !json && std::io::stdout().is_terminal();
     let ends = query.bounded || query.limit.is_some();
     if !ends && !is_live {
-        return print_changes(client, job, query, json).await;
+        return print_changes(client, job, query, json).await.map(|()| None);
     }
     let mut table = if ends || query.updating { Table::default() } else { Table::of_newest_rows() };
     let mut live = is_live.then(Live::default);
@@ -50,14 +52,19 @@ pub(super) async fn show(client: &Client, job: &str, query: &SqlDescription, jso
     }
     table.check_complete()?;
     live.as_mut().map(Live::erase).transpose()?;
-    view::print_table(query, &table, json)
+    Ok(Some(table))
 }
 
 /// Prints a line for each change of a query that does not end, until the reader closes the pipe.
 async fn print_changes(client: &Client, job: &str, query: &SqlDescription, json: bool) -> Result<()> {
     let mut lines = Vec::from_iter(json.then(|| serde_json::json!({ "columns": query.columns }).to_string()));
     let mut next = 0;
+    let mut dropped_rows = Watch::new();
     loop {
+        for line in dropped_rows.new_lines(client, job).await {
+            eprintln!("{line}");
+        }
+
         let page = client.changes(job, next, WAIT_MS).await?;
         next = page.next;
         for change in page.changes {

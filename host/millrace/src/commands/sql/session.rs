@@ -1,22 +1,25 @@
 //! Sends statements to the cluster, each with the declarations before it.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, bail, ensure};
-use millrace_client::api::{SqlDescription, SqlOutcome, SqlRequest, SqlStarted};
+use millrace_client::api::{DataWarning, SqlDescription, SqlOutcome, SqlRequest, SqlStarted};
 use millrace_client::{Client, ClientError, fresh_id};
 use serde_json::json;
 use tokio::signal::ctrl_c;
 
 use super::{query, view};
-use crate::commands::print_json;
 use crate::commands::run::{follow, report};
+use crate::commands::{data_warnings, print_json};
 use crate::progress::{Progress, explain_if_slow, println_stdout};
 use crate::text;
 
 /// How often an interrupted query is run again.
 const RERUNS_MAX: u32 = 5;
 
-/// The accumulators in which SQL counts dropped rows.
-const DROPPED: [&str; 4] = ["numLateRecordsDropped", "numDeletesDropped", "numRecordsSkipped", "numNullRowsDropped"];
+/// How long to wait for a job to end after its last row or its cancellation. Only then are its counters final.
+const END_WAIT_MAX: Duration = Duration::from_secs(2);
+const END_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The user has pressed Ctrl-C.
 #[derive(Debug)]
@@ -136,24 +139,39 @@ impl Session {
             biased;
             _ = interrupt.recv() => {
                 self.cancel(job).await.with_context(|| format!("job {job} could not be cancelled"))?;
+                data_warnings::print(&self.final_warnings(job).await);
                 bail!(Cancelled)
             }
-            outcome = query::show(&self.client, job, description, self.json), if is_query => outcome,
+            outcome = self.query(job, description), if is_query => outcome,
             outcome = self.insert(job, &started), if !is_query => outcome,
         };
-        if is_query {
-            // It may still run, after a LIMIT or an error. Should this fail, the cluster cancels it later.
-            let _ = self.cancel(job).await;
-            self.warn_of_dropped_rows(job).await;
-        }
         outcome.map(|()| description.outcome)
     }
 
-    async fn warn_of_dropped_rows(&self, job: &str) {
-        let counters = self.client.accumulators(job).await.map(|all| all.user_task_accumulators).unwrap_or_default();
-        for counter in counters.iter().filter(|counter| DROPPED.contains(&counter.name.as_str())) {
-            eprintln!("Warning: rows were dropped (counter {} = {}).", counter.name, text::one_line(&counter.value));
+    async fn query(&self, job: &str, description: &SqlDescription) -> Result<()> {
+        let outcome = query::read(&self.client, job, description, self.json).await;
+        // It may still run, after a LIMIT or an error. Should this fail, the cluster cancels it later.
+        let _ = self.cancel(job).await;
+        let table = outcome?;
+
+        let warnings = self.final_warnings(job).await;
+        if let Some(table) = table {
+            view::print_table(description, &table, &warnings, self.json)?;
         }
+        data_warnings::print(&warnings);
+        Ok(())
+    }
+
+    /// Returns the warnings of a job that is about to end.
+    async fn final_warnings(&self, job: &str) -> Vec<DataWarning> {
+        let ended = async {
+            while self.client.status(job).await.is_ok_and(|answer| !answer.status.is_terminal()) {
+                tokio::time::sleep(END_POLL_INTERVAL).await;
+            }
+        };
+        // Tasks that take longer report their current counts instead.
+        let _ = tokio::time::timeout(END_WAIT_MAX, ended).await;
+        data_warnings::fetch(&self.client, job).await
     }
 
     async fn cancel(&self, job: &str) -> Result<(), ClientError> {
@@ -172,8 +190,8 @@ impl Session {
             let progress = Progress::new(self.json);
             let details = follow(&self.client, job, &progress, &mut |row| progress.record(&row)).await?;
             progress.done();
+            summary["data-warnings"] = json!(data_warnings::report(&self.client, job).await);
             report(&self.client, &details, self.json).await?;
-            self.warn_of_dropped_rows(job).await;
             summary["status"] = json!(details.state);
             summary["duration"] = json!(details.duration);
         }

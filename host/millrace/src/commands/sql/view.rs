@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use crossterm::cursor::MoveToPreviousLine;
 use crossterm::terminal::{Clear, ClearType};
-use millrace_client::api::{SqlDescription, SqlOrder, cells};
+use millrace_client::api::{DataWarning, SqlDescription, SqlOrder, cells};
 
 use super::grid;
 use super::table::Table;
@@ -21,14 +21,15 @@ const LIVE_ROWS_MAX: usize = 10_000;
 /// The names, the rule, the status and the cursor.
 const OTHER_LINES: usize = 4;
 
-pub(super) fn print_table(query: &SqlDescription, table: &Table, json: bool) -> Result<()> {
+/// Only JSON includes the warnings.
+pub(super) fn print_table(query: &SqlDescription, table: &Table, warnings: &[DataWarning], json: bool) -> Result<()> {
     if json && query.order.is_empty() {
-        return print_json(query, table.rows());
+        return print_json(query, table.rows(), warnings);
     }
     let rows = cells::sorted(table.rows(), &query.columns, &query.sort_types, &order(query, table))?;
     if json {
         let rows = rows.iter().map(|row| cells::selected(row.json, query)).collect::<Result<Vec<_>, _>>()?;
-        return print_json(query, rows.iter().map(AsRef::as_ref));
+        return print_json(query, rows.iter().map(AsRef::as_ref), warnings);
     }
     let mut count = plural(table.count(), "row", "rows");
     if rows.len() as u64 != table.count() {
@@ -40,7 +41,7 @@ pub(super) fn print_table(query: &SqlDescription, table: &Table, json: bool) -> 
 /// Prints the result of a query on stored tables, which the cluster has sorted.
 pub(super) fn print_rows(query: &SqlDescription, rows: &[String], json: bool) -> Result<()> {
     if json {
-        return print_json(query, rows.iter().map(String::as_str));
+        return print_json(query, rows.iter().map(String::as_str), &[]);
     }
     let count = format!("({})", plural(rows.len() as u64, "row", "rows"));
     let rows = cells::sorted(rows.iter().map(String::as_str), &query.columns, &[], &[])?;
@@ -51,7 +52,7 @@ pub(super) fn print_rows(query: &SqlDescription, rows: &[String], json: bool) ->
 pub(super) fn print_answer(answer: &SqlDescription, json: bool) -> Result<()> {
     if json {
         let rows = answer.rows.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
-        return print_json(answer, rows.iter().map(String::as_str));
+        return print_json(answer, rows.iter().map(String::as_str), &[]);
     }
     if answer.columns.len() == 1 {
         answer.rows.iter().flatten().for_each(|text| print_lines(text));
@@ -60,11 +61,15 @@ pub(super) fn print_answer(answer: &SqlDescription, json: bool) -> Result<()> {
     print(grid::lines(&answer.columns, answer.rows.iter().map(|row| row.iter().cloned().map(Some).collect())))
 }
 
-fn print_json<'a>(query: &SqlDescription, rows: impl Iterator<Item = &'a str>) -> Result<()> {
+fn print_json<'a>(query: &SqlDescription, rows: impl Iterator<Item = &'a str>, warnings: &[DataWarning]) -> Result<()> {
+    let tail = match warnings {
+        [] => "]}".to_owned(),
+        _ => format!("], \"data-warnings\": {}}}", serde_json::to_string(warnings)?),
+    };
     let head = format!("{{\"columns\": {}, \"rows\": [", serde_json::to_string(&query.columns)?);
     let mut rows = rows.peekable();
     let rows = std::iter::from_fn(|| Some(format!("{}{}", rows.next()?, rows.peek().map_or("", |_| ","))));
-    print([head].into_iter().chain(rows).chain(["]}".to_owned()]).map(|line| text::json(&line)))
+    print([head].into_iter().chain(rows).chain([tail]).map(|line| text::json(&line)))
 }
 
 /// Prints escaped lines. A full disk is an error, but a closed pipe is not.

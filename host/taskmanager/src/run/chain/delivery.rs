@@ -43,6 +43,9 @@ impl Chain {
         if let Segment::Source(source) = self.segment(node)? {
             source.reader.delivered(&rejected).await.map_err(|error| connector_failed(&source.name, error))?;
             source.outlet.count_errors(node, source.reader.take_errors());
+            for (name, count) in source.reader.take_counts() {
+                self.metrics.add_count(node, &name, count);
+            }
         }
         Ok(())
     }

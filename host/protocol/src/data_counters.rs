@@ -1,0 +1,131 @@
+//! The accumulators that count dropped or misread data, and how checkpoints store them.
+//!
+//! Other accumulators start from zero in each attempt. These describe what a job's result lacks, so a restart must not
+//! reset them. A snapshot has each of them as a note among its operator's fingerprints, which older releases ignore.
+
+use std::collections::BTreeMap;
+
+use millrace_types::{Accumulated, Accumulators};
+
+/// The beginning of a note's name. The accumulator's name follows, and the note's text is the count.
+const NOTE_PREFIX: &str = "#count.";
+
+/// A counter that Millrace itself maintains. An accumulator has its name, optionally followed by a dot and a detail.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DataCounter {
+    LateRecords,
+    DroppedDeletes,
+    NullRows,
+    SkippedRecords,
+    NulledValues,
+    UnreadableRecords,
+    InvalidLines,
+    UnterminatedLines,
+    PaddedFiles,
+    FailedRecords,
+    FutureTimestamps,
+    FutureWatermarks,
+    /// The files or records in which a source has looked for its columns.
+    ColumnChecks,
+    /// Those of them that lacked a column, whose name is the detail.
+    ColumnMisses,
+}
+
+impl DataCounter {
+    const ALL: &[Self] = &[
+        Self::LateRecords,
+        Self::DroppedDeletes,
+        Self::NullRows,
+        Self::SkippedRecords,
+        Self::NulledValues,
+        Self::UnreadableRecords,
+        Self::InvalidLines,
+        Self::UnterminatedLines,
+        Self::PaddedFiles,
+        Self::FailedRecords,
+        Self::FutureTimestamps,
+        Self::FutureWatermarks,
+        Self::ColumnChecks,
+        Self::ColumnMisses,
+    ];
+
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::LateRecords => "numLateRecordsDropped",
+            Self::DroppedDeletes => "numDeletesDropped",
+            Self::NullRows => "numNullRowsDropped",
+            Self::SkippedRecords => "numRecordsSkipped",
+            Self::NulledValues => "numValuesReadAsNull",
+            Self::UnreadableRecords => "numRecordsUnreadable",
+            Self::InvalidLines => "numLinesWithInvalidBytes",
+            Self::UnterminatedLines => "numUnterminatedLines",
+            Self::PaddedFiles => "numFilesWithPaddedFields",
+            Self::FailedRecords => "numFailedRecordsSkipped",
+            Self::FutureTimestamps => "numFutureTimestampsIgnored",
+            Self::FutureWatermarks => "numFutureWatermarks",
+            Self::ColumnChecks => "numColumnChecks",
+            Self::ColumnMisses => "numColumnMisses",
+        }
+    }
+
+    /// Returns the counter that an accumulator's name stands for, and its detail.
+    pub fn parse(accumulator: &str) -> Option<(Self, &str)> {
+        let (name, detail) = accumulator.split_once('.').unwrap_or((accumulator, ""));
+        let counter = Self::ALL.iter().find(|counter| counter.name() == name)?;
+        Some((*counter, detail))
+    }
+}
+
+/// The values of data counters, by the names of their accumulators.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct DataCounts(BTreeMap<String, u64>);
+
+impl DataCounts {
+    pub fn of(accumulators: &Accumulators) -> Self {
+        let mut counts = Self::default();
+        counts.add_accumulators(accumulators);
+        counts
+    }
+
+    pub fn add(&mut self, name: &str, count: u64) {
+        let total = self.0.entry(name.to_owned()).or_default();
+        *total = total.saturating_add(count);
+    }
+
+    pub fn add_accumulators(&mut self, accumulators: &Accumulators) {
+        for (name, value) in accumulators.iter() {
+            if let Accumulated::LongCounter(count @ 1..) = value
+                && DataCounter::parse(name).is_some()
+            {
+                self.add(name, count.unsigned_abs());
+            }
+        }
+    }
+
+    /// Adds the counts that a snapshot has among its fingerprints.
+    pub fn add_notes(&mut self, fingerprints: &BTreeMap<String, String>) {
+        for (note, text) in fingerprints {
+            if let (Some(name), Ok(count)) = (note.strip_prefix(NOTE_PREFIX), text.parse()) {
+                self.add(name, count);
+            }
+        }
+    }
+
+    /// Replaces the counts among an operator's fingerprints with these.
+    pub fn write_notes(&self, fingerprints: &mut BTreeMap<String, String>) {
+        fingerprints.retain(|note, _| !note.starts_with(NOTE_PREFIX));
+        fingerprints.extend(self.iter().map(|(name, count)| (format!("{NOTE_PREFIX}{name}"), count.to_string())));
+    }
+
+    pub fn get(&self, counter: DataCounter) -> u64 {
+        self.0.get(counter.name()).copied().unwrap_or(0)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.0.iter().map(|(name, count)| (name.as_str(), *count))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
