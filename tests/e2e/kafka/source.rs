@@ -338,6 +338,10 @@ async fn bounded_jobs_of_one_group_go_on_where_the_last_one_ended() -> Result<()
          [[graph.edges]]\nfrom = \"from\"\nto = \"to\"\npartitioning = \"rebalance\"\nformat = \"json\"\n",
         broker.address()
     );
+    let strict = graph.replace("auto.offset.reset=latest", "auto.offset.reset=none");
+    let refusal = cluster.run(&write_bundle(folder.path(), &strict)?, Run::default()).await.err();
+    mentions(&refusal.context("a group without offsets was accepted")?.to_string(), &["has no committed offset"])?;
+
     let bundle = write_bundle(folder.path(), &graph)?;
     let client = Client::connect(Settings::new(vec![broker.address()])).await?;
     let partitions = [TopicPartition { topic: topic.as_str().into(), partition: 0 }];
@@ -349,7 +353,8 @@ async fn bounded_jobs_of_one_group_go_on_where_the_last_one_ended() -> Result<()
         wait::until("the group's offset", committed).await?;
         broker.python(&format!("send({topic:?}, ['{next}'])"))?;
     }
-    assert_eq!(sorted_rows(&output)?, ["2", "{ \"a\": 1}"]);
+    cluster.wait_finished(&cluster.run(&write_bundle(folder.path(), &strict)?, Run::default()).await?).await?;
+    assert_eq!(sorted_rows(&output)?, ["2", "3", "{ \"a\": 1}"]);
     Ok(())
 }
 

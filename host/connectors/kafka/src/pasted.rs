@@ -147,6 +147,7 @@ impl Translation {
                 }
             }
             Effect::Default(path, value) => self.defaults.push((path, value)),
+            Effect::Narrow(name, value) => drop(self.options.insert(name.to_owned(), value)),
             Effect::Ignore(reason) => self.notes.push(format!("option \"{option}\" is ignored: {reason}")),
             Effect::Note(note) => self.notes.push(format!("option \"{option}\": {note}")),
             Effect::Refuse(reason) => self.mistakes.push(format!("option \"{option}\": {reason}")),

@@ -199,10 +199,13 @@ fn properties_set_the_options_that_mean_the_same() {
             SinkOptions::parse(&options.to_string()).unwrap();
         }
     }
-    for (reset, start) in [("earliest", "committed"), ("latest", "committed-or-latest")] {
+    for (reset, start) in [("earliest", "committed"), ("latest", "committed-or-latest"), ("none", "committed-or-fail")]
+    {
         let properties = format!("auto.offset.reset={reset}\ngroup.id=g");
         assert_eq!(translated(Side::Source, &json!({ "properties": properties })).unwrap().0["start"], start);
     }
+    let from_sql = json!({ "start": "committed", "properties": "auto.offset.reset=NONE\ngroup.id=g" });
+    assert_eq!(translated(Side::Source, &from_sql).unwrap().0["start"], "committed-or-fail");
     let stated = json!({ "start": "earliest", "missing": "fail", "properties": { "auto.offset.reset": "latest" } });
     let (options, _) = translated(Side::Source, &stated).unwrap();
     assert_eq!(options, json!({ "start": "earliest", "missing": "fail", "properties": {} }));

@@ -79,7 +79,7 @@ impl KafkaSource {
         let initial_place = match &self.options.start {
             Start::Latest | Start::CommittedOrLatest => Place::Latest,
             Start::Timestamp(timestamp) => Place::Timestamp(*timestamp),
-            Start::Earliest | Start::Committed | Start::Offsets(_) => Place::Earliest,
+            Start::Earliest | Start::Committed | Start::CommittedOrFail | Start::Offsets(_) => Place::Earliest,
         };
         let places = [
             (initial.clone(), initial_place),
@@ -124,10 +124,28 @@ impl KafkaSource {
         client.offsets(partitions, place, self.options.isolation.into()).await.map(Some)
     }
 
+    fn no_committed_offset(&self, TopicPartition { topic, partition }: &TopicPartition) -> ConnectorError {
+        let group = self.options.properties.group_id.as_deref().unwrap_or_default();
+        ConnectorError::Service {
+            message: format!("the group \"{group}\" has no committed offset for partition {partition} of \"{topic}\""),
+            remedy: "check properties.group.id; Kafka also expires the offsets of inactive groups. To start without \
+                     an offset, set properties.auto.offset.reset to earliest or latest, and do not set \"start\" to \
+                     \"committed-or-fail\"",
+        }
+    }
+
     /// Looks up the offsets that a plan needs, and returns its splits.
     async fn carry_out(&self, client: &Client, existing: &Existing, plan: Plan) -> Result<Revision, ConnectorError> {
         let Plan { new, kept, seen: mut partitions, notes } = plan;
         let mut starts = self.starts(client, &new).await.map_err(explain)?;
+        if self.options.start == Start::CommittedOrFail {
+            let initial = starts.iter().filter(|(of, _)| new.get(of) == Some(&Begin::Start));
+            let mut without_offset = initial.filter(|(_, (_, is_from_first))| *is_from_first);
+            if let Some((of, _)) = without_offset.next() {
+                return Err(self.no_committed_offset(of));
+            }
+        }
+
         let new: Vec<_> = new.into_keys().collect();
         let ends = self.ends(client, &new).await.map_err(explain)?;
         if ends.is_some() {

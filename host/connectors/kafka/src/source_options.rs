@@ -38,6 +38,8 @@ pub enum Start {
     Committed,
     /// like `committed`, but partitions without an offset use `latest`
     CommittedOrLatest,
+    /// like `committed`, but the job is rejected if a partition has no offset
+    CommittedOrFail,
     /// at the first record with this timestamp or a later one, in milliseconds since 1970
     Timestamp(i64),
     /// at these offsets, keyed by `TOPIC:PARTITION`; other partitions start at their first available record
@@ -46,7 +48,7 @@ pub enum Start {
 
 impl Start {
     pub fn is_committed(&self) -> bool {
-        matches!(self, Self::Committed | Self::CommittedOrLatest)
+        matches!(self, Self::Committed | Self::CommittedOrLatest | Self::CommittedOrFail)
     }
 }
 

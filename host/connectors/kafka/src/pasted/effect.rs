@@ -39,6 +39,8 @@ pub enum Effect {
     Set(Vec<&'static str>, Value),
     /// Sets the option with this path unless it has a value.
     Default(Vec<&'static str>, Value),
+    /// Replaces the value of an option with a stricter form of it.
+    Narrow(&'static str, Value),
     /// Nothing changes, for this reason.
     Ignore(&'static str),
     /// Tells the user about an effect that may surprise.

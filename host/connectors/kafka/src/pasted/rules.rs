@@ -172,12 +172,18 @@ fn reset(given: &Given<'_>, place: &'static str) -> Vec<Effect> {
     }
     match given.options.get("start") {
         None if given.has_group => {
-            let start = if place == "latest" { "committed-or-latest" } else { "committed" };
+            let start = match place {
+                "latest" => "committed-or-latest",
+                "fail" => "committed-or-fail",
+                _ => "committed",
+            };
             effects.push(Effect::Default(vec!["start"], start.into()));
-            effects.extend((place == "fail").then_some(Effect::Note(ONLY_DELETED)));
         }
         None if place != "fail" => effects.push(Effect::Default(vec!["start"], place.into())),
-        Some(start) if start == "committed" && place != "earliest" => effects.push(Effect::Note(ONLY_DELETED)),
+        Some(start) if start == "committed" && place == "fail" => {
+            effects.push(Effect::Narrow("start", "committed-or-fail".into()));
+        }
+        Some(start) if start == "committed" && place == "latest" => effects.push(Effect::Note(ONLY_DELETED)),
         _ => {}
     }
     effects
