@@ -1,4 +1,4 @@
-//! The connectors that Millrace includes as guest code. They use nothing that an application's own connectors lack.
+//! The connectors that Millrace includes as guest code. They use the same interface as an application's own.
 //!
 //! The host has checked their options, and has filled in defaults and secrets (`host/connectors/guest/src/included`).
 //! A connector whose connection breaks fails, and the job's restart connects again from the last checkpoint.
@@ -8,6 +8,7 @@ mod broker;
 mod envelope;
 pub mod mqtt;
 pub mod nats;
+mod rotation;
 pub mod webhook;
 
 use millrace::{Args, Environment, Raw, Result};

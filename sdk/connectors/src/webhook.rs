@@ -10,6 +10,10 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::envelope::{id_of, shown};
+use crate::rotation::current_options;
+
+/// How long the secrets in the URL and the headers are used before they are read again, unless a request fails.
+const SECRETS_CACHED_MS: i64 = 5_000;
 
 /// No attempt begins later than this after the first one. With the 30 s of a request, it fits into one call.
 const RETRY_TIMEOUT_MS: i64 = 60_000;
@@ -47,6 +51,7 @@ pub struct Webhook {
     options: Options,
     requests: u64,
     opened_ms: i64,
+    secrets_read_ms: i64,
 }
 
 fn is_passing(status: u16) -> bool {
@@ -69,26 +74,25 @@ impl Webhook {
             options: serde_json::from_str(&context.options)?,
             requests: 0,
             opened_ms: context.now_ms(),
+            secrets_read_ms: context.now_ms(),
         })
     }
 
-    fn post(&mut self, transaction: &str, body: Vec<u8>) -> Result<()> {
+    fn post(&mut self, transaction: &str, body: &[u8]) -> Result<()> {
         self.requests += 1;
         let key = match &self.options.id_field {
-            Some(field) => id_of(&body, field)?,
+            Some(field) => id_of(body, field)?,
             None => format!("{transaction}-{}", self.requests),
         };
-        let content_type = if is_json(&body) { "application/json" } else { "text/plain; charset=utf-8" };
-        let mut headers = BTreeMap::from([("content-type", content_type), ("user-agent", "millrace")]);
-        headers.extend(self.options.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-        headers.insert("idempotency-key", &key);
-        let request = Request { accepts_partial_body: true, ..Request::new("POST", &self.options.url, body) };
-        let request = headers.into_iter().fold(request, |request, (name, value)| request.header(name, value));
-        let Response { status, body, .. } = self.send(&request)?;
+        if (self.context.now_ms() - self.secrets_read_ms).abs() >= SECRETS_CACHED_MS {
+            self.reread_secrets();
+        }
+
+        let Response { status, body: answer, .. } = self.send(&key, body)?;
         if (200..300).contains(&status) {
             return Ok(());
         }
-        let refusal = format!("the webhook has answered {} with {status} {}", shown(&request.body), shown(&body));
+        let refusal = format!("the webhook has answered {} with {status} {}", shown(body), shown(&answer));
         match (REJECTIONS.contains(&status), &self.options.rejected) {
             (true, Rejected::Skip) => self.context.log(Level::Warn, &format!("{refusal}; the request is skipped")),
             (true, Rejected::Fail) => {
@@ -103,18 +107,44 @@ impl Webhook {
         Ok(())
     }
 
+    /// Returns whether a secret has changed.
+    fn reread_secrets(&mut self) -> bool {
+        let current: Option<Options> = current_options(&self.context);
+        self.secrets_read_ms = self.context.now_ms();
+        let Some(current) = current else { return false };
+
+        let has_changed = current.url != self.options.url || current.headers != self.options.headers;
+        self.options = current;
+        has_changed
+    }
+
+    fn request(&self, key: &str, body: &[u8]) -> Request {
+        let content_type = if is_json(body) { "application/json" } else { "text/plain; charset=utf-8" };
+        let mut headers = BTreeMap::from([("content-type", content_type), ("user-agent", "millrace")]);
+        headers.extend(self.options.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+        headers.insert("idempotency-key", key);
+        let request = Request { accepts_partial_body: true, ..Request::new("POST", &self.options.url, body.to_vec()) };
+        headers.into_iter().fold(request, |request, (name, value)| request.header(name, value))
+    }
+
     /// Sends a request until it gets an answer that another attempt would not change.
-    fn send(&self, request: &Request) -> Result<Response> {
+    fn send(&mut self, key: &str, body: &[u8]) -> Result<Response> {
         let deadline_ms = self.context.now_ms() + RETRY_TIMEOUT_MS;
         let mut pause = PAUSE_MIN;
         // Until when the server may still be working on an earlier request with this key, which may be of an earlier run.
         let keeps_keys = self.options.id_field.is_some() && self.options.rejected == Rejected::Skip;
         let mut unknown_until_ms = if keeps_keys { self.opened_ms + EARLIER_RUN_MS } else { i64::MIN };
         loop {
-            let (reason, asked) = match http::send(request) {
+            let answer = http::send(&self.request(key, body));
+            // Servers refuse an outdated token or URL with many different statuses.
+            let is_accepted = answer.as_ref().is_ok_and(|response| (200..300).contains(&response.status));
+            let is_outdated = !is_accepted && self.reread_secrets();
+
+            let (reason, asked) = match answer {
                 // To a key whose first request is still being processed, servers answer with a conflict.
                 Ok(response)
-                    if is_passing(response.status)
+                    if is_outdated
+                        || is_passing(response.status)
                         || (response.status == CONFLICT && self.context.now_ms() < unknown_until_ms) =>
                 {
                     if leaves_outcome_unknown(response.status) {
@@ -155,11 +185,11 @@ impl SinkWriter for Webhook {
 
     fn write(&mut self, transaction: &str, records: Vec<Vec<u8>>) -> Result<()> {
         if !self.options.is_batched {
-            return records.into_iter().try_for_each(|record| self.post(transaction, record));
+            return records.into_iter().try_for_each(|record| self.post(transaction, &record));
         }
         if let Some(record) = records.iter().find(|record| !is_json(record)) {
             return Err(Error::msg(format_args!("\"batch\" requires JSON records, but got {}", shown(record))));
         }
-        self.post(transaction, [b"[", records.join(&b',').as_slice(), b"]"].concat())
+        self.post(transaction, &[b"[", records.join(&b',').as_slice(), b"]"].concat())
     }
 }

@@ -119,6 +119,6 @@ pub(crate) async fn open(
         limits: code.limits.clone(),
         wait_max: if role == ConnectorRole::Enumerator { LISTING_WAIT_MAX } else { TASK_WAIT_MAX },
     };
-    let outside = Arc::new(Outside { reach, scheme: spec.scheme, secrets: spec.secrets.clone(), log });
+    let outside = Arc::new(Outside { reach, spec: spec.clone(), log });
     Box::pin(code.sandbox.open_connector(&code.component, &opened, outside)).await.map_err(failed)
 }

@@ -17,6 +17,12 @@ use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
+use crate::spec::{Place, Spec};
+
+/// An included connector asks for this to get its options with the current values of their secrets. No secret can have
+/// this name.
+const CURRENT_OPTIONS: &str = ".options";
+
 /// Time limit for resolving a name, for connecting to each address, and for TLS's handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -25,8 +31,7 @@ const KEEPALIVE: Duration = Duration::from_secs(30);
 
 pub(crate) struct Outside {
     pub reach: Reach,
-    pub scheme: &'static str,
-    pub secrets: Vec<SecretName>,
+    pub spec: Spec,
     pub log: Arc<dyn TaskLog>,
 }
 
@@ -51,7 +56,7 @@ impl Outside {
         let message = format!("the connector does not list the secret \"{}\"", name.as_str());
         let unlisted =
             ConnectorError::Service { message, remedy: "add the secret's name to the connector's `secrets`" };
-        if self.secrets.contains(name) { Ok(()) } else { Err(unlisted) }
+        if self.spec.secrets.contains(name) { Ok(()) } else { Err(unlisted) }
     }
 
     async fn tls_connector(&self, options: &str) -> Result<TlsConnector, ConnectorError> {
@@ -88,7 +93,7 @@ impl ConnectorHost for Outside {
     async fn connect(&self, host: &str, port: u16) -> Result<Box<dyn Transport>, String> {
         // Grants write an IPv6 address in brackets, and most languages do not.
         let named = if host.parse::<std::net::Ipv6Addr>().is_ok() { format!("[{host}]") } else { host.to_owned() };
-        let network = self.network(self.scheme, &named, port).map_err(|error| explained(&error))?;
+        let network = self.network(self.spec.scheme, &named, port).map_err(|error| explained(&error))?;
         let stream = connect(host, port, network).await;
         let stream = stream.map_err(|reason| format!("cannot connect to {named}:{port}: {reason}"))?;
         // The connection works without these settings.
@@ -113,6 +118,10 @@ impl ConnectorHost for Outside {
     }
 
     async fn secret(&self, name: &str) -> Result<String, String> {
+        if name == CURRENT_OPTIONS && self.spec.place == Place::Included {
+            return self.spec.options_for_guest(&self.reach).await.map_err(|error| explained(&error));
+        }
+
         let name = SecretName::new(name)?;
         self.check_listed(&name).map_err(|error| explained(&error))?;
         self.reach.secrets.reveal(&name).await.map_err(|error| explained(&error))

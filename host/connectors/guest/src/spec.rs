@@ -34,7 +34,7 @@ pub(crate) enum Place {
 }
 
 /// A connector's code and settings.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Spec {
     pub place: Place,
     /// Its name in the component.

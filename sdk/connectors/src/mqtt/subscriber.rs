@@ -16,6 +16,7 @@ use super::session::{self, Login, Session};
 use super::subscription::{Subscription, size};
 use crate::broker::{Broker, IDLE, Lost};
 use crate::envelope;
+use crate::rotation::current_options;
 
 /// The number of unacknowledged messages after which most brokers of version 3.1.1 send no more.
 const IN_FLIGHT_V3: usize = 20;
@@ -70,7 +71,8 @@ impl Subscriber {
             expiry_s: Some(*session_expiry_s),
             drops_large: *lost_messages == Lost::Skip,
         };
-        let session = Session::open(&self.context, broker, &login)?;
+        let current: Option<Broker> = current_options(&self.context);
+        let session = Session::open(&self.context, current.as_ref().unwrap_or(broker), &login)?;
         if !offset.is_empty() && !session.is_resumed {
             let lost = format!("the broker has lost the session of {client_id:?}, so messages may be missing");
             if let Err(error) = lost_messages.report(&self.context, &lost) {

@@ -125,3 +125,35 @@ async fn a_record_without_an_answer_is_sent_again_after_a_kill() -> Result<()> {
     assert_eq!(received, ["1", "2"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_rotated_secret_is_used_without_a_restart() -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let origin = format!("http://{}", listener.local_addr()?);
+    let secrets = tempfile::tempdir()?;
+    let token = secrets.path().join("token");
+    std::fs::write(&token, "first")?;
+
+    // Each accepted record becomes the next token.
+    let rotate = move |headers: HeaderMap, body: String| async move {
+        if headers["authorization"] != std::fs::read_to_string(&token).unwrap() {
+            return StatusCode::FORBIDDEN;
+        }
+        std::fs::write(&token, body).unwrap();
+        StatusCode::OK
+    };
+    tokio::spawn(axum::serve(listener, Router::new().route("/", post(rotate))).into_future());
+
+    let option = format!("secrets.dir={}", secrets.path().display());
+    let cluster = Cluster::start(directory.path(), &["--file-root", "/", "--http-origin", &origin, "-D", &option])?;
+    let input = directory.path().join("input");
+    add_file(&input, "a", &["second".to_owned(), "third".to_owned()])?;
+    let from = format!("paths = [{input:?}]");
+    let to = format!(r#"url = "{origin}/", headers = {{ authorization = "${{secret:token}}" }}"#);
+    let bundle = Pipe::new(("file", &from), ("webhook", &to)).write(directory.path())?;
+    cluster.wait_finished(&cluster.run(&bundle, once()).await?).await?;
+
+    assert_eq!(std::fs::read_to_string(secrets.path().join("token"))?, "third");
+    Ok(())
+}
