@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use crate::alerts::delivery::Senders;
 use crate::dispatcher::Dispatcher;
 use crate::dispatcher::alerts::Restarts;
+use crate::tenancy::abandoned_output::{self, Cleaned};
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -36,6 +37,7 @@ pub(crate) fn start(dispatcher: &Dispatcher) {
     tokio::spawn(expire_records(dispatcher.clone()));
     tokio::spawn(measure_storage(dispatcher.clone()));
     tokio::spawn(collect_leftovers(dispatcher.clone()));
+    tokio::spawn(delete_abandoned_output(dispatcher.clone()));
     tokio::spawn(tell_of_removed_tenants(dispatcher.clone()));
     tokio::spawn(bill_storage(dispatcher.clone()));
     let dispatcher = dispatcher.clone();
@@ -118,6 +120,26 @@ async fn collect_leftovers(dispatcher: Dispatcher) {
         for tenant in dispatcher.tenants().into_keys() {
             if let Err(error) = dispatcher.as_tenant(tenant.clone()).collect_leftovers().await {
                 tracing::warn!(%tenant, %error, "the leftover files of ended jobs could not be deleted");
+            }
+        }
+    }
+}
+
+async fn delete_abandoned_output(dispatcher: Dispatcher) {
+    // Old metadata may lack the checkpoints that need the output.
+    dispatcher.services.records.ledger.compared_at_last().await;
+    let mut by_tenant = BTreeMap::<TenantId, Cleaned>::new();
+    loop {
+        sleep(EXPIRY_INTERVAL).await;
+        let tenants = dispatcher.tenants();
+        by_tenant.retain(|tenant, _| tenants.contains_key(tenant));
+        for tenant in tenants.into_keys() {
+            let cleaned = by_tenant.entry(tenant.clone()).or_default();
+            match abandoned_output::delete(&dispatcher.services.calls, &tenant, cleaned).await {
+                Ok(now) => *cleaned = now,
+                Err(error) => {
+                    tracing::warn!(%tenant, %error, "the uncommitted output of ended jobs could not be deleted")
+                }
             }
         }
     }

@@ -1,5 +1,6 @@
 //! What tenants keep in the cluster apart from bundles and jobs, and where: files, savepoints and secrets.
 
+pub(crate) mod abandoned_output;
 pub(crate) mod calls;
 pub(crate) mod file_meter;
 pub(crate) mod folders;

@@ -125,6 +125,10 @@ impl Stream {
 
     /// Appends those of the parts that are still staged, in order.
     pub async fn commit(self: &Arc<Self>, parts: Vec<StagedPart>) -> Result<(), StreamError> {
+        if let Some(first) = parts.first() {
+            self.supersede_earlier(first.writer).await?;
+        }
+
         // One at a time: a part must not overtake an earlier one that has failed.
         for part in parts {
             self.enqueue(Request::Staged(part))?.await.map_err(|_| interrupted())??;

@@ -7,7 +7,8 @@
 //! - An object is written only if its number is free, so a former leader cannot overwrite one. A writer that finds the
 //!   number taken reads that object, and goes on after it.
 //! - Records are acknowledged when their object is durable and this leader's lease still holds.
-//! - Only the newest object may name staged parts that still exist. So a part that is gone was committed.
+//! - Only the newest object may name staged parts that still exist. So a part that a checkpoint names and that is gone
+//!   was committed, unless it is marked as expired.
 //! - Memory does not depend on the length of a stream: objects are found by binary search.
 
 mod appending;

@@ -1,6 +1,6 @@
 //! An open stream: where it ends, what it counts against the quota, and access to its objects.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -111,6 +111,8 @@ pub(crate) struct Shared {
     pub(crate) is_writing: bool,
     /// The stored size of each staged part.
     pub(crate) staged: BTreeMap<StagedPart, u64>,
+    /// The staged parts that are marked as superseded.
+    pub(crate) superseded: BTreeSet<StagedPart>,
     /// The records of the newest objects, for readers that keep up.
     pub(crate) recent: VecDeque<StreamRecords>,
     /// Where recent reads have ended: a record, and an object that begins with it.

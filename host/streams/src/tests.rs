@@ -225,3 +225,31 @@ async fn records_expire_in_a_stream_that_is_never_idle() {
     }
     assert!(stream.record().unwrap().start.record > 0);
 }
+
+#[tokio::test]
+async fn a_part_is_superseded_once_a_later_attempt_commits() {
+    let stored = Stored::new(None);
+    let stream = stored.open().await;
+    let saved = stream.stage(writer(1, 0), 0, Bytes::from("a\n")).await.unwrap();
+    let of_sibling = stream.stage(writer(0, 0), 0, Bytes::from("b\n")).await.unwrap();
+    stream.commit(vec![of_sibling]).await.unwrap();
+    let again = stream.stage(writer(0, 1), 0, Bytes::from("a\n")).await.unwrap();
+    assert!(!stream.is_superseded(&saved));
+
+    stream.commit(vec![again]).await.unwrap();
+    assert!(stored.open().await.is_superseded(&saved));
+}
+
+#[tokio::test]
+async fn an_expired_part_does_not_pass_for_a_committed_one() {
+    let stored = Stored::new(None);
+    let stream = stored.open().await;
+    let committed = stream.stage(writer(0, 0), 0, Bytes::from("a\n")).await.unwrap();
+    let abandoned = stream.stage(writer(0, 0), 1, Bytes::from("b\n")).await.unwrap();
+    stream.commit(vec![committed]).await.unwrap();
+    stream.drop_abandoned(Timestamp(u64::MAX), |_| true).await.unwrap();
+
+    let stream = stored.open().await;
+    stream.commit(vec![committed]).await.unwrap();
+    assert!(matches!(stream.commit(vec![abandoned]).await, Err(StreamError::Gone(_))));
+}

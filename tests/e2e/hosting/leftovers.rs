@@ -211,3 +211,45 @@ async fn a_purge_deletes_logs_and_compiled_code_also_on_a_task_manager_that_was_
     ensure!(!found.success(), "a file still has the record");
     Ok(())
 }
+
+#[tokio::test]
+async fn uncommitted_output_of_a_failed_job_stays_only_if_its_checkpoint_needs_it() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let storage = format!("high-availability.storageDir={}", folder.path().join("shared").display());
+    let mut cluster = Processes::start_with(Access::hosted(), folder.path(), 0, 4, &["-D", &storage]).await?;
+    cluster.add_task_manager_with(&["--crash-at", "completed:1"])?;
+    let admin = User::new(&cluster.address(), ADMIN)?;
+    let user = User::new(&cluster.address(), &hosted::add_tenant(&admin, "failing").await?)?;
+
+    let options = vec![("execution.checkpointing.interval", "1 h"), ("restart-strategy.type", "none")];
+    let run = || Run { options: options.clone(), ..Run::default() };
+    let copy_to = |sink| Pipe::new(("stream", "name = \"in\""), sink);
+    let uncommitted_files = async |count: usize| {
+        let patterns = ["-path", "*/staged/*", "-o", "-name", "*.pending"];
+        wait::until(&format!("{count} uncommitted files"), async || {
+            let found = Command::new("find").arg(folder.path()).args(patterns).output()?;
+            Ok((String::from_utf8(found.stdout)?.lines().count() == count).then_some(()))
+        })
+        .await
+    };
+
+    // The record is large enough that each sink stages it without a checkpoint.
+    user.append("in", "x".repeat(2 << 20)).await?;
+    let saved = copy_to(("stream", "name = \"saved\""));
+    let job = user.start(saved, run()).await?;
+    user.start(copy_to(("stream", "name = \"abandoned\"")), run()).await?;
+    user.start(copy_to(("file", "path = \"files://abandoned\"")), run()).await?;
+    uncommitted_files(3).await?;
+
+    // The TaskManager dies between this checkpoint and its commit.
+    user.wait_running(&job).await?;
+    user.json(Method::POST, &format!("/jobs/{job}/checkpoints"), json!({})).await?.ok()?;
+    user.wait_failed(&job).await?;
+    uncommitted_files(1).await?;
+
+    cluster.add_task_manager()?;
+    let checkpoint = user.savepoints().await?.pop().context("no checkpoint was retained")?;
+    user.start(saved, Run { from: Some(&checkpoint.location), ..run() }).await?;
+    wait::until("the commit", async || Ok(user.stream("saved").await?.filter(|saved| saved.next == 1))).await?;
+    Ok(())
+}

@@ -137,6 +137,22 @@ impl Stage {
     }
 }
 
+#[tokio::test]
+async fn a_copy_with_another_topic_leaves_the_transaction_of_a_running_job_open() -> Result<()> {
+    let mut stage = Stage::new(1).await?;
+    let job = stage.run(Job::default()).await?;
+    stage.feed(0..10, 10)?;
+    let savepoint = stage.savepoint(&job).await?;
+
+    stage.new_target("")?;
+    let copy = stage.run(Job { from: Some(&savepoint), ..Job::default() }).await?;
+    stage.checkpoint(&copy).await?;
+    assert!(stage.broker.open_transactions().await?.iter().any(|id| id.contains(&job)));
+
+    stage.checkpoint(&job).await?;
+    stage.cancel(&job).await
+}
+
 /// librdkafka plays a TaskManager that counts as lost, and still writes after its successor has started.
 #[tokio::test]
 async fn a_transaction_that_an_earlier_attempt_opens_late_is_aborted() -> Result<()> {

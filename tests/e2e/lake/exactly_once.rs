@@ -155,6 +155,40 @@ pub async fn a_savepoint_outlives_a_rollback(
     Ok(())
 }
 
+/// The job goes back to before a savepoint and writes its rows again. A copy of the job with other options then starts
+/// from the savepoint.
+pub async fn a_copy_repeats_nothing_in_the_original_output(
+    mut job: Job,
+    of_copy: Value,
+    mut seen: impl AsyncFnMut() -> Result<Vec<u64>>,
+) -> Result<()> {
+    job.start(2, None).await?;
+    let checkpoint = job.complete(SnapshotKind::Upgrade).await?;
+    job.write(1, &numbered(0..3)).await?;
+    let savepoint = job.prepare(SAVEPOINT).await?;
+
+    job.start(1, Some(&checkpoint)).await?;
+    job.write(0, &numbered(0..3)).await?;
+    job.finish().await?;
+
+    job.options = of_copy;
+    job.start_anew(1, &savepoint).await?;
+    ensure!(seen().await? == [0, 1, 2] && job.log.text().contains("writes to another destination"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_copy_of_a_job_repeats_no_rows_in_the_original_folder() -> Result<()> {
+    let reach = Reach::unrestricted();
+    for format in [json!({}), varied(0)] {
+        let folder = tempfile::tempdir()?;
+        let [options, of_copy] = ["a", "b"].map(|name| with(&format, &json!({ "path": folder.path().join(name) })));
+        let seen = async || visible(&options, &reach).await;
+        a_copy_repeats_nothing_in_the_original_output(Job::new(&options, &reach), of_copy, seen).await?;
+    }
+    Ok(())
+}
+
 pub async fn a_job_without_checkpoints_may_start_over(
     mut job: Job,
     mut seen: impl AsyncFnMut() -> Result<Vec<u64>>,

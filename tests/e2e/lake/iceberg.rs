@@ -9,7 +9,8 @@ use millrace_types::SnapshotKind;
 use serde_json::{Value, json};
 
 use super::exactly_once::{
-    SAVEPOINT, a_job_without_checkpoints_may_start_over, a_savepoint_outlives_a_rollback, story,
+    SAVEPOINT, a_copy_repeats_nothing_in_the_original_output, a_job_without_checkpoints_may_start_over,
+    a_savepoint_outlives_a_rollback, story,
 };
 use super::formats::random_rows;
 use super::harness::{Lake, Oracle, refused, seeds, sink, with};
@@ -80,6 +81,9 @@ async fn each_row_appears_once(lake: &mut Lake) -> Result<()> {
         story(job(lake, &table), seed, 32, async || ids(&mut lake.oracle, &table)).await?;
     }
     a_savepoint_outlives_a_rollback(job(lake, "once.saved"), async || ids(&mut lake.oracle, "once.saved")).await?;
+    let (original, of_copy) = (job(lake, "once.original"), job(lake, "once.copy").options);
+    let seen = async || ids(&mut lake.oracle, "once.original");
+    a_copy_repeats_nothing_in_the_original_output(original, of_copy, seen).await?;
     a_job_without_checkpoints_may_start_over(job(lake, "once.over"), async || ids(&mut lake.oracle, "once.over")).await
 }
 

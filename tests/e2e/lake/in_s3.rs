@@ -10,7 +10,8 @@ use rand::{RngExt, SeedableRng};
 use serde_json::json;
 
 use super::exactly_once::{
-    a_job_without_checkpoints_may_start_over, a_savepoint_outlives_a_rollback, story, varied, visible,
+    a_copy_repeats_nothing_in_the_original_output, a_job_without_checkpoints_may_start_over,
+    a_savepoint_outlives_a_rollback, story, varied, visible,
 };
 use super::formats::read_to_file;
 use super::harness::{Lake, Log, read, read_splits, refused, seeds, source, source_context, with};
@@ -179,6 +180,9 @@ async fn each_row_appears_once(lake: &mut Lake) -> Result<()> {
     ensure!(keys.contains(".parquet") && !keys.contains(".journal"), "{keys}");
     let options = at("savepoint", 0);
     a_savepoint_outlives_a_rollback(Job::new(&options, reach), async || visible(&options, reach).await).await?;
+    let options = at("original", 0);
+    let seen = async || visible(&options, reach).await;
+    a_copy_repeats_nothing_in_the_original_output(Job::new(&options, reach), at("copy", 0), seen).await?;
     let options = at("over", 0);
     a_job_without_checkpoints_may_start_over(Job::new(&options, reach), async || visible(&options, reach).await).await
 }
@@ -191,10 +195,26 @@ async fn an_aborted_upload_is_reported(lake: &mut Lake) -> Result<()> {
     let checkpoint = job.prepare(SnapshotKind::Checkpoint).await?;
     lake.oracle.call("servers.abort_uploads", json!([folder]))?;
     refused(job.notify(&checkpoint, || true).await, "its pending file is missing")?;
-    job.start(1, Some(&checkpoint)).await?;
+    refused(job.start(1, Some(&checkpoint)).await, "its upload was aborted")?;
+
+    // A savepoint's marker outlasts a rollback.
+    job.start(1, None).await?;
+    job.write(0, &numbered(0..1)).await?;
+    let savepoint = job.prepare(SnapshotKind::Savepoint { stop: false }).await?;
+    job.start(1, None).await?;
+    lake.oracle.call("servers.abort_uploads", json!([folder]))?;
+    refused(job.start(1, Some(&savepoint)).await, "its upload was aborted")?;
+
+    // Neither the rollback nor a commit leaves the marker of a checkpoint, so a missing file is then no error.
+    job.write(0, &numbered(0..1)).await?;
+    job.complete(SnapshotKind::Checkpoint).await?;
+    let keys = lake.oracle.call("servers.keys", json!([folder]))?.to_string();
+    ensure!(!keys.contains(".upload"), "{keys}");
+    job.start_anew(1, &checkpoint).await?;
     ensure!(job.log.text().contains("is part of the restored checkpoint but is missing"));
 
-    // With a journal it is certain that the file was never published, and the journal has to stay.
+    // A journal has the last copy of the rows, and has to stay.
+    let folder = lake.server.prefix("journaled");
     let mut job = Job::new(&json!({ "path": folder, "s3": lake.s3(), "roll-interval": "100000 h" }), &lake.reach);
     job.start(1, None).await?;
     job.write(0, &numbered(0..1)).await?;

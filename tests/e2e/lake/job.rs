@@ -81,7 +81,7 @@ impl Job {
     /// Starts the next attempt. The previous one has no chance to clean up.
     pub async fn start(&mut self, parallelism: u32, from: Option<&Snapshot>) -> Result<()> {
         let context = |subtask, parallelism, committables| SinkContext {
-            submitted_at: Timestamp(self.run.into()),
+            submitted_at: Timestamp(1_769_846_400_000 + u64::from(self.run)),
             subtask,
             parallelism,
             attempt: self.attempts,

@@ -4,6 +4,7 @@ use anyhow::{Context, Result, ensure};
 use millrace_tests::hosted::{Hosted, grant};
 use millrace_tests::jobs::Run;
 use millrace_tests::native_bundle::Pipe;
+use millrace_tests::user::User;
 use millrace_tests::{checkpoints, side_by_side, wait};
 use serde_json::json;
 
@@ -27,6 +28,37 @@ async fn jobs_read_and_write_streams() -> Result<()> {
         a_deleted_stream_fails_its_reader,
         a_record_with_a_line_break_fails_the_sink,
     )
+}
+
+#[tokio::test]
+async fn a_copy_of_a_job_repeats_no_records_in_the_original_stream() -> Result<()> {
+    let mut hosted = Hosted::start(&[])?;
+    let user = hosted.tenant("saver").await?;
+    let apart = Pipe { partitioning: "rebalance", ..COPY };
+    let arrived = async |user: &User, job: &str, count: u64| {
+        user.wait_for(job, |details| details.vertices.iter().any(|vertex| vertex.metrics.read_records == count)).await
+    };
+    let job = user.start(apart, on_request()).await?;
+    user.wait_running(&job).await?;
+    checkpoints::take(&user, &job).await?;
+    user.append("in", "a").await?;
+    arrived(&user, &job, 1).await?;
+    let savepoint = user.savepoint(&job).await?;
+
+    let user = hosted.kill_and_restart(&user)?;
+    user.append("in", "b").await?;
+    wait::until("the job to write both records", async || {
+        let _refused_until_it_runs = checkpoints::take(&user, &job).await;
+        Ok(user.stream("out").await?.filter(|out| out.next == 2))
+    })
+    .await?;
+    user.cancel(&job).await?;
+
+    let copy = Pipe { to: ("stream", "name = \"trial\""), ..apart };
+    let copy = user.start(copy, Run { from: Some(&savepoint), ..on_request() }).await?;
+    arrived(&user, &copy, 1).await?;
+    ensure!(user.get("/streams/out").await?.lines()? == ["a", "b"]);
+    Ok(())
 }
 
 async fn the_source_begins_and_ends_where_it_is_told(hosted: &Hosted) -> Result<()> {

@@ -10,7 +10,8 @@
 //!
 //! A savepoint may be restored at any time, more than once, and by other jobs. Output prepared for a savepoint can be
 //! committed as long as it exists, even after the job has rolled back to an earlier checkpoint. A sink that cannot keep
-//! such output reports it as lost when the savepoint is restored.
+//! such output reports it as lost when the savepoint is restored. A restored job that writes to another destination leaves
+//! the output alone if the original job still runs, or has rolled back and committed since (decision 094).
 
 use std::sync::Arc;
 
@@ -78,6 +79,16 @@ pub struct SinkContext {
     pub log: Arc<dyn TaskLog>,
     /// The receiver of collected rows.
     pub collect: Arc<dyn CollectSender>,
+}
+
+impl SinkContext {
+    /// Warns that this job does not commit restored output, because that would repeat rows in another job's destination.
+    pub fn warn_left_to_original_job(&self, output: &str) {
+        self.log.warn(&format!(
+            "this job writes to another destination, and leaves {output} to the job that saved the restored state: \
+             that job is still running, or has restarted and written the rows again"
+        ));
+    }
 }
 
 /// The state of a sink in a checkpoint.

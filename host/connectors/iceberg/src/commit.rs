@@ -98,6 +98,14 @@ impl Tables {
         })
     }
 
+    /// Returns whether a later attempt of a batch's job has committed to a table in place of the batch.
+    pub fn is_superseded(&mut self, name: &str, batch: &BatchId) -> Result<bool, ConnectorError> {
+        self.catalog.persist(name, |catalog| {
+            let Some(table) = catalog.load(name)? else { return Ok(false) };
+            Ok(Marks(&table.properties).supersede(batch).map_err(|reason| unusable(name, reason))?)
+        })
+    }
+
     /// Returns a warning if a table has had the rows of a restored batch, and was rolled back to before them.
     pub fn rollback_warning(&mut self, batch: &Batch) -> Option<String> {
         let name = &batch.sets.first()?.target.name;

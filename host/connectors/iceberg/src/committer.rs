@@ -1,6 +1,7 @@
 //! The one committer of a sink: collects the files of all subtasks, and commits them when their checkpoint is complete.
 //! Files that are never committed stay, for Iceberg's removal of orphan files.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
@@ -52,15 +53,36 @@ impl SinkConnector for CommitterPlan {
             pending: Pending::new(&table),
             table,
         };
-        committer.apply(context.restored.iter().flat_map(|restored| &restored.committables)).await?;
-        let newest = context.restored.and_then(|restored| Batch::decode(restored.committables.last()?));
+
         let tables = Arc::clone(&committer.tables);
-        let check = move |batch| tables.lock().unwrap_or_else(PoisonError::into_inner).rollback_warning(&batch);
-        if let Some(warning) = blocking(move || Ok(newest.and_then(check))).await? {
-            context.log.warn(&warning);
-        }
+        blocking(move || restore(&mut tables.lock().unwrap_or_else(PoisonError::into_inner), &self.0, &context))
+            .await?;
         Ok(Box::new(committer))
     }
+}
+
+/// Commits the restored batches, except where that would repeat rows in another job's table.
+fn restore(tables: &mut Tables, options: &Options, context: &SinkContext) -> Result<(), ConnectorError> {
+    let mut batches = Vec::new();
+    for committable in context.restored.iter().flat_map(|restored| &restored.committables) {
+        let mut batch = Batch::decode(committable).ok_or(UNREADABLE)?;
+        let is_running = context.other_jobs.iter().any(|job| batch.id.run.starts_with(&job.to_string()));
+
+        let names: BTreeSet<String> = batch.sets.iter().map(|set| set.target.name.clone()).collect();
+        for name in names.iter().filter(|name| !options.may_write(name)) {
+            if is_running || tables.is_superseded(name, &batch.id)? {
+                context.warn_left_to_original_job(&format!("the pending files of the table \"{name}\""));
+                batch.sets.retain(|set| set.target.name != *name);
+            }
+        }
+        batches.push(batch);
+    }
+
+    tables.commit(&batches)?;
+    if let Some(warning) = batches.last().and_then(|newest| tables.rollback_warning(newest)) {
+        context.log.warn(&warning);
+    }
+    Ok(())
 }
 
 struct Committer {

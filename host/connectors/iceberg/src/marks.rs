@@ -64,6 +64,13 @@ impl Marks<'_> {
         Ok(is_covered)
     }
 
+    /// Returns whether the job has rolled back to before a batch, and a later attempt has committed in its place.
+    pub fn supersede(&self, batch: &BatchId) -> Result<bool, String> {
+        let of_run = format!("{MARK}{}.", batch.run);
+        let mut attempts = self.0.keys().filter_map(|key| key.strip_prefix(&of_run)?.parse::<u32>().ok());
+        Ok(attempts.any(|attempt| attempt > batch.attempt) && !self.cover(batch)?)
+    }
+
     /// Returns the updates of the table that mark this batch and the earlier ones of its attempt.
     pub fn updates(&self, batch: &BatchId) -> Result<Vec<Value>, String> {
         let (mut others, own) = (self.all()?, key_of(batch));

@@ -106,6 +106,15 @@ impl Options {
         self.format == RecordFormat::DebeziumJson || !self.key.is_empty()
     }
 
+    /// Returns whether the sink can write to a table.
+    pub fn may_write(&self, name: &str) -> bool {
+        match (&self.table, &self.namespace) {
+            (Some(table), _) => table == name,
+            (None, Some(namespace)) => name.strip_prefix(namespace).is_some_and(|rest| rest.starts_with(['.', '_'])),
+            (None, None) => true,
+        }
+    }
+
     /// Returns the table for the events of a source's table.
     pub fn table_of(&self, Source { schema, table, .. }: &Source<'_>) -> Result<String, String> {
         if let Some(table) = &self.table {

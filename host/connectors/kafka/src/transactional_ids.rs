@@ -108,6 +108,12 @@ impl TransactionalIds {
         format!("{}{}-{}-{}-{}-{}", self.prefix, self.mark, self.lineage(), self.subtask, self.attempt, self.used)
     }
 
+    /// Returns whether the transaction with this id belongs to another job that runs on this cluster.
+    pub fn is_of_running_job(&self, id: &str) -> bool {
+        let job = Parts::of(id).and_then(|parts| parts.writer.rsplit('-').nth(1)?.parse::<JobId>().ok());
+        job.is_some_and(|job| self.other_jobs.contains(&job))
+    }
+
     /// Returns who has left the transaction with this id open, if this subtask is the one to abort it.
     pub fn leftover(&self, id: &str) -> Option<Leftover> {
         let parts = Parts::of(id).filter(|parts| parts.subtask % self.parallelism == self.subtask)?;

@@ -78,6 +78,11 @@ impl Transactions {
         // One loss must not keep the other transactions open until they are lost, too.
         let mut losses = Vec::new();
         for written in restored {
+            let id = &written.prepared.transaction.id;
+            if transactions.ids.is_of_running_job(id) && transactions.is_for_other_topics(&written) {
+                context.warn_left_to_original_job(&format!("the transaction \"{id}\""));
+                continue;
+            }
             losses.extend(transactions.publish(written).await?);
         }
         let rewrites = transactions.options.lost == Lost::Rewrite;
@@ -88,8 +93,19 @@ impl Transactions {
         Ok((transactions, again))
     }
 
+    /// Returns the sink's topic, unless records choose their own.
+    fn only_topic(&self) -> Option<&String> {
+        self.options.topic.as_ref().filter(|_| !self.options.fields.contains(&Column::Topic))
+    }
+
+    fn is_for_other_topics(&self, written: &Written) -> bool {
+        let Some(topic) = self.only_topic() else { return false };
+        let spans = &written.prepared.spans;
+        !spans.is_empty() && spans.iter().all(|span| *span.of.topic != **topic)
+    }
+
     async fn abort_leftovers(&self, kinds: &[Leftover]) -> Result<(), ConnectorError> {
-        let only_topic = self.options.topic.as_ref().filter(|_| !self.options.fields.contains(&Column::Topic));
+        let only_topic = self.only_topic();
         for id in self.client.ongoing_transactions("").await.map_err(explain)? {
             let Some(leftover) = self.ids.leftover(&id).filter(|leftover| kinds.contains(leftover)) else { continue };
             let Some(open) = self.client.open_transaction(&id).await.map_err(explain)? else { continue };

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{Leader, Reach, SecretName};
-use millrace_graph::NodeKind;
+use millrace_graph::{JobGraph, NodeKind};
 use millrace_protocol::{CallError, LeaderAnswer, LeaderCall, LeaderRequest};
 use millrace_streams::Stream;
-use millrace_types::{Failure, FailureKind, JobId, TenantId, VertexId};
+use millrace_types::{Failure, FailureKind, JobId, StreamName, TenantId, VertexId};
+use serde_json::Value;
 use tokio::runtime::Handle;
 
 use super::file_meter::FileMeter;
@@ -37,6 +38,16 @@ pub(crate) struct Calls {
 fn bounds(stream: &Stream) -> Result<LeaderAnswer, DispatcherError> {
     let (first, next) = (stream.record()?.start.record, stream.end().record);
     Ok(LeaderAnswer::Stream { stream: stream.id.clone(), first, next })
+}
+
+fn writes_to(graph: &JobGraph, stream: &StreamName) -> bool {
+    let name = stream.to_string();
+    graph.vertices.iter().flat_map(|vertex| &vertex.nodes).any(|(_, node)| match &node.kind {
+        NodeKind::NativeSink(sink) if sink.connector == "stream" => {
+            serde_json::from_str::<Value>(&sink.options).is_ok_and(|options| options["name"] == name)
+        }
+        _ => false,
+    })
 }
 
 impl Calls {
@@ -78,7 +89,17 @@ impl Calls {
                 self.files.reserve_for(&tenant, task.map(|(job, _)| job), bytes, bytes).await?
             }
             LeaderCall::Append { stream, key, lines } => drop(open(stream).await?.append(Some(key), lines).await?),
-            LeaderCall::Commit { stream, parts } => open(stream).await?.commit(parts).await?,
+            LeaderCall::Commit { stream, parts } => {
+                let stream = open(stream).await?;
+                if let Some((job, _)) = task
+                    && parts.iter().any(|part| stream.is_superseded(part))
+                    && !writes_to(&*self.graph_of(&tenant, job)?, &stream.id.name)
+                {
+                    let reason = "the original job has restarted and written these records again";
+                    return Err(DispatcherError::Conflict(reason.to_owned()));
+                }
+                stream.commit(parts).await?;
+            }
             LeaderCall::Keep { stream, upto } => open(stream).await?.keep(upto).await?,
             LeaderCall::Discard { stream, parts } => open(stream).await?.delete_staged(&parts).await?,
             LeaderCall::DropEarlier { stream, writer, parallelism } => {
@@ -88,15 +109,19 @@ impl Calls {
         Ok(LeaderAnswer::Done)
     }
 
+    fn graph_of(&self, tenant: &TenantId, job: JobId) -> Result<Arc<JobGraph>, DispatcherError> {
+        let entry = self.registry.of_tenant(tenant, job).filter(|entry| !entry.view.borrow().status.is_terminal());
+        let entry = entry.ok_or_else(|| DispatcherError::Unavailable(format!("job {job} does not run here")))?;
+        Ok(Arc::clone(&entry.view.borrow().graph))
+    }
+
     fn check_named(
         &self,
         tenant: &TenantId,
         (job, vertex): (JobId, VertexId),
         name: &str,
     ) -> Result<(), DispatcherError> {
-        let entry = self.registry.of_tenant(tenant, job).filter(|entry| !entry.view.borrow().status.is_terminal());
-        let entry = entry.ok_or_else(|| DispatcherError::Unavailable(format!("job {job} does not run here")))?;
-        let graph = entry.view.borrow().graph.clone();
+        let graph = self.graph_of(tenant, job)?;
         let secret = SecretName::new(name).map_err(DispatcherError::Invalid)?;
         let mut nodes = graph.vertices.iter().filter(|known| known.id == vertex).flat_map(|vertex| &vertex.nodes);
         let is_named = nodes.any(|(_, node)| match &node.kind {

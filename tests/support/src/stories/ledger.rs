@@ -3,7 +3,8 @@
 //! A job that starts where the previous one ended continues in its folder. A job that starts from an older savepoint
 //! begins a branch with its own folder, because the old folder also has the rows written since then. In each folder
 //! every record occurs once and in order, without a gap. There is no gap between a branch and its parent either,
-//! because a job that starts from a savepoint commits the savepoint's uncommitted rows.
+//! because a job that starts from a savepoint commits the savepoint's uncommitted rows. If the parent has rolled back and
+//! committed since, those rows stay in its `.kept` files instead (decision 094).
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -93,6 +94,11 @@ impl Ledger {
         let mut branch = Some(self.current());
         while let Some(which) = branch {
             found.iter_mut().zip(self.places(which)?).for_each(|(found, places)| found.extend(places));
+            if which != self.current() {
+                for number in self.kept_numbers(which)? {
+                    found[(number % self.parts) as usize].insert(number / self.parts);
+                }
+            }
             branch = self.branches.get(which).and_then(|branch| branch.parent);
         }
         for (part, found) in (0..).zip(&found) {
@@ -105,6 +111,20 @@ impl Ledger {
             ensure!(found.len() as u64 == end, "part {part} has {} rows, and its input {end}", found.len());
         }
         Ok(())
+    }
+
+    /// Returns the numbers of the records that a branch keeps hidden for savepoints.
+    fn kept_numbers(&self, branch: usize) -> Result<Vec<u64>> {
+        let mut numbers = Vec::new();
+        for entry in fs::read_dir(&self.branches[branch].folder).into_iter().flatten() {
+            let path = entry?.path();
+            if path.extension().is_some_and(|ending| ending == "kept") {
+                for row in fs::read_to_string(&path)?.lines() {
+                    numbers.push(row.split(',').next().unwrap_or_default().parse()?);
+                }
+            }
+        }
+        Ok(numbers)
     }
 
     /// Returns the positions of the rows in a branch, in order.

@@ -69,15 +69,18 @@ impl SinkConnector for StreamSink {
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
         let SinkContext { job, subtask, attempt, parallelism, checkpointed, takes_json, .. } = context;
-        let leader = context.reach.leader;
+        let leader = context.reach.leader.clone();
         let stream = open(&leader, &self.0).await?.stream;
-        let restored = context.restored.map(|restored| restored.committables).unwrap_or_default();
-        for (target, parts) in by_stream(&restored)? {
+        let restored = context.restored.as_ref().map_or(&[][..], |restored| &restored.committables);
+        for (target, parts) in by_stream(restored)? {
+            if target != stream && parts.iter().all(|part| context.other_jobs.contains(&part.writer.job)) {
+                context.warn_left_to_original_job(&format!("the pending output for the stream \"{}\"", target.name));
+                continue;
+            }
             match leader.call(LeaderCall::Commit { stream: target.clone(), parts }).await {
-                Err(ConnectorError::Refused(failure)) if target != stream => context.log.line(&format!(
-                    "the restored state has pending output for a stream \"{}\" that was deleted or belongs to another \
-                     cluster; this job cannot commit that output, so it is lost unless the original job committed it \
-                     ({})",
+                Err(ConnectorError::Refused(failure)) if target != stream => context.log.warn(&format!(
+                    "the restored state has pending output for a stream \"{}\" that this job does not write to and \
+                     cannot commit to; those records are lost unless the original job committed them ({})",
                     target.name, failure.message
                 )),
                 answer => drop(answer?),

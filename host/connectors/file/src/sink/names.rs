@@ -7,7 +7,7 @@ use millrace_connector_api::SinkContext;
 use millrace_types::JobId;
 
 use super::layout::Layout;
-use crate::file_system::sink_order::RESTORED;
+use crate::file_system::sink_order::{REPLAYED, RESTORED, SUBMITTED, SUBMITTED_DIGITS};
 
 /// The folder of journals and staged files. Readers skip names that begin with `_`.
 const WORK_FOLDER: &str = "_millrace";
@@ -25,6 +25,11 @@ const KEPT: &str = ".kept";
 /// The ending of an empty object that says that an attempt has gone back to a checkpoint. Hiding an upload is not possible.
 const FENCE: &str = ".fence";
 
+/// The endings of an empty object that exists until an upload is published: one for checkpoints, and one for savepoints.
+/// Only they tell an aborted upload from a file that a reader has moved away.
+pub const UPLOAD: &str = ".upload";
+pub const SAVED_UPLOAD: &str = ".saved-upload";
+
 /// Releases up to 0.3 gave an open file this ending, and the number of its attempt.
 const IN_PROGRESS: &str = ".inprogress.";
 
@@ -40,6 +45,10 @@ pub fn pending(folder: &str, name: &str) -> String {
 /// Returns the path that a staged file has once a savepoint refers to it. An upload has none.
 pub fn prepared(hidden: &str) -> Option<String> {
     hidden.strip_suffix(PENDING).map(|stem| format!("{stem}{PREPARED}"))
+}
+
+pub fn folder_of(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(folder, _)| folder)
 }
 
 pub fn name_of(path: &str) -> &str {
@@ -61,12 +70,17 @@ pub fn restored_path(path: &str) -> String {
 
 #[derive(Clone)]
 pub struct Names {
+    base: String,
     pub work_folder: String,
     run: String,
     /// What precedes and what follows the numbers of a name.
     stem: String,
     suffix: String,
     is_plain: bool,
+    submitted_ms: u64,
+    /// What the next files hold. Their names say so, because it affects their order.
+    pub has_changes: bool,
+    pub is_replaying: bool,
     subtask: u64,
     parallelism: u64,
     attempt: u64,
@@ -93,7 +107,11 @@ impl Names {
             },
             run,
             suffix: suffix.clone(),
+            base: base.clone(),
             is_plain: *is_plain,
+            submitted_ms: context.submitted_at.0,
+            has_changes: false,
+            is_replaying: false,
             subtask: context.subtask.into(),
             parallelism: context.parallelism.max(1).into(),
             attempt: context.attempt.into(),
@@ -104,13 +122,45 @@ impl Names {
     pub fn part(&self, after: u64, number: u64) -> String {
         let Self { stem, subtask, attempt, suffix, .. } = self;
         let [first, second] = if self.is_plain { [after + 1, *attempt] } else { [*attempt, after] };
-        format!("{stem}{subtask}-{first}-{second}-{number}{suffix}")
+        let replayed = if self.is_replaying { REPLAYED } else { "" };
+        format!("{stem}{subtask}-{first}-{second}-{number}{replayed}{}{suffix}", self.time_mark())
+    }
+
+    /// Returns what orders the change events of several jobs. Names that are not plain have the time in their stem.
+    fn time_mark(&self) -> String {
+        if self.is_plain && self.has_changes {
+            format!("{SUBMITTED}{:0SUBMITTED_DIGITS$x}", self.submitted_ms)
+        } else {
+            String::new()
+        }
+    }
+
+    /// Returns the output folder of a file, which may be another job's, without the folders of its partition.
+    fn base_of<'a>(&self, path: &'a str) -> &'a str {
+        let mut folder = folder_of(path);
+        while folder != self.base && name_of(folder).contains('=') {
+            folder = folder_of(folder);
+        }
+        folder
+    }
+
+    pub fn is_in_other_output(&self, path: &str) -> bool {
+        self.base_of(path) != self.base
+    }
+
+    /// Returns the folder with the markers of a file in S3.
+    pub fn marker_folder(&self, path: &str) -> String {
+        format!("{}/{WORK_FOLDER}", self.base_of(path))
+    }
+
+    pub fn marker(&self, path: &str, ending: &str) -> String {
+        format!("{}/.{}{ending}", self.marker_folder(path), name_of(path))
     }
 
     /// Returns the shorter path of a plain file whose writer has taken part in no checkpoint.
     pub fn ended(&self, path: &str) -> Option<String> {
         let [subtask, 1, _, number] = self.numbers(name_of(path)).filter(|_| self.is_plain)?[..] else { return None };
-        Some(format!("{}/{}{subtask}-{number}{}", self.work_folder, self.stem, self.suffix))
+        Some(format!("{}/{}{subtask}-{number}{}{}", self.work_folder, self.stem, self.time_mark(), self.suffix))
     }
 
     /// Returns the beginning of the paths of a journal's segments.
@@ -147,7 +197,9 @@ impl Names {
     }
 
     fn numbers(&self, name: &str) -> Option<Vec<u64>> {
-        name.strip_prefix(&self.stem)?.strip_suffix(&self.suffix)?.split('-').map(|text| text.parse().ok()).collect()
+        let marked = name.strip_prefix(&self.stem)?.strip_suffix(&self.suffix)?;
+        let numbers = marked.split(SUBMITTED).next()?.trim_end_matches(REPLAYED);
+        numbers.split('-').map(|text| text.parse().ok()).collect()
     }
 
     /// As with committables, subtask n is left to subtask n modulo the parallelism.
@@ -194,7 +246,7 @@ impl Names {
 /// Splits a name into the final one, and the ending that hides it. No prefix begins with a dot.
 fn split_ending(name: &str) -> Option<(&str, &str)> {
     let Some(hidden) = name.strip_prefix('.') else { return Some((name, "")) };
-    let staged = [PENDING, PREPARED].into_iter().find_map(|ending| hidden.strip_suffix(ending)).map(str::len);
+    let staged = [PENDING, PREPARED, UPLOAD].into_iter().find_map(|ending| hidden.strip_suffix(ending)).map(str::len);
     staged.or_else(|| hidden.rfind(IN_PROGRESS)).map(|end| hidden.split_at(end))
 }
 
@@ -210,6 +262,7 @@ mod tests {
         fn a_source_sorts_files_as_they_were_written(
             runs in prop::collection::vec((any::<(u128, bool)>(), prop::collection::vec(0..20, 1..60)), 1..4),
             suffix in prop::sample::select(vec!["", ".json.gz", "-eu.csv", "-2024.csv"]),
+            has_changes in any::<bool>(),
         ) {
             let mut written = vec![("out/a-10".to_owned(), 9), ("out/a-2".to_owned(), 1)];
             for (began_ms, ((job, mut is_plain), steps)) in (1_700_000_000_000_i128..).zip(runs) {
@@ -224,9 +277,14 @@ mod tests {
                     }
                     let run = if is_plain { format!("{job:032x}-3") } else { format!("{job:032x}-{began_ms:x}-3") };
                     let (work_folder, stem, suffix) = (String::new(), format!("my-part-{run}-"), suffix.to_owned());
-                    let names = Names { work_folder, run, stem, suffix, is_plain, subtask, parallelism: 3, attempt };
+                    let names = Names {
+                        base: String::new(), work_folder, run, stem, suffix, is_plain, subtask, parallelism: 3, attempt,
+                        submitted_ms: began_ms as u64, has_changes, is_replaying: false,
+                    };
+                    // A copy of change events may have any modification time.
+                    let modified_ns = if has_changes { -began_ms } else { began_ms * 1_000_000 + 1 };
                     let path = format!("out/{}", names.part(after, count));
-                    written.push((if step == 8 { restored_path(&path) } else { path }, began_ms * 1_000_000 + 1));
+                    written.push((if step == 8 { restored_path(&path) } else { path }, modified_ns));
                 }
             }
             let foreign = ("out/my-part-8.json".to_owned(), 0);

@@ -64,7 +64,7 @@ impl Part {
 
 pub struct Parts {
     layout: Arc<Layout>,
-    names: Names,
+    pub names: Names,
     systems: FileSystems,
     open: Vec<Part>,
     /// The position in `open`, by the key of the partition.
@@ -108,6 +108,10 @@ impl Parts {
 
     pub fn write(&mut self, batch: &BatchView) -> Result<(), ConnectorError> {
         let layout = Arc::clone(&self.layout);
+        if layout.is_plain && !self.names.has_changes {
+            self.names.has_changes = batch.rows().next().is_some_and(|row| resembles_change_event(row.payload));
+        }
+
         let mut typed = self.typed.take().or_else(|| layout.schema.clone().map(Chunk::new));
         let wrong = |reason: String| unwritable(&layout, &reason);
         let (mut payloads, mut timestamps, mut values) = (Vec::new(), Vec::new(), 0);
@@ -274,6 +278,12 @@ impl Parts {
         let _left_to_the_next_attempt = in_parallel(self.open.drain(..), |mut part| part.upload.discard())
             .and_then(|()| in_parallel(self.closed.drain(..), |it| systems.of(&it.staged.path).discard(&it.staged)));
     }
+}
+
+/// Returns whether a record has the fields of Debezium's envelope. A false match only makes a file's name longer.
+fn resembles_change_event(record: &[u8]) -> bool {
+    let has = |field: &str| memchr::memmem::find(record, field.as_bytes()).is_some();
+    has("\"op\"") && (has("\"after\"") || has("\"before\"") || has("\"source\""))
 }
 
 fn too_many_parts(layout: &Layout) -> ConnectorError {

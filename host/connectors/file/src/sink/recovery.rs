@@ -1,6 +1,7 @@
 //! Commits files, and cleans up after earlier attempts.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
@@ -10,9 +11,9 @@ use millrace_types::{CrashPoint, CrashPoints};
 use super::committable::Committable;
 use super::journal::Segments;
 use super::layout::{Layout, Publication};
-use super::names::{Leftover, Names, name_of, prepared, restored_path};
+use super::names::{Leftover, Names, SAVED_UPLOAD, UPLOAD, folder_of, name_of, prepared, restored_path};
 use crate::file_system::s3_options::S3_SCHEME;
-use crate::file_system::{FileSystems, Staged, in_parallel};
+use crate::file_system::{FileSystems, Staged, in_parallel, sink_order};
 
 /// Who commits a file.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,7 +35,7 @@ fn publish(file: &Staged, names: &Names, committer: Committer, systems: &FileSys
         false => {
             let of_savepoint = || prepared(&file.hidden).map_or(Ok(false), |hidden| system.rename(&hidden, target));
             let is_done = system.rename(&file.hidden, target)? || of_savepoint()? || system.exists(&file.path)?;
-            (is_done, file.hidden.rsplit_once('/').map_or("", |(folder, _)| folder))
+            (is_done, folder_of(&file.hidden))
         }
     };
     if is_done || system.exists(&restored)? {
@@ -67,7 +68,17 @@ pub fn commit(
         false => Ok(Vec::new()),
     };
     let hidden = |fences: &[String], file: &Staged| fences.iter().find_map(|it| names.behind_fence(it, &file.path));
-    let before = fences()?;
+    let uploads = || files().filter(|file| file.path.starts_with(S3_SCHEME));
+    let mut before = Vec::new();
+    for folder in uploads().map(|file| names.marker_folder(&file.path)).collect::<BTreeSet<_>>() {
+        before.extend(systems.of(&folder).paths_in(&folder, false)?);
+    }
+    let markers: HashSet<String> = before.extract_if(.., |path| name_of(path).starts_with('.')).collect();
+    let markers_of = |file: &Staged| {
+        let possible = [UPLOAD, SAVED_UPLOAD].map(|ending| names.marker(&file.path, ending));
+        possible.into_iter().filter(|marker| markers.contains(marker))
+    };
+
     // A source that monitors a folder must not find a later file first.
     let mut folders = BTreeMap::<_, Vec<_>>::new();
     files().for_each(|file| folders.entry(file.path.strip_suffix(name_of(&file.path))).or_default().push(file));
@@ -75,6 +86,7 @@ pub fn commit(
         for file in files {
             if hidden(&before, file).is_none() && publish(file, names, committer, systems)? {
                 crash_points.pass(CrashPoint::Renamed);
+                markers_of(file).try_for_each(|marker| systems.of(&marker).delete(&marker))?;
             } else {
                 missing.lock().unwrap_or_else(PoisonError::into_inner).push(file.path.clone());
             }
@@ -101,8 +113,68 @@ pub fn commit(
             }
         }
     }
+    if committer == Committer::Restored {
+        for file in uploads().filter(|file| missing.contains(&file.path) && hidden(&after, file).is_none()) {
+            markers_of(file).try_for_each(|marker| check_published(file, &marker, systems))?;
+        }
+    }
     spent().try_for_each(|journal| in_parallel(journal.paths(), |path| systems.of(&path).delete(&path)))?;
     Ok(missing)
+}
+
+/// Fails if the marker of a missing upload still exists. Another attempt may have removed it since it was listed.
+fn check_published(file: &Staged, marker: &str, systems: &FileSystems) -> Result<(), ConnectorError> {
+    if !systems.of(marker).exists(marker)? {
+        return Ok(());
+    }
+    Err(ConnectorError::Service {
+        message: format!(
+            "cannot publish \"{}\": its upload was aborted, so its rows are lost. The marker \"{marker}\" shows that \
+             it was still waiting",
+            file.path
+        ),
+        remedy: "restore an earlier checkpoint or savepoint to write the rows again, and lengthen the bucket's \
+                 AbortIncompleteMultipartUpload rule. To continue without the rows, delete the marker",
+    })
+}
+
+/// Drops the restored files that would repeat rows in an output that this sink does not write to.
+pub fn leave_to_original_job(
+    restored: &mut Vec<Committable>,
+    names: &Names,
+    systems: &FileSystems,
+    context: &SinkContext,
+) -> Result<(), ConnectorError> {
+    let mut by_folder = BTreeMap::<&str, Vec<&String>>::new();
+    for committable in restored.iter() {
+        if let Committable::File(file) = committable
+            && names.is_in_other_output(&file.path)
+        {
+            by_folder.entry(folder_of(&file.path)).or_default().push(&file.path);
+        }
+    }
+
+    let mut left = HashSet::new();
+    for (folder, paths) in by_folder {
+        let listed = systems.of(folder).paths_in(folder, false)?;
+        let visible = listed.iter().filter(|path| !name_of(path).starts_with('.'));
+        let published: Vec<_> = visible.filter_map(|path| sink_order::parse(Path::new(path))).collect();
+        for path in paths.into_iter().filter(|path| !listed.contains(path)) {
+            let Some(file) = sink_order::parse(Path::new(path)) else { continue };
+            if context.other_jobs.contains(&file.job) || published.iter().any(|other| other.supersedes(&file)) {
+                context.warn_left_to_original_job(&format!("the file \"{path}\""));
+                left.insert(path.clone());
+            }
+        }
+    }
+
+    restored.retain(|committable| match committable {
+        Committable::File(file) => !left.contains(&file.path),
+        // The original job needs a journal until it has published the rows.
+        Committable::Spent(_) => left.is_empty(),
+        Committable::Journal(..) => true,
+    });
+    Ok(())
 }
 
 /// Removes what earlier attempts wrote after the restored checkpoint. Its files must be published already, and `kept` are

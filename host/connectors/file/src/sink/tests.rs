@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod checkpointed;
+mod order;
 mod savepoints;
 
 use std::fs;

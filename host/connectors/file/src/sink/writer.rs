@@ -13,9 +13,9 @@ use super::committable::Committable;
 use super::field_ids::FieldIds;
 use super::journal::{Journal, Segments};
 use super::layout::{Layout, Publication};
-use super::names::{Names, prepared};
+use super::names::{Names, SAVED_UPLOAD, UPLOAD, prepared};
 use super::parts::Parts;
-use super::recovery::{Committer, commit, roll_back, sweep};
+use super::recovery::{Committer, commit, leave_to_original_job, roll_back, sweep};
 use crate::file_system::{FileSystems, in_parallel};
 
 pub struct Writer {
@@ -37,6 +37,8 @@ pub struct Writer {
     /// Staged files and spent journals that are not committed.
     pending: Pending<Committable>,
     commits: u64,
+    /// Whether other subtasks may publish replayed rows with this attempt's first checkpoint.
+    follows_replay: bool,
     pub for_committer: Vec<Bytes>,
 }
 
@@ -87,10 +89,11 @@ impl Writer {
         if layout.is_plain {
             context.reach.files.create_folder(&layout.folder)?;
         }
+        leave_to_original_job(&mut own, &names, &systems, context)?;
         missing.extend(commit(&own, (&names, Committer::Restored), &systems, &context.crash_points)?);
         own.retain(|it| !matches!(it, Committable::File(file) if missing.contains(&file.path)));
         for path in missing {
-            context.log.line(&format!(
+            context.log.warn(&format!(
                 "\"{path}\" is part of the restored checkpoint but is missing. It was moved or deleted after \
                  publication, its staged file or upload was deleted before publication, or it belongs to another \
                  tenant or cluster"
@@ -108,9 +111,14 @@ impl Writer {
         roll_back(&layout, &names, &systems, &replayed, context)?;
         let (layout, after) = (Arc::new(layout), context.restored.as_ref().map_or(0, |restored| restored.checkpoint.0));
         let mut parts = Parts::new(Arc::clone(&layout), names.clone(), systems.clone(), after);
+
+        // After a rescale, one subtask replays the old rows of a key while another gets its new rows. So replayed rows
+        // have files of their own, which sources read first.
+        let is_parallel = context.parallelism > 1 && matches!(layout.publication, Publication::InFolder { .. });
+        parts.names.is_replaying = is_parallel && !replayed.is_empty();
         let written = replayed.iter().try_for_each(|journal| journal.replay(&systems, |batch| parts.write(batch)));
         written.inspect_err(|_| parts.discard())?;
-        Ok(Self {
+        let mut writer = Self {
             journal: Journal::new(names.journal(0)),
             field_ids,
             pending: Pending::new(&layout.base),
@@ -126,8 +134,13 @@ impl Writer {
             rolls: 0,
             period: None,
             commits: 0,
+            follows_replay: is_parallel && context.restored.is_some(),
             for_committer: Vec::new(),
-        })
+        };
+        if std::mem::take(&mut writer.parts.names.is_replaying) {
+            writer.roll().inspect_err(|_| writer.abort())?;
+        }
+        Ok(writer)
     }
 
     /// Notes whether the files have to roll. Intervals begin at multiples of their length, so that all subtasks roll at
@@ -136,7 +149,11 @@ impl Writer {
         let interval = self.layout.roll_interval.filter(|_| self.checkpointed);
         let now = interval.and_then(|interval| now_ms().checked_div(interval.as_millis().try_into().ok()?));
         self.period = self.period.or(now);
-        self.is_due |= now.is_none() || now != self.period || !self.parts.closed.is_empty() || self.journal.is_full();
+
+        // A source that monitors the folder must find replayed rows before newer ones, so these wait for one checkpoint.
+        let must_wait = self.follows_replay && self.commits == 0;
+        let is_ripe = now != self.period || !self.parts.closed.is_empty();
+        self.is_due |= now.is_none() || self.journal.is_full() || (is_ripe && !must_wait);
     }
 
     pub fn write(&mut self, batches: &[BatchView]) -> Result<(), ConnectorError> {
@@ -180,6 +197,7 @@ impl Writer {
             self.roll()?;
         }
         self.journal.sync(&self.systems)?;
+        self.mark_uploads(kind)?;
         if kind.is_savepoint() {
             for committable in self.pending.items() {
                 // An earlier savepoint may refer to the file, or an interrupted commit have published it.
@@ -195,6 +213,23 @@ impl Writer {
         let journal = Some(self.journal.written.clone()).filter(|journal| journal.count > 0);
         let journal = journal.map(|journal| Committable::Journal(journal, self.field_ids.clone()).encode());
         Ok(self.pending.prepare().into_iter().chain(journal).collect())
+    }
+
+    /// Records that the uploads of a snapshot are not published yet. A savepoint's markers outlast a rollback.
+    fn mark_uploads(&self, kind: SnapshotKind) -> Result<(), ConnectorError> {
+        let (ending, already_marked) =
+            if kind.is_savepoint() { (SAVED_UPLOAD, 0) } else { (UPLOAD, self.pending.prepared()) };
+
+        let mut markers = Vec::new();
+        for committable in self.pending.items().skip(already_marked) {
+            if let Committable::File(file) = committable
+                && file.path.starts_with(S3_SCHEME)
+            {
+                markers.push(self.names.marker(&file.path, ending));
+            }
+        }
+        let systems = &self.systems;
+        in_parallel(markers.iter(), |marker| systems.of(marker).put(marker, Bytes::new()))
     }
 
     pub fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {
@@ -221,7 +256,7 @@ impl Writer {
         let (mut all, prepared) = (self.pending.items().cloned().collect::<Vec<_>>(), self.pending.prepared());
         for committable in all.iter_mut().skip(prepared).filter(|_| self.parts.after == 0) {
             if let Committable::File(file) = committable {
-                file.path = self.names.ended(&file.path).unwrap_or_else(|| file.path.clone());
+                file.path = self.parts.names.ended(&file.path).unwrap_or_else(|| file.path.clone());
             }
         }
         self.publish(&all)?;

@@ -4,6 +4,7 @@
 //! which tells a repeated commit from one whose parts are lost.
 
 use millrace_connector_api::SinkContext;
+use millrace_types::JobId;
 use serde::{Deserialize, Serialize};
 
 use super::applying::{Prepared, Rules};
@@ -50,9 +51,13 @@ impl Staging {
                           another \"staging-schema\" (SQL: 'sink.staging-schema'; mirror: --sink staging-schema=NAME)";
             connection.execute(&create).await.map_err(|error| error.if_denied(remedy))?;
         }
-        let register = format!("INSERT INTO {writers} (job, sink, subtask) VALUES ($1, $2, $3) RETURNING id");
+
+        // A UUID of version 8 may have any layout. This one begins with the attempt, which the table has no column for.
+        let id = "overlay(overlay(gen_random_uuid()::text PLACING $4::text FROM 1) PLACING '8' FROM 15)::uuid";
+        let register = format!("INSERT INTO {writers} (id, job, sink, subtask) VALUES ({id}, $1, $2, $3) RETURNING id");
         let (job, sink) = (context.job.to_string(), format!("{}-{}", context.submitted_at.0, context.node));
-        staging.writer = connection.query_one(&register, &[&job, &sink, &context.subtask.to_string()]).await?.get(0)?;
+        let (subtask, attempt) = (context.subtask.to_string(), format!("{:08x}", context.attempt));
+        staging.writer = connection.query_one(&register, &[&job, &sink, &subtask, &attempt]).await?.get(0)?;
         Ok(staging)
     }
 
@@ -77,6 +82,44 @@ impl Staging {
     pub async fn keep(&self, connection: &mut Connection, end: u64) -> Result<()> {
         let keep = format!("UPDATE {} SET kept = $2 WHERE id = $1", self.tables().0);
         connection.query(&keep, &[&self.writer, &end.to_string()]).await.map(drop)
+    }
+
+    /// Returns the first uncommitted part before this number, if the writer's own job takes care of its rows: that job
+    /// is still running, or a later attempt of it has committed.
+    pub async fn part_left_to_its_job(
+        &self,
+        connection: &mut Connection,
+        end: u64,
+        running_jobs: &[JobId],
+    ) -> Result<Option<Vec<u8>>> {
+        if !self.has_tables(connection).await? {
+            return Ok(None);
+        }
+
+        // Releases up to 0.4 gave writers random ids, so only a writer of the same subtask proves a later attempt.
+        let (writers, parts) = self.tables();
+        let find = format!(
+            "SELECT own.job, EXISTS (
+                 SELECT FROM {writers} w
+                 WHERE (w.job, w.sink) = (own.job, own.sink) AND w.committed > 0 AND w.started > own.started
+                   AND (w.subtask = own.subtask
+                        OR substr(own.id::text, 15, 1) = '8' AND substr(w.id::text, 15, 1) = '8'
+                           AND left(w.id::text, 8) <> left(own.id::text, 8)))
+             FROM {writers} own WHERE own.id = $1 AND own.committed < $2"
+        );
+        let Some(writer) = connection.query(&find, &[&self.writer, &end.to_string()]).await?.pop() else {
+            return Ok(None);
+        };
+        let job: String = writer.get(0)?;
+        let is_rewritten = writer.is(1);
+        if !is_rewritten && !running_jobs.iter().any(|running| running.to_string() == job) {
+            return Ok(None);
+        }
+
+        let read = format!("SELECT changes FROM {parts} WHERE writer = $1::text::uuid ORDER BY number LIMIT 1");
+        connection.start(&read, &[Some(self.writer.as_bytes())], Encoding::Binary).await?;
+        let Some(row) = connection.next_row().await? else { return Ok(None) };
+        Ok(fields(&row)?.first().copied().flatten().map(<[u8]>::to_vec))
     }
 
     /// Applies the parts before this number that are not committed yet, within the connection's transaction.

@@ -98,6 +98,10 @@ impl Writer {
         };
         for committable in restored {
             let Committable::V1(staging, end) = postcard::from_bytes(&committable).map_err(|_| UNREADABLE)?;
+            if writer.is_left_to_original_job(&staging, end).await? {
+                writer.context.warn_left_to_original_job("the staged changes of other tables");
+                continue;
+            }
             watched(writer.context.log.clone(), writer.run(&Transaction::Staged(&staging, end))).await?;
         }
         if writer.context.checkpointed && writer.options.guarantee == Guarantee::ExactlyOnce {
@@ -105,6 +109,19 @@ impl Writer {
             writer.staging = Some(Staging::open(writer.session.connection().await?, schema, &writer.context).await?);
         }
         Ok(writer)
+    }
+
+    /// Returns whether restored parts would repeat rows in tables that this sink does not write to.
+    async fn is_left_to_original_job(&mut self, staging: &Staging, end: u64) -> Result<bool> {
+        // Without the option, records may name any table.
+        let Some(table) = &self.options.table else { return Ok(false) };
+        let connection = self.session.connection().await?;
+        let Some(part) = staging.part_left_to_its_job(connection, end, &self.context.other_jobs).await? else {
+            return Ok(false);
+        };
+
+        let table = Table::find(connection, &mut self.kinds, table).await?;
+        Ok(Part::decode(&part)?.statements.iter().all(|statement| statement.table != table.name))
     }
 
     async fn run(&mut self, transaction: &Transaction<'_>) -> Result<()> {

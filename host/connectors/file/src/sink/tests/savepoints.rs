@@ -116,3 +116,17 @@ async fn savepoints_of_the_released_format_are_kept_too() {
     begin_with(temp.path(), 8, &[committable]).await;
     assert_eq!(visible(temp.path()), ["row"]);
 }
+
+#[tokio::test]
+async fn a_job_with_another_output_publishes_the_rows_only_if_the_original_job_has_ended() {
+    let (temp, trial) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (_sinks, savepoint) = savepoint(temp.path()).await;
+
+    let restored = RestoredSink { is_fallback: false, checkpoint: CheckpointId(3), committables: savepoint.clone() };
+    let (job, other_jobs) = (JobId::from_bytes([8; 16]), vec![context().job]);
+    open_with(trial.path(), "", SinkContext { job, other_jobs, restored: Some(restored), ..context() }).await.unwrap();
+    assert_eq!(visible(temp.path()), ["a0", "a1"]);
+
+    begin_with(trial.path(), 9, &savepoint).await;
+    assert_eq!(visible(temp.path()), ALL);
+}

@@ -36,6 +36,10 @@ async fn rows_appear_once_when_their_checkpoint_is_committed_by_whichever_attemp
     second.commit(numbers(50_000..50_001)).await?;
     assert_eq!(psql.run("SELECT count(*) FROM millrace_sink_parts")?, "1");
     assert!(error(Writing::open(&options, &incomplete).await).contains("deleted before its commit"));
+    // A job that writes to another table leaves the savepoint's rows alone, since a later attempt has committed.
+    psql.run("CREATE TABLE trial (n int)")?;
+    Writing::open(&on(&server, json!({ "table": "trial" })), &savepoint).await?;
+    assert_eq!(psql.run(count)?, "40001|40001|50000");
     Writing::open(&options, &savepoint).await?;
     assert_eq!(psql.run(count)?, "40011|40011|50000");
 
