@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use millrace_connector_api::{ConnectorError, FileRoots, Listing, OWN_FOLDER_SCHEME, Revision, Saved, now_ms};
 use serde::{Deserialize, Serialize};
@@ -15,6 +16,7 @@ use super::appended::{extends, fingerprint};
 use super::options::FileSourceOptions;
 use super::split::{FileSplit, Marks, OnceSplit, Origin, unreadable};
 use crate::file_system::listing::{Need, list_files};
+use crate::file_system::local::FRESH_MS;
 use crate::file_system::{FileSystems, Found, in_parallel};
 use crate::follow::candidate::Candidate;
 use crate::follow::known::{self, Known};
@@ -95,7 +97,29 @@ impl Lister {
             (None, Some(_)) => Need::Paths,
             (None, None) => self.options.need(),
         };
-        self.plan(self.find(need)?, seen.map(Seen::decode).transpose()?.unwrap_or_default(), readers)
+        let seen = seen.map(Seen::decode).transpose()?.unwrap_or_default();
+        let mut files = self.find(need)?;
+        if self.options.monitor_interval.is_some() {
+            self.await_fresh_files(&mut files, &seen)?;
+        }
+        self.plan(files, seen, readers)
+    }
+
+    /// If only some of the new files are known to be complete, waits once for the others. Planning the complete ones alone
+    /// would let their watermark make the rest of an upload late.
+    fn await_fresh_files(&self, files: &mut [Found], seen: &Seen) -> Result<(), ConnectorError> {
+        let key = |file: &Found| version_key(&file.path, file.bytes, &file.version);
+        let new = || files.iter().filter(|file| !seen.files.contains_key(&key(file)));
+        if new().all(|file| file.is_fresh) || new().all(|file| !file.is_fresh) {
+            return Ok(());
+        }
+
+        std::thread::sleep(Duration::from_millis(FRESH_MS.unsigned_abs()));
+        let unchanged: HashSet<u128> = self.find(Need::Nothing)?.iter().map(key).collect();
+        for file in files {
+            file.is_fresh = !unchanged.contains(&key(file));
+        }
+        Ok(())
     }
 
     pub fn find(&self, need: Need) -> Result<Vec<Found>, ConnectorError> {

@@ -7,6 +7,7 @@ use memchr::memchr;
 use memchr::memmem::Finder;
 use millrace_formats::json::Reader;
 use millrace_formats::text::{label, write_string};
+use millrace_types::RECORD_BYTES_MAX;
 
 use crate::partition::{FolderValue, folder_value};
 use crate::source::options::FileSourceOptions;
@@ -80,7 +81,7 @@ impl JsonColumns {
     /// Returns a record with the columns of its path. A value in the record takes precedence.
     #[inline]
     pub fn complete<'a>(&'a mut self, record: &'a [u8]) -> &'a [u8] {
-        if self.unseen.iter().any(|column| column.may_be_in(record)) {
+        if !self.unseen.is_empty() && self.unseen.iter().any(|column| column.may_be_in(record)) {
             self.note_names(record);
         }
         if self.from_path.is_empty() {
@@ -116,7 +117,7 @@ impl JsonColumns {
                 self.completed.pop_if(|last| *last == b',');
             }
             // The caller rejects such a record.
-            if self.completed.len() > millrace_types::RECORD_BYTES_MAX as usize {
+            if self.completed.len() > RECORD_BYTES_MAX as usize {
                 return;
             }
         }

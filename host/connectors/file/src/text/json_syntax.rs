@@ -143,6 +143,7 @@ fn close_bracket(open_brackets: &mut Vec<u8>, closing: u8) {
 #[inline]
 pub fn is_untidy(line: &[u8]) -> bool {
     match line {
+        [b'{', .., last, b'}'] if *last > b' ' => *last == b',',
         [b'{', inner @ .., b'}'] => inner.trim_ascii_end().ends_with(b","),
         _ => true,
     }

@@ -55,6 +55,7 @@ impl Records {
         let Self { kind, partition, row, tidied } = self;
         row.clear();
 
+        // The copy may borrow from the buffers.
         let mut line = line;
         // Partition fields are added to a checked object. Any other text is wrapped in an object that has them.
         let is_wrapped = match kind {
@@ -71,14 +72,11 @@ impl Records {
                 false
             }
             RecordKind::Json { columns, is_unchecked } => {
-                line.content = line.content.trim_ascii();
                 if is_untidy(line.content) {
-                    tidied.clear();
-                    tidy(line.content, tidied);
-                    line.content = tidied;
-                }
-                if line.content.is_empty() {
-                    return Ok(());
+                    line.content = tidy_line(line.content, tidied);
+                    if line.content.is_empty() {
+                        return Ok(());
+                    }
                 }
                 if checks_json {
                     check_json(path, line)?;
@@ -133,6 +131,19 @@ impl Records {
         let RecordKind::Csv(csv) = &self.kind else { return Ok(()) };
         csv.parser.finish().map_err(|error| ConnectorError::malformed(path, error))
     }
+}
+
+/// Returns the value on a line. Copies it only if more than white space has to be removed.
+#[cold]
+fn tidy_line<'a>(line: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+    let trimmed = line.trim_ascii();
+    if !is_untidy(trimmed) {
+        return trimmed;
+    }
+
+    buffer.clear();
+    tidy(trimmed, buffer);
+    buffer
 }
 
 /// Writes a JSON object together with the partition fields that it lacks.

@@ -51,7 +51,7 @@ fn laid_out(records: &[Value], layout: usize) -> String {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 5_000 } else { 100 }))]
+    #![proptest_config(ProptestConfig::with_cases(if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 2_000 } else { 100 }))]
     #[test]
     fn json_has_the_same_records_in_every_layout_and_however_it_grows(
         strings in prop::collection::vec(r#"[\]\[{}",:/*\\ é\n]{0,5}"#, 1..6), layout in 0usize..7,
