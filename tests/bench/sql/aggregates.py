@@ -6,7 +6,7 @@ from workloads import Case, counted
 
 ROWS = 50_000
 # Functions with a constant state need more rows to take a measurable time.
-QUICK_ROWS = 400_000
+QUICK_ROWS = 1_000_000
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ FORMS = ["one group", "100 groups", "window", "changes", "OVER"]
 
 def query(function: Function, form: str, rows: int, is_batch: bool) -> str:
     call = f"CAST({function.batch if is_batch and function.batch else function.call} AS BIGINT) AS n"
-    values = "(SELECT i, ts, MOD(r, 1000003) AS v FROM numbers)"
+    values = "(SELECT i, ts, CAST(MOD(r, 1000003) AS BIGINT) AS v FROM numbers)"
     if form == "OVER":
         preceding = 3 if function.has_large_result else rows // 10
         framed = call.replace("@", f"OVER (ORDER BY ts ROWS BETWEEN {preceding} PRECEDING AND CURRENT ROW)")
