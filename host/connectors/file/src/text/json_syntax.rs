@@ -108,7 +108,11 @@ pub fn value(text: &[u8], indent: usize, is_final: bool) -> Option<Value> {
                     next_record.get_or_insert(at);
                 }
 
-                let is_misplaced = open_brackets.last() == Some(&b'{') && previous != b':';
+                let is_misplaced = match open_brackets.last() {
+                    Some(b'{') => previous != b':',
+                    Some(_) => !matches!(previous, b'[' | b','),
+                    None => false,
+                };
                 if is_misplaced && (is_outdented || line_indent.is_none() && open_brackets.len() == 1) {
                     return Some(Value { length: next_record.unwrap_or(at), is_closed: false });
                 }

@@ -165,6 +165,15 @@ fn json_splits_of_earlier_releases_still_go_by_lines() {
 }
 
 #[test]
+fn a_log_whose_first_line_is_broken_is_still_read_line_by_line() {
+    for first in ["{", "{\"a\":", "{\"a\":[", "{\"a\":\"b", "[INFO] started", "b\"}"] {
+        let mut job = Monitored::new("", &format!("{JSON}{SKIP}"));
+        job.append("a", format!("{first}\n{{}}\n{{}}\n"));
+        assert_eq!(job.scan_and_read(), ["{}", "{}"], "{first}");
+    }
+}
+
+#[test]
 fn a_stray_quote_does_not_hold_up_a_log() {
     let mut job = Monitored::new("", &format!("{CSV}{SKIP}"));
     for text in ["a,b\n1,\"x\n2,y\n", "3,z\n"] {
