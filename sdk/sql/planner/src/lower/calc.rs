@@ -3,6 +3,7 @@
 
 use std::rc::Rc;
 
+use millrace::graph::Chaining;
 use sql_operators::changelog::Stabilize;
 use sql_operators::keyed::Factory;
 use sql_operators::relay::Relay;
@@ -55,6 +56,8 @@ impl Lowering<'_> {
             // A node knows the watermark of its input, but not the one that it makes.
             let relay: Factory = Rc::new(|_| Ok(Box::new(Relay)));
             flow = self.transparent("ReadWatermark", flow, &Step::Forward, &relay);
+            // In one chain, the two nodes would share an instance, within which the host passes no rows.
+            self.graph.nodes[flow.tails[0].node].node.chaining = Chaining::Head;
         }
         loop {
             self.graph.check_size(at)?;
