@@ -156,14 +156,6 @@ impl SplitWatermarks {
         self.combine()
     }
 
-    /// Applies a watermark that is valid for all splits.
-    pub fn emitted_for_all(&mut self, watermark: EventTime) -> SplitProgress {
-        for split in self.splits.values_mut() {
-            split.watermark = split.watermark.max(watermark);
-        }
-        self.emitted(None, watermark)
-    }
-
     /// Returns the highest watermark that any split has had.
     pub fn highest(&self) -> EventTime {
         self.splits.values().map(|split| split.watermark).fold(self.highest_ended, EventTime::max)

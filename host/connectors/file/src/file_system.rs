@@ -5,7 +5,7 @@
 
 mod interface;
 pub mod listing;
-mod local;
+pub mod local;
 mod s3;
 mod s3_client;
 mod s3_key;

@@ -182,9 +182,6 @@ impl Chain {
         while let Some(command) = self.progress.next_command() {
             match command {
                 Command::FireTimers { node, upto } => self.fire(node, TimerClock::EventTime, upto).await?,
-                Command::DeliverWatermark { node, watermark } if self.generators.is_per_split(node) => {
-                    Box::pin(self.deliver_to_generator(node, watermark)).await?;
-                }
                 Command::DeliverWatermark { node, watermark } => {
                     self.segment(node)?.watermark(node, watermark).await?;
                 }

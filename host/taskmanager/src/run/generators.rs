@@ -22,7 +22,6 @@ pub(crate) struct Generators {
     nodes: Vec<(NodeId, SplitWatermarks)>,
     /// Whether any operator has an idle timeout.
     may_idle: bool,
-    reads_splits: bool,
     /// The split that was read last, unless it has ended.
     current: Option<u32>,
     /// Operators with periodic watermarks.
@@ -59,7 +58,7 @@ impl Generators {
         });
         let nodes = generators.collect();
         let current = (!reads_splits).then_some(WHOLE);
-        Self { nodes, may_idle, reads_splits, current, periodic, asked: None, began: now }
+        Self { nodes, may_idle, current, periodic, asked: None, began: now }
     }
 
     /// Sets the interval at which periodic watermarks are requested; zero for never.
@@ -112,17 +111,6 @@ impl Generators {
     pub(crate) fn highest(&self, nodes: &[NodeId]) -> Vec<(NodeId, EventTime)> {
         let wanted = self.nodes.iter().filter(|(node, _)| nodes.contains(node));
         wanted.map(|(node, watermarks)| (*node, watermarks.highest())).collect()
-    }
-
-    /// Returns whether an operator has a watermark for each split of a source.
-    pub(crate) fn is_per_split(&self, node: NodeId) -> bool {
-        self.reads_splits && self.nodes.iter().any(|(id, _)| *id == node)
-    }
-
-    /// Applies a watermark that an operator has derived from its input watermark, which covers all splits.
-    pub(crate) fn derived(&mut self, node: NodeId, watermark: EventTime) -> Vec<Input> {
-        let Some((_, watermarks)) = self.nodes.iter_mut().find(|(id, _)| *id == node) else { return Vec::new() };
-        inputs(node, watermarks.emitted_for_all(watermark)).collect()
     }
 
     /// Raises an operator's watermark for [`EXPECTED_SPLITS`].

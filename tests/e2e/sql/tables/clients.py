@@ -42,10 +42,11 @@ def table(name: str, columns: str, options: str, partitions: str = "") -> str:
 class Sql:
     address: str
     folder: Path
+    parallelism: int = 2
 
     def run(self, script: str, *flags: str) -> str:
         (self.folder / "script.sql").write_text(script)
-        return run(BINARY, "sql", "-m", self.address, "-p", "2", "-f", self.folder / "script.sql", *flags)
+        return run(BINARY, "sql", "-m", self.address, "-p", str(self.parallelism), "-f", self.folder / "script.sql", *flags)
 
     def start(self, script: str) -> None:
         self.run(script, "-d", "-D", "execution.checkpointing.interval=300ms")

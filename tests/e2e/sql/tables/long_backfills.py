@@ -68,9 +68,10 @@ def count_visits(sql: Sql, days: range) -> None:
     visits = table(
         "visits", "ts TIMESTAMP(3), id STRING, WATERMARK FOR ts AS ts", f"connector=filesystem path={directory} format=csv"
     )
-    script = f"""SET 'parallelism.default' = '1'; SET 'table.exec.state.cache-size' = '1 mb'; {visits}
+    script = f"""SET 'table.exec.state.cache-size' = '1 mb'; {visits}
         SELECT COUNT(*), SUM(n) FROM (
             SELECT COUNT(*) AS n FROM TUMBLE(TABLE visits, DESCRIPTOR(ts), INTERVAL '1' DAY) GROUP BY window_start, window_end, id)"""
+    sql.parallelism = 1
     assert sql.rows(script) == [[DAYS * USERS, DAYS * USERS]]
 
 

@@ -1,6 +1,7 @@
 """However rows are spread over files, and in whatever order those are read, windows have the rows that DuckDB finds."""
 
 import json
+import os
 import random
 from collections import defaultdict
 from collections.abc import Callable
@@ -13,8 +14,8 @@ import duckdb
 import pyarrow
 import pyarrow.parquet
 import pytest
-from clients import Sql, standalone, table
-from services import IS_LONG, SEED, until
+from clients import BINARY, Sql, standalone, table
+from services import IS_LONG, SEED, run, until
 
 Row = tuple[datetime, int]
 
@@ -29,7 +30,8 @@ LAYOUTS: list[Callable[[Row], str]] = [
     lambda row: f"month={row[0].month}/sales",
     lambda row: f"shop-{row[1]}",
     lambda row: f"{row[0]:%b}/shop-{row[1] % 3}",
-    lambda row: f"week-{row[0]:%W}",
+    # The only one whose names are in time order.
+    lambda row: f"day-{row[0]:%j}",
 ]
 
 
@@ -48,15 +50,15 @@ def expected_windows(rows: list[Row]) -> list[Any]:
     return sorted(map(list, windows), key=str)
 
 
-def upload(rng: random.Random, rows: list[Row], directory: Path, file_format: str) -> None:
+def upload(rng: random.Random, rows: list[Row], directory: Path, file_format: str, *, is_ordered: bool = False) -> None:
     """Spreads rows over files, which appear in the directory all at once."""
-    layout = rng.choice(LAYOUTS)
+    layout = LAYOUTS[-1] if is_ordered else rng.choice(LAYOUTS)
     files: dict[str, list[Row]] = defaultdict(list)
     for row in rows:
         files[layout(row)].append(row)
 
     staging = directory.with_name("staging")
-    has_random_names = rng.random() < 0.3
+    has_random_names = rng.random() < 0.3 and not is_ordered
     for name in rng.sample(sorted(files), len(files)):
         path = staging / f"{rng.randbytes(8).hex() if has_random_names else name}.{file_format}"
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -71,9 +73,8 @@ def upload(rng: random.Random, rows: list[Row], directory: Path, file_format: st
     staging.rename(directory / rng.randbytes(8).hex())
 
 
-def source(folder: Path, file_format: str, parallelism: int, options: str = "") -> str:
-    definition = table("sales", COLUMNS, f"connector=filesystem path={folder}/sales format={file_format} {options}")
-    return f"SET 'parallelism.default' = '{parallelism}'; {definition}"
+def source(folder: Path, file_format: str, options: str = "") -> str:
+    return table("sales", COLUMNS, f"connector=filesystem path={folder}/sales format={file_format} {options}")
 
 
 def insert(folder: Path) -> str:
@@ -107,7 +108,8 @@ def test_a_finished_directory_gives_all_windows(sql: Sql, seed: int) -> None:
 
     alignment = "scan.watermark.alignment.group=all scan.watermark.alignment.max-drift=30d"
     options = rng.choice(["", "scan.watermark.idle-timeout=1min", f"{alignment} scan.watermark.alignment.update-interval=10ms"])
-    assert sql.rows(source(sql.folder, file_format, rng.randint(1, 4), options) + WINDOWS) == expected_windows(rows)
+    sql.parallelism = rng.randint(1, 4)
+    assert sql.rows(source(sql.folder, file_format, options) + WINDOWS) == expected_windows(rows)
 
 
 @pytest.mark.parametrize("seed", SEEDS if IS_LONG else SEEDS[:1])
@@ -116,17 +118,21 @@ def test_a_watched_directory_closes_whole_windows_after_each_upload(sql: Sql, se
     rows = sales(rng, ROW_COUNTS[seed % len(ROW_COUNTS)])
     file_format = rng.choice(["csv", "json", "parquet"])
     (sql.folder / "sales").mkdir()
-    sql.start(source(sql.folder, file_format, 4 - seed % 4, "source.monitor-interval=100ms") + insert(sql.folder))
+    sql.parallelism = 4 - seed % 4
+    sql.start(source(sql.folder, file_format, "source.monitor-interval=100ms") + insert(sql.folder))
 
     size = len(rows) // 4
     for start in range(0, len(rows), size):
         part = rows[start : start + size]
-        upload(rng, part, sql.folder / "sales", file_format)
+        # With ordered names, only a race between the subtasks could make rows late.
+        upload(rng, part, sql.folder / "sales", file_format, is_ordered=seed % 2 == 0)
         until(partial(has_passed, sql.folder, (part[-1][0] - START).days - 3))
 
     # Only one subtask gets this file, and the others must not hold its watermark back.
     upload(rng, [(START + timedelta(days=364), 0)], sql.folder / "sales", file_format)
-    until(lambda: committed(sql.folder) == expected_windows(rows))
+    until(partial(has_passed, sql.folder, (rows[-1][0] - START).days + 1))
+    run(BINARY, "stop", "-m", sql.address, *sql.jobs(), "--savepoint-path", sql.folder / "savepoints")
+    assert committed(sql.folder) == expected_windows(rows)
 
 
 @pytest.mark.parametrize("seed", SEEDS[:8] if IS_LONG else SEEDS[:1])
@@ -135,11 +141,11 @@ def test_a_backfill_gives_all_windows_through_kills(tmp_path: Path, seed: int) -
     rows = sales(rng, max(ROW_COUNTS))
     upload(rng, rows, tmp_path / "sales", "csv")
     is_watched = seed % 2 == 1
-    script = source(tmp_path, "csv", rng.randint(1, 4), "source.monitor-interval=100ms" if is_watched else "") + insert(tmp_path)
+    script = source(tmp_path, "csv", "source.monitor-interval=100ms" if is_watched else "") + insert(tmp_path)
 
     flags = [f"--file-root={tmp_path}"]
     with standalone(tmp_path, flags, {}) as address:
-        sql = Sql(address, tmp_path)
+        sql = Sql(address, tmp_path, rng.randint(1, 4))
         sql.run(script, "-d", "-D", "execution.checkpointing.interval=20ms")
         await_checkpoint(sql)
     with standalone(tmp_path, flags, {}) as address:
@@ -157,6 +163,26 @@ def test_batch_mode_needs_no_order_but_an_end(sql: Sql) -> None:
     (sql.folder / "sales").write_text("".join(f"{ts},{shop}\n" for ts, shop in reversed(rows)))
 
     batch = "SET 'execution.runtime-mode' = 'batch';"
-    assert sql.rows(batch + source(sql.folder, "csv", 1) + WINDOWS) == expected_windows(rows)
+    assert sql.rows(batch + source(sql.folder, "csv") + WINDOWS) == expected_windows(rows)
     with pytest.raises(RuntimeError, match="is unbounded"):
-        sql.rows(batch + source(sql.folder, "csv", 1, "source.monitor-interval=1s") + WINDOWS)
+        sql.rows(batch + source(sql.folder, "csv", "source.monitor-interval=1s") + WINDOWS)
+
+
+def test_a_file_that_was_just_written_is_read_with_the_older_ones(sql: Sql) -> None:
+    directory = sql.folder / "sales"
+    directory.mkdir()
+    sql.start(source(sql.folder, "parquet", "source.monitor-interval=100ms") + insert(sql.folder))
+
+    staging = sql.folder / "staging"
+    staging.mkdir()
+    pyarrow.parquet.write_table(columns_of([(START + timedelta(days=9), 0)]), staging / "old.parquet")
+    os.utime(staging / "old.parquet", (0, 0))
+    pyarrow.parquet.write_table(columns_of([(START, 0)]), staging / "new.parquet")
+    staging.rename(directory / "upload")
+    until(lambda: committed(sql.folder), [[1, 0, 1]])
+
+
+def test_there_is_no_watermark_before_the_last_file(sql: Sql) -> None:
+    upload(random.Random(SEED), [(START + timedelta(days=1), 0), (START, 0)], sql.folder / "sales", "csv", is_ordered=True)
+    sql.parallelism = 1
+    assert sql.rows(source(sql.folder, "csv") + "SELECT CURRENT_WATERMARK(ts) FROM sales") == [[None], [None]]

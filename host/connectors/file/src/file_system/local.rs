@@ -21,7 +21,7 @@ use super::stamp::{FileStamp, age_ms};
 const WRITE_BACK_BYTES: u64 = 4 * 1024 * 1024;
 
 /// Time without writes after which a file counts as complete, in milliseconds.
-const FRESH_MS: i64 = 2_000;
+pub const FRESH_MS: i64 = 2_000;
 
 #[derive(Clone)]
 pub struct Local {

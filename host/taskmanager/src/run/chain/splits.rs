@@ -117,19 +117,6 @@ impl Chain {
         self.settle().await
     }
 
-    /// Delivers a watermark to a generator in a source's task. If it responds with one, that belongs to no single split.
-    pub(super) async fn deliver_to_generator(&mut self, node: NodeId, watermark: EventTime) -> Result<(), TaskError> {
-        self.note_watermarks(true)?;
-        let segment = self.segment(node)?;
-        segment.watermark(node, watermark).await?;
-
-        for (emitter, emitted) in segment.outlet().map(|outlet| outlet.take_watermarks(true)).unwrap_or_default() {
-            let apply = if emitter == node { Generators::derived } else { Generators::emitted };
-            self.note(|generators| apply(generators, emitter, emitted))?;
-        }
-        Ok(())
-    }
-
     /// Adds splits to the source's reader. They hold back the watermarks from now on.
     pub(crate) async fn add_splits(&mut self, splits: impl IntoIterator<Item = SplitId>) -> Result<(), TaskError> {
         for split in splits {

@@ -99,8 +99,7 @@ where
         self.windows.take().unwrap_or_default()
     }
 
-    fn put_windows(&self, mut windows: Vec<EntryOf<T, A, R, C>>) {
-        windows.retain(|entry| !entry.is_spent());
+    fn put_windows(&self, windows: Vec<EntryOf<T, A, R, C>>) {
         if !windows.is_empty() {
             self.windows.set(windows);
         }
@@ -122,6 +121,9 @@ where
             if let Some(place) = self.place(slot, &mut windows, window) {
                 is_skipped = false;
                 self.add(slot, at, &value, &mut windows[place])?;
+                if windows[place].is_spent() {
+                    windows.remove(place);
+                }
             }
         }
         self.put_windows(windows);
@@ -294,6 +296,8 @@ where
                 if let Some(clear) = &self.clear {
                     clear(&window)?;
                 }
+            } else if entry.is_spent() {
+                windows.remove(place);
             }
         }
         self.put_windows(windows);
