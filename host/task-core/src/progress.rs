@@ -237,11 +237,6 @@ impl ChainProgress {
         topology::position(&self.operators, node).map(|at| self.operators[at].output)
     }
 
-    /// Returns whether downstream operators were told that an operator is idle.
-    pub fn is_idle(&self, node: NodeId) -> bool {
-        topology::position(&self.operators, node).is_some_and(|at| self.operators[at].known_idle)
-    }
-
     fn gate(&self, gate: usize) -> Result<Target, ProgressError> {
         self.gates.get(gate).copied().ok_or(ProgressError::UnknownGate { gate, count: self.gates.len() })
     }

@@ -185,9 +185,7 @@ fn a_generator_is_idle_when_it_says_so() {
     assert!(after(&mut progress, Input::GateIdle { gate: 0 }).is_empty(), "its input's idleness is not its own");
     let node = NodeId(0);
     assert_eq!(after(&mut progress, Input::NodeIdle { node }), ["idle 1"]);
-    assert!(progress.is_idle(node));
     assert_eq!(after(&mut progress, emitted(0, 7)), ["active 1", "fire 1 7", "watermark 1 7", "forward 1 7"]);
-    assert!(!progress.is_idle(node));
     assert_eq!(after(&mut progress, Input::NodeIdle { node }), ["idle 1"]);
     assert!(after(&mut progress, emitted(0, 7)).is_empty(), "no news");
     assert_eq!(after(&mut progress, Input::NodeActive { node }), ["active 1"]);

@@ -40,7 +40,7 @@ export const functions = application((env, args) => {
 def bundle(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Builds the application with the tools of the TypeScript example."""
     example = ROOT / "guest-examples/flights-ts"
-    project = tmp_path_factory.mktemp("project")
+    project: Path = tmp_path_factory.mktemp("project")
     for name in ["millrace.toml", "package.json"]:
         shutil.copy(example / name, project)
     (project / "node_modules").symlink_to(example / "node_modules")
