@@ -6,23 +6,19 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use millrace_sandbox::OperatorInstance;
+use millrace_sandbox::PostgresInstance;
 use millrace_types::{SandboxLimits, TenantId};
 use tokio::time::Instant;
-
-use super::postgres_host::PostgresHost;
 
 const INSTANCES_MAX: usize = 8;
 /// An instance never gives memory back, and counts against its tenant's quota while it waits.
 const MEMORY_BYTES_MAX: u64 = 4 * 1024 * 1024;
 const IDLE_MAX: Duration = Duration::from_millis(500);
 
-type Instance = OperatorInstance<PostgresHost>;
-
 struct Idle {
     tenant: TenantId,
     limits: SandboxLimits,
-    instance: Instance,
+    instance: PostgresInstance,
     since: Instant,
 }
 
@@ -35,14 +31,14 @@ impl IdleInstances {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn take(&self, tenant: &TenantId, limits: &SandboxLimits) -> Option<Instance> {
+    pub(crate) fn take(&self, tenant: &TenantId, limits: &SandboxLimits) -> Option<PostgresInstance> {
         let mut all = self.lock();
         all.retain(|idle| idle.tenant != *tenant || idle.limits == *limits);
         let at = all.iter().position(|idle| idle.tenant == *tenant)?;
         all.remove(at).map(|idle| idle.instance)
     }
 
-    pub(crate) fn keep(&self, tenant: TenantId, limits: SandboxLimits, instance: Instance) {
+    pub(crate) fn keep(&self, tenant: TenantId, limits: SandboxLimits, instance: PostgresInstance) {
         if instance.is_alive() && instance.memory_bytes() <= MEMORY_BYTES_MAX {
             let mut all = self.lock();
             all.push_front(Idle { tenant, limits, instance, since: Instant::now() });

@@ -65,7 +65,7 @@ impl Query {
 }
 
 /// Returns how the only subtask of a query opens some operators.
-pub(crate) fn open_spec(operators: Vec<OperatorSpec>, limits: SandboxLimits) -> OpenSpec {
+fn open_spec(operators: Vec<OperatorSpec>, limits: SandboxLimits) -> OpenSpec {
     OpenSpec {
         args: Vec::new(),
         default_parallelism: 1,
