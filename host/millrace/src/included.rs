@@ -19,6 +19,7 @@ const SQL_MODULE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/sql.wasm"));
 
 const CONTRACT_WIT: &str = include_str!("../../../sdk/wit/millrace.wit");
 const DIAGNOSTICS_WIT: &str = include_str!("../../../sdk/wit/diagnostics/diagnostics.wit");
+const POSTGRES_WIT: &str = include_str!("../../../sdk/postgres/wit/query.wit");
 const PROCESS_WIT: &str = include_str!("../../../sdk/wit/program/process.wit");
 
 /// What the program adapter imports and exports besides the interfaces of the Rust SDK.
@@ -51,7 +52,7 @@ pub(crate) fn postgres() -> Component {
         if POSTGRES_MODULE.is_empty() {
             return Err(lacks("the PostgreSQL port"));
         }
-        component(POSTGRES_MODULE)
+        with_world(POSTGRES_MODULE.to_vec(), POSTGRES_WIT)
     });
     COMPONENT.clone()
 }

@@ -54,3 +54,13 @@ pub mod programs {
         imports: { default: async | trappable },
     });
 }
+
+/// The interface of the PostgreSQL query engine.
+pub mod postgres {
+    wasmtime::component::bindgen!({
+        path: "../../sdk/postgres/wit",
+        world: "query",
+        imports: { default: async | trappable },
+        exports: { default: async },
+    });
+}

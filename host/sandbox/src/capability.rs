@@ -15,6 +15,7 @@ mod process;
 mod random;
 mod sockets;
 mod stdio;
+mod stored_tables;
 
 use millrace_types::Grants;
 use wasmtime::component::Linker;
@@ -32,7 +33,7 @@ trait Capability {
     fn prepare(&self, _phase: Phase, _log: &SharedLog, _wasi: &mut WasiCtxBuilder) {}
 }
 
-const ALL: [&dyn Capability; 11] = [
+const ALL: [&dyn Capability; 12] = [
     &operator_host::MillraceHost,
     &files::Files,
     &io::Io,
@@ -44,6 +45,7 @@ const ALL: [&dyn Capability; 11] = [
     &http::Http,
     &outside::Outside,
     &process::Process,
+    &stored_tables::StoredTables,
 ];
 
 /// Links all capabilities.

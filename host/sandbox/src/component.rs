@@ -34,7 +34,8 @@ pub(crate) struct Linked {
     pub(crate) instance: InstancePre<StoreData>,
     /// `None` for a component without a builder.
     pub(crate) program: Option<program::GuestIndices>,
-    pub(crate) operator: operator::GuestIndices,
+    /// `None` for the PostgreSQL query engine.
+    pub(crate) operator: Option<operator::GuestIndices>,
     pub(crate) caches: Option<caches::GuestIndices>,
     pub(crate) description: Option<description::GuestIndices>,
     pub(crate) failures: Option<failures::GuestIndices>,
@@ -60,7 +61,8 @@ impl CompiledComponent {
         let instance = linker.instantiate_pre(component).map_err(link)?;
         let program =
             if info.exports_program { Some(program::GuestIndices::new(&instance).map_err(link)?) } else { None };
-        let operator = operator::GuestIndices::new(&instance).map_err(link)?;
+        let operator =
+            if info.exports_operator { Some(operator::GuestIndices::new(&instance).map_err(link)?) } else { None };
         let has = |interface| {
             info.exports.iter().any(|name| name.starts_with(&format!("millrace:diagnostics/{interface}@0.1.")))
         };

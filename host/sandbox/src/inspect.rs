@@ -11,6 +11,8 @@ const OPERATOR: &str = "millrace:app/operator@";
 const CONTRACT: &str = "millrace:app/";
 const OUTSIDE: &str = "millrace:connector/outside@0.1.";
 const PROCESS: &str = "millrace:program/process@0.1.0";
+const POSTGRES_ENGINE: &str = "millrace:postgres/engine@0.1.0";
+const POSTGRES_STORAGE: &str = "millrace:postgres/storage@0.1.0";
 /// The packages of WASI 0.2.
 const WASI_PACKAGES: [&str; 7] = ["cli", "clocks", "filesystem", "http", "io", "random", "sockets"];
 
@@ -34,7 +36,7 @@ impl Default for InspectLimits {
 pub struct ComponentInfo {
     /// Whether it has a builder.
     pub exports_program: bool,
-    /// Whether it has operators. Always true, since a component without operators is refused.
+    /// Whether it has operators. Only the PostgreSQL query engine is accepted without any.
     pub exports_operator: bool,
     pub imports: Vec<String>,
     pub exports: Vec<String>,
@@ -59,12 +61,12 @@ pub(crate) fn describe_component(bytes: &[u8], limits: &InspectLimits) -> Result
     names.imports.iter().try_for_each(|name| check_import(name))?;
     names.exports.iter().try_for_each(|name| check_version(name))?;
     let exports = |prefix: &str| names.exports.iter().any(|name| name.starts_with(prefix));
-    if !exports(OPERATOR) {
+    if !exports(OPERATOR) && !exports(POSTGRES_ENGINE) {
         return Err(ComponentError::NoOperator);
     }
     Ok(ComponentInfo {
         exports_program: exports(PROGRAM),
-        exports_operator: true,
+        exports_operator: exports(OPERATOR),
         imports: names.imports,
         exports: names.exports,
     })
@@ -143,7 +145,7 @@ fn check_import(name: &str) -> Result<(), ComponentError> {
     let known = if name.starts_with(CONTRACT) {
         ["host@", "graph@", "files@"].iter().any(|interface| name[CONTRACT.len()..].starts_with(interface))
     } else {
-        is_wasi_02(name) || name.starts_with(OUTSIDE) || name == PROCESS
+        is_wasi_02(name) || name.starts_with(OUTSIDE) || name == PROCESS || name == POSTGRES_STORAGE
     };
     if known { Ok(()) } else { Err(ComponentError::ForeignImport { name: name.to_owned() }) }
 }

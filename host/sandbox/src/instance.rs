@@ -140,9 +140,9 @@ impl<H: OperatorHost> OperatorInstance<H> {
         let input = BuildInput { args: &spec.args, parallelism: spec.default_parallelism };
         builder::build_again(&mut guest, &instance, component, input, spec.graph_digest, &sandbox.options.builder)
             .await?;
-        let operator = match component.linked().operator.load(&mut guest.store, &instance) {
-            Ok(operator) => operator,
-            Err(error) => return Err(guest.reject(GuestErrorKind::Contract, format!("{error:#}"))),
+        let loaded = component.linked().operator.as_ref().map(|it| it.load(&mut guest.store, &instance));
+        let Some(operator) = guest.loaded(loaded)? else {
+            return Err(guest.reject(GuestErrorKind::Contract, "the component exports no operators".to_owned()));
         };
         let loaded = component.linked().failures.as_ref().map(|it| it.load(&mut guest.store, &instance));
         let failures = guest.loaded(loaded)?;

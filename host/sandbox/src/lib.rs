@@ -30,6 +30,7 @@
 //!   linked in full: clocks, random numbers and output to the log work; requests by `wasi:http` and environment
 //!   variables work where they are granted; sockets and files fail with the language's ordinary error.
 //! - Only a [`ConnectorInstance`] has TCP connections and secrets, and its [`ConnectorHost`] decides which.
+//! - Only a [`PostgresInstance`] can read stored tables, through the [`PostgresStorage`] of its current statement.
 //!
 //! # Where to look
 //!
@@ -61,6 +62,8 @@ mod limiter;
 mod log_gate;
 mod meter;
 mod options;
+mod postgres;
+mod postgres_storage;
 mod process;
 mod program;
 mod sandbox;
@@ -84,6 +87,8 @@ pub use host::{HostError, LogLevel, LogSource, OperatorHost};
 pub use inspect::{ComponentInfo, InspectLimits, inspect_component};
 pub use instance::{Care, OpenSpec, OperatorInstance, OperatorSpec, PollStatus, Polled, StateDescriptor};
 pub use options::{BuilderLimits, CacheLimits, CompileLimits, CompilerCommand, SandboxOptions};
+pub use postgres::PostgresInstance;
+pub use postgres_storage::PostgresStorage;
 pub use process::{ProcessLoad, ProcessUse, process_use};
 pub use program::code::CompiledProgram;
 pub use program::detect::is_program;

@@ -20,6 +20,7 @@ use crate::guest::Guest;
 use crate::host::OperatorHost;
 use crate::instance::{OpenSpec, OperatorInstance};
 use crate::options::SandboxOptions;
+use crate::postgres::PostgresInstance;
 use crate::shared::Shared;
 use crate::shares::Shares;
 use crate::stored_state::StateReader;
@@ -206,6 +207,18 @@ impl Sandbox {
         host: Arc<dyn ConnectorHost>,
     ) -> Result<ConnectorInstance, GuestError> {
         ConnectorInstance::open(&self.0, component, spec, host).await
+    }
+
+    /// Creates an instance of the PostgreSQL query engine.
+    ///
+    /// # Errors
+    /// If there is no room for another instance, or the component is not the engine.
+    pub async fn open_postgres(
+        &self,
+        component: &CompiledComponent,
+        limits: &SandboxLimits,
+    ) -> Result<PostgresInstance, GuestError> {
+        PostgresInstance::open(&self.0, component, limits).await
     }
 
     /// Returns the component with the connectors that this program includes, and its digest.

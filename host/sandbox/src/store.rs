@@ -25,6 +25,7 @@ use crate::host::OperatorHost;
 use crate::limiter::Limiter;
 use crate::log_gate::{LogGate, LogLine};
 use crate::meter::Meter;
+use crate::postgres_storage::PostgresStorage;
 use crate::trap;
 
 /// Maximum size of the arguments or results that a guest passes to the host in one call, in bytes.
@@ -112,6 +113,8 @@ pub(crate) struct StoreData {
     pub panic: Option<String>,
     /// Set if the instance is the adapter of a WASI program.
     pub program_runner: Option<Box<dyn ProgramRunner>>,
+    /// Set while the PostgreSQL query engine answers a statement.
+    pub postgres_storage: Option<Box<dyn PostgresStorage>>,
 }
 
 impl WasiView for StoreData {
@@ -183,6 +186,7 @@ pub(crate) fn new_store(
         files,
         panic: None,
         program_runner: None,
+        postgres_storage: None,
     };
     let mut store = Store::new(engine, data);
     store.set_hostcall_fuel(HOST_CALL_BYTES_MAX);

@@ -1,7 +1,7 @@
-//! What the three parts that speak PostgreSQL say to each other (`docs/decisions/089-postgres-port.md`).
+//! Messages between the PostgreSQL port, the leader and the query engine (`docs/decisions/089-postgres-port.md`).
 //!
 //! The port keeps sessions, and posts a [`Request`] to the leader for each statement. The leader hands it to an
-//! instance in the sandbox, and serves its [`TableCall`]s. Only that instance parses SQL.
+//! instance in the sandbox, and serves it the rows of stored tables. Only that instance parses SQL.
 //!
 //! Port and leader may be of neighbouring releases, so new fields need defaults.
 
@@ -13,11 +13,6 @@ use settings::Settings;
 
 /// Maximum size of a result's rows.
 pub const ROWS_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// The node of the module that answers.
-pub const OPERATOR_NODE: u32 = 1;
-/// The instance emits its calls on one port, and the parts of its reply on the other.
-pub const CALL_PORT: u32 = 0;
-pub const REPLY_PORT: u32 = 1;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -152,20 +147,10 @@ pub fn read_reply(reply: &[u8]) -> Result<(Answer, usize), Error> {
     Ok((outcome?, head.len()))
 }
 
-/// The instance gets a list of these, and then the request, as two records.
+/// One of the tenant's stored tables. The engine gets a list of all of them with each request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredTable {
     pub name: String,
     pub schema: String,
     pub key: Vec<String>,
-}
-
-/// Tables go by their positions in that list.
-#[derive(Debug, Serialize, Deserialize)]
-pub enum TableCall {
-    /// Comes once, so that the tables of a job are of the same checkpoint.
-    Open(Vec<usize>),
-    /// Starts a cursor anew, on at least the rows with these keys. `scan` of the state with its number then returns
-    /// batches of rows, and at last an empty one.
-    Read { cursor: u32, table: usize, keys: Option<Vec<Vec<String>>> },
 }

@@ -13,8 +13,9 @@ mod pushdown;
 mod reply;
 mod run;
 mod settings;
+mod storage;
 mod syntax;
 mod values;
 
 pub use reply::answer;
-pub use run::machine::Storage;
+pub use storage::{PrimaryKey, Storage};

@@ -1,15 +1,16 @@
 //! Takes a request through parsing, binding and running, and writes its reply.
 
 use millrace_postgres_calls::{
-    Answer, Arguments, Column, Command, Error, Formats, ROWS_BYTES_MAX, Request, StoredTable, TableCall, reply_head,
+    Answer, Arguments, Column, Command, Error, Formats, ROWS_BYTES_MAX, Request, StoredTable, reply_head,
 };
 
 use crate::bind::binder::{Binder, Query};
 use crate::context::Context;
 use crate::error::{Result, SYNTAX, TOO_LARGE, fail, unsupported};
 use crate::plan::{Expr, Plan};
-use crate::run::machine::{Machine, Storage};
+use crate::run::machine::Machine;
 use crate::settings;
+use crate::storage::Storage;
 use crate::syntax::ast::Statement;
 use crate::syntax::first_statement;
 use crate::values::types::Type;
@@ -69,7 +70,7 @@ fn execute(request: &Request, tables: &[StoredTable], storage: &dyn Storage, row
         return fail("54011", format!("a result can have at most {COLUMNS_MAX} columns"));
     }
     if let Some((query, Arguments { result_formats, .. })) = query.zip(request.arguments.as_ref()) {
-        storage.call(&TableCall::Open(Vec::from_iter(binder.stored_tables)));
+        storage.open_tables(&Vec::from_iter(binder.stored_tables));
         let formats = if command == Command::Select { result_formats } else { &Formats::default() };
         binder.machine.run(&query.plan, &mut |machine| put_row(machine, &query, formats, rows).map(|()| true))?;
     }

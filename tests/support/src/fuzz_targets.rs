@@ -4,7 +4,7 @@
 //! Each function panics if a parser breaks its contract: every accepted value can be encoded again.
 
 use bytes::{Bytes, BytesMut};
-use millrace_postgres_calls::{Arguments, Formats, Request, StoredTable, TableCall, read_reply};
+use millrace_postgres_calls::{Arguments, Formats, Request, StoredTable, read_reply};
 use millrace_postgres_port::Message;
 use millrace_storage::{BundleLimits, Manifest, read_bundle};
 use millrace_wire::{BatchBuilder, BatchView, Frame, Hello, HelloReply};
@@ -78,7 +78,9 @@ pub fn postgres_message(bytes: &[u8]) {
 struct OneRow;
 
 impl millrace_postgres::Storage for OneRow {
-    fn call(&self, _: &TableCall) {}
+    fn open_tables(&self, _: &[usize]) {}
+
+    fn start_scan(&self, _: u32, _: usize, _: Option<&[millrace_postgres::PrimaryKey]>) {}
 
     fn rows(&self, _: u32, visit: &mut dyn FnMut(&[u8]) -> bool) {
         visit(br#"{"k":-7,"s":"a\"b","d":"1.50","ts":"2026-03-29T01:30:00Z","a":[1,null]}"#);

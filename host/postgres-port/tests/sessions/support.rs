@@ -67,7 +67,9 @@ impl Login for FakeCluster {
 struct NoTables;
 
 impl millrace_postgres::Storage for NoTables {
-    fn call(&self, _: &millrace_postgres_calls::TableCall) {}
+    fn open_tables(&self, _: &[usize]) {}
+
+    fn start_scan(&self, _: u32, _: usize, _: Option<&[millrace_postgres::PrimaryKey]>) {}
 
     fn rows(&self, _: u32, _: &mut dyn FnMut(&[u8]) -> bool) {}
 }

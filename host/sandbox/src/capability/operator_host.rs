@@ -52,7 +52,7 @@ impl StoreData {
         self.task(function)
     }
 
-    fn waited<T>(&self, function: &'static str, result: Result<T, HostError>) -> wasmtime::Result<T> {
+    pub(super) fn waited<T>(&self, function: &'static str, result: Result<T, HostError>) -> wasmtime::Result<T> {
         self.meter.mark_in_task(false);
         result.map_err(|error| refused(function, error))
     }

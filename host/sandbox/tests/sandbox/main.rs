@@ -6,6 +6,7 @@ mod components;
 mod failures;
 mod garbage;
 mod instances;
+mod postgres;
 mod support;
 mod wasi;
 mod wat;

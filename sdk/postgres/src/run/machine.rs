@@ -2,21 +2,12 @@
 
 use std::cmp::Ordering;
 
-use millrace_postgres_calls::TableCall;
-
 use crate::context::Context;
 use crate::error::Result;
 use crate::plan::{Expr, Plan, Row, Slot};
+use crate::storage::Storage;
 use crate::syntax::ast::Order;
 use crate::values::value::Value;
-
-/// Where the rows of stored tables come from.
-pub trait Storage {
-    fn call(&self, call: &TableCall);
-
-    /// Passes on the JSON of each row of a cursor, until `visit` returns false.
-    fn rows(&self, cursor: u32, visit: &mut dyn FnMut(&[u8]) -> bool);
-}
 
 /// Takes the row that is in the slots, and returns whether it wants more. An operator returns false if its consumer has.
 pub type Consumer<'c, 'a> = &'c mut dyn FnMut(&mut Machine<'a>) -> Result<bool>;

@@ -3,7 +3,6 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use millrace_formats::typed::RowType;
-use millrace_postgres_calls::TableCall;
 
 use super::machine::{Consumer, Machine};
 use crate::error::{Result, fail};
@@ -98,7 +97,7 @@ impl<'a> Machine<'a> {
         let Operator::Scan { table, row_type } = &plan.operator else { return self.run(plan, consumer) };
         let cursor = plan.slots[0] as u32;
         let keys = self.keys(&self.context.tables[*table].key, row_type, &plan.slots, conditions);
-        self.storage.call(&TableCall::Read { cursor, table: *table, keys });
+        self.storage.start_scan(cursor, *table, keys.as_deref());
         let fields = row_type.fields().iter().zip(&plan.slots);
         let fields = fields.map(|(field, slot)| {
             let of = Type::of_stored(&field.of.kind).0;

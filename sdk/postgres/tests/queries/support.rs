@@ -3,12 +3,12 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use millrace_postgres::Storage;
+use millrace_postgres::{PrimaryKey, Storage};
 use millrace_postgres_calls::settings::{Settings, TIME_ZONE};
-use millrace_postgres_calls::{Answer, Arguments, Error, Request, StoredTable, TableCall, read_reply};
+use millrace_postgres_calls::{Answer, Arguments, Error, Request, StoredTable, read_reply};
 
 pub type Row = Vec<Option<Vec<u8>>>;
-pub type Keys = Vec<Vec<String>>;
+pub type Keys = Vec<PrimaryKey>;
 
 struct Table {
     name: &'static str,
@@ -41,7 +41,7 @@ const TABLES: [Table; 3] = [
 ];
 
 impl Table {
-    fn key_of(&self, row: &str) -> Vec<String> {
+    fn key_of(&self, row: &str) -> PrimaryKey {
         let row: serde_json::Value = serde_json::from_str(row).unwrap();
         self.key.iter().map(|column| row[column].to_string().trim_matches('"').to_owned()).collect()
     }
@@ -56,17 +56,15 @@ pub struct Database {
 }
 
 impl Storage for Database {
-    fn call(&self, call: &TableCall) {
-        match call {
-            TableCall::Open(tables) => self.opened.borrow_mut().push(tables.clone()),
-            TableCall::Read { cursor, table, keys } => {
-                let table = &TABLES[*table];
-                let rows =
-                    table.rows.lines().filter(|row| keys.as_ref().is_none_or(|keys| keys.contains(&table.key_of(row))));
-                self.cursors.borrow_mut().insert(*cursor, rows.collect());
-                self.scans.borrow_mut().push(keys.clone());
-            }
-        }
+    fn open_tables(&self, tables: &[usize]) {
+        self.opened.borrow_mut().push(tables.to_vec());
+    }
+
+    fn start_scan(&self, cursor: u32, table: usize, keys: Option<&[PrimaryKey]>) {
+        let table = &TABLES[table];
+        let rows = table.rows.lines().filter(|row| keys.is_none_or(|keys| keys.contains(&table.key_of(row))));
+        self.cursors.borrow_mut().insert(cursor, rows.collect());
+        self.scans.borrow_mut().push(keys.map(Vec::from));
     }
 
     fn rows(&self, cursor: u32, visit: &mut dyn FnMut(&[u8]) -> bool) {
