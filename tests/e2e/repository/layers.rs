@@ -11,7 +11,7 @@ use millrace_tests::repository;
 use serde_json::Value;
 
 /// Crates with control logic or plain data.
-const CORES: [&str; 10] = [
+const CORES: [&str; 11] = [
     "millrace-formats",
     "millrace-types",
     "millrace-graph",
@@ -21,6 +21,7 @@ const CORES: [&str; 10] = [
     "millrace-job-core",
     "millrace-resource-core",
     "millrace-metadata-core",
+    "millrace-table-core",
     "millrace-task-core",
 ];
 
@@ -30,10 +31,10 @@ const FORBIDDEN: [&str; 10] =
 
 /// The layers, bottom up. A crate may use those of lower layers.
 const LAYERS: [&[&str]; 11] = [
-    &["types", "tls", "http", "inspect", "formats", "postgres-calls"],
+    &["types", "tls", "http", "inspect", "formats", "postgres-calls", "sql-catalog"],
     &["graph", "wire", "protocol", "rest-api", "kafka"],
     &["job-core", "resource-core", "metadata-core", "task-core"],
-    &["state", "storage", "metadata", "network", "sandbox", "connector-api", "postgres-port"],
+    &["state", "storage", "metadata", "network", "sandbox", "connector-api", "postgres-port", "table-core"],
     &["connector-net", "streams"],
     &["connector-basic", "connector-file", "connector-guest", "connector-kafka", "connector-postgres"],
     &["connector-iceberg"],

@@ -1,0 +1,81 @@
+//! The catalog entries and changes that the SQL planner and the JobManager exchange, as JSON.
+//!
+//! The JobManager parses no SQL. It passes a tenant's entries to the planner, which answers with the entries that a
+//! script uses and the changes that it makes.
+//!
+//! Invariant: entries are also stored in the metadata log and in the arguments of jobs, so their serialized names never
+//! change, and new fields need defaults.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+/// What a `CREATE` statement defines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ObjectKind {
+    Table,
+    MaterializedTable,
+    View,
+    Function,
+}
+
+/// What the planner needs to know about one object of the catalog.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    /// A function's name ends in `()`.
+    pub name: String,
+    /// The `CREATE` statement. Empty for a table that exists only because a job fills it.
+    pub statement: String,
+    /// The names of the entries that the statement refers to.
+    pub uses: Vec<String>,
+    /// Set if the cluster stores the table's rows.
+    pub stored: Option<StoredColumns>,
+}
+
+/// The columns of a stored table, in the syntax of the `table` sink's options.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredColumns {
+    /// The row type.
+    pub schema: String,
+    /// The columns of the primary key.
+    pub key: Vec<String>,
+}
+
+/// What one statement does to the catalog.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CatalogChange {
+    /// Creates or replaces a connector table, a view or a function.
+    Put(ObjectKind, Entry),
+    /// Creates or alters a materialized table.
+    Materialize {
+        entry: Entry,
+        /// The script of the job that fills the table.
+        script: String,
+        /// The `SET` statements that precede the script, by key.
+        settings: BTreeMap<String, String>,
+        /// The job's options.
+        options: BTreeMap<String, String>,
+        /// Whether a changed query waits for `SWAP`.
+        #[serde(rename = "held")]
+        is_held: bool,
+    },
+    /// Drops an object of any kind.
+    Drop(String),
+    /// Stops the jobs of a materialized table.
+    Suspend(String),
+    /// Restarts the jobs of a materialized table.
+    Resume(String),
+    /// Lets a materialized table's held query replace its current one.
+    Swap(String),
+}
+
+/// How a script reads and changes the catalog.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct CatalogUse {
+    /// The entries without which the script would be planned differently.
+    pub used: BTreeSet<String>,
+    /// In the order of the statements.
+    pub changes: Vec<CatalogChange>,
+}
