@@ -3,4 +3,5 @@
 
 pub(crate) mod delivery;
 pub(crate) mod raising;
+pub(crate) mod service;
 pub(crate) mod webhook;

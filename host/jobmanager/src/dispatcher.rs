@@ -1,44 +1,30 @@
-//! The Dispatcher, which serves the requests of clients. Its operations are in the submodules.
+//! The Dispatcher, which submits jobs and manages their lifecycle: bundles, savepoints, rescaling and upgrades. It also
+//! reports on jobs and TaskManagers. Its operations are in the submodules.
 
 mod abandoning;
-pub(crate) mod access;
-pub(crate) mod alerts;
 mod autoscaling;
 pub(crate) mod bundles;
-mod catalog;
 pub(crate) mod claims;
 mod declarations;
 mod draining;
 pub(crate) mod dry_run;
+mod explaining;
 mod failed_records;
-pub(crate) mod files;
 pub(crate) mod flame_requests;
 pub(crate) mod flows;
 mod inspecting;
 pub(crate) mod jobs;
 mod leftovers;
-mod materializing;
 pub(crate) mod peeks;
-mod postgres;
-mod queries;
-pub(crate) mod quotas;
 mod replacing;
 pub(crate) mod rescaling;
 pub(crate) mod savepoints;
-pub(crate) mod secrets;
-mod sql;
-mod sql_bundles;
-mod sql_planning;
+pub(crate) mod services;
+pub(crate) mod sql_bundles;
 pub(crate) mod stored_savepoints;
-pub(crate) mod streams;
 mod suspending;
-mod swapping;
-mod table_queries;
-mod tables;
-pub(crate) mod tenants;
 pub(crate) mod triggers;
 pub(crate) mod upgrades;
-pub(crate) mod usage;
 pub(crate) mod warnings;
 mod watermarks;
 
@@ -49,13 +35,14 @@ use millrace_graph::SlotSharing;
 use millrace_job_core::JobView;
 use millrace_resource_core::TaskManagerView;
 use millrace_sandbox::process_use;
-use millrace_types::{JobId, JobStatus, LeaderEpoch, TaskManagerId, TenantId};
-use tokio::task::JoinHandle;
+use millrace_types::{JobId, JobStatus, TaskManagerId, TenantId};
 
+use crate::dispatcher::services::JobServices;
 use crate::error::DispatcherError;
 use crate::job::views::live_tasks;
-use crate::leadership::group::Group;
-use crate::services::Services;
+use crate::scoped::Scoped;
+use crate::tables::catalogs::TenantCatalog;
+use crate::tenancy::quotas::TenantQuotas;
 
 /// Counts of the cluster's TaskManagers, slots and jobs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -70,44 +57,32 @@ pub struct Overview {
     pub jobs_failed: u32,
 }
 
-/// The entry point of a JobManager; cheap to clone.
+/// Runs the jobs of all tenants; cheap to clone.
 #[derive(Clone)]
 pub struct Dispatcher {
-    pub(crate) services: Arc<Services>,
+    services: Arc<JobServices>,
 }
 
 /// The Dispatcher for one tenant. It lists, finds and changes only that tenant's resources.
 #[derive(Clone)]
 pub struct TenantDispatcher {
-    pub(crate) services: Arc<Services>,
-    pub(crate) tenant: TenantId,
+    services: Arc<JobServices>,
+    tenant: TenantId,
 }
 
 impl Dispatcher {
+    pub(crate) fn new(services: Arc<JobServices>) -> Self {
+        Self { services }
+    }
+
     /// Returns the Dispatcher for one tenant.
     pub fn as_tenant(&self, tenant: TenantId) -> TenantDispatcher {
         TenantDispatcher { services: self.services.clone(), tenant }
     }
 
-    /// Returns the epoch of this leader.
-    pub fn epoch(&self) -> LeaderEpoch {
-        self.services.records.epoch
-    }
-
     /// Returns whether no other JobManager can lead at this moment.
     pub fn has_valid_lease(&self) -> bool {
         self.services.gateways.may_act()
-    }
-
-    /// Returns the group of JobManagers.
-    pub fn group(&self) -> Group {
-        Group::new(self.services.records.metadata().clone(), self.services.monitoring.control_server.clone())
-    }
-
-    /// Runs `work`, and drops it unfinished when this leader's tenure ends. Every call that changes the cluster has to
-    /// run this way.
-    pub fn spawn<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
-        self.services.runtime.spawn(work)
     }
 
     /// Waits until at least `slots` slots are registered.
@@ -146,6 +121,15 @@ impl Dispatcher {
 impl TenantDispatcher {
     pub fn tenant(&self) -> &TenantId {
         &self.tenant
+    }
+
+    /// Returns the quotas and grants under which the tenant's jobs run.
+    pub fn quotas(&self) -> TenantQuotas {
+        Scoped::new(&self.services.quotas, &self.tenant)
+    }
+
+    fn catalog(&self) -> TenantCatalog {
+        Scoped::new(&self.services.catalogs, &self.tenant)
     }
 
     /// Returns the cluster's counts, with the jobs of this tenant alone.

@@ -1,4 +1,4 @@
-//! The Dispatcher's errors.
+//! The errors of the Dispatcher and of the other services.
 
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::Rejection;
@@ -6,7 +6,7 @@ use millrace_storage::{ArchiveError, CheckpointStoreError};
 use millrace_streams::StreamError;
 use millrace_types::{Failure, FailureKind, Quota};
 
-/// Why the Dispatcher refused or failed a request. REST maps each variant to a status code.
+/// Why a service refused or failed a request. REST maps each variant to a status code.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum DispatcherError {
     /// The resource does not exist, or belongs to another tenant.

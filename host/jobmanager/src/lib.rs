@@ -1,4 +1,7 @@
-//! Dispatcher, JobMasters and ResourceManager: thin shells around the pure cores.
+//! The JobManager: the JobMasters, the ResourceManager, and the services that answer clients.
+//!
+//! [`Services`] lists those services. The [`Dispatcher`] runs jobs; tables, SQL statements, streams and tenancy have
+//! services of their own. The JobMasters and the ResourceManager are shells around pure cores.
 //!
 //! A shell owns one core. It feeds the core with messages from a bounded inbox, IO results and deadlines. It then
 //! executes the commands that the core returns.
@@ -9,7 +12,8 @@
 //!   through an outbox that the shell drains concurrently ([`shell`]).
 //! - Each job has one supervised JobMaster: if it panics, only that job fails.
 //! - Clients learn of a decision only after it was written to the metadata log.
-//! - A tenant's data is reached only through a [`TenantDispatcher`], which sees nothing of other tenants.
+//! - A tenant's data is reached only through a [`TenantDispatcher`] or a [`Scoped`] service, which sees nothing of
+//!   other tenants.
 
 mod admin_token;
 mod alerts;
@@ -29,22 +33,22 @@ mod options;
 mod planning;
 mod records;
 mod resources;
+mod scoped;
 mod secret_keys;
 mod services;
 mod shell;
+mod statements;
 mod streams;
 mod tables;
 mod tenancy;
 mod trial;
 
 pub use admin_token::AdminToken;
+pub use alerts::service::{Alerting, TenantAlerts};
 pub use clock::now;
-pub use dispatcher::access::{NewToken, Principal};
-pub use dispatcher::files::{FileEntry, FileListing, FileUpload, ListOptions, OpenedPath};
 pub use dispatcher::flows::{JobFlow, VertexFlow, input_watermark, time_share};
 pub use dispatcher::jobs::{JobInfo, RunRequest, Submitted};
 pub use dispatcher::peeks::PeekedRecords;
-pub use dispatcher::quotas::AskedCapability;
 pub use dispatcher::savepoints::SavepointRequest;
 pub use dispatcher::upgrades::UpgradeRequest;
 pub use dispatcher::{Dispatcher, Overview, TenantDispatcher};
@@ -80,7 +84,19 @@ pub use planning::sql::{SCRIPT_BYTES_MAX, describe_sql};
 pub use resources::driver::{DriverError, ResourceDriver, Supervisor};
 pub use resources::gateway::{GatewayError, TaskManagerGateway};
 pub use resources::notes::WorkerStatus;
+pub use scoped::Scoped;
 pub use secret_keys::SecretKeys;
+pub use services::Services;
+pub use statements::service::{Statements, TenantStatements};
+pub use streams::Streams;
+pub use streams::handle::TenantStreams;
 pub use tables::changes::{RowChange, TableChanges};
+pub use tables::service::{Tables, TenantTables};
 pub use tables::snapshot::TableSnapshot;
+pub use tenancy::access::{AccessControl, NewToken, Principal, TenantTokens};
+pub use tenancy::accounting::{Accounting, TenantAccounting};
+pub use tenancy::files::{FileEntry, FileListing, FileUpload, Files, ListOptions, OpenedPath, TenantFiles};
+pub use tenancy::quotas::{AskedCapability, Quotas, TenantQuotas};
 pub use tenancy::savepoint_list::StoredSavepoint;
+pub use tenancy::secrets::{Secrets, TenantSecrets};
+pub use tenancy::tenants::Tenants;

@@ -10,7 +10,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use millrace_metadata::{MetadataError, MetadataHandle, StateWatch};
-use millrace_metadata_core::{Applied, Command, JobRetention, MetadataState, Rejection, Response, TenantChange};
+use millrace_metadata_core::{
+    Applied, Command, JobRetention, MetadataState, Rejection, Response, TenantChange, TenantRecord,
+};
 use millrace_storage::BlobStore;
 use millrace_types::{BlobKey, LeaderEpoch, TenantId};
 use tokio::sync::{OwnedMutexGuard, RwLock};
@@ -69,6 +71,13 @@ impl Records {
 
     pub(crate) fn state(&self) -> Arc<MetadataState> {
         self.metadata.state()
+    }
+
+    /// Returns all tenants.
+    pub(crate) fn tenants(&self) -> BTreeMap<TenantId, Arc<TenantRecord>> {
+        let state = self.state();
+        let added = state.added_tenants().map(|(id, record)| (id.clone(), Arc::clone(record)));
+        std::iter::once((TenantId::default_tenant(), Arc::default())).chain(added).collect()
     }
 
     pub(crate) fn watch(&self) -> StateWatch {

@@ -1,7 +1,6 @@
 //! TaskManagers: how they are started, reached and commanded, and which slots they offer.
 
 pub(crate) mod driver;
-mod explaining;
 pub(crate) mod gateway;
 pub(crate) mod notes;
 pub(crate) mod resource_manager;

@@ -1,5 +1,7 @@
 //! Creates, opens and deletes the streams of all tenants, and looks after them in the background.
 
+pub(crate) mod handle;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -63,7 +65,7 @@ impl Catalog for TenantCatalog {
     }
 }
 
-struct TenantStreams {
+struct OpenStreams {
     owner: Arc<Owner>,
     by_id: BTreeMap<u64, Arc<OnceCell<Arc<Stream>>>>,
     /// Set once all streams were opened, so that they count against the quota.
@@ -74,11 +76,11 @@ struct TenantStreams {
 
 /// The streams of all tenants, for one leader's term; cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Streams {
+pub struct Streams {
     options: Arc<JobManagerOptions>,
     records: Records,
     gateways: Gateways,
-    tenants: Arc<Mutex<BTreeMap<TenantId, TenantStreams>>>,
+    tenants: Arc<Mutex<BTreeMap<TenantId, OpenStreams>>>,
 }
 
 fn folder_name(id: u64) -> String {
@@ -90,11 +92,11 @@ impl Streams {
         Self { options, records, gateways, tenants: Arc::default() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<TenantId, TenantStreams>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<TenantId, OpenStreams>> {
         self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn with_tenant<T>(&self, tenant: &TenantId, use_it: impl FnOnce(&mut TenantStreams) -> T) -> T {
+    fn with_tenant<T>(&self, tenant: &TenantId, use_it: impl FnOnce(&mut OpenStreams) -> T) -> T {
         let mut tenants = self.lock();
         use_it(tenants.entry(tenant.clone()).or_insert_with(|| {
             let catalog = TenantCatalog {
@@ -103,7 +105,7 @@ impl Streams {
                 gateways: self.gateways.clone(),
             };
             let (by_id, counted, orphans) = Default::default();
-            TenantStreams { owner: Owner::new(Box::new(catalog)), by_id, counted, orphans }
+            OpenStreams { owner: Owner::new(Box::new(catalog)), by_id, counted, orphans }
         }))
     }
 

@@ -1,17 +1,25 @@
 //! The tenants' catalogs, and the tables that jobs keep in their checkpoints (`docs/decisions/088-stored-tables.md`).
 //!
+//! The decisions are in `millrace-table-core`. Its shell has two layers, because tables and jobs need each other:
+//! - [`catalogs::Catalogs`] reads and writes catalogs. The Dispatcher uses it to admit a job that fills tables.
+//! - [`service::Tables`] serves readers and statements. It uses the Dispatcher to run the jobs of materialized tables.
+//!
 //! Invariants:
 //! - A reader sees one completed checkpoint, and none that is older than the one which an earlier reader saw.
 //! - A read writes nothing to the metadata log, and starts no job.
 
-pub(crate) mod catalog;
+mod admission;
+mod altering;
+pub(crate) mod catalogs;
 pub(crate) mod changes;
 pub(crate) mod directory;
-pub(crate) mod idle_instances;
-pub(crate) mod postgres_host;
-pub(crate) mod query;
+pub(crate) mod entries;
+mod executor;
+mod maintenance;
 pub(crate) mod readers;
+mod reading;
 pub(crate) mod rows;
 pub(crate) mod service;
 pub(crate) mod snapshot;
-pub(crate) mod thread;
+mod sources;
+mod status;

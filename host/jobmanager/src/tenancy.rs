@@ -1,9 +1,15 @@
-//! What tenants keep in the cluster apart from bundles and jobs, and where: files, savepoints and secrets.
+//! The services for tenants: their administration, tokens, quotas, usage, files and secrets, and where their data is.
 
 pub(crate) mod abandoned_output;
+pub(crate) mod access;
+pub(crate) mod accounting;
 pub(crate) mod calls;
 pub(crate) mod file_meter;
+pub(crate) mod files;
 pub(crate) mod folders;
 pub(crate) mod kept;
+pub(crate) mod quotas;
 pub(crate) mod savepoint_list;
+pub(crate) mod secrets;
+pub(crate) mod tenants;
 pub(crate) mod walk;

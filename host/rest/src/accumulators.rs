@@ -105,7 +105,7 @@ async fn look(
 ) -> Result<(JobInfo, std::sync::Arc<ClusterFigures>), RestError> {
     // Checks first that the job exists, so that unknown ids cause no requests to TaskManagers.
     job_of(tenant, id)?;
-    let figures = state.dispatcher.cluster_figures().await;
+    let figures = state.services.dispatcher.cluster_figures().await;
     Ok((job_of(tenant, id)?, figures))
 }
 

@@ -2,6 +2,7 @@
 
 use aide::axum::ApiRouter;
 use axum::Json;
+use millrace_jobmanager::TenantAlerts;
 use millrace_metadata_core as metadata;
 use millrace_rest_api::{AlertInfo, AlertList, Empty, Webhook};
 
@@ -22,7 +23,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 type Done = Result<Json<Empty>, RestError>;
 
 /// `GET /alerts`.
-async fn list(Tenant(tenant): Tenant) -> Json<AlertList> {
+async fn list(Tenant(tenant): Tenant<TenantAlerts>) -> Json<AlertList> {
     let (webhook, alerts) = tenant.alerts();
     let alerts = alerts.iter().rev().map(|alert| AlertInfo {
         id: format!("{:032x}", alert.id),
@@ -39,19 +40,19 @@ async fn list(Tenant(tenant): Tenant) -> Json<AlertList> {
 }
 
 /// `PUT /alerts/webhook`.
-async fn set_webhook(Tenant(tenant): Tenant, Body(Webhook { url, secret }): Body<Webhook>) -> Done {
+async fn set_webhook(Tenant(tenant): Tenant<TenantAlerts>, Body(Webhook { url, secret }): Body<Webhook>) -> Done {
     tenant.set_webhook(Some(metadata::Webhook { url, secret })).await?;
     Ok(Json(Empty {}))
 }
 
 /// `DELETE /alerts/webhook`.
-async fn remove_webhook(Tenant(tenant): Tenant) -> Done {
+async fn remove_webhook(Tenant(tenant): Tenant<TenantAlerts>) -> Done {
     tenant.set_webhook(None).await?;
     Ok(Json(Empty {}))
 }
 
 /// `POST /alerts/test`.
-async fn test(Tenant(tenant): Tenant) -> Done {
+async fn test(Tenant(tenant): Tenant<TenantAlerts>) -> Done {
     tenant.raise_test_alert().await?;
     Ok(Json(Empty {}))
 }

@@ -77,7 +77,7 @@ async fn backpressure(
 ) -> Result<Json<VertexBackpressure>, RestError> {
     let job = job_of(&tenant, &id)?;
     let index = vertex_index(&job, &vertex)?;
-    let figures = state.dispatcher.cluster_figures().await;
+    let figures = state.services.dispatcher.cluster_figures().await;
     let tasks = Tasks::new(&job, &figures, index);
     let subjects = tasks.iter().flat_map(Tasks::subjects);
     let subtasks = subjects.filter_map(|subject| Some(of_subtask(subject.attempt.subtask, subject.detail?)));

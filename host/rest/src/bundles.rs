@@ -77,7 +77,7 @@ async fn upload(
     audit: Audit,
     form: Form,
 ) -> Answer<BundleUploaded> {
-    let quota = tenant.quota(Quota::Uploads);
+    let quota = tenant.quotas().quota(Quota::Uploads);
     let upload = state.uploads.receive(tenant.tenant(), quota, form).await?;
     let bundle = tenant.upload_bundle(&upload.name, upload.bytes).await?;
     audit.name("bundle", [&bundle.id]);
@@ -103,7 +103,8 @@ async fn manifest(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<Bund
     let record = tenant.bundle(&id)?;
     let manifest = tenant.manifest(&id).await?;
     let application = manifest.application;
-    let (capabilities, granted_capabilities) = capability_names(tenant.asked_capabilities(&manifest.capabilities));
+    let (capabilities, granted_capabilities) =
+        capability_names(tenant.quotas().asked_capabilities(&manifest.capabilities));
     let options = application.parallelism.map(|count| ("parallelism.default".to_owned(), count.to_string()));
     let component = |(name, digest): (&String, &Digest)| {
         let limits = manifest.components.get(name).map(|component| &component.limits);

@@ -40,13 +40,13 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 
 /// `PUT /taskmanagers/:id/drain`, a Millrace extension.
 async fn drain(State(state): State<RestState>, Path(id): Path<String>) -> Result<Json<Empty>, RestError> {
-    state.dispatcher.drain(&TaskManagerId(id), true).await?;
+    state.services.dispatcher.drain(&TaskManagerId(id), true).await?;
     Ok(Json(Empty {}))
 }
 
 /// `DELETE /taskmanagers/:id/drain`, a Millrace extension.
 async fn undrain(State(state): State<RestState>, Path(id): Path<String>) -> Result<Json<Empty>, RestError> {
-    state.dispatcher.drain(&TaskManagerId(id), false).await?;
+    state.services.dispatcher.drain(&TaskManagerId(id), false).await?;
     Ok(Json(Empty {}))
 }
 
@@ -90,7 +90,7 @@ pub(crate) async fn overview(State(state): State<RestState>, Tenant(tenant): Ten
 
 /// `GET /taskmanagers`.
 pub(crate) async fn task_managers(State(state): State<RestState>, Tenant(_): Tenant) -> Json<TaskManagerList> {
-    let taskmanagers = state.dispatcher.task_managers().iter().map(|found| info_of(found, &state)).collect();
+    let taskmanagers = state.services.dispatcher.task_managers().iter().map(|found| info_of(found, &state)).collect();
     Json(TaskManagerList { taskmanagers })
 }
 
@@ -100,7 +100,7 @@ async fn task_manager(
     Tenant(tenant): Tenant,
     Path(id): Path<String>,
 ) -> Result<Json<TaskManagerDetails>, RestError> {
-    let found = state.dispatcher.task_manager(&TaskManagerId(id))?;
+    let found = state.services.dispatcher.task_manager(&TaskManagerId(id))?;
     let slots = found.registration.slots.max(1);
     let mut resource = total_resource(&found);
     resource.cpu_cores /= f64::from(slots);
@@ -171,7 +171,7 @@ fn info_of(found: &TaskManagerView, state: &RestState) -> TaskManagerInfo {
         slots_number: registration.slots,
         free_slots: found.slots_free,
         draining: found.is_draining,
-        assigned_tasks: state.dispatcher.tasks_on(&registration.id),
+        assigned_tasks: state.services.dispatcher.tasks_on(&registration.id),
         total_resource,
         free_resource,
         hardware: Hardware {

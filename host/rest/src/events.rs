@@ -48,6 +48,6 @@ fn listen(state: &RestState, topic: Topic) -> Result<EventStream, RestError> {
     let (Topic::Cluster(tenant) | Topic::Job(tenant, _)) = &topic;
     let share = state.limits.listeners.try_take(tenant, 1)?;
     Ok(state.events.listen(topic, share, |topic, pictures| {
-        state.dispatcher.spawn(topic::look_at(topic, state.clone(), pictures));
+        state.services.spawn(topic::look_at(topic, state.clone(), pictures));
     }))
 }

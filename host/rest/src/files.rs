@@ -8,7 +8,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
-use millrace_jobmanager::{FileEntry, ListOptions, OpenedPath};
+use millrace_jobmanager::{FileEntry, ListOptions, OpenedPath, TenantFiles};
 use millrace_rest_api::{Empty, FileInfo, FileList};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -68,14 +68,18 @@ fn info(FileEntry { path, is_folder, bytes, modified_at }: FileEntry) -> FileInf
 }
 
 /// `GET /files`.
-async fn list(state: State<RestState>, tenant: Tenant, query: Query<ListQuery>) -> Result<FileOrList, RestError> {
+async fn list(
+    state: State<RestState>,
+    tenant: Tenant<TenantFiles>,
+    query: Query<ListQuery>,
+) -> Result<FileOrList, RestError> {
     read(state, tenant, HeaderMap::new(), Path(String::new()), query).await
 }
 
 /// `GET /files/*path`.
 async fn read(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantFiles>,
     headers: HeaderMap,
     Path(path): Path<String>,
     Query(ListQuery { recursive, hidden, after }): Query<ListQuery>,
@@ -93,7 +97,7 @@ async fn read(
 /// `PUT /files/*path`.
 async fn write(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantFiles>,
     Path(path): Path<String>,
     mut body: Payload,
 ) -> Result<Json<FileInfo>, RestError> {
@@ -114,7 +118,7 @@ struct RemoveQuery {
 
 /// `DELETE /files/*path`.
 async fn remove(
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantFiles>,
     Path(path): Path<String>,
     Query(query): Query<RemoveQuery>,
 ) -> Result<Json<Empty>, RestError> {

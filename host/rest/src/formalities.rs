@@ -150,7 +150,7 @@ async fn task_manager_profiles(
     Tenant(_): Tenant,
     Path(id): Path<String>,
 ) -> Answer<ProfileList> {
-    state.dispatcher.task_manager(&TaskManagerId(id))?;
+    state.services.dispatcher.task_manager(&TaskManagerId(id))?;
     Ok(Json(ProfileList::default()))
 }
 
@@ -183,6 +183,6 @@ async fn task_manager_log_url(
     Path((id, task_manager)): Path<(String, String)>,
 ) -> Answer<LogUrl> {
     job_of(&tenant, &id)?;
-    let found = state.dispatcher.task_manager(&TaskManagerId(task_manager))?;
+    let found = state.services.dispatcher.task_manager(&TaskManagerId(task_manager))?;
     Ok(Json(LogUrl { url: format!("/v1/taskmanagers/{}/log", found.registration.id) }))
 }

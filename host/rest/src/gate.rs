@@ -23,7 +23,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::{Json, Router};
 use bytes::Bytes;
 use millrace_http::Relay;
-use millrace_jobmanager::{Dispatcher, Group, Lead};
+use millrace_jobmanager::{Group, Lead, Services};
 use millrace_types::LeaderEpoch;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -128,23 +128,17 @@ impl Gate {
         self.document.get_or_init(|| openapi::document(routes::api(&self.options), &self.options)).clone()
     }
 
-    fn routes_of(&self, dispatcher: &Dispatcher) -> Router {
+    fn routes_of(&self, services: &Arc<Services>) -> Router {
         let mut routes = self.routes.lock().unwrap_or_else(PoisonError::into_inner);
-        let epoch = dispatcher.epoch();
+        let epoch = services.epoch();
         match &*routes {
             Some((of, router)) if *of == epoch => router.clone(),
             _ => {
                 let options = self.options.clone();
                 let events = Hub::default();
                 let (uploads, limits) = (self.uploads.clone(), self.limits.clone());
-                let state = RestState {
-                    dispatcher: dispatcher.clone(),
-                    options,
-                    address: self.address,
-                    events,
-                    uploads,
-                    limits,
-                };
+                let state =
+                    RestState { services: services.clone(), options, address: self.address, events, uploads, limits };
                 let router = routes::router(state);
                 *routes = Some((epoch, router.clone()));
                 router
@@ -152,16 +146,16 @@ impl Gate {
         }
     }
 
-    async fn lead(&self, dispatcher: &Dispatcher, request: Request) -> Response {
-        let checks_tokens = self.options.authentication && !dispatcher.waives_tokens();
+    async fn lead(&self, services: &Arc<Services>, request: Request) -> Response {
+        let checks_tokens = self.options.authentication && !services.access.waives_tokens();
         if request.headers().contains_key(NEEDS_TOKEN) && !checks_tokens {
             let text =
                 "this JobManager requires tokens, but its leader does not: give all members the same security options";
             return RestError::new(StatusCode::SERVICE_UNAVAILABLE, text.to_owned()).into_response();
         }
-        let router = self.routes_of(dispatcher);
+        let router = self.routes_of(services);
         let reads = matches!(*request.method(), Method::GET | Method::HEAD) || audit::is_query(request.uri().path());
-        let work = dispatcher.spawn(router.oneshot(request));
+        let work = services.spawn(router.oneshot(request));
         let finished = if reads {
             tokio::select! {
                 finished = AbortOnDrop(work).finished() => finished,
@@ -172,7 +166,7 @@ impl Gate {
         };
         match finished {
             Some(Ok(response)) => {
-                let epoch = dispatcher.epoch();
+                let epoch = services.epoch();
                 self.bounded(response, move |lead| matches!(lead, Lead::Here(leader) if leader.epoch() == epoch))
             }
             // The router's error type is `Infallible`.
@@ -193,7 +187,7 @@ impl Gate {
     /// `GET /ready`: whether this member serves clients, and a rolling restart may go on to the next one.
     fn readiness(&self) -> Response {
         let has_leader = match &*self.lead.borrow() {
-            Lead::Here(dispatcher) => dispatcher.has_valid_lease(),
+            Lead::Here(services) => services.dispatcher.has_valid_lease(),
             Lead::Elsewhere { .. } => true,
             Lead::Nowhere => false,
         };
@@ -294,7 +288,7 @@ async fn answer(State(gate): State<Gate>, request: Request) -> Response {
     // Cloned, because a borrow held across an await would block changes of leadership.
     let lead = gate.lead.borrow().clone();
     match lead {
-        Lead::Here(dispatcher) if dispatcher.has_valid_lease() => gate.lead(&dispatcher, request).await,
+        Lead::Here(services) if services.dispatcher.has_valid_lease() => gate.lead(&services, request).await,
         // This process has lost contact with the group, so another member may be the leader.
         Lead::Here(_) | Lead::Nowhere if is_group_status(&request) => Json(group_info(&gate.group)).into_response(),
         Lead::Here(_) => unavailable("this JobManager has no contact with the other members"),

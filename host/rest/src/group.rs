@@ -28,7 +28,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 
 /// `GET /cluster/members`.
 pub(crate) async fn status(State(state): State<RestState>) -> Json<GroupInfo> {
-    Json(group_info(&state.dispatcher.group()))
+    Json(group_info(&state.services.group()))
 }
 
 /// Returns the group as seen by this process, whether it leads or not.
@@ -65,7 +65,7 @@ pub(crate) fn group_info(group: &Group) -> GroupInfo {
 pub(crate) fn certificate_metrics(state: &RestState) -> String {
     const NAME: &str = "millrace_certificate_expiry_timestamp_seconds";
     let keystores =
-        [("internal", state.dispatcher.certificate_expires_at_s()), ("rest", state.options.tls.expires_at_s())];
+        [("internal", state.services.certificate_expires_at_s()), ("rest", state.options.tls.expires_at_s())];
     let line = |(keystore, at): (&str, Option<i64>)| Some(format!("{NAME}{{keystore=\"{keystore}\"}} {}\n", at?));
     let series: String = keystores.into_iter().filter_map(line).collect();
     if series.is_empty() {
@@ -81,7 +81,7 @@ async fn backup(State(state): State<RestState>) -> Result<Download, RestError> {
         (header::CONTENT_DISPOSITION, "attachment; filename=millrace.backup"),
         (header::CACHE_CONTROL, "no-store"),
     ];
-    Ok(Download((headers, state.dispatcher.group().backup().await?).into_response()))
+    Ok(Download((headers, state.services.group().backup().await?).into_response()))
 }
 
 /// `POST /cluster/members`.
@@ -89,7 +89,7 @@ async fn add(State(state): State<RestState>, Body(member): Body<NewMember>) -> A
     if member.id == 0 {
         return Err(RestError::bad_request("member ids start at 1"));
     }
-    state.dispatcher.group().add(member.id, addresses(member.rpc, member.rest)?).await?;
+    state.services.group().add(member.id, addresses(member.rpc, member.rest)?).await?;
     Ok(Json(Empty {}))
 }
 
@@ -100,13 +100,13 @@ async fn readdress(
     Body(stated): Body<NewAddresses>,
 ) -> Answer<Empty> {
     let id = path_parameter("id", &id)?;
-    state.dispatcher.group().readdress(id, addresses(stated.rpc, stated.rest)?).await?;
+    state.services.group().readdress(id, addresses(stated.rpc, stated.rest)?).await?;
     Ok(Json(Empty {}))
 }
 
 /// `DELETE /cluster/members/:id`.
 async fn remove(State(state): State<RestState>, Path(id): Path<String>) -> Answer<Empty> {
-    state.dispatcher.group().remove(path_parameter("id", &id)?).await?;
+    state.services.group().remove(path_parameter("id", &id)?).await?;
     Ok(Json(Empty {}))
 }
 

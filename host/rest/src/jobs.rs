@@ -121,7 +121,7 @@ pub(crate) async fn details(Tenant(tenant): Tenant, Path(id): Path<String>) -> A
     }
     let timestamp = |status: JobStatus| view.timestamps.get(&status).copied().map_or(0, millis);
     let waits = matches!(view.status, JobStatus::Created | JobStatus::Restarting);
-    let obstacle = || tenant.waits_for_quota(view).or_else(|| tenant.waits_for_task_managers(view));
+    let obstacle = || tenant.quotas().waits_for_quota(view).or_else(|| tenant.waits_for_task_managers(view));
     let waiting_for = view.waiting.as_ref().filter(|_| waits).map(|waiting| match obstacle() {
         Some(obstacle) => format!("{waiting}; {obstacle}"),
         None => waiting.to_string(),
@@ -195,7 +195,7 @@ async fn config(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<JobCon
     let name = submission.name.clone();
     // The bundle of an ended job may have been deleted.
     let manifest = tenant.manifest(&submission.bundle).await.ok();
-    let asked = manifest.map(|manifest| tenant.asked_capabilities(&manifest.capabilities));
+    let asked = manifest.map(|manifest| tenant.quotas().asked_capabilities(&manifest.capabilities));
     let (capabilities, granted_capabilities) = capability_names(asked.unwrap_or_default());
     Ok(Json(JobConfig { jid, name, execution_config, program_args_list, capabilities, granted_capabilities }))
 }

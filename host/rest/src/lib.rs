@@ -1,9 +1,9 @@
 //! Flink's REST API on axum.
 //!
 //! Invariants:
-//! - Every handler gets the Dispatcher as seen by one tenant; resources of other tenants are answered with 404.
+//! - Every handler gets its services as seen by one tenant; resources of other tenants are answered with 404.
 //! - Paths work with and without `/v1`. Every error is `{"errors": [...]}`; a client's mistake is never a 500.
-//! - Handlers are stateless: they query the Dispatcher and format the result. Only [`events`] remembers the data that
+//! - Handlers are stateless: they query a service and format the result. Only [`events`] remembers the data that
 //!   it has sent.
 
 mod access;

@@ -123,7 +123,7 @@ async fn task_manager(
     Path(id): Path<String>,
     Query(query): Query<MetricsQuery>,
 ) -> Answer<Vec<Metric>> {
-    let found = state.dispatcher.task_manager(&TaskManagerId(id))?;
+    let found = state.services.dispatcher.task_manager(&TaskManagerId(id))?;
     Ok(Json(select(&of_process(&found.metrics), query.get.as_deref())))
 }
 
@@ -134,7 +134,7 @@ async fn task_managers(
     Query(query): Query<AggregatedQuery>,
 ) -> Answer<Aggregated> {
     let wanted: Option<BTreeSet<&str>> = query.taskmanagers.as_deref().map(|ids| ids.split(',').collect());
-    let found = state.dispatcher.task_managers();
+    let found = state.services.dispatcher.task_managers();
     let found = found.iter().filter(|found| match &wanted {
         Some(wanted) => wanted.contains(found.registration.id.0.as_str()),
         None => true,
@@ -151,7 +151,7 @@ async fn jobs(
 ) -> Answer<Aggregated> {
     let ids = query.jobs.as_deref().map(|ids| ids.split(',').map(|id| query_parameter::<JobId>("jobs", id)).collect());
     let wanted: Option<BTreeSet<JobId>> = ids.transpose()?;
-    let figures = state.dispatcher.cluster_figures().await;
+    let figures = state.services.dispatcher.cluster_figures().await;
     let now = now();
     let jobs = tenant.jobs();
     let jobs = jobs.iter().filter(|job| wanted.as_ref().is_none_or(|wanted| wanted.contains(&job.view.job)));
@@ -167,7 +167,7 @@ async fn job(
     Query(query): Query<MetricsQuery>,
 ) -> Answer<Vec<Metric>> {
     job_of(&tenant, &id)?;
-    let figures = state.dispatcher.cluster_figures().await;
+    let figures = state.services.dispatcher.cluster_figures().await;
     let job = job_of(&tenant, &id)?;
     Ok(Json(select(&metrics_of_job(&job, &figures, now()), query.get.as_deref())))
 }
@@ -238,7 +238,7 @@ async fn vertex(
 ) -> Answer<Vec<Metric>> {
     let job = job_of(&tenant, &id)?;
     let index = vertex_index(&job, &vertex)?;
-    let figures = state.dispatcher.cluster_figures().await;
+    let figures = state.services.dispatcher.cluster_figures().await;
     let mut metrics = Metrics::new();
     for subject in Tasks::new(&job, &figures, index).iter().flat_map(Tasks::subjects) {
         let subtask = subject.attempt.subtask;
@@ -257,7 +257,7 @@ async fn subtasks(
     let job = job_of(&tenant, &id)?;
     let index = vertex_index(&job, &vertex)?;
     let is_meant = query.subtasks()?;
-    let figures = state.dispatcher.cluster_figures().await;
+    let figures = state.services.dispatcher.cluster_figures().await;
     let subjects = Tasks::new(&job, &figures, index);
     let subjects = subjects.iter().flat_map(Tasks::subjects).filter(|subject| is_meant(subject.attempt.subtask));
     query.answer(&subjects.map(|subject| subject.all_metrics()).collect::<Vec<_>>())
@@ -273,7 +273,7 @@ async fn subtask(
     let job = job_of(&tenant, &id)?;
     let vertex = vertex_index(&job, &vertex)?;
     let index: u32 = path_parameter("subtaskindex", &index)?;
-    let figures = state.dispatcher.cluster_figures().await;
+    let figures = state.services.dispatcher.cluster_figures().await;
     let found = Tasks::new(&job, &figures, vertex).and_then(|tasks| tasks.subjects().nth(index as usize));
     let found = found.ok_or_else(|| RestError::not_found(format!("Invalid subtask index for vertex: {index}")))?;
     Ok(Json(select(&found.all_metrics(), query.get.as_deref())))
@@ -288,7 +288,7 @@ async fn watermarks(
     const NAME: &str = "currentInputWatermark";
     let job = job_of(&tenant, &id)?;
     let index = vertex_index(&job, &vertex)?;
-    let figures = state.dispatcher.cluster_figures().await;
+    let figures = state.services.dispatcher.cluster_figures().await;
     let subjects = Tasks::new(&job, &figures, index);
     let watermark = |subject: Subject<'_>| {
         let value = subject.task_metrics().get(NAME).map(Value::text)?;

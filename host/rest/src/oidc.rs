@@ -21,7 +21,7 @@ use jsonwebtoken::errors::ErrorKind;
 use jsonwebtoken::jwk::JwkSet;
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header};
 use millrace_http::{Proxies, SetupError, Tls};
-use millrace_jobmanager::{Dispatcher, Principal};
+use millrace_jobmanager::{Principal, Tenants};
 use millrace_metadata_core::TokenScope;
 use millrace_types::{Role, TenantId, Timestamp};
 use serde::Deserialize;
@@ -146,11 +146,11 @@ impl Oidc {
     ///
     /// # Errors
     /// 401, with the reason why the token is invalid.
-    pub(crate) async fn principal(&self, token: &str, dispatcher: &Dispatcher) -> Result<Principal, RestError> {
-        self.principal_of(&self.claims(token, &self.options.audience).await?, dispatcher)
+    pub(crate) async fn principal(&self, token: &str, tenants: &Tenants) -> Result<Principal, RestError> {
+        self.principal_of(&self.claims(token, &self.options.audience).await?, tenants)
     }
 
-    fn principal_of(&self, claims: &Claims, dispatcher: &Dispatcher) -> Result<Principal, RestError> {
+    fn principal_of(&self, claims: &Claims, tenants: &Tenants) -> Result<Principal, RestError> {
         let role = self.role(claims).ok_or_else(|| {
             unauthorized(&format!("its claim \"{}\" names no role: see security.oidc.roles", self.options.role_claim))
         })?;
@@ -161,7 +161,7 @@ impl Oidc {
                 let name = only.unwrap_or(stated).as_str().ok_or_else(|| {
                     unauthorized(&format!("its claim \"{}\" must contain exactly one name", self.options.tenant_claim))
                 })?;
-                let known = TenantId::new(name).ok().filter(|id| dispatcher.tenants().contains_key(id));
+                let known = TenantId::new(name).ok().filter(|id| tenants.all().contains_key(id));
                 known.ok_or_else(|| unauthorized(&format!("there is no tenant \"{name}\"")))?
             }
             // An admin may act for any tenant.

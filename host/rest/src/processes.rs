@@ -162,8 +162,8 @@ async fn task_manager_logs(
     Path(id): Path<String>,
 ) -> Answer<LogList> {
     let id = TaskManagerId(id);
-    let found = state.dispatcher.task_manager(&id)?;
-    let size = state.dispatcher.process_log(&id, LOG_TAIL_BYTES_MAX as u64).await?.len() as u64;
+    let found = state.services.dispatcher.task_manager(&id)?;
+    let size = state.services.dispatcher.process_log(&id, LOG_TAIL_BYTES_MAX as u64).await?.len() as u64;
     // Use the time of the last heartbeat. The time of the last log line would have to be parsed from its text.
     let mtime = millis(found.last_heartbeat);
     Ok(Json(LogList { logs: vec![LogInfo { name: TASK_MANAGER_LOG.to_owned(), size, mtime }] }))
@@ -175,7 +175,7 @@ async fn task_manager_log(
     Tenant(_): Tenant,
     Path(id): Path<String>,
 ) -> Result<Text, RestError> {
-    Ok(Text::plain(state.dispatcher.process_log(&TaskManagerId(id), LOG_TAIL_BYTES_MAX as u64).await?))
+    Ok(Text::plain(state.services.dispatcher.process_log(&TaskManagerId(id), LOG_TAIL_BYTES_MAX as u64).await?))
 }
 
 /// `GET /taskmanagers/:id/logs/:name`.
@@ -194,7 +194,7 @@ async fn task_manager_stdout(
     Tenant(_): Tenant,
     Path(id): Path<String>,
 ) -> Result<Text, RestError> {
-    state.dispatcher.task_manager(&TaskManagerId(id))?;
+    state.services.dispatcher.task_manager(&TaskManagerId(id))?;
     Ok(Text::plain(String::new()))
 }
 
@@ -204,7 +204,7 @@ async fn task_manager_thread_dump(
     Tenant(_): Tenant,
     Path(id): Path<String>,
 ) -> Answer<ThreadDump> {
-    state.dispatcher.task_manager(&TaskManagerId(id))?;
+    state.services.dispatcher.task_manager(&TaskManagerId(id))?;
     Ok(Json(ThreadDump { thread_infos: Vec::new() }))
 }
 

@@ -13,7 +13,7 @@ use std::fmt::Write as _;
 use aide::axum::ApiRouter;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use millrace_jobmanager::{ClusterFigures, JobInfo, TenantDispatcher};
+use millrace_jobmanager::{ClusterFigures, JobInfo, TenantAccounting, TenantAlerts, TenantDispatcher};
 use millrace_types::{JobStatus, Quota, Role, TaskManagerId, TenantId};
 
 use crate::answer::Text;
@@ -130,12 +130,16 @@ fn host_of(address: &str) -> &str {
 
 /// `GET /metrics`. An admin who names no tenant gets all.
 async fn exposition(State(state): State<RestState>, Caller(principal): Caller, headers: HeaderMap) -> Text {
-    let figures = state.dispatcher.cluster_figures().await;
+    let figures = state.services.dispatcher.cluster_figures().await;
     let mut exposition = Exposition::new(SERIES_MAX);
     let here = Labels::default().with("host", &state.address.ip().to_string());
-    exposition.add("jobmanager", &here, &of_process(&state.dispatcher.as_tenant(principal.tenant.clone()).metrics()));
+    exposition.add(
+        "jobmanager",
+        &here,
+        &of_process(&state.services.dispatcher.as_tenant(principal.tenant.clone()).metrics()),
+    );
     let mut hosts = BTreeMap::<TaskManagerId, Labels>::new();
-    for found in state.dispatcher.task_managers() {
+    for found in state.services.dispatcher.task_managers() {
         let address = found.registration.data_address.as_deref().unwrap_or_default();
         let host = if address.is_empty() { here.clone() } else { Labels::default().with("host", host_of(address)) };
         let labels = host.with("tm_id", &found.registration.id.0);
@@ -143,12 +147,14 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
         hosts.insert(found.registration.id, labels);
     }
     let gets_all = principal.role == Role::Admin && !headers.contains_key(TENANT);
-    let tenants = if gets_all { state.dispatcher.tenants().into_keys().collect() } else { vec![principal.tenant] };
+    let tenants = if gets_all { state.services.tenants.all().into_keys().collect() } else { vec![principal.tenant] };
     let mut running = Vec::new();
-    for tenant in tenants.into_iter().map(|tenant| state.dispatcher.as_tenant(tenant)) {
-        add_tenant(&mut exposition, &here, &tenant, &figures);
+    for tenant in tenants.into_iter().map(|tenant| state.services.dispatcher.as_tenant(tenant)) {
+        let accounting = TenantAccounting::new(&state.services.accounting, tenant.tenant());
+        let alerts = TenantAlerts::new(&state.services.alerting, tenant.tenant());
+        add_tenant(&mut exposition, &here, &tenant, &accounting, &figures);
         for job in tenant.jobs() {
-            add_job(&mut exposition, &here, &tenant, &job, &figures);
+            add_job(&mut exposition, &here, &tenant, &alerts, &job, &figures);
             running.extend((!job.view.status.is_terminal()).then(|| (tenant.tenant().clone(), job)));
         }
     }
@@ -164,12 +170,18 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
     Text(CONTENT_TYPE, exposition.write() + &crate::group::certificate_metrics(&state))
 }
 
-fn add_tenant(exposition: &mut Exposition, here: &Labels, tenant: &TenantDispatcher, figures: &ClusterFigures) {
+fn add_tenant(
+    exposition: &mut Exposition,
+    here: &Labels,
+    tenant: &TenantDispatcher,
+    accounting: &TenantAccounting,
+    figures: &ClusterFigures,
+) {
     let labels = here.with("tenant", tenant.tenant().as_str());
-    exposition.add("jobmanager_tenant", &labels, &usage::metrics(&tenant.usage()));
-    let used = tenant.quota_use_of(figures);
+    exposition.add("jobmanager_tenant", &labels, &usage::metrics(&accounting.usage()));
+    let used = accounting.quota_use_of(figures);
     for quota in Quota::ALL {
-        let amounts = [("limit", tenant.quota(quota)), ("used", used.get(&quota).copied())];
+        let amounts = [("limit", tenant.quotas().quota(quota)), ("used", used.get(&quota).copied())];
         let metrics = amounts.into_iter().filter_map(|(name, amount)| Some((name.to_owned(), Value::count(amount?))));
         exposition.add("jobmanager_tenant_quota", &labels.with("quota", quota.name()), &metrics.collect());
     }
@@ -179,6 +191,7 @@ fn add_job(
     exposition: &mut Exposition,
     here: &Labels,
     tenant: &TenantDispatcher,
+    alerts: &TenantAlerts,
     job: &JobInfo,
     figures: &ClusterFigures,
 ) {
@@ -192,8 +205,8 @@ fn add_job(
             metrics.extend([
                 flag("failed", false),
                 flag("notRunning", view.status != JobStatus::Running),
-                flag("waitsForQuota", tenant.waits_for_quota(view).is_some()),
-                flag("checkpointsStalled", tenant.checkpoints_stalled_ms(view, now).is_some()),
+                flag("waitsForQuota", tenant.quotas().waits_for_quota(view).is_some()),
+                flag("checkpointsStalled", alerts.checkpoints_stalled_ms(view, now).is_some()),
             ]);
             metrics
         }

@@ -2,6 +2,7 @@
 
 use aide::axum::ApiRouter;
 use axum::Json;
+use millrace_jobmanager::TenantStatements;
 use millrace_rest_api::{CollectedResults, JobLog, SqlChanges};
 use millrace_types::{JobId, VertexId};
 use schemars::JsonSchema;
@@ -48,7 +49,7 @@ async fn results(
 
 /// `GET /jobs/:id/changes?from=N&wait-ms=M`.
 async fn changes(
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantStatements>,
     Path(id): Path<String>,
     Query(query): Query<ResultsQuery>,
 ) -> Result<Json<SqlChanges>, RestError> {

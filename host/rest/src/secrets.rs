@@ -3,6 +3,7 @@
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
+use millrace_jobmanager::TenantSecrets;
 use millrace_metadata_core::limits::SECRET_BYTES_MAX;
 use millrace_rest_api::{Empty, SecretInfo, SecretList};
 
@@ -21,7 +22,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 }
 
 /// `GET /secrets`.
-async fn list(Tenant(tenant): Tenant) -> Json<SecretList> {
+async fn list(Tenant(tenant): Tenant<TenantSecrets>) -> Json<SecretList> {
     let secrets = tenant.secrets().into_iter().map(|(name, at)| SecretInfo { name, updated_at: at.0 });
     Json(SecretList { secrets: secrets.collect(), enabled: tenant.stores_secrets() })
 }
@@ -29,7 +30,7 @@ async fn list(Tenant(tenant): Tenant) -> Json<SecretList> {
 /// `PUT /secrets/:secret`.
 async fn set(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantSecrets>,
     Path(name): Path<String>,
     body: Payload,
 ) -> Result<Json<Empty>, RestError> {
@@ -43,7 +44,7 @@ async fn set(
 }
 
 /// `DELETE /secrets/:secret`.
-async fn remove(Tenant(tenant): Tenant, Path(name): Path<String>) -> Result<Json<Empty>, RestError> {
+async fn remove(Tenant(tenant): Tenant<TenantSecrets>, Path(name): Path<String>) -> Result<Json<Empty>, RestError> {
     tenant.remove_secret(&name).await?;
     Ok(Json(Empty {}))
 }

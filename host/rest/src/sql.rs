@@ -3,6 +3,7 @@
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
+use millrace_jobmanager::TenantStatements;
 use millrace_rest_api::{JsonText, SqlDescription, SqlRequest, SqlResult, SqlStarted};
 use millrace_types::JobId;
 use serde_json::value::{RawValue, to_raw_value};
@@ -25,7 +26,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 /// `POST /sql/check`.
 async fn check(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantStatements>,
     Caller(caller): Caller,
     Body(request): Body<SqlRequest>,
 ) -> Result<Json<SqlDescription>, RestError> {
@@ -36,7 +37,7 @@ async fn check(
 /// `POST /sql/run`.
 async fn run(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantStatements>,
     audit: Audit,
     Body(request): Body<SqlRequest>,
 ) -> Result<Json<SqlStarted>, RestError> {
@@ -53,7 +54,7 @@ async fn run(
 /// `POST /sql/query`.
 async fn query(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantStatements>,
     Body(request): Body<SqlRequest>,
 ) -> Result<Json<SqlResult>, RestError> {
     let _share = state.limits.statements.take(tenant.tenant(), 1).await?;
@@ -67,7 +68,7 @@ async fn query(
 /// `POST /sql/postgres`.
 async fn postgres(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantStatements>,
     Body(JsonText(request)): Body<JsonText>,
 ) -> Result<Vec<u8>, RestError> {
     let _share = state.limits.statements.take(tenant.tenant(), 1).await?;

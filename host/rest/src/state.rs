@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use millrace_jobmanager::Dispatcher;
+use millrace_jobmanager::Services;
 
 use crate::events::hub::Hub;
 use crate::limits::Limits;
@@ -13,7 +13,7 @@ use crate::uploads::Uploads;
 /// The state that handlers share during one leader epoch.
 #[derive(Clone)]
 pub(crate) struct RestState {
-    pub(crate) dispatcher: Dispatcher,
+    pub(crate) services: Arc<Services>,
     pub(crate) options: Arc<RestOptions>,
     pub(crate) address: SocketAddr,
     pub(crate) events: Hub,
@@ -24,10 +24,10 @@ pub(crate) struct RestState {
 impl RestState {
     /// Returns whether the server would require tokens, were the cluster not from a release without them.
     pub(crate) fn waives_tokens(&self) -> bool {
-        self.options.authentication && self.dispatcher.waives_tokens()
+        self.options.authentication && self.services.access.waives_tokens()
     }
 
     pub(crate) fn requires_tokens(&self) -> bool {
-        self.options.authentication && !self.dispatcher.waives_tokens()
+        self.options.authentication && !self.services.access.waives_tokens()
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use aide::axum::ApiRouter;
 use axum::Json;
-use millrace_jobmanager::{DispatcherError, Stream};
+use millrace_jobmanager::{DispatcherError, Stream, TenantStreams};
 use millrace_metadata_core::StreamRecord;
 use millrace_rest_api::{Empty, StreamInfo, StreamList, StreamSettings};
 use millrace_types::StreamName;
@@ -44,14 +44,14 @@ fn info(name: &StreamName, record: &StreamRecord, opened: Result<Arc<Stream>, Di
 }
 
 /// `GET /streams`.
-async fn list(Tenant(tenant): Tenant) -> Json<StreamList> {
+async fn list(Tenant(tenant): Tenant<TenantStreams>) -> Json<StreamList> {
     let streams = tenant.streams().await.into_iter().map(|(name, record, opened)| info(&name, &record, opened));
     Json(StreamList { streams: streams.collect() })
 }
 
 /// `PATCH /streams/:stream`.
 async fn change(
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantStreams>,
     Path(name): Path<String>,
     Body(settings): Body<StreamSettings>,
 ) -> Result<Json<StreamInfo>, RestError> {
@@ -67,7 +67,7 @@ async fn change(
 }
 
 /// `DELETE /streams/:stream`.
-async fn remove(Tenant(tenant): Tenant, Path(name): Path<String>) -> Result<Json<Empty>, RestError> {
+async fn remove(Tenant(tenant): Tenant<TenantStreams>, Path(name): Path<String>) -> Result<Json<Empty>, RestError> {
     tenant.delete_stream(&stream_name(&name)?).await?;
     Ok(Json(Empty {}))
 }

@@ -15,7 +15,7 @@ use axum::http::{HeaderName, HeaderValue};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use millrace_jobmanager::{DispatcherError, RowChange, TableChanges, TableSnapshot, TenantDispatcher};
+use millrace_jobmanager::{DispatcherError, RowChange, TableChanges, TableSnapshot, TenantTables};
 use millrace_rest_api::{CatalogList, Empty, TableList};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -47,17 +47,17 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 }
 
 /// `GET /catalog`.
-async fn catalog(Tenant(tenant): Tenant) -> Result<Json<CatalogList>, RestError> {
+async fn catalog(Tenant(tenant): Tenant<TenantTables>) -> Result<Json<CatalogList>, RestError> {
     Ok(Json(CatalogList { objects: tenant.catalog_objects()? }))
 }
 
 /// `GET /tables`.
-async fn list(Tenant(tenant): Tenant) -> Result<Json<TableList>, RestError> {
+async fn list(Tenant(tenant): Tenant<TenantTables>) -> Result<Json<TableList>, RestError> {
     Ok(Json(TableList { tables: tenant.tables()? }))
 }
 
 /// `DELETE /tables/:table`.
-async fn remove(Tenant(tenant): Tenant, Path(name): Path<String>) -> Result<Json<Empty>, RestError> {
+async fn remove(Tenant(tenant): Tenant<TenantTables>, Path(name): Path<String>) -> Result<Json<Empty>, RestError> {
     tenant.drop_table(&name).await?;
     Ok(Json(Empty {}))
 }
@@ -111,7 +111,7 @@ impl OperationOutput for Rows {
 /// `GET /tables/:table`.
 async fn read(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantTables>,
     Path(name): Path<String>,
     Query(query): Query<ReadQuery>,
     RawQuery(raw): RawQuery,
@@ -131,7 +131,7 @@ async fn read(
 /// `GET /tables/:table/differences`.
 async fn differences(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantTables>,
     Path(name): Path<String>,
 ) -> Result<Rows, RestError> {
     let share = state.limits.table_readers.take(tenant.tenant(), 1).await?;
@@ -144,7 +144,7 @@ enum Form {
     Changes,
     /// A line with its checkpoint follows the changes of each snapshot.
     Followed {
-        tenant: TenantDispatcher,
+        tenant: TenantTables,
         name: String,
         query: ReadQuery,
         is_marked: bool,

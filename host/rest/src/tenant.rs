@@ -17,7 +17,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use millrace_jobmanager::{Dispatcher, Principal, TenantDispatcher, now};
+use millrace_jobmanager::{AccessControl, Principal, Scoped, Services, TenantDispatcher, now};
 use millrace_metadata_core::TokenScope;
 use millrace_types::{Role, TenantId};
 
@@ -82,7 +82,7 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
     };
     let asking = owner.clone().and_then(|owner| {
         check_scope(&owner, &request, is_in_url && token.is_some())?;
-        acting(&state.dispatcher, owner, request.headers())
+        acting(&state.services.access, owner, request.headers())
     });
     let audited = state.options.audit.as_ref().and_then(|audit| audit.begin(&mut request));
     let by = asking.clone().or(owner).ok();
@@ -100,7 +100,7 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
     let Some(by) = by else { return answer };
     if let Some(OverQuota(reason)) = answer.extensions().get() {
         let resource = uri.path().split('/').nth(1).unwrap_or_default();
-        state.dispatcher.as_tenant(by.tenant.clone()).report_refusal(resource, reason.clone()).await;
+        Scoped::new(&state.services.alerting, &by.tenant).report_refusal(resource, reason.clone()).await;
     }
     let lasts = is_open_ended(&answer) || answer.headers().contains_key(header::CONTENT_DISPOSITION);
     if lasts { open_ended::until(answer, loses_access(state, by, token)) } else { answer }
@@ -110,16 +110,16 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
 async fn loses_access(state: RestState, by: Principal, token: Option<String>) {
     let token_ends = async {
         match (token, by.token, by.expires_at) {
-            (Some(token), Some(_), _) => state.dispatcher.refuses(&token).await,
+            (Some(token), Some(_), _) => state.services.access.refuses(&token).await,
             // Identity providers do not report revoked tokens.
             (_, _, Some(end)) => tokio::time::sleep(Duration::from_millis(end.since_ms(now()))).await,
-            (None, ..) if state.options.authentication => state.dispatcher.ends_waiver().await,
+            (None, ..) if state.options.authentication => state.services.access.ends_waiver().await,
             _ => std::future::pending().await,
         }
     };
     tokio::select! {
         () = token_ends => (),
-        () = state.dispatcher.shuts_out(&by) => (),
+        () = state.services.access.shuts_out(&by) => (),
     }
 }
 
@@ -137,8 +137,8 @@ pub(crate) fn token_of(headers: &HeaderMap) -> Option<&str> {
 /// Returns the owner of a token, which is from the cluster or from an identity provider.
 pub(crate) async fn identify(state: &RestState, token: &str) -> Result<Principal, RestError> {
     match &state.options.oidc {
-        Some(oidc) if Oidc::may_know(token) => oidc.principal(token, &state.dispatcher).await,
-        _ => state.dispatcher.principal(token).ok_or_else(unknown_token),
+        Some(oidc) if Oidc::may_know(token) => oidc.principal(token, &state.services.tenants).await,
+        _ => state.services.access.principal(token).ok_or_else(unknown_token),
     }
 }
 
@@ -160,13 +160,13 @@ fn check_scope(owner: &Principal, request: &Request, is_in_url: bool) -> Result<
 }
 
 /// Returns the caller as a user of the tenant that the request names.
-fn acting(dispatcher: &Dispatcher, principal: Principal, headers: &HeaderMap) -> Result<Principal, RestError> {
-    dispatcher.check_active(&principal)?;
+fn acting(access: &AccessControl, principal: Principal, headers: &HeaderMap) -> Result<Principal, RestError> {
+    access.check_active(&principal)?;
     let Some(tenant) = headers.get(&TENANT) else { return Ok(principal) };
     let tenant = tenant.to_str().ok().and_then(|name| TenantId::new(name).ok());
     let tenant =
         tenant.ok_or_else(|| RestError::bad_request("The header Millrace-Tenant is not a valid tenant name."))?;
-    Ok(dispatcher.acting_for(&principal, tenant)?)
+    Ok(access.acting_for(&principal, tenant)?)
 }
 
 fn no_token() -> RestError {
@@ -226,18 +226,52 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     }
 }
 
-/// The Dispatcher as seen by the tenant that the caller acts for.
-pub(crate) struct Tenant(pub(crate) TenantDispatcher);
+/// One service, restricted to the tenant that the caller acts for. A handler names the handle that it needs, as in
+/// `Tenant<TenantTables>`; the default is the Dispatcher.
+pub(crate) struct Tenant<H = TenantDispatcher>(pub(crate) H);
 
-impl OperationInput for Tenant {}
+impl<H> OperationInput for Tenant<H> {}
 
-impl FromRequestParts<RestState> for Tenant {
+impl<H: TenantHandle> FromRequestParts<RestState> for Tenant<H> {
     type Rejection = RestError;
 
     async fn from_request_parts(parts: &mut Parts, state: &RestState) -> Result<Self, RestError> {
         let Caller(principal) = Caller::from_request_parts(parts, state).await?;
-        Ok(Self(state.dispatcher.as_tenant(principal.tenant)))
+        Ok(Self(H::of(&state.services, &principal.tenant)))
     }
+}
+
+/// A handle that [`Tenant`] can extract.
+pub(crate) trait TenantHandle {
+    fn of(services: &Services, tenant: &TenantId) -> Self;
+}
+
+impl TenantHandle for TenantDispatcher {
+    fn of(services: &Services, tenant: &TenantId) -> Self {
+        services.dispatcher.as_tenant(tenant.clone())
+    }
+}
+
+macro_rules! tenant_handles {
+    ($($handle:ident => $service:ident,)*) => {$(
+        impl TenantHandle for millrace_jobmanager::$handle {
+            fn of(services: &Services, tenant: &TenantId) -> Self {
+                Scoped::new(&services.$service, tenant)
+            }
+        }
+    )*};
+}
+
+tenant_handles! {
+    TenantAccounting => accounting,
+    TenantAlerts => alerting,
+    TenantFiles => files,
+    TenantQuotas => quotas,
+    TenantSecrets => secrets,
+    TenantStatements => statements,
+    TenantStreams => streams,
+    TenantTables => tables,
+    TenantTokens => access,
 }
 
 #[cfg(test)]

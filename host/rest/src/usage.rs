@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
-use millrace_jobmanager::{Dispatcher, Principal};
+use millrace_jobmanager::{Principal, Services, TenantAccounting, TenantQuotas};
 use millrace_metadata_core::{self as metadata, RemovedTenant};
 use millrace_rest_api::{ClusterUsage, Empty, JobUsage, MonthUsage, QuotaList, QuotaUse, TenantUsage, UsedAmounts};
 use millrace_types::{JobId, Quota, Role, TenantId, Timestamp, Usage};
@@ -89,11 +89,12 @@ fn described(tenant: &TenantId, usage: &metadata::TenantUsage, mut names: BTreeM
     TenantUsage { tenant: tenant.to_string(), removed_at: None, months: months.collect(), jobs: jobs.collect() }
 }
 
-fn of_tenant(dispatcher: &Dispatcher, tenant: TenantId) -> TenantUsage {
-    let tenant = dispatcher.as_tenant(tenant);
+fn of_tenant(services: &Services, tenant: TenantId) -> TenantUsage {
+    let usage = TenantAccounting::new(&services.accounting, &tenant).usage();
+    let tenant = services.dispatcher.as_tenant(tenant);
     let records = tenant.job_records();
     let names = records.iter().map(|record| (record.submission.id, record.submission.name.clone()));
-    described(tenant.tenant(), &tenant.usage(), names.collect())
+    described(tenant.tenant(), &usage, names.collect())
 }
 
 fn of_removed(removed: &RemovedTenant) -> TenantUsage {
@@ -101,19 +102,19 @@ fn of_removed(removed: &RemovedTenant) -> TenantUsage {
 }
 
 /// Admins may query any tenant, or the last removed one of a name. Other callers may query only their own.
-fn of_name(dispatcher: &Dispatcher, principal: &Principal, name: &str) -> Result<TenantUsage, RestError> {
+fn of_name(services: &Services, principal: &Principal, name: &str) -> Result<TenantUsage, RestError> {
     let absent = || RestError::not_found(format!("There is no tenant {name}."));
     let may = |tenant: &TenantId| principal.role == Role::Admin || principal.tenant == *tenant;
     let tenant = TenantId::new(name).ok().filter(may).ok_or_else(absent)?;
-    if dispatcher.tenants().contains_key(&tenant) {
-        return Ok(of_tenant(dispatcher, tenant));
+    if services.tenants.all().contains_key(&tenant) {
+        return Ok(of_tenant(services, tenant));
     }
-    dispatcher.removed_tenants().iter().rfind(|removed| removed.name == tenant).map(of_removed).ok_or_else(absent)
+    services.tenants.removed_tenants().iter().rfind(|removed| removed.name == tenant).map(of_removed).ok_or_else(absent)
 }
 
-fn of_all(dispatcher: &Dispatcher) -> Vec<TenantUsage> {
-    let tenants = dispatcher.tenants().into_keys().map(|tenant| of_tenant(dispatcher, tenant));
-    tenants.chain(dispatcher.removed_tenants().iter().map(of_removed)).collect()
+fn of_all(services: &Services) -> Vec<TenantUsage> {
+    let tenants = services.tenants.all().into_keys().map(|tenant| of_tenant(services, tenant));
+    tenants.chain(services.tenants.removed_tenants().iter().map(of_removed)).collect()
 }
 
 /// Returns a row for each month and for each job. Both kinds of rows count the same usage.
@@ -139,7 +140,7 @@ async fn usage(
     Caller(principal): Caller,
     Path(name): Path<String>,
 ) -> Result<Json<TenantUsage>, RestError> {
-    of_name(&state.dispatcher, &principal, &name).map(Json)
+    of_name(&state.services, &principal, &name).map(Json)
 }
 
 /// `GET /tenants/:tenant/usage.csv`.
@@ -148,31 +149,35 @@ async fn usage_table(
     Caller(principal): Caller,
     Path(name): Path<String>,
 ) -> Result<Csv, RestError> {
-    let usage = of_name(&state.dispatcher, &principal, &name)?;
+    let usage = of_name(&state.services, &principal, &name)?;
     Ok(table(format!("usage-{}.csv", usage.tenant), &[usage]))
 }
 
 /// `DELETE /tenants/:tenant/usage`.
 async fn forget(State(state): State<RestState>, Path(name): Path<String>) -> Result<Json<Empty>, RestError> {
-    state.dispatcher.forget_usage(tenant_of(&name)?).await?;
+    state.services.tenants.forget_usage(tenant_of(&name)?).await?;
     Ok(Json(Empty {}))
 }
 
 /// `GET /cluster/usage`.
 async fn all_usage(State(state): State<RestState>) -> Json<ClusterUsage> {
-    Json(ClusterUsage { tenants: of_all(&state.dispatcher) })
+    Json(ClusterUsage { tenants: of_all(&state.services) })
 }
 
 /// `GET /cluster/usage.csv`. It has no rows for jobs, so that its columns can be summed.
 async fn all_usage_table(State(state): State<RestState>) -> Csv {
-    let mut tenants = of_all(&state.dispatcher);
+    let mut tenants = of_all(&state.services);
     tenants.iter_mut().for_each(|usage| usage.jobs.clear());
     table("usage.csv".to_owned(), &tenants)
 }
 
 /// `GET /quotas`.
-async fn quotas(State(state): State<RestState>, Tenant(tenant): Tenant) -> Json<QuotaList> {
-    let mut used = tenant.quota_use().await;
+async fn quotas(
+    State(state): State<RestState>,
+    Tenant(tenant): Tenant<TenantQuotas>,
+    Tenant(accounting): Tenant<TenantAccounting>,
+) -> Json<QuotaList> {
+    let mut used = accounting.quota_use().await;
     used.insert(Quota::Uploads, state.uploads.count(tenant.tenant()));
     let quotas = Quota::ALL.map(|quota| QuotaUse {
         quota,

@@ -1,17 +1,26 @@
 //! A tenant's alerts: its webhook, and what raises them.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use millrace_job_core::JobView;
 use millrace_metadata_core::{Alert, AlertKind, JobRecord, TenantChange, Webhook};
-use millrace_types::{Failure, FailureKind, JobStatus, Timestamp};
+use millrace_types::{Failure, FailureKind, JobId, JobStatus, Timestamp};
 
-use crate::alerts::raising::Cause;
+use crate::alerts::delivery::Senders;
+use crate::alerts::raising::{Alerts, Cause};
 use crate::alerts::webhook;
 use crate::clock;
-use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
+use crate::job::registry::JobRegistry;
+use crate::options::JobManagerOptions;
+use crate::records::Records;
+use crate::scoped::Scoped;
+use crate::tenancy::calls::Calls;
+use crate::tenancy::quotas::Quotas;
+
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// So many restarts within so many milliseconds raise an alert.
 const RESTARTS: usize = 3;
@@ -25,7 +34,7 @@ const TESTS_PER_MINUTE_MAX: usize = 5;
 
 /// The last restarts of a job, as far as they were seen.
 #[derive(Debug, Default)]
-pub(crate) struct Restarts {
+struct Restarts {
     count: u32,
     times: VecDeque<Timestamp>,
 }
@@ -47,20 +56,62 @@ fn is_for_quota(failure: &Failure) -> bool {
             && failure.message.contains("its quota"))
 }
 
-impl TenantDispatcher {
+/// Watches jobs, and raises and delivers the alerts of all tenants.
+pub struct Alerting {
+    pub(crate) options: Arc<JobManagerOptions>,
+    pub(crate) records: Records,
+    pub(crate) registry: JobRegistry,
+    pub(crate) calls: Calls,
+    pub(crate) quotas: Arc<Quotas>,
+    pub(crate) alerts: Alerts,
+    /// When this tenure began.
+    pub(crate) began_at: Timestamp,
+}
+
+/// One tenant's alerts.
+pub type TenantAlerts = Scoped<Alerting>;
+
+impl Alerting {
+    /// Raises and delivers alerts until the tenure ends.
+    pub(crate) async fn watch_jobs(self: Arc<Self>) {
+        let mut senders = Senders::default();
+        let mut restarts = BTreeMap::<JobId, Restarts>::new();
+        loop {
+            tokio::time::sleep(WATCH_INTERVAL).await;
+            let state = self.records.state();
+            let mut earlier = std::mem::take(&mut restarts);
+            for tenant in state.tenants() {
+                let watched = state
+                    .jobs(tenant)
+                    .filter(|record| !matches!(record.status, JobStatus::Finished | JobStatus::Canceled));
+                let mut watched: Vec<_> = watched.collect();
+                // Failures are reported in their order, so that one time says which of them were.
+                watched.sort_by_key(|record| record.ended_at());
+                for record in watched {
+                    let job = record.submission.id;
+                    let seen = restarts.entry(job).or_insert_with(|| earlier.remove(&job).unwrap_or_default());
+                    Scoped::new(&self, tenant).watch_job(record, seen).await;
+                }
+            }
+            senders.start(&self.calls);
+        }
+    }
+}
+
+impl TenantAlerts {
     /// Returns the webhook, and the most recent alerts, the newest last.
     pub fn alerts(&self) -> (Option<Webhook>, Vec<Arc<Alert>>) {
-        let record = self.services.records.state().tenant(&self.tenant).cloned().unwrap_or_default();
+        let record = self.service.records.state().tenant(&self.tenant).cloned().unwrap_or_default();
         (record.webhook.clone(), record.alerts.iter().cloned().collect())
     }
 
     pub async fn set_webhook(&self, webhook: Option<Webhook>) -> Result<(), DispatcherError> {
         if let Some(webhook) = &webhook {
-            webhook::target(webhook, &self.services.calls.reach_of(&self.tenant))
+            webhook::target(webhook, &self.service.calls.reach_of(&self.tenant))
                 .await
                 .map_err(DispatcherError::Invalid)?;
         }
-        self.services.records.change_tenant(&self.tenant, TenantChange::SetWebhook(webhook)).await
+        self.service.records.change_tenant(&self.tenant, TenantChange::SetWebhook(webhook)).await
     }
 
     pub async fn raise_test_alert(&self) -> Result<(), DispatcherError> {
@@ -73,7 +124,7 @@ impl TenantDispatcher {
             return Err(DispatcherError::Conflict(text));
         }
         let cause = Cause { kind: AlertKind::Test, subject: rand::random::<u64>().to_string(), job: None, message, at };
-        self.services.alerts.raise(&self.tenant, cause, at).await
+        self.service.alerts.raise(&self.tenant, cause, at).await
     }
 
     /// Raises an alert for a request that a quota has refused. `subject` is what the request was for.
@@ -89,7 +140,7 @@ impl TenantDispatcher {
     }
 
     async fn raise(&self, cause: Cause) {
-        if let Err(error) = self.services.alerts.raise(&self.tenant, cause, clock::now()).await {
+        if let Err(error) = self.service.alerts.raise(&self.tenant, cause, clock::now()).await {
             tracing::warn!(tenant = %self.tenant, %error, "an alert could not be recorded");
         }
     }
@@ -100,14 +151,13 @@ impl TenantDispatcher {
         let completed = view.checkpoints.latest_completed.as_ref().and_then(|newest| newest.acknowledged_at);
         // A new leader does not know the checkpoints of the one before.
         let began = view.timestamps.get(&JobStatus::Created).or(view.timestamps.get(&JobStatus::Running));
-        let since = completed.max(began.copied())?.max(self.services.began_at);
-        let limit_ms =
-            interval_ms.saturating_mul(INTERVALS_MISSED).max(self.services.options.checkpoint_alert_delay_ms);
+        let since = completed.max(began.copied())?.max(self.service.began_at);
+        let limit_ms = interval_ms.saturating_mul(INTERVALS_MISSED).max(self.service.options.checkpoint_alert_delay_ms);
         Some(now.since_ms(since)).filter(|ms| *ms > limit_ms)
     }
 
     /// Raises the alerts that a job gives cause for.
-    pub(crate) async fn watch_job(&self, record: &JobRecord, restarts: &mut Restarts) {
+    async fn watch_job(&self, record: &JobRecord, restarts: &mut Restarts) {
         let (submission, now) = (&record.submission, clock::now());
         let cause = |kind, message, at| Cause {
             kind,
@@ -124,7 +174,7 @@ impl TenantDispatcher {
             }
             return self.raise(cause(AlertKind::JobFailed, message, at)).await;
         }
-        let Some(entry) = self.services.registry.of_tenant(&self.tenant, submission.id) else { return };
+        let Some(entry) = self.service.registry.of_tenant(&self.tenant, submission.id) else { return };
         let view = entry.view.borrow().clone();
         let last = view.exceptions.entries.first().filter(|last| now.since_ms(last.at) < RESTARTS_WITHIN_MS);
         let why = || last.map_or_else(String::new, |last| format!("; its last failure: {}", last.failure));
@@ -137,7 +187,8 @@ impl TenantDispatcher {
             self.raise(cause(AlertKind::CheckpointsStalled, message, now)).await;
         }
         let failed_for_quota = last.filter(|last| is_for_quota(&last.failure)).map(|last| last.failure.to_string());
-        if let Some(message) = self.waits_for_quota(&view).or(failed_for_quota) {
+        let quotas = Scoped::new(&self.service.quotas, &self.tenant);
+        if let Some(message) = quotas.waits_for_quota(&view).or(failed_for_quota) {
             self.raise(cause(AlertKind::QuotaReached, message, now)).await;
         }
     }

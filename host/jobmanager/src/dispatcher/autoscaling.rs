@@ -72,9 +72,9 @@ impl TenantDispatcher {
 
     fn scaling_quota(&self, job: JobId) -> ScalingQuota {
         let narrow = |limit: u64| u32::try_from(limit).unwrap_or(u32::MAX);
-        let slots = self.quota(Quota::Slots);
-        let left = slots.map(|slots| slots.saturating_sub(self.slots_held_by(|holder| holder != job)));
-        let parallelism = self.quota(Quota::Parallelism).into_iter().chain(slots).min();
+        let slots = self.quotas().quota(Quota::Slots);
+        let left = slots.map(|slots| slots.saturating_sub(self.quotas().slots_held_by(|holder| holder != job)));
+        let parallelism = self.quotas().quota(Quota::Parallelism).into_iter().chain(slots).min();
         ScalingQuota { parallelism: parallelism.map(narrow), slots: left.map(narrow) }
     }
 

@@ -86,7 +86,7 @@ impl TenantDispatcher {
 
     /// Removes a bundle; jobs that run from it continue.
     pub async fn delete_bundle(&self, id: &BundleId) -> Result<(), DispatcherError> {
-        self.check_no_function_in(id)?;
+        self.catalog().check_no_function_in(id)?;
         let command = Command::RemoveBundle { tenant: self.tenant.clone(), bundle: id.clone() };
         self.services.records.write(command).await?;
         Ok(())

@@ -88,7 +88,7 @@ impl TenantDispatcher {
         self.declare_as(DeclaredName::new(owner, name)?, to).await
     }
 
-    pub(super) async fn declare_as(
+    pub(crate) async fn declare_as(
         &self,
         name: DeclaredName,
         to: Option<Version>,

@@ -23,7 +23,7 @@ impl Dispatcher {
     /// Stops the jobs at a barrier that would fail if they lost their tasks, unless another member can adopt them. Call
     /// this before the process ends.
     pub async fn pause_jobs(&self) {
-        let group = self.group().status();
+        let group = self.services.records.metadata().status();
         if group.members.iter().any(|member| member.id != group.member && member.role == MemberRole::Voter) {
             return;
         }

@@ -22,11 +22,10 @@ use crate::clock;
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::{claims, warnings};
 use crate::error::DispatcherError;
-use crate::job::archive;
 use crate::job::job_spec::{JobInputs, job_spec};
 use crate::job::results::{ResultRows, ResultsError, collects};
 use crate::job::run_settings::{RECOVERY_PATH, RunSettings, option_bytes_max, portable_options};
-use crate::job::views::{live_tasks, note_earlier, view_of_record};
+use crate::job::views::{current_view, live_tasks};
 use crate::job_master::inbox::MasterInput;
 use crate::planning::planner::Plan;
 use crate::planning::sql::idle_timeout;
@@ -82,8 +81,8 @@ impl JobInfo {
 impl TenantDispatcher {
     /// Runs a bundle. When this returns, the job is in the metadata log and survives the client and this process.
     pub async fn run(&self, id: &BundleId, request: RunRequest) -> Result<Submitted, DispatcherError> {
-        self.check_state_beside(request.options.get(RECOVERY_PATH).map(String::as_str)).await?;
-        self.check_free_place(request.job)?;
+        self.quotas().check_state_beside(request.options.get(RECOVERY_PATH).map(String::as_str)).await?;
+        self.quotas().check_free_place(request.job)?;
         Box::pin(self.run_admitted(id, request)).await
     }
 
@@ -117,7 +116,7 @@ impl TenantDispatcher {
         services.records.wait_until_current().await?;
         let job = request.job.unwrap_or_else(|| JobId::from_bytes(rand::random()));
         self.check_claims(job, &plan.stream_graph).await?;
-        self.check_tables(&plan.stream_graph, &request.options, checkpoints.interval_ms.is_some())?;
+        self.catalog().check_tables(&plan.stream_graph, &request.options, checkpoints.interval_ms.is_some())?;
         claims::check_alignment(&plan.stream_graph, checkpoints.unaligned)?;
         let folder = start::checkpoint_folder(&services.options, &settings, (&self.tenant, job)).await?;
         if checkpoints.interval_ms.is_some() {
@@ -126,8 +125,8 @@ impl TenantDispatcher {
         let from = start_from.as_ref().map(|start| &*start.from.checkpoint);
         let is_new = services.records.state().job(&self.tenant, job).is_none();
         if is_new {
-            self.check_keeps_rows(&plan.stream_graph, from)?;
-            Box::pin(self.note_replaced_jobs(&plan.stream_graph)).await?;
+            self.catalog().check_keeps_rows(&plan.stream_graph, from)?;
+            Box::pin(self.catalog().note_replaced_jobs(&plan.stream_graph)).await?;
         }
         let goes_on = start_from.as_ref().is_some_and(|start| start.from.location.starts_with(&format!("{folder}/")));
         if is_new && request.job.is_some() && !goes_on {
@@ -275,28 +274,7 @@ impl TenantDispatcher {
 
     /// Returns the job of a record, with its current state.
     pub fn job_of(&self, record: &Arc<JobRecord>) -> JobInfo {
-        let submission = &record.submission;
-        let live =
-            self.services.registry.of_tenant(&self.tenant, submission.id).map(|entry| entry.view.borrow().clone());
-        let archived = || record.details.as_ref().and_then(|details| archive::decode(details));
-        let unready = if live.is_none() { self.services.unready.because(submission.id) } else { None };
-        let mut view = live.or_else(archived).unwrap_or_else(|| view_of_record(&self.tenant, record));
-        if let Some(because) = unready {
-            if view.status != JobStatus::Cancelling {
-                view.status = JobStatus::Initializing;
-            }
-            note_earlier(&mut view, &because);
-        }
-        if let Some(failure) = &record.failure
-            && !view.status.is_terminal()
-        {
-            note_earlier(&mut view, failure);
-        }
-        // A client that has seen the recorded end must not see the job running again.
-        if record.status.is_terminal() && !view.status.is_terminal() {
-            view.status = record.status;
-            view.timestamps.extend(record.status_times.iter().map(|(status, at)| (*status, *at)));
-        }
+        let view = current_view(&self.services.registry, &self.services.unready, &self.tenant, record);
         JobInfo { record: record.clone(), view }
     }
 
@@ -361,7 +339,7 @@ impl TenantDispatcher {
         self.collected(job, from, wait_ms).await
     }
 
-    pub(super) async fn collected(&self, job: JobId, from: u64, wait_ms: u64) -> Result<ResultRows, DispatcherError> {
+    pub(crate) async fn collected(&self, job: JobId, from: u64, wait_ms: u64) -> Result<ResultRows, DispatcherError> {
         let graph = self.job(job)?.record.submission.stream_graph.clone();
         let deadline = Instant::now() + Duration::from_millis(wait_ms.min(RESULTS_WAIT_MS_MAX));
         let ready = tokio::time::timeout_at(deadline, self.services.unready.wait_for(job)).await;

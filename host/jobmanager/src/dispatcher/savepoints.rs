@@ -30,7 +30,7 @@ impl TenantDispatcher {
     pub async fn savepoint(&self, job: JobId, request: SavepointRequest) -> Result<TriggerId, DispatcherError> {
         let info = self.running(job)?;
         if request.stop.is_none() {
-            self.check_state().await?;
+            self.quotas().check_state().await?;
         }
         let folder = self.savepoint_folder(&info, request.target.as_deref()).await?.to_string().into();
         let stop = request.stop;

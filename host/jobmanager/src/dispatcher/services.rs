@@ -1,12 +1,10 @@
-//! The parts of a leading JobManager that the Dispatcher needs to answer clients. No other part holds this collection.
+//! What the Dispatcher needs to run jobs. Other services get a `Dispatcher`, which does not expose these parts.
 
 use std::sync::Arc;
 
 use millrace_sandbox::ProcessLoad;
-use millrace_types::Timestamp;
 use tokio::runtime::Handle;
 
-use crate::alerts::raising::Alerts;
 use crate::checkpoints::users::FolderUsers;
 use crate::job::operations::Operations;
 use crate::job::registry::JobRegistry;
@@ -22,11 +20,12 @@ use crate::planning::planner::Planner;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
-use crate::tables::service::Tables;
+use crate::tables::catalogs::Catalogs;
 use crate::tenancy::calls::Calls;
+use crate::tenancy::quotas::Quotas;
 
-/// The parts of a leading JobManager. All of them run on the runtime of its tenure.
-pub(crate) struct Services {
+/// The parts of a leading JobManager that run jobs. All of them run on the runtime of its tenure.
+pub(crate) struct JobServices {
     pub(crate) options: Arc<JobManagerOptions>,
     pub(crate) records: Records,
     pub(crate) bundles: BundleStore,
@@ -40,21 +39,18 @@ pub(crate) struct Services {
     pub(crate) operations: Operations,
     pub(crate) launcher: Arc<Launcher>,
     pub(crate) monitoring: Monitoring,
-    /// The tenants' streams, files and secrets.
+    /// Serves the connectors that run while a job is planned.
     pub(crate) calls: Calls,
-    pub(crate) alerts: Alerts,
-    pub(crate) tables: Tables,
-    /// Held while a removed tenant's data is deleted.
-    pub(crate) purging: tokio::sync::Mutex<()>,
-    /// When this tenure began.
-    pub(crate) began_at: Timestamp,
+    /// These two decide whether a job is admitted.
+    pub(crate) quotas: Arc<Quotas>,
+    pub(crate) catalogs: Arc<Catalogs>,
     /// Tasks that are spawned here end with the tenure.
     pub(crate) runtime: Handle,
 }
 
-millrace_types::prove_once!(Services {
+millrace_types::prove_once!(JobServices {
     options, records, bundles, planner, folders, gateways, resources, registry, unready, operations, launcher,
-    monitoring, calls, alerts, tables, purging, began_at, runtime
+    monitoring, calls, quotas, catalogs, runtime
 }: Send + Sync);
 
 /// The sources of metrics, flame graphs and usage.

@@ -1,23 +1,23 @@
-//! The SQL runtime of a tenant, and the bundles that the cluster makes of it.
+//! The bundles from which SQL jobs run: the built-in runtime, together with a tenant's functions.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use millrace_sandbox::CompiledComponent;
+use millrace_sandbox::Sandbox;
 use millrace_storage::{Application, Capabilities, ComponentSpec, Manifest, digest_of, write_bundle};
-use millrace_types::{BundleId, Digest, Failure};
+use millrace_types::{BundleId, Digest};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::bundles::no_such_bundle;
 use crate::error::{DispatcherError, blocking};
 
 /// The name of the application and of its entry component, in the bundles that the cluster makes.
-pub(super) const NAME: &str = "millrace-sql";
+pub(crate) const NAME: &str = "millrace-sql";
 /// Number of such bundles that a tenant keeps. There is one for each release and each bundle of functions.
 const BUNDLES_MAX: usize = 3;
 
 /// Returns the manifest of such a bundle, without components.
-pub(super) fn sql_manifest() -> Manifest {
+pub(crate) fn sql_manifest() -> Manifest {
     let application = Application {
         name: NAME.to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -28,30 +28,15 @@ pub(super) fn sql_manifest() -> Manifest {
     Manifest { application, components: BTreeMap::new(), capabilities: Capabilities::default(), graph: None }
 }
 
+/// Returns the built-in component that plans and runs SQL.
+pub(crate) async fn sql_runtime(sandbox: Sandbox) -> Result<(Digest, Bytes), DispatcherError> {
+    blocking(move || sandbox.included_sql().map_err(DispatcherError::Invalid)).await
+}
+
 impl TenantDispatcher {
-    pub(super) async fn compiled_sql(&self) -> Result<(Digest, CompiledComponent), DispatcherError> {
-        self.compiled(self.sql_runtime().await?).await
-    }
-
-    pub(super) async fn compiled(
-        &self,
-        (digest, bytes): (Digest, Bytes),
-    ) -> Result<(Digest, CompiledComponent), DispatcherError> {
-        let sandbox = self.services.bundles.sandbox();
-        match sandbox.compiled(&self.tenant, &digest) {
-            Some(runtime) => Ok((digest, runtime)),
-            None => Ok((digest, sandbox.compile(&self.tenant, &digest, bytes).await.map_err(Failure::from)?)),
-        }
-    }
-
-    async fn sql_runtime(&self) -> Result<(Digest, Bytes), DispatcherError> {
-        let sandbox = self.services.bundles.sandbox().clone();
-        blocking(move || sandbox.included_sql().map_err(DispatcherError::Invalid)).await
-    }
-
     /// Returns the bundle with the runtime and the components of another bundle. Makes it if the tenant lacks it.
-    pub(super) async fn sql_bundle(&self, functions: Option<&str>) -> Result<BundleId, DispatcherError> {
-        let (digest, runtime) = self.sql_runtime().await?;
+    pub(crate) async fn sql_bundle(&self, functions: Option<&str>) -> Result<BundleId, DispatcherError> {
+        let (digest, runtime) = sql_runtime(self.services.bundles.sandbox().clone()).await?;
         let contents = digest_of(format!("{digest} {}", functions.unwrap_or_default()).as_bytes()).to_string();
         let file_name = format!("{NAME}-{contents:.16}.mrb");
         let mut made = self.bundles();

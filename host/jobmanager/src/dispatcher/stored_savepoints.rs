@@ -109,15 +109,15 @@ impl TenantDispatcher {
     ) -> Result<StoredSavepoint, E> {
         let scratch = self.services.options.storage.scratch().to_owned();
         let unwritable = |error| DispatcherError::from(ArchiveError::Scratch(error));
-        self.check_savepoint_room(length.unwrap_or(1)).await?;
-        let mut room = self.quota(Quota::SavepointBytes).unwrap_or(u64::MAX);
+        self.quotas().check_savepoint_room(length.unwrap_or(1)).await?;
+        let mut room = self.quotas().quota(Quota::SavepointBytes).unwrap_or(u64::MAX);
         let folder = scratch.clone();
         let mut file =
             tokio::fs::File::from(blocking(move || tempfile::tempfile_in(folder).map_err(unwritable)).await?);
         while let Some(chunk) = body.try_next().await? {
             match room.checked_sub(chunk.len() as u64) {
                 Some(left) => room = left,
-                None => self.check_savepoint_room(u64::MAX).await?,
+                None => self.quotas().check_savepoint_room(u64::MAX).await?,
             }
             check_scratch_room(&scratch, chunk.len() as u64).map_err(DispatcherError::from)?;
             file.write_all(&chunk).await.map_err(unwritable)?;
@@ -143,7 +143,7 @@ impl TenantDispatcher {
         let lengths = files.values().map(|(bytes, _)| *bytes).chain([archive.metadata().len() as u64]);
         let bytes = lengths.map(stored_bytes).fold(0, u64::saturating_add);
         self.check_archive_size(bytes)?;
-        self.check_savepoint_room(bytes).await?;
+        self.quotas().check_savepoint_room(bytes).await?;
         let id = format!("savepoint-{:.6}-{:012x}", job.to_string(), rand::random::<u64>() >> 16);
         let location = folders::savepoints(options, &self.tenant).join(&id);
         if let Err(error) = archive.unpack(files, &folders::create(&options.storage, &location).await?).await {

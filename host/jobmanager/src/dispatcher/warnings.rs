@@ -22,7 +22,7 @@ impl TenantDispatcher {
         self.warnings_about(job, false).await
     }
 
-    pub(super) async fn warnings_about(
+    pub(crate) async fn warnings_about(
         &self,
         job: JobId,
         is_endless_insert: bool,
@@ -44,7 +44,8 @@ impl TenantDispatcher {
         warnings.extend(of_order(&graph, submission.default_parallelism));
         // Ignores a bundle that is temporarily unreadable: the job runs, and an error would suggest that it failed.
         let manifest = self.manifest(&submission.bundle).await.ok();
-        let asked = manifest.map(|manifest| self.asked_capabilities(&manifest.capabilities)).unwrap_or_default();
+        let asked =
+            manifest.map(|manifest| self.quotas().asked_capabilities(&manifest.capabilities)).unwrap_or_default();
         warnings.extend(asked.into_iter().filter(|asked| !asked.is_granted).map(|asked| {
             format!(
                 "the application requests \"{}\", which tenant {} may not use: calls that need it fail. `millrace \

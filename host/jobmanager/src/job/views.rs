@@ -9,7 +9,42 @@ use millrace_job_core::{
     RestartStrategy,
 };
 use millrace_metadata_core::JobRecord;
-use millrace_types::{AttemptId, Failure, TaskManagerId, TenantId};
+use millrace_types::{AttemptId, Failure, JobStatus, TaskManagerId, TenantId};
+
+use crate::job::archive;
+use crate::job::registry::JobRegistry;
+use crate::job::unready_jobs::UnreadyJobs;
+
+/// Returns the current state of a job: from its JobMaster, else from its archive, else from its record alone.
+pub(crate) fn current_view(
+    registry: &JobRegistry,
+    unready: &UnreadyJobs,
+    tenant: &TenantId,
+    record: &JobRecord,
+) -> JobView {
+    let submission = &record.submission;
+    let live = registry.of_tenant(tenant, submission.id).map(|entry| entry.view.borrow().clone());
+    let archived = || record.details.as_ref().and_then(|details| archive::decode(details));
+    let unready = if live.is_none() { unready.because(submission.id) } else { None };
+    let mut view = live.or_else(archived).unwrap_or_else(|| view_of_record(tenant, record));
+    if let Some(because) = unready {
+        if view.status != JobStatus::Cancelling {
+            view.status = JobStatus::Initializing;
+        }
+        note_earlier(&mut view, &because);
+    }
+    if let Some(failure) = &record.failure
+        && !view.status.is_terminal()
+    {
+        note_earlier(&mut view, failure);
+    }
+    // A client that has seen the recorded end must not see the job running again.
+    if record.status.is_terminal() && !view.status.is_terminal() {
+        view.status = record.status;
+        view.timestamps.extend(record.status_times.iter().map(|(status, at)| (*status, *at)));
+    }
+    view
+}
 
 /// Returns the tasks that have a TaskManager and have not ended.
 pub(crate) fn live_tasks(view: &JobView) -> Vec<(AttemptId, TaskManagerId)> {

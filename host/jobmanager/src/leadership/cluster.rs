@@ -15,7 +15,6 @@ use millrace_types::TaskManagerId;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
-use crate::dispatcher::Dispatcher;
 use crate::error::DispatcherError;
 use crate::leadership::control_server::ControlServerSlot;
 use crate::leadership::group::Group;
@@ -25,6 +24,7 @@ use crate::options::JobManagerOptions;
 use crate::resources::gateway::TaskManagerGateway;
 use crate::resources::router;
 use crate::resources::task_managers::ControlEndpoint;
+use crate::services::Services;
 
 /// Maximum number of messages from this process's own TaskManager that wait to be routed.
 const INBOX_MAX: usize = 4_096;
@@ -79,15 +79,15 @@ impl JobManager {
         Group::new(self.member.metadata.clone(), self.member.control_server.clone())
     }
 
-    /// Waits until this process leads, and returns its Dispatcher.
+    /// Waits until this process leads, and returns its services.
     ///
     /// # Errors
     /// If the metadata store was closed.
-    pub async fn leads(&self) -> Result<Dispatcher, DispatcherError> {
+    pub async fn leads(&self) -> Result<Arc<Services>, DispatcherError> {
         let mut lead = self.lead();
         let here = lead.wait_for(|lead| matches!(lead, Lead::Here(_))).await;
         match here.as_deref() {
-            Ok(Lead::Here(dispatcher)) => Ok(dispatcher.clone()),
+            Ok(Lead::Here(services)) => Ok(services.clone()),
             _ => Err(DispatcherError::Unavailable("the JobManager has stopped".to_owned())),
         }
     }
@@ -98,8 +98,8 @@ impl JobManager {
         self.member.local.send_modify(|local| {
             *local = Some((id.clone(), gateway.clone()));
             // Done before the waiting tasks are notified, so that they find the gateway.
-            if let Lead::Here(dispatcher) = &*self.member.lead.borrow() {
-                dispatcher.services.gateways.insert(id, gateway);
+            if let Lead::Here(services) = &*self.member.lead.borrow() {
+                services.jobs.gateways.insert(id, gateway);
             }
         });
     }
@@ -116,7 +116,7 @@ impl JobManager {
             }
             while let Some(message) = messages.recv().await {
                 let services = match lead.wait_for(|lead| matches!(lead, Lead::Here(_))).await.as_deref() {
-                    Ok(Lead::Here(dispatcher)) => dispatcher.services.clone(),
+                    Ok(Lead::Here(services)) => services.jobs.clone(),
                     _ => return,
                 };
                 router::route(message, &services.resources, &services.registry, &services.monitoring.meters).await;
@@ -162,13 +162,6 @@ impl JobManager {
     }
 }
 
-impl Dispatcher {
-    /// Returns when this process's certificate for internal connections expires, in seconds since 1970.
-    pub fn certificate_expires_at_s(&self) -> Option<i64> {
-        self.services.options.tls.expires_at_s()
-    }
-}
-
 struct LocalLeader(watch::Receiver<Lead>);
 
 #[async_trait]
@@ -176,7 +169,7 @@ impl Leader for LocalLeader {
     async fn call(&self, request: LeaderRequest) -> Result<LeaderAnswer, CallError> {
         let lead = self.0.borrow().clone();
         match lead {
-            Lead::Here(dispatcher) => dispatcher.services.calls.call(request).await,
+            Lead::Here(services) => services.jobs.calls.call(request).await,
             Lead::Elsewhere { .. } | Lead::Nowhere => {
                 Err(CallError::Unavailable("this process is not the leader".to_owned()))
             }

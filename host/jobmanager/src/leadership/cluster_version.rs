@@ -10,12 +10,12 @@ use millrace_metadata_core::Command;
 use millrace_types::ProtocolVersion;
 use tokio::time::{Instant, sleep};
 
-use crate::services::Services;
+use crate::dispatcher::services::JobServices;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs until the cluster speaks the newest version of this release, or the tenure ends.
-pub(crate) async fn raise(services: Arc<Services>) {
+pub(crate) async fn raise(services: Arc<JobServices>) {
     let metadata = services.records.metadata();
     let delay = Duration::from_millis(services.options.version_delay_ms);
     let mut possible_since: Option<(ProtocolVersion, Instant)> = None;
@@ -46,7 +46,7 @@ pub(crate) async fn raise(services: Arc<Services>) {
 }
 
 /// Returns the highest version that all processes can speak, and those that cannot speak the leader's newest.
-async fn highest_possible(services: &Services) -> (ProtocolVersion, Vec<String>) {
+async fn highest_possible(services: &JobServices) -> (ProtocolVersion, Vec<String>) {
     let metadata = services.records.metadata();
     let own = metadata.versions();
     let members = metadata.versions_of_members().await;

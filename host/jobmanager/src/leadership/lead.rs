@@ -8,7 +8,6 @@ use millrace_storage::BlobStore;
 use millrace_types::TaskManagerId;
 use tokio::sync::watch;
 
-use crate::dispatcher::Dispatcher;
 use crate::leadership::control_server::ControlServerSlot;
 use crate::leadership::ledger::beginning::Outdated;
 use crate::options::JobManagerOptions;
@@ -19,7 +18,7 @@ use crate::services::Services;
 #[derive(Clone)]
 pub enum Lead {
     /// This process.
-    Here(Dispatcher),
+    Here(Arc<Services>),
     /// Another member.
     Elsewhere { member: MemberId, addresses: MemberAddresses },
     /// No leader is known, or the elected leader is still starting.
@@ -45,8 +44,8 @@ impl Member {
         // Hold the borrow until the leader is published, so that a TaskManager that connects meanwhile finds it.
         let local = self.local.borrow();
         if let Some((id, gateway)) = &*local {
-            services.gateways.insert(id.clone(), gateway.clone());
+            services.jobs.gateways.insert(id.clone(), gateway.clone());
         }
-        self.lead.send_replace(Lead::Here(Dispatcher { services }));
+        self.lead.send_replace(Lead::Here(services));
     }
 }

@@ -19,12 +19,10 @@ use millrace_sandbox::ProcessLoad;
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
-use crate::alerts::raising::Alerts;
 use crate::checkpoints::users::FolderUsers;
-use crate::dispatcher::Dispatcher;
+use crate::dispatcher::services::{JobServices, Monitoring};
 use crate::error::DispatcherError;
 use crate::housekeeping;
-use crate::job::failed_record_store::FailedRecordStore;
 use crate::job::operations::Operations;
 use crate::job::registry::JobRegistry;
 use crate::job::unready_jobs::UnreadyJobs;
@@ -45,11 +43,13 @@ use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
 use crate::resources::warming::Warming;
-use crate::services::{Monitoring, Services};
+use crate::services::Services;
 use crate::streams::Streams;
-use crate::tables::service::Tables;
+use crate::tables::catalogs::Catalogs;
+use crate::tables::readers::Readers;
 use crate::tenancy::calls::Calls;
 use crate::tenancy::file_meter::FileMeter;
+use crate::tenancy::quotas::Quotas;
 
 /// Number of worker threads of a tenure.
 const THREADS: usize = 2;
@@ -105,7 +105,7 @@ pub(crate) async fn run(member: Arc<Member>) {
             },
             begun = begun(&mut term) => match begun {
                 Ok(services) => {
-                    tracing::info!(epoch = services.records.epoch.0, "this JobManager is now the leader");
+                    tracing::info!(epoch = services.epoch().0, "this JobManager is now the leader");
                     if let Some(term) = &mut term {
                         term.services = Some(services.clone());
                     }
@@ -200,27 +200,17 @@ async fn services(
     let bundles = BundleStore::new(records.clone(), blobs.clone(), sandbox.clone(), options.bundle_limits.clone());
     let planner = Planner::new(sandbox.clone(), options.sandbox_limits.clone());
     let files = FileMeter::new(options.clone(), records.clone());
-    let calls = Calls {
-        options: options.clone(),
-        records: records.clone(),
-        registry: registry.clone(),
-        streams: Streams::new(options.clone(), records.clone(), gateways.clone()),
-        files: files.clone(),
-        failed_records: FailedRecordStore::new(options.clone(), records.clone(), registry.clone(), files),
-        runtime: runtime.clone(),
-    };
-    let tables = Tables::new(records.tables.clone(), options.storage.clone(), runtime.clone());
-    let folders = FolderUsers::new(options.clone(), records.clone(), tables.directory.clone());
+    let streams = Streams::new(options.clone(), records.clone(), gateways.clone());
+    let calls =
+        Calls::new(options.clone(), records.clone(), registry.clone(), streams.clone(), files.clone(), runtime.clone());
+    let readers = Readers::default();
+    let folders = FolderUsers::new(options.clone(), records.clone(), records.tables.clone());
     let operations = Operations::default();
     let unready = UnreadyJobs::default();
     let crash_points = options.crash_points.clone();
     let launcher = Arc::new(Launcher {
         deployer: Deployer { epoch, gateways: gateways.clone(), resources: resources.clone(), crash_points },
-        checkpoints: CheckpointStore {
-            options: options.clone(),
-            folders: folders.clone(),
-            readers: tables.readers.clone(),
-        },
+        checkpoints: CheckpointStore { options: options.clone(), folders: folders.clone(), readers: readers.clone() },
         splits: Arc::new(SplitLister { bundles: bundles.clone(), reach: calls.reach() }),
         records: records.clone(),
         operations: operations.clone(),
@@ -240,12 +230,12 @@ async fn services(
     recovery::resume_jobs(resumer, unready.clone()).await;
     tokio::spawn(meters.run());
     recovery::clean_up(options.clone(), records.clone(), bundles.clone());
-    let services = Arc::new(Services {
-        alerts: Alerts::new(records.clone()),
+
+    let quotas = Quotas::new(options.clone(), records.clone(), registry.clone(), resources.clone(), files.clone());
+    let jobs = Arc::new(JobServices {
         calls,
-        tables,
-        began_at: crate::clock::now(),
-        purging: tokio::sync::Mutex::default(),
+        quotas: Arc::new(quotas),
+        catalogs: Arc::new(Catalogs::new(records.clone(), registry.clone(), unready.clone())),
         options: options.clone(),
         records,
         bundles,
@@ -260,8 +250,10 @@ async fn services(
         monitoring,
         runtime,
     });
-    tokio::spawn(super::cluster_version::raise(services.clone()));
-    housekeeping::start(&Dispatcher { services: services.clone() });
+    tokio::spawn(super::cluster_version::raise(jobs.clone()));
+
+    let services = Arc::new(Services::new(jobs, streams, files, readers));
+    housekeeping::start(&services);
     Ok(services)
 }
 
@@ -275,7 +267,7 @@ fn end(member: &Member, term: Option<Term>, now: Lead) {
         runtime.shutdown_background();
     }
     if let Some(services) = term.services.take() {
-        for gateway in services.gateways.all() {
+        for gateway in services.jobs.gateways.all() {
             gateway.refuse("this JobManager is no longer the leader");
         }
     }

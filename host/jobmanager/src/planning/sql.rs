@@ -5,14 +5,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use millrace_rest_api::{ObjectKind, SqlDescription, SqlError, SqlOutcome, SqlRequest};
+use millrace_rest_api::{SqlDescription, SqlError, SqlOutcome, SqlRequest};
 use millrace_sandbox::{CompiledComponent, Sandbox};
+use millrace_sql_catalog::{CatalogUse, Entry, StoredColumns};
 use millrace_types::Failure;
 use serde::Deserialize;
 
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
-use crate::tables::catalog::{Columns, Entry};
 
 /// Maximum size of a script with its declarations. It leaves room for the other arguments of a run.
 pub const SCRIPT_BYTES_MAX: usize = 200 * 1024;
@@ -20,9 +20,11 @@ pub const SCRIPT_BYTES_MAX: usize = 200 * 1024;
 /// The prefix of the argument that carries the script.
 pub(crate) const STATEMENT_ARGUMENT: &str = "--sql.statement=";
 
+/// The variable that tells the script of a materialized table which version to fill.
+pub(crate) const TABLE_VARIABLE: &str = "millrace-table";
+
 /// Marks the job of a query. Being an argument, it is recorded, and so a new leader knows it too.
 const IDLE_TIMEOUT: &str = "--sql.idle-timeout-ms=";
-pub(crate) const TABLE_VARIABLE: &str = "millrace-table";
 const IDLE_TIMEOUT_MS_DEFAULT: u64 = 60_000;
 const IDLE_TIMEOUT_MS_MIN: u64 = 1_000;
 const IDLE_TIMEOUT_MS_MAX: u64 = 3_600_000;
@@ -53,31 +55,6 @@ pub(crate) struct HostWork {
     pub reads_stored: bool,
 }
 
-#[derive(Deserialize)]
-pub(crate) struct CatalogUse {
-    /// The entries without which the script would be planned differently.
-    pub used: Vec<String>,
-    pub changes: Vec<CatalogChange>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum CatalogChange {
-    Put(ObjectKind, Entry),
-    /// Defines a materialized table. Its script fills the table that [`TABLE_VARIABLE`] names.
-    Materialize {
-        entry: Entry,
-        script: String,
-        settings: BTreeMap<String, String>,
-        options: BTreeMap<String, String>,
-        held: bool,
-    },
-    Drop(String),
-    Suspend(String),
-    Resume(String),
-    Swap(String),
-}
-
 /// Returns the argument that gives the runtime these entries of the catalog.
 pub(crate) fn catalog_argument(entries: &[Entry]) -> Result<String, DispatcherError> {
     let json = serde_json::to_string(entries).map_err(|error| DispatcherError::Internal(error.to_string()))?;
@@ -85,7 +62,7 @@ pub(crate) fn catalog_argument(entries: &[Entry]) -> Result<String, DispatcherEr
 }
 
 /// Returns the argument that gives the runtime the schemas of inputs, by the options of their connectors.
-pub(crate) fn schemas_argument(schemas: &BTreeMap<String, Columns>) -> Option<String> {
+pub(crate) fn schemas_argument(schemas: &BTreeMap<String, StoredColumns>) -> Option<String> {
     (!schemas.is_empty()).then(|| format!("--sql.schemas={}", serde_json::json!(schemas)))
 }
 

@@ -30,8 +30,8 @@ pub(crate) struct ControlEndpoint(pub(crate) watch::Receiver<Lead>);
 impl ControlHandler for ControlEndpoint {
     fn leader(&self) -> Result<Arc<dyn LeaderHandler>, Option<String>> {
         match &*self.0.borrow() {
-            Lead::Here(dispatcher) => {
-                let services = &dispatcher.services;
+            Lead::Here(services) => {
+                let services = &services.jobs;
                 Ok(Arc::new(Handler {
                     records: services.records.clone(),
                     gateways: services.gateways.clone(),

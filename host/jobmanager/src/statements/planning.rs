@@ -6,15 +6,15 @@ use std::time::Duration;
 use millrace_connector_api::{ConnectorError, InputSchema};
 use millrace_graph::NativeConnector;
 use millrace_rest_api::{SqlDescription, SqlRequest};
+use millrace_sql_catalog::StoredColumns;
+use millrace_table_core::Listing;
 use millrace_types::{Failure, Role};
 
-use crate::dispatcher::TenantDispatcher;
-use crate::dispatcher::catalog::entries_of;
+use super::service::TenantStatements;
 use crate::dispatcher::jobs::RunRequest;
 use crate::error::DispatcherError;
 use crate::planning::sql::{HostWork, PlannedScript, arguments, catalog_argument, plan_script, schemas_argument};
-use crate::tables::catalog::Columns;
-use crate::tables::directory::Listing;
+use crate::tables::entries::entries_of;
 
 /// Maximum number of a script's tables without columns. It is planned once more for each.
 const SCHEMAS_MAX: usize = 64;
@@ -25,10 +25,10 @@ pub(super) struct Script {
     pub description: SqlDescription,
     pub work: HostWork,
     pub listing: Listing,
-    pub schemas: BTreeMap<String, Columns>,
+    pub schemas: BTreeMap<String, StoredColumns>,
 }
 
-impl TenantDispatcher {
+impl TenantStatements {
     /// Describes a script for a caller with this role. Stores nothing, and starts nothing.
     pub async fn check_sql(&self, request: &SqlRequest, role: Role) -> Result<SqlDescription, DispatcherError> {
         Ok(self.plan_sql(request, role).await?.description)
@@ -46,21 +46,21 @@ impl TenantDispatcher {
         let run = RunRequest { args: arguments(request)?, ..RunRequest::default() };
         run.check_size()?;
         let (_, runtime) = self.compiled_sql().await?;
-        let listing = self.table_listing()?;
+        let listing = self.tables().catalog().listing()?;
         let mut schemas = BTreeMap::new();
         loop {
             let mut args = run.args.clone();
             args.push(catalog_argument(&entries_of(&listing))?);
             args.extend(schemas_argument(&schemas));
             let PlannedScript { mut description, mut work } =
-                plan_script(self.services.bundles.sandbox(), &runtime, &args).await?;
+                plan_script(&self.service.sandbox, &runtime, &args).await?;
             // Asking an input sends it the tenant's secrets, which only those may do who can run a job.
             let unknown = work.unknown_schema.take().filter(|_| role >= Role::Developer);
             if let Some(((connector, options), error)) = unknown.zip(description.error.as_mut()) {
                 let source = NativeConnector { connector, options };
                 match Box::pin(self.schema_of(&source, schemas.len())).await {
                     Ok(InputSchema { row_type, key }) => {
-                        schemas.insert(source.options, Columns { schema: row_type.text().to_owned(), key });
+                        schemas.insert(source.options, StoredColumns { schema: row_type.text().to_owned(), key });
                         continue;
                     }
                     Err(failure) => error.message = failure.message,
@@ -77,7 +77,7 @@ impl TenantDispatcher {
             ))
             .into());
         }
-        let reach = self.services.calls.reach_of(&self.tenant);
+        let reach = self.service.calls.reach_of(&self.tenant);
         let ask = async {
             let source = millrace_catalog::source(connector)?;
             source.check(&reach).await?;

@@ -3,19 +3,19 @@
 use futures::FutureExt;
 use millrace_postgres_calls::StoredTable;
 use millrace_sandbox::GuestErrorKind;
+use millrace_sql_catalog::StoredColumns;
 use millrace_types::{Failure, SandboxLimits, format_bytes};
 
-use crate::dispatcher::TenantDispatcher;
+use super::postgres_host::{PostgresHost, broken};
+use super::service::TenantStatements;
+use super::thread::{RUNNING_MAX, too_much};
 use crate::error::{DispatcherError, blocking};
-use crate::tables::catalog::Columns;
-use crate::tables::postgres_host::{PostgresHost, broken};
-use crate::tables::thread::{RUNNING_MAX, too_much};
 
-impl TenantDispatcher {
+impl TenantStatements {
     /// Takes the JSON of a request of `millrace-postgres-calls`, and returns its reply.
     pub async fn answer_postgres(&self, request: &str) -> Result<Vec<u8>, DispatcherError> {
-        let sandbox = self.services.bundles.sandbox().clone();
-        let included = self.services.tables.postgres.get_or_try_init(|| {
+        let sandbox = self.service.sandbox.clone();
+        let included = self.service.pool.postgres.get_or_try_init(|| {
             let sandbox = sandbox.clone();
             blocking(move || sandbox.included_postgres().map_err(DispatcherError::Invalid))
         });
@@ -31,13 +31,13 @@ impl TenantDispatcher {
         let tenant = self.clone();
         self.run_query(async move || {
             let memory = limits.memory_bytes_max;
-            let idle = &tenant.services.tables.idle_instances;
+            let idle = &tenant.service.pool.idle_instances;
             let mut instance = match idle.take(&tenant.tenant, &limits) {
                 Some(instance) => instance,
                 None => Box::pin(sandbox.open_postgres(&component, &limits)).await.map_err(Failure::from)?,
             };
             let owner = tenant.clone();
-            let open = move |names: Vec<String>| async move { owner.snapshots(&names).await }.boxed();
+            let open = move |names: Vec<String>| async move { owner.tables().snapshots(&names).await }.boxed();
             let (host, mut failure) = PostgresHost::new(tables, Box::new(open));
             let outcome = instance.answer(&request, &tables_json, Box::new(host)).await;
             idle.keep(tenant.tenant.clone(), limits, instance);
@@ -51,10 +51,10 @@ impl TenantDispatcher {
     }
 
     fn stored_tables(&self) -> Result<Vec<StoredTable>, DispatcherError> {
-        let listing = self.table_listing()?;
+        let listing = self.tables().catalog().listing()?;
         let materialized =
             listing.catalog.objects.iter().filter_map(|(name, it)| Some((name, it.entry.stored.as_ref()?)));
-        let table = |(name, Columns { schema, key }): (&String, &Columns)| StoredTable {
+        let table = |(name, StoredColumns { schema, key }): (&String, &StoredColumns)| StoredTable {
             name: name.clone(),
             schema: schema.clone(),
             key: key.clone(),

@@ -8,10 +8,10 @@ use millrace_postgres_calls::StoredTable;
 use millrace_sandbox::{HostError, PostgresStorage};
 use tokio::sync::oneshot;
 
-use super::rows::TableRows;
-use super::snapshot::TableSnapshot;
 use super::thread::too_much;
 use crate::error::DispatcherError;
+use crate::tables::rows::TableRows;
+use crate::tables::snapshot::TableSnapshot;
 
 /// Maximum number of times that a statement names a stored table. Each holds two pages of rows.
 const CURSORS_MAX: usize = 64;

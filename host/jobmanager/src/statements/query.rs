@@ -23,10 +23,10 @@ use serde::Deserialize;
 
 use self::host::QueryHost;
 use self::result::QueryResult;
-use super::changes::TableChanges;
-use super::snapshot::TableSnapshot;
 use super::thread::too_much;
 use crate::error::DispatcherError;
+use crate::tables::changes::TableChanges;
+use crate::tables::snapshot::TableSnapshot;
 
 /// The options of the source `table`, which exists only here.
 #[derive(Deserialize)]

@@ -4,19 +4,19 @@
 use millrace_rest_api::{SqlOutcome, SqlRequest, SqlStarted};
 use millrace_types::{JobId, Role};
 
-use crate::dispatcher::TenantDispatcher;
-use crate::dispatcher::catalog::{UsedEntries, entries_of, used_entries};
+use super::planning::Script;
+use super::service::TenantStatements;
 use crate::dispatcher::jobs::{RunRequest, Submitted};
-use crate::dispatcher::sql_planning::Script;
 use crate::error::DispatcherError;
 use crate::job::run_settings::{RECOVERY_PATH, RECOVERY_SKIP};
 use crate::planning::sql::{arguments, catalog_argument, query_mark, schemas_argument};
+use crate::tables::entries::{UsedEntries, entries_of, used_entries};
 
 /// How often a statement makes its bundle, if others delete it before the job starts.
 const ATTEMPTS_MAX: usize = 4;
 const RESTART_STRATEGY: &str = "restart-strategy.type";
 
-impl TenantDispatcher {
+impl TenantStatements {
     /// Answers a script that only reads the catalog or stored tables. It begins in the tenant's catalog.
     pub async fn query_sql(&self, request: &SqlRequest) -> Result<SqlStarted, DispatcherError> {
         let declarations = format!("USE CATALOG millrace; {}", request.declarations.as_deref().unwrap_or_default());
@@ -38,13 +38,13 @@ impl TenantDispatcher {
         let mut script = self.plan_correct_sql(request, Role::Developer).await?;
         let mut warnings = Vec::new();
         if script.description.changes_catalog {
-            let turn = self.services.tables.turn(&self.tenant);
-            let _turn = turn.lock().await;
-            if entries_of(&self.table_listing()?) != entries_of(&script.listing) {
+            let tables = self.tables();
+            let mut lock = tables.catalog().lock().await;
+            if entries_of(&tables.catalog().listing()?) != entries_of(&script.listing) {
                 script = self.plan_correct_sql(request, Role::Developer).await?;
             }
             let changes = script.work.catalog.as_mut().map(|catalog| std::mem::take(&mut catalog.changes));
-            warnings = Box::pin(self.change_catalog(changes.unwrap_or_default(), request)).await?;
+            warnings = Box::pin(tables.change_catalog(&mut lock, changes.unwrap_or_default(), request)).await?;
         }
         let mut started = Box::pin(self.start_sql(request, job, script)).await?;
         started.warnings.splice(..0, warnings);
@@ -62,8 +62,8 @@ impl TenantDispatcher {
             return Ok(SqlStarted { description, jobid: None, warnings: Vec::new(), rows: None });
         }
         let mut args = arguments(request)?;
-        let used = work.catalog.as_ref().map_or(&[][..], |catalog| &catalog.used);
-        let UsedEntries { entries, functions } = used_entries(&listing, &listing.catalog, used, request)?;
+        let used: Vec<_> = work.catalog.iter().flat_map(|catalog| &catalog.used).cloned().collect();
+        let UsedEntries { entries, functions } = used_entries(&listing, &listing.catalog, &used, request)?;
         let catalog = work.catalog.map(|_| catalog_argument(&entries)).transpose()?;
         let context: Vec<_> = catalog.into_iter().chain(schemas_argument(&schemas)).collect();
         args.extend(context.clone());
@@ -83,7 +83,7 @@ impl TenantDispatcher {
                 )));
             }
             args.push(query_mark(request)?);
-            // A restart would be of no use to the reader (`queries.rs`), and would hide the failure.
+            // A restart would be of no use to the reader (`streaming_queries.rs`), and would hide the failure.
             options.entry(RESTART_STRATEGY.to_owned()).or_insert_with(|| "none".to_owned());
         }
         let run = RunRequest { job, entry: None, args, parallelism: request.parallelism, options, replaces: None };
@@ -92,7 +92,8 @@ impl TenantDispatcher {
             None => self.run_in_sql_bundle(request.functions.as_deref(), &run).await?,
         };
         // The warnings are about output that a failure loses or repeats, which a query reports by itself.
-        let warnings = if is_insert { self.warnings_about(job, !description.bounded).await? } else { Vec::new() };
+        let warnings =
+            if is_insert { self.dispatcher().warnings_about(job, !description.bounded).await? } else { Vec::new() };
         let warnings = [warnings, description.warnings.clone(), notes].concat();
         Ok(SqlStarted { description, jobid: Some(job.to_string()), warnings, rows: None })
     }
@@ -125,10 +126,10 @@ impl TenantDispatcher {
 
     async fn run_in_sql_bundle(&self, functions: Option<&str>, run: &RunRequest) -> Result<Submitted, DispatcherError> {
         for _ in 0..ATTEMPTS_MAX {
-            let bundle = self.sql_bundle(functions).await?;
-            match self.run(&bundle, run.clone()).await {
+            let bundle = self.dispatcher().sql_bundle(functions).await?;
+            match self.dispatcher().run(&bundle, run.clone()).await {
                 // Another statement has made room for its own bundle.
-                Err(DispatcherError::NotFound(_)) if self.bundle(&bundle).is_err() => {}
+                Err(DispatcherError::NotFound(_)) if self.dispatcher().bundle(&bundle).is_err() => {}
                 result => return result,
             }
         }

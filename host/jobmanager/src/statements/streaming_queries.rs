@@ -4,11 +4,12 @@
 //! with a leader, and either would make a table of changes wrong. So only the first attempt under the first leader is
 //! served, and the end is reported only for a job that has finished.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_types::{FailureKind, JobId, JobStatus, SnapshotKind};
 
-use crate::dispatcher::{Dispatcher, TenantDispatcher};
+use super::service::{Statements, TenantStatements};
 use crate::error::DispatcherError;
 use crate::job::interface::Interface;
 use crate::job::results::ResultRows;
@@ -16,23 +17,23 @@ use crate::planning::sql::idle_timeout;
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
-impl TenantDispatcher {
+impl TenantStatements {
     /// Returns a query's changes from a position on; waits up to `wait_ms` for the first one.
     ///
     /// # Errors
     /// [`DispatcherError::Conflict`] if the query was interrupted, and running it again may succeed.
     pub async fn changes(&self, job: JobId, from: u64, wait_ms: u64) -> Result<ResultRows, DispatcherError> {
         self.check_undisturbed(job)?;
-        let found = self.collected(job, from, wait_ms).await;
+        let found = self.dispatcher().collected(job, from, wait_ms).await;
         if found.as_ref().is_ok_and(|found| found.end) {
-            self.wait_until_ended(job).await?;
+            self.dispatcher().wait_until_ended(job).await?;
         }
         self.check_undisturbed(job)?;
         found
     }
 
     fn check_undisturbed(&self, job: JobId) -> Result<(), DispatcherError> {
-        let info = self.job(job)?;
+        let info = self.dispatcher().job(job)?;
         let interrupted = |why: &str| {
             Err(DispatcherError::Conflict(format!(
                 "the query was interrupted: {why}; discard its rows and run it again"
@@ -48,7 +49,7 @@ impl TenantDispatcher {
         if savepoint.is_some_and(|savepoint| savepoint.kind == SnapshotKind::Savepoint { stop: true }) {
             return Err(DispatcherError::Gone(format!("job {job} was stopped: its result is incomplete")));
         }
-        if info.record.submission.submitted_in != self.services.records.epoch {
+        if info.record.submission.submitted_in != self.service.records.epoch {
             return interrupted("the cluster has a new leader");
         }
         if info.record.status == JobStatus::Failed {
@@ -61,25 +62,25 @@ impl TenantDispatcher {
                 None => Err(DispatcherError::Invalid(format!("job {job} failed"))),
             };
         }
-        if self.services.registry.get(job).is_some_and(|entry| entry.results.has_restarted()) {
+        if self.service.registry.get(job).is_some_and(|entry| entry.results.has_restarted()) {
             return interrupted(&format!("job {job} has restarted"));
         }
         Ok(())
     }
 }
 
-impl Dispatcher {
-    pub(crate) async fn cancel_unread_queries(self) {
+impl Statements {
+    pub(crate) async fn cancel_unread_queries(self: Arc<Self>) {
         loop {
             tokio::time::sleep(WATCH_INTERVAL).await;
-            let state = self.services.records.state();
-            for (job, entry) in self.services.registry.running() {
+            let state = self.records.state();
+            for (job, entry) in self.registry.running() {
                 let record = state.job(&entry.tenant, job).filter(|record| record.status != JobStatus::Cancelling);
                 let timeout = record.and_then(|record| idle_timeout(&record.submission.args));
                 if timeout.is_none_or(|timeout| entry.results.unread_for() <= timeout) {
                     continue;
                 }
-                match self.as_tenant(entry.tenant).cancel(job).await {
+                match self.dispatcher.as_tenant(entry.tenant).cancel(job).await {
                     Ok(()) => tracing::info!(%job, "a query that nobody reads was cancelled"),
                     Err(error) => tracing::warn!(%job, %error, "a query that nobody reads could not be cancelled"),
                 }

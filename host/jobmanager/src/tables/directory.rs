@@ -1,6 +1,4 @@
-//! Finds a tenant's tables in the metadata: in the graphs of its jobs, and in its catalog.
-//!
-//! A table has the rows of the newest job that fills it and has completed a checkpoint.
+//! Decodes catalogs and the table sinks of jobs from the metadata, and caches them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,9 +7,10 @@ use bytes::Bytes;
 use millrace_connector_api::table::Table;
 use millrace_graph::{NodeKind, StreamGraph, StreamNode};
 use millrace_metadata_core::{JobRecord, MetadataState};
-use millrace_types::{Digest, JobId, JobStatus, TenantId};
+use millrace_sql_catalog::StoredColumns;
+use millrace_table_core::{Catalog, Listing, TableSink};
+use millrace_types::{Digest, JobId, TenantId};
 
-use super::catalog::{Catalog, Columns, TableCheckpoint, is_version};
 use crate::error::DispatcherError;
 
 /// Remembers what it has decoded; cheap to clone.
@@ -24,31 +23,6 @@ struct Decoded {
     sinks: BTreeMap<Digest, Arc<[TableSink]>>,
 }
 
-struct TableSink {
-    table: String,
-    uid: String,
-    columns: Columns,
-}
-
-/// A tenant's tables at one moment.
-pub(crate) struct Listing {
-    pub catalog: Arc<Catalog>,
-    pub revision: u64,
-    /// Also the versions of materialized tables, once they have a job.
-    pub tables: BTreeMap<String, ListedTable>,
-    /// The dropped tables that a known job has filled.
-    pub hidden: BTreeSet<String>,
-}
-
-pub(crate) struct ListedTable {
-    pub columns: Columns,
-    /// The newest job that fills it, or has.
-    pub job: Option<Arc<JobRecord>>,
-    pub checkpoint: Option<TableCheckpoint>,
-    /// Whether the job of that checkpoint has ended.
-    pub is_final: bool,
-}
-
 /// Returns the table that a node fills.
 pub(crate) fn table_of(node: &StreamNode) -> Option<Table> {
     let NodeKind::NativeSink(connector) = &node.kind else { return None };
@@ -59,7 +33,7 @@ fn sinks_of(record: &JobRecord) -> Arc<[TableSink]> {
     let nodes = postcard::from_bytes::<StreamGraph>(&record.submission.stream_graph).map(|graph| graph.nodes);
     let sink = |node: &StreamNode| {
         let table = table_of(node)?;
-        let columns = Columns { schema: table.row_type.text().to_owned(), key: table.key() };
+        let columns = StoredColumns { schema: table.row_type.text().to_owned(), key: table.key() };
         Some(TableSink { table: table.name, uid: node.store_uid(), columns })
     };
     nodes.unwrap_or_default().iter().filter_map(sink).collect()
@@ -90,43 +64,14 @@ impl Directory {
     }
 
     pub(crate) fn list(&self, state: &MetadataState, tenant: &TenantId) -> Result<Listing, DispatcherError> {
-        let catalog = self.catalog(state, tenant)?;
-        let kept = |(name, kept): (&String, &TableCheckpoint)| {
-            let columns = kept.columns.clone();
-            (name.clone(), ListedTable { columns, job: None, checkpoint: Some(kept.clone()), is_final: true })
-        };
-        let mut tables: BTreeMap<_, _> = catalog.kept.iter().map(kept).collect();
-        let mut hidden = BTreeSet::new();
+        let revision = state.tenant(tenant).map_or(0, |record| record.catalog.revision);
+        let mut listing = Listing::new(self.catalog(state, tenant)?, revision);
         for (record, sinks) in self.jobs_with_tables(state, tenant) {
-            let submitted_at = record.submission.submitted_at;
-            for TableSink { table, uid, columns } in &*sinks {
-                if catalog.dropped.get(table).is_some_and(|at| submitted_at <= *at) {
-                    hidden.insert(table.clone());
-                    continue;
-                }
-                let new = || ListedTable { columns: columns.clone(), job: None, checkpoint: None, is_final: false };
-                let listed = tables.entry(table.clone()).or_insert_with(new);
-                if listed.checkpoint.as_ref().is_some_and(|newer| newer.submitted_at > submitted_at) {
-                    continue;
-                }
-                listed.job = Some(Arc::clone(&record));
-                if let Some(pointer) = record.checkpoints.last() {
-                    let has_finished = record.status == JobStatus::Finished && !pointer.kind.is_savepoint();
-                    listed.columns.clone_from(columns);
-                    listed.is_final = record.status.is_terminal();
-                    listed.checkpoint = Some(TableCheckpoint {
-                        job: record.submission.id,
-                        submitted_at,
-                        uid: uid.clone(),
-                        columns: columns.clone(),
-                        pointer: pointer.clone(),
-                        is_disposable: has_finished || is_version(table),
-                    });
-                }
+            for sink in &*sinks {
+                listing.add_sink(&record, sink);
             }
         }
-        let revision = state.tenant(tenant).map_or(0, |record| record.catalog.revision);
-        Ok(Listing { catalog, revision, tables, hidden })
+        Ok(listing)
     }
 
     /// Returns the ended jobs whose records alone say where the rows of some table are, or how its change has ended.
@@ -134,14 +79,7 @@ impl Directory {
         let mut needed = BTreeSet::new();
         for tenant in state.tenants() {
             if let Ok(listing) = self.list(state, tenant) {
-                let retired = listing.tables.iter().filter(|(name, _)| listing.catalog.retired.contains(*name));
-                let ended = listing.readable().chain(retired).filter(|(_, table)| table.is_final);
-                let unnoted =
-                    ended.filter(|(name, table)| table.checkpoint.as_ref() != listing.catalog.kept.get(*name));
-                needed.extend(unnoted.filter_map(|(_, table)| Some(table.checkpoint.as_ref()?.job)));
-                let is_changing = |name: &str| listing.catalog.version(name).is_some_and(|it| it.is_changing);
-                let tried = listing.tables.iter().filter(|(name, _)| is_changing(name)).flat_map(|(_, it)| &it.job);
-                needed.extend(tried.filter(|job| job.status.is_terminal()).map(|job| job.submission.id));
+                needed.extend(listing.needed_jobs());
             } else {
                 let jobs = self.jobs_with_tables(state, tenant).into_iter().map(|(job, _)| job);
                 needed.extend(jobs.filter(|job| job.status.is_terminal()).map(|job| job.submission.id));
@@ -171,26 +109,5 @@ impl Directory {
         let mut decoded = self.lock();
         decoded.sinks.retain(|graph, _| graphs.contains(graph));
         decoded.catalogs.retain(|tenant, _| state.knows_tenant(tenant));
-    }
-}
-
-impl Listing {
-    /// Returns the tables that have readers, or may get some.
-    pub(crate) fn readable(&self) -> impl Iterator<Item = (&String, &ListedTable)> {
-        self.tables.iter().filter(|(name, _)| !is_version(name) || self.catalog.version(name).is_some())
-    }
-
-    /// Returns the tables that jobs fill under their own names.
-    pub(crate) fn of_jobs(&self) -> impl Iterator<Item = (&String, &ListedTable)> {
-        self.tables.iter().filter(|(name, _)| !is_version(name) && self.catalog.materialized(name).is_none())
-    }
-
-    pub(crate) fn checkpoint(&self, table: &str) -> Option<&TableCheckpoint> {
-        self.tables.get(table)?.checkpoint.as_ref()
-    }
-
-    /// Returns the job that fills a table, unless it has ended.
-    pub(crate) fn running(&self, table: &str) -> Option<&JobRecord> {
-        self.tables.get(table)?.job.as_deref().filter(|job| !job.status.is_terminal())
     }
 }

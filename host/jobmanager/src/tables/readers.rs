@@ -7,13 +7,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use millrace_table_core::{READING_MS_MAX, TableCheckpoint};
 use millrace_types::{CheckpointId, JobId, TenantId};
 use tokio::sync::watch;
 
-use super::catalog::TableCheckpoint;
-
 /// How long a deletion waits for readers. One that takes longer may fail.
-pub(crate) const READING_MAX: Duration = Duration::from_secs(600);
+const READING_MAX: Duration = Duration::from_millis(READING_MS_MAX);
 
 /// Cheap to clone.
 #[derive(Clone, Default)]
@@ -85,11 +84,11 @@ impl Readers {
 #[cfg(test)]
 mod tests {
     use millrace_metadata_core::CheckpointPointer;
+    use millrace_sql_catalog::StoredColumns;
     use millrace_types::{SnapshotKind, Timestamp};
     use tokio::time::Instant;
 
     use super::*;
-    use crate::tables::catalog::Columns;
 
     const JOB: JobId = JobId::from_bytes([1; 16]);
 
@@ -102,7 +101,7 @@ mod tests {
             metadata_checksum: 0,
             completed_at: Timestamp(0),
         };
-        let columns = Columns { schema: String::new(), key: Vec::new() };
+        let columns = StoredColumns { schema: String::new(), key: Vec::new() };
         TableCheckpoint {
             job: JOB,
             submitted_at: Timestamp(0),

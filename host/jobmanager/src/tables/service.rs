@@ -1,76 +1,52 @@
-//! What a leader keeps in memory for tables.
+//! The service for stored tables. Its operations are in `reading.rs`, `altering.rs` and `maintenance.rs`.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
-use bytes::Bytes;
-use millrace_metadata_core::MetadataState;
 use millrace_storage::StorageAccess;
-use millrace_types::{Digest, TenantId};
 use tokio::runtime::Handle;
-use tokio::sync::{OnceCell, Semaphore};
-use tokio::time::Instant;
 
-use super::directory::Directory;
-use super::idle_instances::IdleInstances;
+use super::catalogs::{Catalogs, TenantCatalog};
 use super::readers::Readers;
 use super::snapshot::Snapshots;
+use crate::dispatcher::{Dispatcher, TenantDispatcher};
+use crate::records::Records;
+use crate::scoped::Scoped;
+use crate::tenancy::calls::Calls;
 
-/// Maximum number of queries that run at a time, of all tenants. Each takes a thread.
-const QUERIES_MAX: usize = 8;
-
-pub(crate) struct Tables {
-    pub directory: Directory,
-    pub readers: Readers,
-    pub snapshots: Snapshots,
-    pub queries: Arc<Semaphore>,
-    /// The component that answers PostgreSQL's dialect.
-    pub postgres: OnceCell<(Digest, Bytes)>,
-    pub idle_instances: IdleInstances,
-    turns: Mutex<BTreeMap<TenantId, Arc<tokio::sync::Mutex<Swaps>>>>,
+/// Serves the stored tables of all tenants, and keeps the materialized ones up to date.
+pub struct Tables {
+    pub(super) records: Records,
+    pub(super) catalogs: Arc<Catalogs>,
+    pub(super) dispatcher: Dispatcher,
+    pub(super) calls: Calls,
+    pub(super) storage: StorageAccess,
+    pub(super) readers: Readers,
+    pub(super) snapshots: Snapshots,
 }
 
-/// The versions of a tenant's materialized tables that are catching up, by their tables.
-pub(crate) type Swaps = BTreeMap<String, Swap>;
-
-pub(crate) struct Swap {
-    /// The table that it replaces.
-    pub replaced: String,
-    /// Where the input of each endless source had ended, by uid.
-    pub ends: BTreeMap<String, Vec<u8>>,
-    /// The watermark that the replaced table had when the swap began, if the next one has to reach that.
-    pub watermark: Option<i64>,
-    /// When it first had reached both.
-    pub caught_up_at: Option<Instant>,
-    /// Set if the replaced table was frozen before those ends were asked for.
-    pub frozen_at: Option<Instant>,
-}
+/// One tenant's stored tables.
+pub type TenantTables = Scoped<Tables>;
 
 impl Tables {
-    pub(crate) fn new(directory: Directory, storage: StorageAccess, runtime: Handle) -> Self {
-        Self {
-            directory,
-            readers: Readers::default(),
-            snapshots: Snapshots::new(storage, runtime),
-            queries: Arc::new(Semaphore::new(QUERIES_MAX)),
-            postgres: OnceCell::new(),
-            idle_instances: IdleInstances::default(),
-            turns: Mutex::default(),
-        }
+    pub(crate) fn new(
+        catalogs: Arc<Catalogs>,
+        dispatcher: Dispatcher,
+        calls: Calls,
+        storage: StorageAccess,
+        readers: Readers,
+        runtime: Handle,
+    ) -> Self {
+        let snapshots = Snapshots::new(storage.clone(), runtime);
+        Self { records: catalogs.records.clone(), catalogs, dispatcher, calls, storage, readers, snapshots }
+    }
+}
+
+impl TenantTables {
+    pub(crate) fn catalog(&self) -> TenantCatalog {
+        Scoped::new(&self.service.catalogs, &self.tenant)
     }
 
-    /// Returns the lock that whoever changes a tenant's catalog holds.
-    pub(crate) fn turn(&self, tenant: &TenantId) -> Arc<tokio::sync::Mutex<Swaps>> {
-        Arc::clone(self.turns.lock().unwrap_or_else(PoisonError::into_inner).entry(tenant.clone()).or_default())
-    }
-
-    /// Forgets what is no longer in use.
-    pub(crate) fn sweep(&self, state: &MetadataState) {
-        self.directory.sweep(state);
-        self.snapshots.sweep();
-        self.idle_instances.sweep();
-        let mut pins = self.readers.lock();
-        pins.sweep(|tenant| state.knows_tenant(tenant));
-        self.turns.lock().unwrap_or_else(PoisonError::into_inner).retain(|tenant, _| state.knows_tenant(tenant));
+    pub(super) fn dispatcher(&self) -> TenantDispatcher {
+        self.service.dispatcher.as_tenant(self.tenant.clone())
     }
 }

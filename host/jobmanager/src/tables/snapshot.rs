@@ -7,13 +7,13 @@ use std::time::Duration;
 use millrace_connector_api::table::{ROWS_STATE, Table};
 use millrace_state::{SegmentError, SegmentInput, StateFiles};
 use millrace_storage::StorageAccess;
+use millrace_table_core::TableCheckpoint;
 use millrace_types::{CheckpointId, JobId, TenantId, Timestamp};
 use tokio::runtime::Handle;
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::catalog::TableCheckpoint;
 use super::readers::Pinned;
 use crate::checkpoints::checkpoint_files;
 use crate::checkpoints::stored_file::StoredFiles;
@@ -170,7 +170,7 @@ impl TableSnapshot {
         Err(DispatcherError::Unavailable(format!("the table \"{}\" has just changed: try again", table.name)))
     }
 
-    pub(super) fn damaged(&self) -> DispatcherError {
+    pub(crate) fn damaged(&self) -> DispatcherError {
         DispatcherError::Internal(format!("a row of the table \"{}\" is damaged", self.table().name))
     }
 

@@ -12,8 +12,10 @@ use millrace_storage::digest_of;
 use millrace_types::{Digest, Role, TenantId, Timestamp, TokenId};
 
 use crate::clock;
-use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
+use crate::options::JobManagerOptions;
+use crate::records::Records;
+use crate::scoped::Scoped;
 
 /// Prefix of all tokens, by which secret scanners recognize them.
 const TOKEN_PREFIX: &str = "mrt_";
@@ -59,15 +61,24 @@ pub struct NewToken {
     pub scope: TokenScope,
 }
 
-impl Dispatcher {
+/// Identifies callers, and creates and revokes their tokens.
+pub struct AccessControl {
+    pub(crate) options: Arc<JobManagerOptions>,
+    pub(crate) records: Records,
+}
+
+/// One tenant's tokens.
+pub type TenantTokens = Scoped<AccessControl>;
+
+impl AccessControl {
     /// Returns the owner of a token; `None` if it is unknown, expired or revoked.
     pub fn principal(&self, token: &str) -> Option<Principal> {
         let digest = digest_of(token.as_bytes());
         let id = Some(TokenId::from(digest));
-        if self.services.options.admin_token.as_ref().is_some_and(|admin| admin.has_digest(&digest)) {
+        if self.options.admin_token.as_ref().is_some_and(|admin| admin.has_digest(&digest)) {
             return Some(Principal { token: id, ..Principal::anonymous() });
         }
-        let state = self.services.records.state();
+        let state = self.records.state();
         let known = state.token(&digest).filter(|known| !known.has_expired(clock::now()))?;
         let subject = match (&known.scope, &known.created_by) {
             (TokenScope::Session, Some(Creator::User(subject))) => Some(subject.clone()),
@@ -79,12 +90,12 @@ impl Dispatcher {
 
     /// Returns whether the cluster is from a release without tokens, and has never had one.
     pub fn waives_tokens(&self) -> bool {
-        self.services.records.state().token_rule() == TokenRule::Waived
+        self.records.state().token_rule() == TokenRule::Waived
     }
 
     /// Waits until the cluster no longer waives tokens.
     pub async fn ends_waiver(&self) {
-        let mut states = self.services.records.watch();
+        let mut states = self.records.watch();
         while self.waives_tokens() && states.changed().await.is_some() {}
     }
 
@@ -93,7 +104,7 @@ impl Dispatcher {
     /// # Errors
     /// [`DispatcherError::Forbidden`].
     pub fn check_active(&self, principal: &Principal) -> Result<(), DispatcherError> {
-        if principal.role < Role::Admin && self.services.records.state().is_suspended(&principal.tenant) {
+        if principal.role < Role::Admin && self.records.state().is_suspended(&principal.tenant) {
             let tenant = &principal.tenant;
             return Err(DispatcherError::Forbidden(format!(
                 "The tenant {tenant} is suspended: ask an admin of the cluster"
@@ -104,14 +115,14 @@ impl Dispatcher {
 
     /// Waits until the principal's tenant is suspended or removed.
     pub async fn shuts_out(&self, principal: &Principal) {
-        let mut states = self.services.records.watch();
-        let exists = || self.services.records.state().knows_tenant(&principal.tenant);
+        let mut states = self.records.watch();
+        let exists = || self.records.state().knows_tenant(&principal.tenant);
         while exists() && self.check_active(principal).is_ok() && states.changed().await.is_some() {}
     }
 
     /// Waits until a token is no longer valid.
     pub async fn refuses(&self, token: &str) {
-        let mut states = self.services.records.watch();
+        let mut states = self.records.watch();
         while let Some(principal) = self.principal(token) {
             let left = principal.expires_at.map(|end| std::time::Duration::from_millis(end.since_ms(clock::now())));
             let expired = async {
@@ -132,7 +143,7 @@ impl Dispatcher {
     /// # Errors
     /// [`DispatcherError::NotFound`] if the tenant does not exist, or if a non-admin names another tenant.
     pub fn acting_for(&self, principal: &Principal, tenant: TenantId) -> Result<Principal, DispatcherError> {
-        let may = principal.role == Role::Admin && self.services.records.state().knows_tenant(&tenant);
+        let may = principal.role == Role::Admin && self.records.state().knows_tenant(&tenant);
         if may || principal.tenant == tenant {
             return Ok(Principal { tenant, ..principal.clone() });
         }
@@ -166,10 +177,9 @@ impl Dispatcher {
         let token = format!("{TOKEN_PREFIX}{}", Digest::from_bytes(rand::random()));
         let digest = digest_of(token.as_bytes());
         // The admin token of the configuration is not recorded.
-        let is_recorded =
-            |id: &TokenId| self.services.options.admin_token.as_ref().is_none_or(|admin| admin.id() != *id);
+        let is_recorded = |id: &TokenId| self.options.admin_token.as_ref().is_none_or(|admin| admin.id() != *id);
         let asked_by = principal.token.filter(is_recorded);
-        self.services.records.write(Command::AddToken { digest, token: Box::new(record.clone()), asked_by }).await?;
+        self.records.write(Command::AddToken { digest, token: Box::new(record.clone()), asked_by }).await?;
         Ok((token, digest.into(), record))
     }
 
@@ -178,10 +188,10 @@ impl Dispatcher {
     /// # Errors
     /// If the metadata log cannot record it.
     pub async fn first_token(&self) -> Result<Option<String>, DispatcherError> {
-        let state = self.services.records.state();
+        let state = self.records.state();
         let now = clock::now();
         let has_admin = state.tokens().any(|(_, token)| token.role == Role::Admin && !token.has_expired(now));
-        if has_admin || self.services.options.admin_token.is_some() {
+        if has_admin || self.options.admin_token.is_some() {
             return Ok(None);
         }
         let wanted =
@@ -200,20 +210,17 @@ impl Dispatcher {
         cascade: bool,
     ) -> Result<Vec<TokenId>, DispatcherError> {
         let tenant = principal.tenant.clone();
-        let stronger = self
-            .as_tenant(tenant.clone())
-            .tokens()
-            .into_iter()
-            .any(|(id, known)| id == token && known.role > principal.role);
+        let stronger =
+            self.tokens_of(&tenant).into_iter().any(|(id, known)| id == token && known.role > principal.role);
         if stronger {
             let text = format!("the token {token} has a higher role than yours ({})", principal.role);
             return Err(DispatcherError::Forbidden(text));
         }
-        let is_own = self.services.records.state().tokens().any(|(id, known)| id == token && known.tenant == tenant);
+        let is_own = self.records.state().tokens().any(|(id, known)| id == token && known.tenant == tenant);
         if cascade && is_own {
             return self.revoke_trees(vec![token]).await;
         }
-        self.services.records.write(Command::RevokeToken { tenant, token }).await?;
+        self.records.write(Command::RevokeToken { tenant, token }).await?;
         Ok(vec![token])
     }
 
@@ -230,27 +237,31 @@ impl Dispatcher {
         let may = |token: &TokenRecord| {
             principal.role == Role::Admin || (token.tenant == principal.tenant && token.role <= principal.role)
         };
-        let state = self.services.records.state();
+        let state = self.records.state();
         let made =
             state.tokens().filter(|(_, token)| may(token) && (token.created_by == creator || token.parent == creator));
         let roots = made.map(|(id, _)| id).collect();
         self.revoke_trees(roots).await
     }
 
+    fn tokens_of(&self, tenant: &TenantId) -> Vec<(TokenId, Arc<TokenRecord>)> {
+        let state = self.records.state();
+        let now = clock::now();
+        let own = state.tokens().filter(|(_, token)| token.tenant == *tenant && !token.has_expired(now));
+        own.map(|(id, token)| (id, Arc::clone(token))).collect()
+    }
+
     async fn revoke_trees(&self, roots: Vec<TokenId>) -> Result<Vec<TokenId>, DispatcherError> {
-        match self.services.records.write(Command::RevokeTokenTrees { roots }).await? {
+        match self.records.write(Command::RevokeTokenTrees { roots }).await? {
             Response::Revoked(revoked) => Ok(revoked),
             other => Err(DispatcherError::Internal(format!("revoking tokens was answered with {other:?}"))),
         }
     }
 }
 
-impl TenantDispatcher {
+impl TenantTokens {
     /// Returns the tenant's valid tokens.
     pub fn tokens(&self) -> Vec<(TokenId, Arc<TokenRecord>)> {
-        let state = self.services.records.state();
-        let now = clock::now();
-        let own = state.tokens().filter(|(_, token)| token.tenant == self.tenant && !token.has_expired(now));
-        own.map(|(id, token)| (id, Arc::clone(token))).collect()
+        self.service.tokens_of(&self.tenant)
     }
 }

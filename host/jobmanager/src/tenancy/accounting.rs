@@ -1,41 +1,141 @@
 //! The resource usage of tenants.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use millrace_job_core::JobView;
 use millrace_metadata_core::TenantUsage;
+use millrace_protocol::TaskGauge;
+use millrace_types::{Quota, Usage};
+use tokio::time::Instant;
 
-use crate::dispatcher::{Dispatcher, TenantDispatcher};
+use crate::dispatcher::Dispatcher;
+use crate::job::views::live_tasks;
+use crate::monitoring::figures::ClusterFigures;
+use crate::monitoring::metering::{Meters, Stored};
+use crate::records::Records;
+use crate::scoped::Scoped;
+use crate::streams::Streams;
+use crate::tenancy::file_meter::FileMeter;
+use crate::tenancy::quotas::{Quotas, TenantQuotas};
 
 /// How long a stopping process waits for the last write.
 const LAST_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Dispatcher {
+/// How often storage is charged.
+const BILLING_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Measures what tenants use, for their bills and for the display of their quotas.
+pub struct Accounting {
+    pub(crate) records: Records,
+    pub(crate) dispatcher: Dispatcher,
+    pub(crate) quotas: Arc<Quotas>,
+    pub(crate) streams: Streams,
+    pub(crate) files: FileMeter,
+    pub(crate) meters: Meters,
+}
+
+/// One tenant's usage.
+pub type TenantAccounting = Scoped<Accounting>;
+
+impl Accounting {
+    /// Charges tenants for what they store, until the tenure ends.
+    pub(crate) async fn bill_storage(self: Arc<Self>) {
+        let meters = &self.meters;
+        loop {
+            let began = Instant::now();
+            tokio::time::sleep(BILLING_INTERVAL).await;
+            let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+            for tenant in self.records.tenants().into_keys() {
+                let stored = meters.stored(&tenant);
+                let used = Usage {
+                    file_kib_ms: Usage::kib_ms(stored.file_bytes, ms),
+                    savepoint_kib_ms: Usage::kib_ms(stored.savepoint_bytes, ms),
+                    stream_kib_ms: Usage::kib_ms(self.streams.bytes(&tenant), ms),
+                    ..Usage::default()
+                };
+                meters.add_to_tenant(&tenant, used);
+            }
+        }
+    }
+
     /// Writes the usage that is not written yet. Call this before the process stops.
     pub async fn write_usage(&self) {
-        if tokio::time::timeout(LAST_WRITE_TIMEOUT, self.services.monitoring.meters.write()).await.is_err() {
+        if tokio::time::timeout(LAST_WRITE_TIMEOUT, self.meters.write()).await.is_err() {
             tracing::warn!("the latest tenant usage could not be stored");
         }
     }
 }
 
-impl TenantDispatcher {
-    /// Returns the tenant's usage as recorded in the metadata log.
-    pub fn usage(&self) -> Arc<TenantUsage> {
-        self.services.records.state().usage(&self.tenant).cloned().unwrap_or_default()
+impl TenantAccounting {
+    fn quotas(&self) -> TenantQuotas {
+        Scoped::new(&self.service.quotas, &self.tenant)
     }
 
-    /// Returns the size of the state in the newest checkpoints of the tenant's unfinished jobs, in bytes. What
-    /// ended jobs have kept counts with the savepoints.
-    pub(crate) fn checkpoint_bytes(&self) -> u64 {
-        let retaining = self
-            .job_records()
-            .into_iter()
-            .filter(|record| !record.checkpoints.is_empty() && !record.status.is_terminal());
-        let newest = retaining.filter_map(|record| {
-            let entry = self.services.registry.of_tenant(&self.tenant, record.submission.id)?;
-            entry.view.borrow().checkpoints.latest_completed.clone()
-        });
-        newest.map(|newest| newest.figures.state_bytes).sum()
+    /// Returns the tenant's usage as recorded in the metadata log.
+    pub fn usage(&self) -> Arc<TenantUsage> {
+        self.service.records.state().usage(&self.tenant).cloned().unwrap_or_default()
+    }
+
+    /// Measures how much of each quota the tenant uses. Leaves out rates and shares.
+    pub async fn quota_use(&self) -> BTreeMap<Quota, u64> {
+        self.measure_storage().await;
+        self.service.streams.open_all(&self.tenant).await;
+        self.quota_use_of(&*self.service.dispatcher.cluster_figures().await)
+    }
+
+    /// Measures the tenant's files and savepoints. It is billed for them until the next measurement.
+    pub(crate) async fn measure_storage(&self) {
+        let meters = &self.service.meters;
+        let quotas = self.quotas();
+        let measured = tokio::try_join!(self.service.files.measure(&self.tenant), quotas.savepoint_bytes());
+        match measured {
+            Ok((file_bytes, savepoint_bytes)) => {
+                meters.set_stored(&self.tenant, Some(Stored { file_bytes, savepoint_bytes }))
+            }
+            Err(error) => tracing::warn!(tenant = %self.tenant, %error, "a tenant's storage could not be measured"),
+        }
+    }
+
+    /// As [`Self::quota_use`], without looking at the storage: files and savepoints count as they were last measured.
+    pub fn quota_use_of(&self, metrics: &ClusterFigures) -> BTreeMap<Quota, u64> {
+        let service = &self.service;
+        let dispatcher = service.dispatcher.as_tenant(self.tenant.clone());
+        let jobs = dispatcher.job_records().into_iter().filter(|record| !record.status.is_terminal());
+        let views: Vec<JobView> = jobs.map(|record| dispatcher.job_of(&record).view).collect();
+        // Instances, memory and state, on each TaskManager.
+        let mut by_task_manager = BTreeMap::<_, [u64; 3]>::new();
+        let mut largest_instance = 0;
+        for (attempt, task_manager) in views.iter().flat_map(live_tasks) {
+            let Some(task) = metrics.task(attempt) else { continue };
+            let [instances, memory, state] = by_task_manager.entry(task_manager).or_default();
+            for bytes in task.operators.iter().map(|operator| operator.memory_bytes).filter(|bytes| *bytes > 0) {
+                (*instances, *memory, largest_instance) =
+                    (*instances + 1, *memory + bytes, largest_instance.max(bytes));
+            }
+            *memory += task.gauge(TaskGauge::StateMemoryBytes);
+            *state += task.gauge(TaskGauge::StateMemoryBytes) + task.gauge(TaskGauge::StateDiskBytes);
+        }
+        let highest = |place: usize| by_task_manager.values().map(|used| used[place]).max().unwrap_or(0);
+        let widest = views.iter().flat_map(|view| &view.graph.vertices).map(|vertex| vertex.parallelism).max();
+        let bundles = dispatcher.bundles();
+        let stored = service.meters.stored(&self.tenant);
+        BTreeMap::from([
+            (Quota::Jobs, views.len() as u64),
+            (Quota::Parallelism, widest.map_or(0, u64::from)),
+            (Quota::Slots, self.quotas().slots_held()),
+            (Quota::Bundles, bundles.len() as u64),
+            (Quota::BundleBytes, bundles.iter().map(|bundle| bundle.size_bytes).sum()),
+            (Quota::Instances, highest(0)),
+            (Quota::InstanceMemory, largest_instance),
+            (Quota::Memory, highest(1)),
+            (Quota::StateBytes, highest(2)),
+            (Quota::CheckpointBytes, self.quotas().checkpoint_bytes()),
+            (Quota::FileBytes, stored.file_bytes),
+            (Quota::SavepointBytes, stored.savepoint_bytes),
+            (Quota::Streams, service.streams.ids(&self.tenant).len() as u64),
+            (Quota::StreamBytes, service.streams.bytes(&self.tenant)),
+        ])
     }
 }

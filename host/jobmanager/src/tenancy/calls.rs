@@ -28,11 +28,11 @@ use crate::streams::Streams;
 pub(crate) struct Calls {
     pub(crate) options: Arc<JobManagerOptions>,
     pub(crate) records: Records,
-    pub(crate) registry: JobRegistry,
-    pub(crate) streams: Streams,
-    pub(crate) files: FileMeter,
+    registry: JobRegistry,
+    pub(super) streams: Streams,
+    files: FileMeter,
     pub(crate) failed_records: FailedRecordStore,
-    pub(crate) runtime: Handle,
+    runtime: Handle,
 }
 
 fn bounds(stream: &Stream) -> Result<LeaderAnswer, DispatcherError> {
@@ -51,6 +51,18 @@ fn writes_to(graph: &JobGraph, stream: &StreamName) -> bool {
 }
 
 impl Calls {
+    pub(crate) fn new(
+        options: Arc<JobManagerOptions>,
+        records: Records,
+        registry: JobRegistry,
+        streams: Streams,
+        files: FileMeter,
+        runtime: Handle,
+    ) -> Self {
+        let failed_records = FailedRecordStore::new(options.clone(), records.clone(), registry.clone(), files.clone());
+        Self { options, records, registry, streams, files, failed_records, runtime }
+    }
+
     /// Returns what a tenant's connectors may access now, when this process runs them.
     pub(crate) fn reach_of(&self, tenant: &TenantId) -> Reach {
         self.reach().of_tenant(tenant, &self.settings_of(tenant, None), None)

@@ -8,15 +8,17 @@ use std::collections::BTreeMap;
 use std::fs::{self, File, Metadata};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use millrace_connector_api::{ConnectorError, FileRoots, OWN_FOLDER_SCHEME};
-use millrace_types::{Timestamp, stored_bytes};
+use millrace_types::{LeaderEpoch, Timestamp, stored_bytes};
 use tokio::io::AsyncWriteExt;
 
-use crate::dispatcher::TenantDispatcher;
 use crate::error::{DispatcherError, blocking};
-use crate::tenancy::file_meter::UPLOAD_PREFIX;
+use crate::options::JobManagerOptions;
+use crate::scoped::Scoped;
+use crate::tenancy::file_meter::{FileMeter, UPLOAD_PREFIX};
 use crate::tenancy::{folders, walk};
 
 /// Maximum lengths of a path and of one name in it, in bytes.
@@ -134,14 +136,25 @@ impl OwnPath {
     }
 }
 
-impl TenantDispatcher {
+/// Stores and serves the tenants' files.
+pub struct Files {
+    pub(crate) options: Arc<JobManagerOptions>,
+    pub(crate) meter: FileMeter,
+    /// Marks the unfinished uploads of this leader.
+    pub(crate) epoch: LeaderEpoch,
+}
+
+/// One tenant's files.
+pub type TenantFiles = Scoped<Files>;
+
+impl TenantFiles {
     async fn with_path<T: Send + 'static>(
         &self,
         path: &str,
         work: impl FnOnce(OwnPath) -> Result<T, DispatcherError> + Send + 'static,
     ) -> Result<T, DispatcherError> {
         let name = check_path(path)?.to_owned();
-        let (options, tenant) = (self.services.options.clone(), self.tenant.clone());
+        let (options, tenant) = (self.service.options.clone(), self.tenant.clone());
         blocking(move || {
             let roots = folders::roots_with_own(&options, &tenant).of_tenant(&tenant);
             let target = match roots.resolve(&format!("{OWN_FOLDER_SCHEME}{name}")) {
@@ -192,12 +205,11 @@ impl TenantDispatcher {
         // The own folder itself is free.
         let missing = missing.await.unwrap_or(0).min(path.matches('/').count());
         let folders = stored_bytes(0) * missing as u64;
-        self.services
-            .calls
-            .files
+        self.service
+            .meter
             .reserve(&self.tenant, folders + stored_bytes(length.unwrap_or(0)), folders + stored_bytes(0))
             .await?;
-        let dispatcher = self.clone();
+        let files = self.clone();
         self.with_path(path, move |OwnPath { roots, name, target }| {
             if target.is_dir() {
                 return Err(failed(&name)(ErrorKind::IsADirectory.into()));
@@ -208,13 +220,10 @@ impl TenantDispatcher {
             };
             let folder = target.parent().and_then(Path::to_str).unwrap_or_default();
             let unfinished = roots.create_folder(folder).map_err(uncreated)?;
-            let unfinished = unfinished.join(format!(
-                "{UPLOAD_PREFIX}{}-{:016x}",
-                dispatcher.services.records.epoch.0,
-                rand::random::<u64>()
-            ));
+            let unfinished =
+                unfinished.join(format!("{UPLOAD_PREFIX}{}-{:016x}", files.service.epoch.0, rand::random::<u64>()));
             let file = roots.create_file(&unfinished).map_err(uncreated)?.into();
-            Ok(FileUpload { dispatcher, name, target, unfinished, file, length, written: 0, reserved: 0 })
+            Ok(FileUpload { files, name, target, unfinished, file, length, written: 0, reserved: 0 })
         })
         .await
         .map_err(|error| match error {
@@ -228,7 +237,7 @@ impl TenantDispatcher {
 
 /// A file that is being uploaded. Dropping this before [`Self::finish`] deletes it.
 pub struct FileUpload {
-    dispatcher: TenantDispatcher,
+    files: TenantFiles,
     name: String,
     target: PathBuf,
     unfinished: PathBuf,
@@ -250,12 +259,7 @@ impl FileUpload {
             self.file.flush().await.map_err(failed(&self.name))?;
             let ahead = self.length.unwrap_or(0).min(self.reserved + RESERVED_AT_ONCE);
             let bytes = self.written.max(ahead) - self.reserved;
-            self.dispatcher
-                .services
-                .calls
-                .files
-                .reserve(&self.dispatcher.tenant, bytes.saturating_sub(stored_bytes(0)), bytes)
-                .await?;
+            self.files.service.meter.reserve(&self.files.tenant, bytes.saturating_sub(stored_bytes(0)), bytes).await?;
             self.reserved += bytes;
         }
         self.file.write_all(chunk).await.map_err(failed(&self.name))

@@ -1,17 +1,22 @@
 //! A tenant's quotas, and the capabilities that a bundle asks for.
+//!
+//! [`Quota`] lists all quotas. This file enforces those that need the leader's view of slots or storage. Counts of stored
+//! objects are enforced in `metadata-core`, and the resources of tasks in `taskmanager/src/allowance.rs` and the sandbox.
+//! `accounting.rs` reports how much of each quota is in use.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use millrace_job_core::JobView;
-use millrace_protocol::TaskGauge;
 use millrace_storage::Capabilities;
 use millrace_types::{Grants, JobId, JobStatus, Quota};
 
-use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
-use crate::job::views::live_tasks;
-use crate::monitoring::figures::ClusterFigures;
-use crate::monitoring::metering::Stored;
+use crate::job::registry::JobRegistry;
+use crate::options::JobManagerOptions;
+use crate::records::Records;
+use crate::resources::resource_manager::ResourceManager;
+use crate::scoped::Scoped;
+use crate::tenancy::file_meter::FileMeter;
 use crate::tenancy::savepoint_list;
 
 /// A capability that a bundle's code asks for.
@@ -36,7 +41,36 @@ fn no_savepoint_room(limit: u64) -> DispatcherError {
     DispatcherError::over_quota(Quota::SavepointBytes, limit, "delete some with `millrace savepoints remove`")
 }
 
-impl TenantDispatcher {
+/// Decides whether a tenant has room for more jobs, slots or stored state.
+pub struct Quotas {
+    options: Arc<JobManagerOptions>,
+    records: Records,
+    registry: JobRegistry,
+    resources: ResourceManager,
+    files: FileMeter,
+}
+
+/// One tenant's quotas and grants.
+pub type TenantQuotas = Scoped<Quotas>;
+
+impl Quotas {
+    pub(crate) fn new(
+        options: Arc<JobManagerOptions>,
+        records: Records,
+        registry: JobRegistry,
+        resources: ResourceManager,
+        files: FileMeter,
+    ) -> Self {
+        Self { options, records, registry, resources, files }
+    }
+}
+
+impl TenantQuotas {
+    /// Returns the endpoints and variables that the tenant's code may access.
+    pub fn grants(&self) -> Grants {
+        self.service.records.state().grants(&self.tenant)
+    }
+
     /// Returns the capabilities that a manifest asks for, and whether this tenant has them.
     pub fn asked_capabilities(&self, asked: &Capabilities) -> Vec<AskedCapability> {
         asked_capabilities(asked, &self.grants())
@@ -44,7 +78,7 @@ impl TenantDispatcher {
 
     /// Returns a quota of the tenant; `None` if it has no limit of its own.
     pub fn quota(&self, quota: Quota) -> Option<u64> {
-        self.services.records.state().quota(&self.tenant, quota)
+        self.service.records.state().quota(&self.tenant, quota)
     }
 
     /// Returns why a job waits, if the quota `slots` is the reason.
@@ -52,7 +86,7 @@ impl TenantDispatcher {
         let waiting =
             view.waiting.as_ref().filter(|_| matches!(view.status, JobStatus::Created | JobStatus::Restarting))?;
         let needed = Some(waiting.slots_needed).filter(|needed| *needed > waiting.slots_have)?;
-        let limit = self.services.records.state().quota_for(&self.tenant, Some(view.job), Quota::Slots);
+        let limit = self.service.records.state().quota_for(&self.tenant, Some(view.job), Quota::Slots);
         // The job may have got slots that its view does not show yet.
         let limit = limit.filter(|limit| self.slots_held_by(|job| job != view.job) + u64::from(needed) > *limit)?;
         Some(format!(
@@ -61,78 +95,32 @@ impl TenantDispatcher {
         ))
     }
 
-    fn slots_held(&self) -> u64 {
+    pub(super) fn slots_held(&self) -> u64 {
         self.slots_held_by(|_| true)
     }
 
     /// Counts the slots of some of the tenant's jobs.
     pub(crate) fn slots_held_by(&self, counts: impl Fn(JobId) -> bool) -> u64 {
-        let (state, task_managers) = (self.services.records.state(), self.services.resources.task_managers());
+        let (state, task_managers) = (self.service.records.state(), self.service.resources.task_managers());
         let holders = task_managers.iter().flat_map(|task_manager| task_manager.slots.iter().flatten());
         holders.filter(|job| counts(**job) && state.job(&self.tenant, **job).is_some()).count() as u64
     }
 
-    /// Measures how much of each quota the tenant uses. Leaves out rates and shares.
-    pub async fn quota_use(&self) -> BTreeMap<Quota, u64> {
-        self.measure_storage().await;
-        self.services.calls.streams.open_all(&self.tenant).await;
-        self.quota_use_of(&*self.services.monitoring.figures.latest().await)
-    }
-
-    /// Measures the tenant's files and savepoints. It is billed for them until the next measurement.
-    pub(crate) async fn measure_storage(&self) {
-        let meters = &self.services.monitoring.meters;
-        let measured = tokio::try_join!(self.services.calls.files.measure(&self.tenant), self.savepoint_bytes());
-        match measured {
-            Ok((file_bytes, savepoint_bytes)) => {
-                meters.set_stored(&self.tenant, Some(Stored { file_bytes, savepoint_bytes }))
-            }
-            Err(error) => tracing::warn!(tenant = %self.tenant, %error, "a tenant's storage could not be measured"),
-        }
-    }
-
-    /// As [`Self::quota_use`], without looking at the storage: files and savepoints count as they were last measured.
-    pub fn quota_use_of(&self, metrics: &ClusterFigures) -> BTreeMap<Quota, u64> {
-        let services = &self.services;
-        let jobs = self.job_records().into_iter().filter(|record| !record.status.is_terminal());
-        let views: Vec<JobView> = jobs.map(|record| self.job_of(&record).view).collect();
-        // Instances, memory and state, on each TaskManager.
-        let mut by_task_manager = BTreeMap::<_, [u64; 3]>::new();
-        let mut largest_instance = 0;
-        for (attempt, task_manager) in views.iter().flat_map(live_tasks) {
-            let Some(task) = metrics.task(attempt) else { continue };
-            let [instances, memory, state] = by_task_manager.entry(task_manager).or_default();
-            for bytes in task.operators.iter().map(|operator| operator.memory_bytes).filter(|bytes| *bytes > 0) {
-                (*instances, *memory, largest_instance) =
-                    (*instances + 1, *memory + bytes, largest_instance.max(bytes));
-            }
-            *memory += task.gauge(TaskGauge::StateMemoryBytes);
-            *state += task.gauge(TaskGauge::StateMemoryBytes) + task.gauge(TaskGauge::StateDiskBytes);
-        }
-        let highest = |place: usize| by_task_manager.values().map(|used| used[place]).max().unwrap_or(0);
-        let widest = views.iter().flat_map(|view| &view.graph.vertices).map(|vertex| vertex.parallelism).max();
-        let bundles = self.bundles();
-        let stored = services.monitoring.meters.stored(&self.tenant);
-        BTreeMap::from([
-            (Quota::Jobs, views.len() as u64),
-            (Quota::Parallelism, widest.map_or(0, u64::from)),
-            (Quota::Slots, self.slots_held()),
-            (Quota::Bundles, bundles.len() as u64),
-            (Quota::BundleBytes, bundles.iter().map(|bundle| bundle.size_bytes).sum()),
-            (Quota::Instances, highest(0)),
-            (Quota::InstanceMemory, largest_instance),
-            (Quota::Memory, highest(1)),
-            (Quota::StateBytes, highest(2)),
-            (Quota::CheckpointBytes, self.checkpoint_bytes()),
-            (Quota::FileBytes, stored.file_bytes),
-            (Quota::SavepointBytes, stored.savepoint_bytes),
-            (Quota::Streams, services.calls.streams.ids(&self.tenant).len() as u64),
-            (Quota::StreamBytes, services.calls.streams.bytes(&self.tenant)),
-        ])
+    /// Returns the size of the state in the newest checkpoints of the tenant's unfinished jobs, in bytes. What
+    /// ended jobs have kept counts with the savepoints.
+    pub(crate) fn checkpoint_bytes(&self) -> u64 {
+        let state = self.service.records.state();
+        let retaining =
+            state.jobs(&self.tenant).filter(|record| !record.checkpoints.is_empty() && !record.status.is_terminal());
+        let newest = retaining.filter_map(|record| {
+            let entry = self.service.registry.of_tenant(&self.tenant, record.submission.id)?;
+            entry.view.borrow().checkpoints.latest_completed.clone()
+        });
+        newest.map(|newest| newest.figures.state_bytes).sum()
     }
 
     pub(crate) async fn savepoint_bytes(&self) -> Result<u64, DispatcherError> {
-        Ok(savepoint_list::find(&self.services.options, &self.services.records.state(), &self.tenant).await?.bytes)
+        Ok(savepoint_list::find(&self.service.options, &self.service.records.state(), &self.tenant).await?.bytes)
     }
 
     /// Fails unless the tenant's savepoints leave room for so many bytes.
@@ -144,17 +132,26 @@ impl TenantDispatcher {
     }
 
     /// Counts the tenant's unfinished jobs, and its replacements that are between two jobs.
-    pub(super) fn places_taken(&self) -> u64 {
-        let state = self.services.records.state();
+    fn places_taken(&self) -> u64 {
+        let state = self.service.records.state();
         let runs = |job: &JobId| state.job(&self.tenant, *job).is_some_and(|record| !record.status.is_terminal());
-        let between = self.services.registry.places(&self.tenant).into_iter().filter(|jobs| !jobs.iter().any(runs));
+        let between = self.service.registry.places(&self.tenant).into_iter().filter(|jobs| !jobs.iter().any(runs));
         (state.jobs(&self.tenant).filter(|record| !record.status.is_terminal()).count() + between.count()) as u64
     }
 
+    /// Checks that a job's successor would not be refused for the number of jobs, as members of release 0.3 would.
+    pub(crate) fn check_place(&self) -> Result<(), DispatcherError> {
+        let is_inherited = self.service.records.state().spares_jobs();
+        match self.quota(Quota::Jobs).filter(|limit| !is_inherited && self.places_taken() > *limit) {
+            Some(limit) => Err(DispatcherError::over_quota(Quota::Jobs, limit, "stop another job first")),
+            None => Ok(()),
+        }
+    }
+
     /// Keeps a new job from the place of one that is being replaced. The metadata log counts only unfinished jobs.
-    pub(super) fn check_free_place(&self, job: Option<JobId>) -> Result<(), DispatcherError> {
-        let is_repeated = job.is_some_and(|job| self.services.records.state().job(&self.tenant, job).is_some());
-        let is_contested = !is_repeated && !self.services.registry.places(&self.tenant).is_empty();
+    pub(crate) fn check_free_place(&self, job: Option<JobId>) -> Result<(), DispatcherError> {
+        let is_repeated = job.is_some_and(|job| self.service.records.state().job(&self.tenant, job).is_some());
+        let is_contested = !is_repeated && !self.service.registry.places(&self.tenant).is_empty();
         match self.quota(Quota::Jobs).filter(|limit| is_contested && self.places_taken() >= *limit) {
             Some(limit) => Err(DispatcherError::over_quota(Quota::Jobs, limit, "stop another job first")),
             None => Ok(()),
@@ -171,13 +168,13 @@ impl TenantDispatcher {
     pub(crate) async fn check_state_beside(&self, start: Option<&str>) -> Result<(), DispatcherError> {
         if let Some(limit) = self.quota(Quota::SavepointBytes) {
             let found =
-                savepoint_list::find(&self.services.options, &self.services.records.state(), &self.tenant).await?;
+                savepoint_list::find(&self.service.options, &self.service.records.state(), &self.tenant).await?;
             if found.bytes.saturating_sub(start.map_or(0, |start| found.bytes_kept_with(start))) > limit {
                 return Err(no_savepoint_room(limit));
             }
         }
-        self.services.calls.files.check(&self.tenant).await?;
-        let Some(limit) = self.services.records.state().quota(&self.tenant, Quota::CheckpointBytes) else {
+        self.service.files.check(&self.tenant).await?;
+        let Some(limit) = self.service.records.state().quota(&self.tenant, Quota::CheckpointBytes) else {
             return Ok(());
         };
         let stored = self.checkpoint_bytes();

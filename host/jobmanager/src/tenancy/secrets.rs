@@ -1,38 +1,53 @@
 //! The secrets that a tenant stores. Nothing here returns a value.
 
+use std::sync::Arc;
+
 use millrace_connector_api::SecretName;
 use millrace_metadata_core::{SealedSecret, TenantChange};
 use millrace_types::Timestamp;
 
 use crate::clock;
-use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
+use crate::options::JobManagerOptions;
+use crate::records::Records;
+use crate::scoped::Scoped;
+use crate::tenancy::calls::Calls;
 
-impl TenantDispatcher {
+/// Encrypts and stores the tenants' secrets.
+pub struct Secrets {
+    pub(crate) options: Arc<JobManagerOptions>,
+    pub(crate) records: Records,
+    pub(crate) calls: Calls,
+}
+
+/// One tenant's secrets.
+pub type TenantSecrets = Scoped<Secrets>;
+
+impl TenantSecrets {
     /// Returns whether the cluster has a key for secrets.
     pub fn stores_secrets(&self) -> bool {
-        self.services.options.secret_keys.count() > 0
+        self.service.options.secret_keys.count() > 0
     }
 
     /// Returns the name of each secret, and when it was set.
     pub fn secrets(&self) -> Vec<(String, Timestamp)> {
-        let state = self.services.records.state();
+        let state = self.service.records.state();
         let secrets = state.tenant(&self.tenant).into_iter().flat_map(|record| &record.secrets);
         secrets.map(|(name, secret)| (name.clone(), secret.updated_at)).collect()
     }
 
     pub async fn set_secret(&self, name: &str, value: &[u8]) -> Result<(), DispatcherError> {
         let checked = SecretName::new(name).map_err(DispatcherError::Invalid)?;
-        if self.services.calls.reach_of(&self.tenant).secrets.is_provided(&checked).await {
+        if self.service.calls.reach_of(&self.tenant).secrets.is_provided(&checked).await {
             let text = format!("the cluster's operator provides a secret \"{name}\" already: choose another name");
             return Err(DispatcherError::Conflict(text));
         }
-        let sealed = self.services.options.secret_keys.seal(&self.tenant, name, value).ok_or_else(|| {
+        let sealed = self.service.options.secret_keys.seal(&self.tenant, name, value).ok_or_else(|| {
             let text = "this cluster has no key to encrypt secrets: ask its operator to set security.secrets.key";
             DispatcherError::Conflict(text.to_owned())
         })?;
         let secret = SealedSecret { updated_at: clock::now(), sealed };
-        self.services
+        self.service
             .records
             .change_tenant(&self.tenant, TenantChange::SetSecret { name: name.to_owned(), secret })
             .await
@@ -40,16 +55,16 @@ impl TenantDispatcher {
 
     pub async fn remove_secret(&self, name: &str) -> Result<(), DispatcherError> {
         SecretName::new(name).map_err(DispatcherError::Invalid)?;
-        self.services.records.change_tenant(&self.tenant, TenantChange::RemoveSecret { name: name.to_owned() }).await
+        self.service.records.change_tenant(&self.tenant, TenantChange::RemoveSecret { name: name.to_owned() }).await
     }
 }
 
-impl Dispatcher {
+impl Secrets {
     /// Encrypts the secrets that have an older key with the current one.
     pub(crate) async fn reseal_secrets(&self) -> Result<(), DispatcherError> {
-        let keys = &self.services.options.secret_keys;
+        let keys = &self.options.secret_keys;
         let mut unreadable = 0;
-        for (tenant, record) in self.tenants() {
+        for (tenant, record) in self.records.tenants() {
             for (name, secret) in &record.secrets {
                 let Some(unsealed) = keys.unseal(&tenant, name, &secret.sealed) else {
                     unreadable += 1;
@@ -58,7 +73,7 @@ impl Dispatcher {
                 if let Some(sealed) = keys.seal(&tenant, name, &unsealed.value).filter(|_| !unsealed.is_current) {
                     let change =
                         TenantChange::ResealSecret { name: name.clone(), before: secret.sealed.clone(), sealed };
-                    self.services.records.change_tenant(&tenant, change).await?;
+                    self.records.change_tenant(&tenant, change).await?;
                 }
             }
         }

@@ -8,31 +8,54 @@ use std::time::Duration;
 
 use millrace_metadata_core::{Command, RemovedTenant, TenantChange, TenantRecord};
 use millrace_protocol::ToTaskManager;
+use millrace_sandbox::Sandbox;
 use millrace_storage::{S3Roots, StorageLocation};
-use millrace_types::{Grants, JobId, Quota, TaskManagerId, TenantId};
+use millrace_types::{Grants, JobId, Quota, TaskManagerId, TenantId, Timestamp};
 
 use crate::checkpoints::checkpoint_folders::of_tenant;
 use crate::clock;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::{DispatcherError, blocking};
+use crate::monitoring::metering::Meters;
 use crate::options::JobManagerOptions;
+use crate::records::Records;
+use crate::resources::gateway::Gateways;
+use crate::resources::resource_manager::ResourceManager;
+use crate::streams::Streams;
+use crate::tenancy::file_meter::FileMeter;
 use crate::tenancy::savepoint_list::is_savepoint_name;
 use crate::tenancy::{folders, walk};
 
 /// How long a purge waits for a cancelled job to end.
 const JOB_END_TIMEOUT: Duration = Duration::from_secs(240);
 
-impl Dispatcher {
+/// How often TaskManagers are told of the removals that they have missed.
+const NOTICE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Administers tenants. Removing one involves every part that keeps something for it.
+pub struct Tenants {
+    pub(crate) options: Arc<JobManagerOptions>,
+    pub(crate) records: Records,
+    pub(crate) dispatcher: Dispatcher,
+    pub(crate) gateways: Gateways,
+    pub(crate) resources: ResourceManager,
+    pub(crate) sandbox: Sandbox,
+    pub(crate) streams: Streams,
+    pub(crate) files: FileMeter,
+    pub(crate) meters: Meters,
+    /// Held while a removed tenant's data is deleted.
+    pub(crate) purging: tokio::sync::Mutex<()>,
+}
+
+impl Tenants {
     /// Returns all tenants.
-    pub fn tenants(&self) -> BTreeMap<TenantId, Arc<TenantRecord>> {
-        let state = self.services.records.state();
-        let added = state.added_tenants().map(|(id, record)| (id.clone(), Arc::clone(record)));
-        std::iter::once((TenantId::default_tenant(), Arc::default())).chain(added).collect()
+    pub fn all(&self) -> BTreeMap<TenantId, Arc<TenantRecord>> {
+        self.records.tenants()
     }
 
     /// Returns the removed tenants that have left data or usage.
     pub fn removed_tenants(&self) -> Vec<RemovedTenant> {
-        self.services.records.state().removed_tenants().to_vec()
+        self.records.state().removed_tenants().to_vec()
     }
 
     /// Adds a tenant.
@@ -45,7 +68,7 @@ impl Dispatcher {
                 "the tenant name {tenant} could collide with a savepoint or checkpoint directory: choose another name"
             )));
         }
-        let options = &self.services.options;
+        let options = &self.options;
         if let Some(folder) = state_folders(options, &tenant)
             .find(|folder| tenant != TenantId::default_tenant() && overlaps(options, folder))
         {
@@ -55,8 +78,8 @@ impl Dispatcher {
             );
             return Err(DispatcherError::Conflict(text));
         }
-        self.services.records.wait_until_current().await?;
-        self.services.records.write(Command::AddTenant { tenant, at: clock::now() }).await?;
+        self.records.wait_until_current().await?;
+        self.records.write(Command::AddTenant { tenant, at: clock::now() }).await?;
         Ok(())
     }
 
@@ -65,7 +88,7 @@ impl Dispatcher {
     /// # Errors
     /// [`DispatcherError::NotFound`] if there is no such tenant.
     pub async fn set_suspended(&self, tenant: &TenantId, is_suspended: bool) -> Result<(), DispatcherError> {
-        self.services.records.change_tenant(tenant, TenantChange::SetSuspended(is_suspended)).await
+        self.records.change_tenant(tenant, TenantChange::SetSuspended(is_suspended)).await
     }
 
     /// Removes a tenant with its tokens and its history. Its name is free at once if it has left no data.
@@ -73,28 +96,49 @@ impl Dispatcher {
     /// # Errors
     /// [`DispatcherError::Conflict`] if it has bundles or unfinished jobs.
     pub async fn remove_tenant(&self, tenant: TenantId) -> Result<(), DispatcherError> {
-        let services = &self.services;
-        services.monitoring.meters.write().await;
-        services.records.write(Command::RemoveTenant { tenant: tenant.clone(), at: clock::now() }).await?;
-        for id in services.gateways.by_id().into_keys() {
+        self.meters.write().await;
+        self.records.write(Command::RemoveTenant { tenant: tenant.clone(), at: clock::now() }).await?;
+        for id in self.gateways.by_id().into_keys() {
             self.tell_of_removal(&id, &tenant).await;
         }
-        services.bundles.sandbox().forget_tenants(|other| *other == tenant);
-        services.calls.streams.forget(&tenant);
-        services.calls.files.forget(&tenant);
-        services.monitoring.meters.set_stored(&tenant, None);
-        if matches!(has_data(&services.options, &tenant).await, Ok(false)) {
-            services.records.write(Command::TenantPurged { tenant }).await?;
+        self.sandbox.forget_tenants(|other| *other == tenant);
+        self.streams.forget(&tenant);
+        self.files.forget(&tenant);
+        self.meters.set_stored(&tenant, None);
+        if matches!(has_data(&self.options, &tenant).await, Ok(false)) {
+            self.records.write(Command::TenantPurged { tenant }).await?;
         }
         Ok(())
     }
 
+    /// A TaskManager may have been away when a tenant was removed.
+    pub(crate) async fn tell_of_removed_tenants(self: Arc<Self>) {
+        let mut told_until = BTreeMap::<TaskManagerId, Timestamp>::new();
+        loop {
+            tokio::time::sleep(NOTICE_INTERVAL).await;
+            let state = self.records.state();
+            let earlier = std::mem::take(&mut told_until);
+            for id in self.gateways.by_id().into_keys() {
+                let mut until = earlier.get(&id).copied().unwrap_or_default();
+                let mut news: Vec<_> = state.removed_tenants().iter().filter(|it| it.removed_at > until).collect();
+                news.sort_by_key(|removed| removed.removed_at);
+                for removed in news {
+                    if !self.tell_of_removal(&id, &removed.name).await {
+                        break;
+                    }
+                    until = removed.removed_at;
+                }
+                told_until.insert(id, until);
+            }
+        }
+    }
+
     /// Lets a TaskManager delete a removed tenant's logs and code, unless the name is in use again. Returns `false` if
     /// the TaskManager cannot be reached.
-    pub(crate) async fn tell_of_removal(&self, task_manager: &TaskManagerId, tenant: &TenantId) -> bool {
-        let records = &self.services.records;
+    async fn tell_of_removal(&self, task_manager: &TaskManagerId, tenant: &TenantId) -> bool {
+        let records = &self.records;
         let message = ToTaskManager::DeleteLogs { epoch: records.epoch, tenant: tenant.clone() };
-        records.state().knows_tenant(tenant) || self.services.gateways.send(task_manager, message).await.is_ok()
+        records.state().knows_tenant(tenant) || self.gateways.send(task_manager, message).await.is_ok()
     }
 
     /// Removes a tenant, whatever it has, and deletes its data. After a failure, another call goes on.
@@ -102,17 +146,16 @@ impl Dispatcher {
     /// # Errors
     /// [`DispatcherError::NotFound`] if there is no such tenant, and nothing is left of one.
     pub async fn purge_tenant(&self, tenant: TenantId) -> Result<(), DispatcherError> {
-        let services = &self.services;
-        if !services.records.state().has_leftovers(&tenant) {
+        if !self.records.state().has_leftovers(&tenant) {
             self.set_suspended(&tenant, true).await?;
-            self.as_tenant(tenant.clone()).end_everything().await?;
+            end_everything(&self.dispatcher.as_tenant(tenant.clone())).await?;
             self.remove_tenant(tenant.clone()).await?;
         }
         // A second purge must not delete the data of a tenant that got the name after the first.
-        let _turn = services.purging.lock().await;
-        if services.records.state().has_leftovers(&tenant) {
-            delete_data(&services.options, &tenant).await?;
-            services.records.write(Command::TenantPurged { tenant }).await?;
+        let _turn = self.purging.lock().await;
+        if self.records.state().has_leftovers(&tenant) {
+            delete_data(&self.options, &tenant).await?;
+            self.records.write(Command::TenantPurged { tenant }).await?;
         }
         Ok(())
     }
@@ -122,7 +165,7 @@ impl Dispatcher {
     /// # Errors
     /// [`DispatcherError::NotFound`] if there is none.
     pub async fn forget_usage(&self, tenant: TenantId) -> Result<(), DispatcherError> {
-        self.services.records.write(Command::ForgetUsage { tenant }).await?;
+        self.records.write(Command::ForgetUsage { tenant }).await?;
         Ok(())
     }
 
@@ -131,7 +174,7 @@ impl Dispatcher {
     /// # Errors
     /// [`DispatcherError::NotFound`] if there is no such tenant.
     pub async fn set_grants(&self, tenant: &TenantId, grants: Grants) -> Result<(), DispatcherError> {
-        self.services.records.change_tenant(tenant, TenantChange::SetGrants(grants)).await
+        self.records.change_tenant(tenant, TenantChange::SetGrants(grants)).await
     }
 
     /// Changes a tenant's quotas; `None` removes a limit.
@@ -143,38 +186,32 @@ impl Dispatcher {
         tenant: TenantId,
         quotas: BTreeMap<Quota, Option<u64>>,
     ) -> Result<(), DispatcherError> {
-        self.services.records.write(Command::SetQuotas { tenant, quotas }).await?;
-        self.services.resources.set_slot_quotas(&self.services.records.state()).await;
+        self.records.write(Command::SetQuotas { tenant, quotas }).await?;
+        self.resources.set_slot_quotas(&self.records.state()).await;
         Ok(())
     }
 }
 
-impl TenantDispatcher {
-    /// Returns the endpoints and variables that the tenant's code may access.
-    pub fn grants(&self) -> Grants {
-        self.services.records.state().grants(&self.tenant)
+/// Cancels a tenant's jobs, waits for their end, and deletes its bundles.
+async fn end_everything(dispatcher: &TenantDispatcher) -> Result<(), DispatcherError> {
+    let unfinished = dispatcher.job_records().into_iter().filter(|record| !record.status.is_terminal());
+    let jobs: Vec<JobId> = unfinished.map(|record| record.submission.id).collect();
+    for job in &jobs {
+        dispatcher.cancel(*job).await?;
     }
-
-    async fn end_everything(&self) -> Result<(), DispatcherError> {
-        let unfinished = self.job_records().into_iter().filter(|record| !record.status.is_terminal());
-        let jobs: Vec<JobId> = unfinished.map(|record| record.submission.id).collect();
-        for job in &jobs {
-            self.cancel(*job).await?;
+    for job in jobs {
+        let late =
+            |_| DispatcherError::Unavailable(format!("job {job} has not ended yet: purge the tenant again later"));
+        match tokio::time::timeout(JOB_END_TIMEOUT, dispatcher.wait_until_ended(job)).await.map_err(late)? {
+            // It has left the history.
+            Ok(_) | Err(DispatcherError::NotFound(_)) => {}
+            Err(error) => return Err(error),
         }
-        for job in jobs {
-            let late =
-                |_| DispatcherError::Unavailable(format!("job {job} has not ended yet: purge the tenant again later"));
-            match tokio::time::timeout(JOB_END_TIMEOUT, self.wait_until_ended(job)).await.map_err(late)? {
-                // It has left the history.
-                Ok(_) | Err(DispatcherError::NotFound(_)) => {}
-                Err(error) => return Err(error),
-            }
-        }
-        for bundle in self.bundles() {
-            self.delete_bundle(&bundle.id).await?;
-        }
-        Ok(())
     }
+    for bundle in dispatcher.bundles() {
+        dispatcher.delete_bundle(&bundle.id).await?;
+    }
+    Ok(())
 }
 
 fn state_folders(options: &JobManagerOptions, tenant: &TenantId) -> impl Iterator<Item = StorageLocation> {

@@ -40,16 +40,16 @@ pub(crate) fn run(options: &Application) -> Result<()> {
         rest.submissions = false;
         let server = bind_rest(rest, &core.job_manager).await?;
         announce(&server, control);
-        let Some(dispatcher) = core.leads(&mut stop).await? else {
+        let Some(services) = core.leads(&mut stop).await? else {
             core.close();
             bail!("the process was stopped before the job started\nRestart it with the same --data-dir.");
         };
-        let submitting = dispatcher.clone();
+        let submitting = services.dispatcher.clone();
         let submission = async move { submit(&submitting, &file, Bytes::from(bytes), request).await };
-        let job = dispatcher.spawn(submission).await.context("the submission was aborted")??;
+        let job = services.spawn(submission).await.context("the submission was aborted")??;
         println_stdout(&format!("Job {job} has been submitted."));
         let (ending, ended) = tokio::sync::oneshot::channel();
-        let watched = dispatcher.clone();
+        let watched = services.dispatcher.clone();
         let watching = tokio::spawn(async move {
             let status = watched.as_tenant(TenantId::default_tenant()).wait_until_ended(job).await;
             // Tells the server below to shut down.

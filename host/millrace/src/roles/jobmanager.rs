@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use millrace_connector_api::Reach;
-use millrace_jobmanager::{Dispatcher, JobManager, Lead};
+use millrace_jobmanager::{JobManager, Lead, Services};
 use millrace_metadata::{MetadataHandle, MetadataService};
 use millrace_platforms::processes::{MemberNote, MemberSupervisor};
 use millrace_rest::{RestOptions, RestServer};
@@ -168,9 +168,9 @@ impl Core {
 
     /// Waits until this process leads. Returns `None` if it was told to stop, and an error if the metadata service
     /// fails.
-    pub(crate) async fn leads(&self, stop: &mut (impl Future<Output = ()> + Unpin)) -> Result<Option<Dispatcher>> {
+    pub(crate) async fn leads(&self, stop: &mut (impl Future<Output = ()> + Unpin)) -> Result<Option<Arc<Services>>> {
         tokio::select! {
-            dispatcher = self.job_manager.leads() => Ok(Some(dispatcher?)),
+            services = self.job_manager.leads() => Ok(Some(services?)),
             cause = self.metadata.fatal() => Err(cause.into()),
             () = stop => Ok(None),
         }
@@ -187,8 +187,8 @@ impl Core {
         let stop = async move {
             stop.await;
             let lead = lead.borrow().clone();
-            if let Lead::Here(dispatcher) = lead {
-                dispatcher.pause_jobs().await;
+            if let Lead::Here(services) = lead {
+                services.dispatcher.pause_jobs().await;
             }
         };
         tokio::select! {
@@ -208,8 +208,8 @@ impl Core {
     /// Persists the tenants' usage and hands over if this process is the leader. Then shuts down.
     pub(crate) async fn finish(self) {
         let lead = self.job_manager.lead().borrow().clone();
-        if let Lead::Here(dispatcher) = lead {
-            dispatcher.write_usage().await;
+        if let Lead::Here(services) = lead {
+            services.accounting.write_usage().await;
         }
         self.metadata.hand_over().await;
         self.close();

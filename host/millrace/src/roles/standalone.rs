@@ -41,14 +41,14 @@ pub(crate) fn run(options: &Standalone) -> Result<()> {
         task_manager.reach = task_manager.reach.with_leader(core.job_manager.leader());
         let slots = task_manager.slots;
         // The TaskManager registers only once, so there must be a leader.
-        let Some(dispatcher) = core.leads(&mut stop).await? else {
+        let Some(services) = core.leads(&mut stop).await? else {
             core.close();
             return Ok(());
         };
         let (refused, mut refusal) = watch::channel(None);
         let task_manager = start_task_manager(task_manager, &core, refused)?;
         tokio::select! {
-            () = dispatcher.wait_for_slots(slots) => {}
+            () = services.dispatcher.wait_for_slots(slots) => {}
             reason = refusal.wait_for(Option::is_some) => {
                 let reason = reason.ok().and_then(|reason| reason.clone()).unwrap_or_default();
                 bail!("this process's own TaskManager was refused: {reason}");

@@ -27,8 +27,8 @@ pub(crate) async fn announce(job_manager: &JobManager, metadata: &MetadataHandle
             return;
         }
     }
-    let Ok(dispatcher) = job_manager.leads().await else { return };
-    match dispatcher.first_token().await {
+    let Ok(services) = job_manager.leads().await else { return };
+    match services.access.first_token().await {
         Ok(Some(token)) => {
             println_stdout(&format!("Clients need a token. This admin token is not shown again: {token}"));
         }

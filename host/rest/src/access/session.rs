@@ -91,7 +91,7 @@ async fn sign_in(
     }
     let token = stated.token.trim();
     let principal = identify(&state, token).await?;
-    state.dispatcher.check_active(&principal)?;
+    state.services.access.check_active(&principal)?;
     if let TokenScope::Stream(name) = &principal.scope {
         let text = format!("This token can only append to the stream \"{name}\": sign in with a token that has a role");
         return Err(RestError::new(StatusCode::FORBIDDEN, text));
@@ -101,9 +101,9 @@ async fn sign_in(
 
 /// `DELETE /session`: signs a browser out. Its token stays valid, unless it was made for this sign-in.
 async fn sign_out(State(state): State<RestState>, headers: HeaderMap) -> Result<WithCookie<Empty>, RestError> {
-    let principal = token_of(&headers).and_then(|token| state.dispatcher.principal(token));
+    let principal = token_of(&headers).and_then(|token| state.services.access.principal(token));
     if let Some(principal @ Principal { token: Some(token), scope: TokenScope::Session, .. }) = &principal {
-        state.dispatcher.revoke_token(principal, *token, false).await?;
+        state.services.access.revoke_token(principal, *token, false).await?;
     }
     Ok(WithCookie(cookie(&state, &headers, "", 0)?, Empty {}))
 }
@@ -136,13 +136,13 @@ async fn finish_sign_in(
     audit: Audit,
     Body(stated): Body<ProviderCode>,
 ) -> Result<WithCookie<SessionInfo>, RestError> {
-    let principal = login(&state)?.finish(&stated, &state.dispatcher).await?;
-    state.dispatcher.check_active(&principal)?;
+    let principal = login(&state)?.finish(&stated, &state.services.tenants).await?;
+    state.services.access.check_active(&principal)?;
     let seconds = PROVIDER_SESSION.as_secs();
     let name = "sign-in to the dashboard".to_owned();
     let wanted =
         NewToken { role: principal.role, name, lifetime_ms: Some(seconds * 1_000), scope: TokenScope::Session };
-    let (token, id, _) = state.dispatcher.create_token(&principal, wanted).await?;
+    let (token, id, _) = state.services.access.create_token(&principal, wanted).await?;
     audit.name("token", [id]);
     Ok(WithCookie(cookie(&state, &headers, &token, seconds)?, session_info(&state, principal)))
 }

@@ -43,13 +43,13 @@ type Answer<T> = Result<Json<T>, RestError>;
 
 /// `GET /tenants`.
 async fn tenants(State(state): State<RestState>) -> Json<TenantList> {
-    let tenants = state.dispatcher.tenants().into_iter().map(|(id, record)| {
+    let tenants = state.services.tenants.all().into_iter().map(|(id, record)| {
         let name = id.to_string();
-        let tenant = state.dispatcher.as_tenant(id);
-        let (jobs, grants) = (tenant.overview().jobs_running, shown(&tenant.grants()));
+        let tenant = state.services.dispatcher.as_tenant(id);
+        let (jobs, grants) = (tenant.overview().jobs_running, shown(&tenant.quotas().grants()));
         TenantInfo { name, jobs, quotas: record.quotas.clone(), grants, suspended: record.is_suspended }
     });
-    let removed = state.dispatcher.removed_tenants().into_iter().map(|removed| RemovedTenant {
+    let removed = state.services.tenants.removed_tenants().into_iter().map(|removed| RemovedTenant {
         name: removed.name.to_string(),
         removed_at: removed.removed_at.0,
         purged: removed.is_purged,
@@ -60,8 +60,8 @@ async fn tenants(State(state): State<RestState>) -> Json<TenantList> {
 /// `GET /cluster/jobs`.
 async fn all_jobs(State(state): State<RestState>) -> Json<ClusterJobs> {
     let (now, mut jobs) = (now(), Vec::new());
-    for tenant in state.dispatcher.tenants().into_keys() {
-        let own = state.dispatcher.as_tenant(tenant.clone()).jobs();
+    for tenant in state.services.tenants.all().into_keys() {
+        let own = state.services.dispatcher.as_tenant(tenant.clone()).jobs();
         jobs.extend(own.iter().map(|job| TenantJob {
             tenant: tenant.to_string(),
             job: summary(job, now),
@@ -113,7 +113,8 @@ async fn set_grants(
     let endpoints = endpoints(&stated).map_err(RestError::bad_request)?;
     audit.name("grant", &endpoints);
     state
-        .dispatcher
+        .services
+        .tenants
         .set_grants(&tenant_of(&name)?, Grants { endpoints, env: stated.env.into_iter().collect() })
         .await?;
     Ok(Json(Empty {}))
@@ -127,7 +128,7 @@ pub(crate) fn tenant_of(name: &str) -> Result<TenantId, RestError> {
 async fn add_tenant(State(state): State<RestState>, audit: Audit, Body(stated): Body<NewTenant>) -> Answer<Empty> {
     let tenant = tenant_of(&stated.name)?;
     audit.name("tenant", [&tenant]);
-    state.dispatcher.add_tenant(tenant).await?;
+    state.services.tenants.add_tenant(tenant).await?;
     Ok(Json(Empty {}))
 }
 
@@ -137,7 +138,7 @@ async fn change_tenant(
     Path(name): Path<String>,
     Body(change): Body<TenantChange>,
 ) -> Answer<Empty> {
-    state.dispatcher.set_suspended(&tenant_of(&name)?, change.suspended).await?;
+    state.services.tenants.set_suspended(&tenant_of(&name)?, change.suspended).await?;
     Ok(Json(Empty {}))
 }
 
@@ -158,9 +159,9 @@ async fn remove_tenant(
     let tenant = tenant_of(&name)?;
     if query.purge {
         audit.name("data-of", [&tenant]);
-        state.dispatcher.purge_tenant(tenant).await?;
+        state.services.tenants.purge_tenant(tenant).await?;
     } else {
-        state.dispatcher.remove_tenant(tenant).await?;
+        state.services.tenants.remove_tenant(tenant).await?;
     }
     Ok(Json(Empty {}))
 }
@@ -174,6 +175,6 @@ async fn set_quotas(
 ) -> Answer<Empty> {
     let shown = |limit: &Option<u64>| limit.map_or_else(|| "none".to_owned(), |limit| limit.to_string());
     audit.name("quota", quotas.iter().map(|(quota, limit)| format!("{}={}", quota.name(), shown(limit))));
-    state.dispatcher.set_quotas(tenant_of(&name)?, quotas).await?;
+    state.services.tenants.set_quotas(tenant_of(&name)?, quotas).await?;
     Ok(Json(Empty {}))
 }

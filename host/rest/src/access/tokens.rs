@@ -4,6 +4,7 @@ use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use millrace_jobmanager as jobmanager;
+use millrace_jobmanager::TenantTokens;
 use millrace_metadata_core::{TokenRecord, TokenScope};
 use millrace_rest_api::{NewToken, TokenCreated, TokenInfo, TokenList, TokensRevoked};
 use millrace_types::{Role, TokenId};
@@ -43,7 +44,7 @@ fn token_info(id: TokenId, record: &TokenRecord) -> TokenInfo {
 }
 
 /// `GET /tokens`.
-async fn tokens(Tenant(tenant): Tenant) -> Json<TokenList> {
+async fn tokens(Tenant(tenant): Tenant<TenantTokens>) -> Json<TokenList> {
     let tokens = tenant.tokens();
     Json(TokenList { tokens: tokens.iter().map(|(id, record)| token_info(*id, record)).collect() })
 }
@@ -64,7 +65,7 @@ async fn create_token(
     };
     let lifetime_ms = stated.expires_in_seconds.map(|seconds| seconds.saturating_mul(1_000));
     let wanted = jobmanager::NewToken { role, name: stated.name, lifetime_ms, scope };
-    let (token, id, record) = state.dispatcher.create_token(&principal, wanted).await?;
+    let (token, id, record) = state.services.access.create_token(&principal, wanted).await?;
     audit.name("token", [id]);
     Ok(Json(TokenCreated { token, info: token_info(id, &record) }))
 }
@@ -90,7 +91,7 @@ async fn revoke_token(
     Query(query): Query<RevokeQuery>,
 ) -> Answer<TokensRevoked> {
     let id = path_parameter("tokenid", &id)?;
-    Ok(revoked(&audit, &state.dispatcher.revoke_token(&principal, id, query.cascade).await?))
+    Ok(revoked(&audit, &state.services.access.revoke_token(&principal, id, query.cascade).await?))
 }
 
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -109,5 +110,5 @@ async fn revoke_made_by(
 ) -> Answer<TokensRevoked> {
     let creator = query.created_by.parse();
     let creator = creator.map_err(|advice| RestError::bad_request(format!("created-by is not valid: {advice}")))?;
-    Ok(revoked(&audit, &state.dispatcher.revoke_made_by(&principal, creator).await?))
+    Ok(revoked(&audit, &state.services.access.revoke_made_by(&principal, creator).await?))
 }

@@ -41,9 +41,11 @@ pub(super) async fn look_at(topic: Topic, state: RestState, pictures: watch::Sen
         let before = pictures.borrow().clone();
         let drawn = match &topic {
             Topic::Cluster(tenant) => {
-                cluster_now(&state, &state.dispatcher.as_tenant(tenant.clone()), &before, &mut ended).await
+                cluster_now(&state, &state.services.dispatcher.as_tenant(tenant.clone()), &before, &mut ended).await
             }
-            Topic::Job(tenant, job) => job_now(&state.dispatcher.as_tenant(tenant.clone()), *job, &before).await,
+            Topic::Job(tenant, job) => {
+                job_now(&state.services.dispatcher.as_tenant(tenant.clone()), *job, &before).await
+            }
         };
         match drawn {
             Ok(picture) => pictures.send_if_modified(|known| {
@@ -95,7 +97,7 @@ async fn cluster_now(
     picture.draw(before, "overview", &cluster::overview(asked(), of()).await.0)?;
     picture.draw(before, "taskmanagers", &cluster::task_managers(asked(), of()).await.0)?;
     picture.draw(before, "members", &group::status(asked()).await.0)?;
-    let figures = state.dispatcher.known_figures();
+    let figures = state.services.dispatcher.known_figures();
     let mut entries = BTreeMap::new();
     let mut ended_now = Ended::new();
     let now = now();

@@ -6,7 +6,7 @@
 use axum::http::{StatusCode, header};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use millrace_jobmanager::{Dispatcher, Principal};
+use millrace_jobmanager::{Principal, Tenants};
 use millrace_rest_api::{ProviderCode, ProviderRedirect};
 use reqwest::Url;
 use ring::digest::{SHA256, digest};
@@ -77,7 +77,7 @@ impl<'a> ProviderLogin<'a> {
     }
 
     /// Returns the user who has signed in.
-    pub(crate) async fn finish(&self, code: &ProviderCode, dispatcher: &Dispatcher) -> Result<Principal, RestError> {
+    pub(crate) async fn finish(&self, code: &ProviderCode, tenants: &Tenants) -> Result<Principal, RestError> {
         let oidc = self.oidc;
         let _turn = oidc
             .sign_ins
@@ -115,7 +115,7 @@ impl<'a> ProviderLogin<'a> {
                 Err(error) => tracing::warn!("a user's claims cannot be fetched: {error}"),
             }
         }
-        oidc.principal_of(&claims, dispatcher)
+        oidc.principal_of(&claims, tenants)
     }
 
     async fn redeem(&self, discovery: &Discovery, code: &ProviderCode) -> Result<Tokens, RestError> {

@@ -5,7 +5,7 @@
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
-use millrace_jobmanager::{self as jobmanager, DispatcherError};
+use millrace_jobmanager::{self as jobmanager, DispatcherError, TenantStreams};
 use millrace_rest_api::Appended;
 use millrace_types::{STREAM_APPEND_BYTES_MAX, STREAM_RECORD_BYTES_MAX, format_bytes};
 use ring::digest::{SHA256, digest};
@@ -22,7 +22,7 @@ const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 pub(super) async fn append(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantStreams>,
     Path(name): Path<String>,
     headers: HeaderMap,
     body: Payload,

@@ -17,7 +17,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use millrace_jobmanager::StreamError;
-use millrace_jobmanager::{DispatcherError, Stream, TenantDispatcher};
+use millrace_jobmanager::{DispatcherError, Stream, TenantStreams};
 use millrace_protocol::StreamRecords;
 use millrace_types::StreamName;
 use schemars::JsonSchema;
@@ -74,7 +74,7 @@ impl OperationOutput for Records {
 
 pub(super) async fn read(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantStreams>,
     Path(name): Path<String>,
     headers: HeaderMap,
     Query(query): Query<ReadQuery>,
@@ -132,7 +132,7 @@ pub(super) async fn read(
 }
 
 struct Reader {
-    tenant: TenantDispatcher,
+    tenant: TenantStreams,
     name: StreamName,
     /// `None` until it exists.
     stream: Option<Arc<Stream>>,

@@ -29,9 +29,9 @@ impl TenantDispatcher {
         self.check_namesake(name, declaration)?;
         let replaces = declaration.running().map(|run| run.job);
         let request = self.request_of(name, to, replaces)?;
-        self.check_state_beside(plan.from.as_deref()).await?;
+        self.quotas().check_state_beside(plan.from.as_deref()).await?;
         if replaces.is_some() {
-            self.check_place()?;
+            self.quotas().check_place()?;
         }
         self.check_savepoint_dir(&request.options).await?;
         let state = match (&plan.from, plan.action) {

@@ -10,7 +10,7 @@ use millrace_job_core::replacing::Handover;
 use millrace_job_core::{CompletedCheckpoint, JobCode, fit_graph};
 use millrace_metadata_core::JobRecord;
 use millrace_state::fingerprint_accepts;
-use millrace_types::{JobId, JobStatus, Quota};
+use millrace_types::{JobId, JobStatus};
 
 use crate::checkpoints::source_starts::SourceStarts;
 use crate::checkpoints::{checkpoint_files, start};
@@ -87,15 +87,6 @@ impl TenantDispatcher {
         match self.ended(job, asked, Kind::Upgrade).await? {
             Outcome::Upgraded { unverified, .. } | Outcome::RestartNeeded { unverified, .. } => Ok(unverified),
             _ => Ok(Vec::new()),
-        }
-    }
-
-    /// Checks that a job's successor would not be refused for the number of jobs, as members of release 0.3 would.
-    pub(in crate::dispatcher) fn check_place(&self) -> Result<(), DispatcherError> {
-        let is_inherited = self.services.records.state().spares_jobs();
-        match self.quota(Quota::Jobs).filter(|limit| !is_inherited && self.places_taken() > *limit) {
-            Some(limit) => Err(DispatcherError::over_quota(Quota::Jobs, limit, "stop another job first")),
-            None => Ok(()),
         }
     }
 

@@ -44,15 +44,12 @@ impl Jobs for TenantDispatcher {
 }
 
 impl TenantDispatcher {
-    pub(in crate::dispatcher) fn declaration_store(&self) -> DeclarationStore<'_> {
+    pub(crate) fn declaration_store(&self) -> DeclarationStore<'_> {
         DeclarationStore::of(&self.services.options, &self.tenant)
     }
 
     /// Returns the newest revision of a declaration, with what has become of its job since.
-    pub(in crate::dispatcher) async fn read_declaration(
-        &self,
-        name: &DeclaredName,
-    ) -> Result<(u64, Declaration), DispatcherError> {
+    pub(crate) async fn read_declaration(&self, name: &DeclaredName) -> Result<(u64, Declaration), DispatcherError> {
         let (revision, mut declaration) = self.declaration_store().read(name).await?;
         self.update(&mut declaration);
         Ok((revision, declaration))
@@ -72,7 +69,7 @@ impl TenantDispatcher {
     }
 
     /// Returns the request that runs a version without state. Checks its options.
-    pub(in crate::dispatcher) fn request_of(
+    pub(crate) fn request_of(
         &self,
         name: &DeclaredName,
         version: &Version,
@@ -137,7 +134,8 @@ impl TenantDispatcher {
         let scheduler = RunSettings::parse(&request.options)?.scheduler_options(&services.options)?;
         if scheduler.autoscaler().is_some() && !scaled.is_empty() && !name.is_upgrade() {
             let graph = self.plan(&version.bundle, &request).await?.job_graph;
-            let quota = [Quota::Parallelism, Quota::Slots].into_iter().filter_map(|quota| self.quota(quota)).min();
+            let quota =
+                [Quota::Parallelism, Quota::Slots].into_iter().filter_map(|quota| self.quotas().quota(quota)).min();
             let most = quota.and_then(|quota| u32::try_from(quota).ok()).unwrap_or(u32::MAX);
             let kept = |vertex: &JobVertex| {
                 let is_single = vertex.nodes.iter().any(|(_, node)| node.parallelism == Some(1));

@@ -68,9 +68,9 @@ impl TenantDispatcher {
             to.options.entry(RETENTION.to_owned()).or_insert_with(|| "DELETE_ON_CANCELLATION".to_owned());
         }
         self.request_of(&name, &to, None)?;
-        self.check_state_beside(info.record.checkpoints.last().map(|newest| newest.folder.as_str())).await?;
+        self.quotas().check_state_beside(info.record.checkpoints.last().map(|newest| newest.folder.as_str())).await?;
         if was_running {
-            self.check_place()?;
+            self.quotas().check_place()?;
         }
         let (revision, earlier) = self.declaration_store().read(&name).await?;
         self.check_not_replaced(current.job).await?;

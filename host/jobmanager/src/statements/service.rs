@@ -1,0 +1,100 @@
+//! The dependencies and the shared state of the service for SQL statements.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use millrace_sandbox::{CompiledComponent, Sandbox};
+use millrace_types::{Digest, Failure, Quota};
+use tokio::sync::{OnceCell, Semaphore};
+
+use super::idle_instances::IdleInstances;
+use crate::dispatcher::sql_bundles::sql_runtime;
+use crate::dispatcher::{Dispatcher, TenantDispatcher};
+use crate::error::DispatcherError;
+use crate::job::registry::JobRegistry;
+use crate::monitoring::metering::Meters;
+use crate::planning::planner::Planner;
+use crate::records::Records;
+use crate::scoped::Scoped;
+use crate::tables::service::{Tables, TenantTables};
+use crate::tenancy::calls::Calls;
+
+/// Maximum number of queries that run at a time, of all tenants. Each takes a thread.
+const QUERIES_MAX: usize = 8;
+
+/// How often idle instances are checked for expiry.
+const SWEEP_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Plans and runs the SQL statements of all tenants.
+pub struct Statements {
+    pub(crate) records: Records,
+    pub(crate) dispatcher: Dispatcher,
+    pub(crate) tables: Arc<Tables>,
+    pub(crate) registry: JobRegistry,
+    pub(crate) sandbox: Sandbox,
+    pub(crate) planner: Planner,
+    pub(crate) calls: Calls,
+    pub(crate) meters: Meters,
+    pub(crate) pool: QueryPool,
+}
+
+/// Runs SQL statements for one tenant.
+pub type TenantStatements = Scoped<Statements>;
+
+/// What the queries that run on the leader share.
+pub(crate) struct QueryPool {
+    pub(super) threads: Arc<Semaphore>,
+    /// The component of the PostgreSQL query engine.
+    pub(super) postgres: OnceCell<(Digest, Bytes)>,
+    pub(super) idle_instances: IdleInstances,
+}
+
+impl Default for QueryPool {
+    fn default() -> Self {
+        Self {
+            threads: Arc::new(Semaphore::new(QUERIES_MAX)),
+            postgres: OnceCell::new(),
+            idle_instances: IdleInstances::default(),
+        }
+    }
+}
+
+impl Statements {
+    /// Frees the instances that no statement has reused, until the tenure ends.
+    pub(crate) async fn drop_idle_instances(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(SWEEP_INTERVAL).await;
+            self.pool.idle_instances.sweep();
+        }
+    }
+}
+
+impl TenantStatements {
+    pub(super) fn dispatcher(&self) -> TenantDispatcher {
+        self.service.dispatcher.as_tenant(self.tenant.clone())
+    }
+
+    pub(super) fn tables(&self) -> TenantTables {
+        Scoped::new(&self.service.tables, &self.tenant)
+    }
+
+    pub(super) fn quota(&self, quota: Quota) -> Option<u64> {
+        self.service.records.state().quota(&self.tenant, quota)
+    }
+
+    pub(super) async fn compiled_sql(&self) -> Result<(Digest, CompiledComponent), DispatcherError> {
+        self.compiled(sql_runtime(self.service.sandbox.clone()).await?).await
+    }
+
+    pub(super) async fn compiled(
+        &self,
+        (digest, bytes): (Digest, Bytes),
+    ) -> Result<(Digest, CompiledComponent), DispatcherError> {
+        let sandbox = &self.service.sandbox;
+        match sandbox.compiled(&self.tenant, &digest) {
+            Some(runtime) => Ok((digest, runtime)),
+            None => Ok((digest, sandbox.compile(&self.tenant, &digest, bytes).await.map_err(Failure::from)?)),
+        }
+    }
+}
