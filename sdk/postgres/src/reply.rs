@@ -8,7 +8,7 @@ use crate::bind::binder::{Binder, Query};
 use crate::context::Context;
 use crate::error::{Result, SYNTAX, TOO_LARGE, fail, unsupported};
 use crate::plan::{Expr, Plan};
-use crate::run::machine::Machine;
+use crate::run::executor::Machine;
 use crate::settings;
 use crate::storage::Storage;
 use crate::syntax::ast::Statement;

@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::error::{MISMATCH, Result, fail, unsupported};
 use crate::functions::overload::Body;
 use crate::plan::{Aggregate, Callee, Expr, ExprKind, Operator, Plan, Slot, Slots, WindowCall};
-use crate::run::machine::Machine;
+use crate::run::executor::Machine;
 use crate::syntax::ast::{self, CommonTable, Window};
 use crate::values::types::{NO_MODIFIER, Type};
 use crate::values::value::Value;

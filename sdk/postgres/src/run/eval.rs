@@ -1,6 +1,6 @@
 //! Evaluates expressions.
 
-use super::machine::Machine;
+use super::executor::Machine;
 use crate::error::{Result, fail};
 use crate::plan::{Callee, Constant, Expr, ExprKind, Row, Subquery};
 use crate::syntax::ast::SubqueryKind;

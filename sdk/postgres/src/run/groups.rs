@@ -2,7 +2,7 @@
 
 use hashbrown::{HashMap, HashSet};
 
-use super::machine::{Consumer, Machine, sort};
+use super::executor::{Consumer, Machine, sort};
 use crate::error::Result;
 use crate::functions::aggregates::Accumulator;
 use crate::plan::{Aggregate, Expr, Plan, Row};

@@ -3,7 +3,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 
-use super::machine::{Consumer, Machine};
+use super::executor::{Consumer, Machine};
 use crate::error::Result;
 use crate::plan::{Index, Join, Plan};
 use crate::syntax::ast::JoinKind;

@@ -2,7 +2,7 @@
 
 use hashbrown::{HashMap, HashSet};
 
-use super::machine::{Consumer, Machine, sort};
+use super::executor::{Consumer, Machine, sort};
 use crate::error::Result;
 use crate::plan::{Expr, Operator, Plan, Row};
 use crate::syntax::ast::{Order, SetOperator};

@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use millrace_formats::typed::RowType;
 
-use super::machine::{Consumer, Machine};
+use super::executor::{Consumer, Machine};
 use crate::error::{Result, fail};
 use crate::plan::{EQUAL, Expr, ExprKind, Operator, Plan, Slot};
 use crate::values::text::{self, checked_text};

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::machine::{Consumer, Machine};
+use super::executor::{Consumer, Machine};
 use crate::error::{BAD_ARGUMENT, Result, fail};
 use crate::functions::aggregates::{Accumulator, Function, WindowFunction};
 use crate::plan::{Aggregate, Expr, Plan, Row};
