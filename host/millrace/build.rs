@@ -84,6 +84,7 @@ fn main() -> Result<()> {
         "rust",
         "rust-macros",
         "services",
+        "sql-catalog",
         "wit",
     ];
     for part in

@@ -3,7 +3,6 @@
 mod alter;
 mod answers;
 mod declarations;
-mod entries;
 mod inference;
 mod job;
 mod lasting;
@@ -17,6 +16,7 @@ mod shadowing;
 use std::collections::BTreeMap;
 
 use millrace::Environment;
+pub use millrace_sql_catalog::{CatalogChange, CatalogUse, Entry, StoredColumns};
 use sql_syntax::ast::{Located, ObjectKind, Statement};
 use sql_syntax::{Position, Result, parse};
 
@@ -24,7 +24,6 @@ use crate::catalog::{Catalog, entry_name};
 use crate::error::{File, SqlError};
 use crate::lower::Graph;
 use crate::session::Session;
-pub use entries::{CatalogChange, CatalogUse, Entry, StoredColumns};
 use inference::Inference;
 use job::Job;
 use lasting::Lasting;

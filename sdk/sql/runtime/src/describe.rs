@@ -3,7 +3,6 @@
 use serde_json::{Value, json};
 use sql_planner::{Outcome, Script, SqlError};
 
-use crate::catalog;
 use crate::input::Input;
 use crate::literals::error_at;
 
@@ -34,7 +33,7 @@ pub(crate) fn json(input: &Input, planned: Result<Script, SqlError>) -> String {
                     description["outcome"] = json!("catalog");
                 }
             }
-            usage = script.catalog.as_ref().map_or(usage, catalog::json);
+            usage = json!(script.catalog);
             reads_stored = script.reads_stored;
             description["plan"] = json!(script.plan);
             description["bounded"] = json!(script.is_bounded);

@@ -3,7 +3,6 @@
 use millrace::{Args, Error, Result};
 use sql_planner::{File, Options, Script, SqlError};
 
-use crate::catalog;
 use crate::literals::{self, error_at, variables};
 
 /// The only option of a run that a builder can set.
@@ -40,10 +39,11 @@ impl Input {
         let mut options = Options { folder: own("sql.folder")?, ..Options::default() };
         options.continues = is_given("sql.declarations") && !is_project;
         if let Some(json) = own("sql.catalog")?.filter(|_| !is_project) {
-            options.catalog = Some(catalog::entries(&json).ok_or_else(|| Error::msg("--sql.catalog cannot be read"))?);
+            options.catalog =
+                Some(serde_json::from_str(&json).map_err(|_| Error::msg("--sql.catalog cannot be read"))?);
         }
         if let Some(json) = own("sql.schemas")? {
-            options.schemas = catalog::schemas(&json).ok_or_else(|| Error::msg("--sql.schemas cannot be read"))?;
+            options.schemas = serde_json::from_str(&json).map_err(|_| Error::msg("--sql.schemas cannot be read"))?;
         }
         own("sql.idle-timeout-ms")?;
         if is_given("sql.statement") {

@@ -3,7 +3,6 @@
 //! The script is the component's `.sql` files, or else comes in the arguments of the run. Clients reach the planner
 //! through the interface `description`; `host/jobmanager/src/planning/sql.rs` is the other side.
 
-mod catalog;
 mod describe;
 #[cfg(target_arch = "wasm32")]
 mod files;

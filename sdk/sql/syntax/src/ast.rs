@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub use millrace_sql_catalog::ObjectKind;
 use sql_scalar::{Field, Type};
 
 use crate::error::Position;
@@ -126,14 +127,6 @@ pub enum OnConflict {
     Fail,
     Keep,
     Replace,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ObjectKind {
-    Table,
-    MaterializedTable,
-    View,
-    Function,
 }
 
 pub type Options = Vec<(Name, String)>;

@@ -5,12 +5,12 @@
 use std::collections::BTreeMap;
 
 use millrace::graph::NativeConnector;
+use millrace_sql_catalog::StoredColumns;
 use sql_scalar::Settings;
 use sql_syntax::ast::{Name, OnConflict, Statement, TableDefinition};
 use sql_syntax::{Result, quoted_name};
 
 use super::declarations::NO_COLUMNS;
-use super::entries::StoredColumns;
 use super::lasting::only_statement;
 use crate::catalog::Catalog;
 use crate::plan::ResolvedTable;

@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use millrace_sql_catalog::{CatalogChange, CatalogUse, Entry, StoredColumns};
 use sql_syntax::ast::{Located, Name, ObjectKind, OnConflict, Statement};
 use sql_syntax::{Position, Result, parse, quoted_name};
 
-use super::entries::{CatalogChange, CatalogUse, Entry, StoredColumns};
 use super::{passwords, printing};
 use crate::bind::Binder;
 use crate::catalog::{Catalog, entry_name};
@@ -59,7 +59,9 @@ impl Lasting {
     }
 
     pub fn entry(&mut self, name: &str) -> Option<&Entry> {
-        self.usage.iter_mut().for_each(|usage| usage.used.push(name.to_owned()));
+        if let Some(usage) = &mut self.usage {
+            usage.used.insert(name.to_owned());
+        }
         self.entries.get(name).map(|(entry, _)| entry)
     }
 
@@ -80,7 +82,7 @@ impl Lasting {
         if !self.is_offered {
             return at.fail("a bundle has no catalog; run the script with `millrace sql`, or declare its tables in it");
         }
-        self.usage.get_or_insert_with(|| CatalogUse { used: Vec::new(), changes: Vec::new() });
+        self.usage.get_or_insert_default();
         session.lasting = Some(self.load_all(session).into());
         Ok(())
     }

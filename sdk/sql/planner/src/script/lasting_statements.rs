@@ -1,12 +1,12 @@
 //! `CREATE`, `ALTER` and `DROP` in the tenant's catalog.
 
+use millrace_sql_catalog::{CatalogChange, Entry};
 use sql_syntax::Result;
 use sql_syntax::ast::{
     Alteration, Insert, MaterializedChange, Name, ObjectKind, OnConflict, Statement, TableDefinition,
 };
 
 use super::declarations::takes_effect;
-use super::entries::{CatalogChange, Entry};
 use super::lasting::{Lasting, only_statement};
 use super::{materialized, printing};
 use crate::bind::Binder;

@@ -1,10 +1,12 @@
 //! Turns a materialized table into the script of the job that fills it.
 
+use std::collections::BTreeMap;
+
+use millrace_sql_catalog::{CatalogChange, Entry, StoredColumns};
 use sql_scalar::{Field, Type};
 use sql_syntax::ast::{ColumnKind, MaterializedTable, Name, ObjectKind, OnConflict, Statement, TableDefinition};
 use sql_syntax::{Result, quoted_name, quoted_text};
 
-use super::entries::{CatalogChange, Entry, StoredColumns};
 use super::job::Job;
 use super::lasting::Lasting;
 use super::printing;
@@ -111,10 +113,10 @@ pub(super) fn define(
     let script =
         format!("USE CATALOG millrace;\nCREATE TEMPORARY TABLE {quoted} {key}WITH {OPTIONS} AS\n{}", table.query.text);
     // The shell's other jobs have these, and the table has its own.
-    let mut options = session.job_options();
-    options.retain(|(key, _)| key != CHECKPOINT_INTERVAL && key != "pipeline.name");
-    options
-        .push((CHECKPOINT_INTERVAL.to_owned(), format!("{} ms", table.freshness_ms.unwrap_or(FRESHNESS_MS_DEFAULT))));
+    let mut options = BTreeMap::from_iter(session.job_options());
+    options.remove("pipeline.name");
+    let freshness_ms = table.freshness_ms.unwrap_or(FRESHNESS_MS_DEFAULT);
+    options.insert(CHECKPOINT_INTERVAL.to_owned(), format!("{freshness_ms} ms"));
     lasting.note(CatalogChange::Materialize { entry, script, settings, options, is_held: table.is_held });
     Ok(())
 }
