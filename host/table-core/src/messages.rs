@@ -50,7 +50,7 @@ pub enum Command<'a> {
     CheckProgress { next: &'a TableVersion, checkpoint: &'a TableCheckpoint, target: Target },
     /// Ask a job for a checkpoint, unless it is taking one.
     RequestCheckpoint(JobId),
-    /// Keep showing readers the rows that a table has now: [`Input::Frozen`].
+    /// Keep showing readers the rows that a table has now, even if it has none: [`Input::Frozen`].
     Freeze(&'a str),
     /// Show readers the newest rows of a table again.
     Thaw(String),

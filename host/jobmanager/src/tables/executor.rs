@@ -181,9 +181,7 @@ impl<'a> Executor<'a> {
         // Listing under this lock ensures that no reader has seen a newer checkpoint.
         let mut pins = self.tables.service.readers.lock();
         let listing = self.tables.catalog().listing()?;
-        if let Some(newest) = listing.checkpoint(table) {
-            pins.freeze(&self.tables.tenant, table, newest);
-        }
+        pins.freeze(&self.tables.tenant, table, listing.checkpoint(table));
         Ok(Input::Frozen)
     }
 

@@ -22,8 +22,9 @@ pub(crate) struct Readers(Arc<Mutex<Pins>>);
 pub(crate) struct Pins {
     /// The pins of a checkpoint share a channel.
     channels: BTreeMap<JobId, BTreeMap<CheckpointId, watch::Sender<()>>>,
-    /// The tables that stay at a checkpoint, while the version that replaces them catches up with it.
-    frozen: BTreeMap<(TenantId, String), Pinned>,
+    /// The tables that stay at a checkpoint, while the version that replaces them catches up with it. `None` if the
+    /// table had no checkpoint yet: its first one could be ahead of the version that replaces it.
+    frozen: BTreeMap<(TenantId, String), Option<Pinned>>,
 }
 
 /// A checkpoint whose files stay until this and its clones are dropped.
@@ -35,16 +36,19 @@ pub(crate) struct Pinned {
 
 impl Pins {
     /// Pins a table's newest checkpoint, which the caller has looked up under this lock, or the one at which it is frozen.
-    pub(crate) fn pin(&mut self, tenant: &TenantId, table: &str, newest: &TableCheckpoint) -> Pinned {
+    /// Returns `None` if the table has no rows to show.
+    pub(crate) fn pin(&mut self, tenant: &TenantId, table: &str, newest: Option<&TableCheckpoint>) -> Option<Pinned> {
         if let Some(frozen) = self.frozen.get(&(tenant.clone(), table.to_owned())) {
             return frozen.clone();
         }
+
+        let newest = newest?;
         let channel = self.channels.entry(newest.job).or_default().entry(newest.pointer.id).or_default();
-        Pinned { checkpoint: newest.clone(), _pin: channel.subscribe() }
+        Some(Pinned { checkpoint: newest.clone(), _pin: channel.subscribe() })
     }
 
     /// As [`Self::pin`], and later readers get the same checkpoint until the table is thawed.
-    pub(crate) fn freeze(&mut self, tenant: &TenantId, table: &str, newest: &TableCheckpoint) {
+    pub(crate) fn freeze(&mut self, tenant: &TenantId, table: &str, newest: Option<&TableCheckpoint>) {
         let pinned = self.pin(tenant, table, newest);
         self.frozen.insert((tenant.clone(), table.to_owned()), pinned);
     }
@@ -112,10 +116,20 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_table_that_is_frozen_without_rows_hides_its_first_checkpoint() {
+        let (mut pins, tenant) = (Pins::default(), TenantId::default_tenant());
+        pins.freeze(&tenant, "t", None);
+        assert!(pins.pin(&tenant, "t", Some(&checkpoint(1))).is_none());
+
+        pins.thaw(&tenant, "t");
+        assert!(pins.pin(&tenant, "t", Some(&checkpoint(1))).is_some());
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_deletion_waits_for_all_earlier_readers_and_for_no_later_one() {
         let readers = Readers::default();
-        let pin = |id| readers.lock().pin(&TenantId::default_tenant(), "t", &checkpoint(id));
+        let pin = |id| readers.lock().pin(&TenantId::default_tenant(), "t", Some(&checkpoint(id)));
         let slow = pin(1);
         let _follower = pin(2);
         let second = readers.departure(JOB, Some(CheckpointId(2)));

@@ -174,9 +174,15 @@ impl TenantTables {
                 }
             };
             let table = version.map_or(*name, |version| &version.table);
-            if let Some(newest) = listing.checkpoint(table) {
-                pinned.push(pins.pin(&self.tenant, table, newest));
+            let newest = listing.checkpoint(table);
+            if let Some(pin) = pins.pin(&self.tenant, table, newest) {
+                pinned.push(pin);
                 continue;
+            }
+
+            let is_frozen_without_rows = newest.is_some();
+            if is_frozen_without_rows {
+                return Ok(Err(name));
             }
 
             // A job that is about to be restarted may still produce rows, however the last one has ended.
