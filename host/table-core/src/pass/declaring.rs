@@ -36,7 +36,11 @@ impl<'a> Declaring<'a> {
 
     pub(super) fn resume(&self, input: Input, draft: &mut Catalog, warnings: &mut Vec<String>) -> Option<Command<'a>> {
         let (state, error) = match input {
-            Input::Declaration { status, .. } if self.version.declaration.is_due() => return self.request(&status),
+            Input::Declaration { status, table } if self.version.declaration.is_due() => {
+                let kept = draft.kept.get(&self.version.table);
+                let has_unnoted_rows = table.is_some_and(|table| table.is_final && table.checkpoint.as_ref() != kept);
+                return self.request(&status, has_unnoted_rows);
+            }
             Input::Declaration { status: DeclarationStatus::Concluded { mut error }, table } => {
                 // Recording an error also keeps later passes from reading this declaration again.
                 let job_has_expired = self.activity == Activity::Running && table.is_none();
@@ -62,8 +66,10 @@ impl<'a> Declaring<'a> {
     }
 
     /// Makes the request that is due. A declaration accepts only one change at a time.
-    fn request(&self, status: &DeclarationStatus) -> Option<Command<'a>> {
+    fn request(&self, status: &DeclarationStatus, has_unnoted_rows: bool) -> Option<Command<'a>> {
         match (status, self.activity) {
+            // A new job would hide the savepoint of the one that has just ended, and nobody would delete it.
+            (DeclarationStatus::Concluded { .. }, Activity::Running) if has_unnoted_rows => None,
             (DeclarationStatus::Concluded { .. }, Activity::Running) => Some(Command::Run(self.version)),
             (DeclarationStatus::Concluded { .. }, Activity::Suspended) => Some(Command::Stop(self.version)),
             // The slots may never come, and the user's correction must not wait for them.
