@@ -101,7 +101,8 @@ pub(crate) fn query_mark(request: &SqlRequest) -> Result<String, DispatcherError
 
 /// Returns how long a job with these arguments may run without a reader; `None` unless it is a query.
 pub(crate) fn idle_timeout(args: &[String]) -> Option<Duration> {
-    args.last()?.strip_prefix(IDLE_TIMEOUT)?.parse().ok().map(Duration::from_millis)
+    let timeout_ms = args.iter().find_map(|arg| arg.strip_prefix(IDLE_TIMEOUT))?;
+    timeout_ms.parse().ok().map(Duration::from_millis)
 }
 
 /// Plans a script in the sandbox. A mistake in the script is part of the description, not an error.
@@ -130,4 +131,17 @@ pub(crate) async fn plan_script(
         }
     }
     Ok(PlannedScript { description, work })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_query_is_recognised_by_the_name_of_its_argument() {
+        let mark = format!("{IDLE_TIMEOUT}2000");
+        let statement = format!("{STATEMENT_ARGUMENT}SELECT '{mark}'");
+        assert_eq!(idle_timeout(&[mark, statement.clone()]), Some(Duration::from_secs(2)));
+        assert_eq!(idle_timeout(&[statement]), None);
+    }
 }
