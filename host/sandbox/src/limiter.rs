@@ -6,8 +6,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use millrace_types::{SandboxLimits, format_bytes};
+use millrace_types::{Quota, SandboxLimits, format_bytes};
 use wasmtime::ResourceLimiter;
+
+use crate::quota_failure;
 
 /// Maximum number of core instances of a component.
 pub(crate) const CORE_INSTANCES_MAX: u32 = 100;
@@ -46,8 +48,9 @@ impl Refusal {
                 format_bytes(declared_bytes)
             ),
             Self::TenantMemory { asked_bytes, limit_bytes } => format!(
-                "asked for memory that would bring the tenant's total on this TaskManager to {}; its quota memory is {}",
+                "asked for memory that would bring the tenant's total on this TaskManager to {}; {} is {}",
                 format_bytes(asked_bytes),
+                quota_failure::mention(Quota::Memory),
                 format_bytes(limit_bytes)
             ),
             Self::Table { asked_elements, limit_elements } => {

@@ -51,9 +51,7 @@ impl Restarts {
 
 /// Returns whether a failure is about a quota. The sandbox reports its quotas as its other limits.
 fn is_for_quota(failure: &Failure) -> bool {
-    failure.kind == FailureKind::Quota
-        || (matches!(failure.kind, FailureKind::Memory | FailureKind::NoResources)
-            && failure.message.contains("its quota"))
+    failure.kind == FailureKind::Quota || millrace_sandbox::exceeds_quota(failure)
 }
 
 /// Watches jobs, and raises and delivers the alerts of all tenants.

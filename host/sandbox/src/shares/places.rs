@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use millrace_types::TenantId;
+use millrace_types::{Quota, TenantId};
+
+use crate::quota_failure;
 
 /// Maximum credit that an idle tenant accumulates, in nanoseconds: it makes up for time missed between two calls.
 const CREDIT_NS: u64 = 10_000_000;
@@ -67,9 +69,8 @@ impl Places {
         let own = self.tenants.get(id).map_or(0, |tenant| tenant.instances);
         let all: usize = self.tenants.values().map(|tenant| tenant.instances).sum();
         if own >= own_max as usize {
-            return Err(format!(
-                "the tenant has {own} instances in this process, as many as its quota instances allows"
-            ));
+            let quota = quota_failure::mention(Quota::Instances);
+            return Err(format!("the tenant has {own} instances in this process, as many as {quota} allows"));
         }
         if all >= self.instances_max && own >= FEW_INSTANCES {
             return Err(format!(
