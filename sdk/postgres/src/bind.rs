@@ -1,7 +1,8 @@
-//! Resolves names and types, and makes a plan of a query.
+//! The binder: resolves the names and types in a syntax tree, and builds its plan. Start at `queries.rs`.
 
 pub mod binder;
 mod calls;
+mod column_names;
 mod comparisons;
 mod expressions;
 mod from;

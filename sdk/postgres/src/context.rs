@@ -1,4 +1,4 @@
-//! What a statement can know besides rows: its session, and the names and ids of the tenant's tables.
+//! The environment of a statement: its session, and the names and OIDs of the tenant's tables.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
@@ -6,53 +6,61 @@ use std::collections::BTreeMap;
 use millrace_formats::typed::RowType;
 use millrace_postgres_calls::{Request, StoredTable};
 
-use crate::error::{Result, fail};
-use crate::syntax::{name_parts, quoted, type_name};
+use crate::error::{Result, fail, sqlstate};
+use crate::syntax::{name_parts, quote_identifier, type_name};
 use crate::values::times::Zone;
 use crate::values::types::Type;
 
+/// The OID and name of each schema.
 pub const SCHEMAS: [(i64, &str); 3] = [(11, "pg_catalog"), (2200, "public"), (13_000, "information_schema")];
-/// The relations that clients name by their ids.
+/// The system relations that clients cast to `regclass`.
 const SYSTEM_RELATIONS: [(i64, &str); 5] =
     [(1247, "pg_type"), (1255, "pg_proc"), (1259, "pg_class"), (2606, "pg_constraint"), (2615, "pg_namespace")];
-/// PostgreSQL's own objects have lower ids.
-const FIRST_ID: i64 = 16_384;
+/// Lower OIDs are reserved for PostgreSQL's built-in objects.
+const FIRST_OID: i64 = 16_384;
 /// Maximum number of values that a cache keeps.
 const CACHED_MAX: usize = 64;
 
+/// A bounded cache of values that are too expensive to build for every row.
 pub struct Cache<T>(RefCell<BTreeMap<String, T>>);
 
 impl<T: Clone> Cache<T> {
-    pub fn get(&self, key: &str, make: impl FnOnce(&str) -> Result<T>) -> Result<T> {
-        let mut known = self.0.borrow_mut();
-        if let Some(found) = known.get(key) {
-            return Ok(found.clone());
+    /// Returns the cached value for a key, or builds and caches it.
+    pub fn get(&self, key: &str, build: impl FnOnce(&str) -> Result<T>) -> Result<T> {
+        let mut entries = self.0.borrow_mut();
+        if let Some(value) = entries.get(key) {
+            return Ok(value.clone());
         }
-        if known.len() == CACHED_MAX {
-            known.pop_first();
+
+        if entries.len() == CACHED_MAX {
+            entries.pop_first();
         }
-        make(key).inspect(|made| drop(known.insert(key.to_owned(), made.clone())))
+        let value = build(key)?;
+        entries.insert(key.to_owned(), value.clone());
+        Ok(value)
     }
 }
 
+/// What functions and casts can read besides their arguments. It lives for one statement.
 pub struct Context<'a> {
     pub request: &'a Request,
     pub tables: &'a [StoredTable],
+    /// The session's time zone.
     pub zone: Zone,
     pub zones: Cache<Zone>,
     pub patterns: Cache<std::rc::Rc<regex_lite::Regex>>,
-    ids: OnceCell<BTreeMap<i64, StoredTable>>,
+    tables_by_oid: OnceCell<BTreeMap<i64, StoredTable>>,
 }
 
+/// Parses the schema of a stored table.
 pub fn row_type(table: &StoredTable) -> Result<RowType> {
-    table
-        .schema
-        .parse()
-        .or_else(|reason| fail("XX000", format!("the columns of \"{}\" cannot be read: {reason}", table.name)))
+    table.schema.parse().or_else(|reason| {
+        fail(sqlstate::INTERNAL_ERROR, format!("the columns of \"{}\" cannot be read: {reason}", table.name))
+    })
 }
 
-/// The index and the constraint of a table's key have this name, and the id after the table's.
-pub fn key_name(table: &StoredTable) -> String {
+/// Returns the name of a table's primary key index and constraint. Their OID is the table's plus one.
+pub fn primary_key_name(table: &StoredTable) -> String {
     format!("{:.58}_pkey", table.name)
 }
 
@@ -65,57 +73,73 @@ impl<'a> Context<'a> {
             zone,
             zones: Cache(RefCell::default()),
             patterns: Cache(RefCell::default()),
-            ids: OnceCell::new(),
+            tables_by_oid: OnceCell::new(),
         })
     }
 
-    /// Returns the tables by their ids. An id follows from the name, since clients carry it from one statement to the next.
-    pub fn ids(&self) -> &BTreeMap<i64, StoredTable> {
-        self.ids.get_or_init(|| {
-            let mut ids = BTreeMap::new();
+    /// Assigns OIDs to the tables. Clients reuse OIDs in later statements, so an OID is a hash of the table's name.
+    pub fn tables_by_oid(&self) -> &BTreeMap<i64, StoredTable> {
+        self.tables_by_oid.get_or_init(|| {
+            let mut tables = BTreeMap::new();
             for table in self.tables {
                 let hash = table.name.bytes().fold(0, |hash, byte| (hash * 1_000_003 + i64::from(byte)) % 999_999_937);
-                let free = (hash..).map(|hash| FIRST_ID + 2 * hash).find(|id| !ids.contains_key(id));
-                ids.extend(free.map(|id| (id, table.clone())));
+
+                // Tables get even OIDs, which leaves the odd ones for their indexes.
+                let mut oid = FIRST_OID + 2 * hash;
+                while tables.contains_key(&oid) {
+                    oid += 2;
+                }
+                tables.insert(oid, table.clone());
             }
-            ids
+            tables
         })
     }
 
-    /// Returns the id, the schema and the name of each object of a type `reg…`.
-    fn objects(&self, of: Type) -> Vec<(i64, &str, String)> {
-        if of == Type::Regnamespace {
-            return SCHEMAS.map(|(id, name)| (id, "", name.to_owned())).into();
+    /// Returns the OID, schema and name of every `regnamespace` or `regclass` object.
+    fn objects(&self, ty: Type) -> Vec<(i64, &str, String)> {
+        if ty == Type::Regnamespace {
+            return SCHEMAS.map(|(oid, name)| (oid, "", name.to_owned())).into();
         }
-        let mut objects = Vec::from(SYSTEM_RELATIONS.map(|(id, name)| (id, "pg_catalog", name.to_owned())));
-        for (id, table) in self.ids() {
-            objects.push((*id, "public", table.name.clone()));
-            objects.extend(table.key.first().map(|_| (id + 1, "public", key_name(table))));
+
+        let mut objects = Vec::from(SYSTEM_RELATIONS.map(|(oid, name)| (oid, "pg_catalog", name.to_owned())));
+        for (oid, table) in self.tables_by_oid() {
+            objects.push((*oid, "public", table.name.clone()));
+            if !table.key.is_empty() {
+                objects.push((oid + 1, "public", primary_key_name(table)));
+            }
         }
         objects
     }
 
-    pub fn has_relation(&self, id: i64) -> bool {
-        let is_index = self.ids().get(&(id - 1)).is_some_and(|table| !table.key.is_empty());
-        is_index || self.ids().contains_key(&id) || SYSTEM_RELATIONS.iter().any(|(known, _)| *known == id)
+    /// Returns whether a table, an index or a system relation has this OID.
+    pub fn has_relation(&self, oid: i64) -> bool {
+        let is_index = self.tables_by_oid().get(&(oid - 1)).is_some_and(|table| !table.key.is_empty());
+        is_index || self.tables_by_oid().contains_key(&oid) || SYSTEM_RELATIONS.iter().any(|(known, _)| *known == oid)
     }
 
-    pub fn id_of(&self, text: &str, of: Type) -> Result<i64> {
-        if of == Type::Regtype {
-            return Ok(Type::named(&type_name(text)?)?.0.id().into());
+    /// Resolves the name in a `regclass`, `regtype` or `regnamespace` literal.
+    pub fn oid_of(&self, text: &str, ty: Type) -> Result<i64> {
+        if ty == Type::Regtype {
+            let (named_type, _) = Type::named(&type_name(text)?)?;
+            return Ok(named_type.oid().into());
         }
+
         let parts = name_parts(text)?;
-        let found =
-            self.objects(of).into_iter().find(|(_, schema, name)| parts == [name.as_str()] || parts == [*schema, name]);
-        found.map_or_else(|| fail("42P01", format!("\"{text:.80}\" does not exist")), |(id, ..)| Ok(id))
+        for (oid, schema, name) in self.objects(ty) {
+            if parts == [name.as_str()] || parts == [schema, name.as_str()] {
+                return Ok(oid);
+            }
+        }
+        fail(sqlstate::UNDEFINED_TABLE, format!("\"{text:.80}\" does not exist"))
     }
 
-    pub fn name_of(&self, id: i64, of: Type) -> String {
-        let name = match of {
-            _ if id == 0 => Some("-".to_owned()),
-            Type::Regtype => Type::with_id(id as u32).map(|of| of.to_string()),
-            _ => self.objects(of).iter().find(|(known, ..)| *known == id).map(|(.., name)| quoted(name)),
+    /// The inverse of [`Self::oid_of`]. An unknown OID is printed as a number.
+    pub fn name_of(&self, oid: i64, ty: Type) -> String {
+        let name = match ty {
+            _ if oid == 0 => Some("-".to_owned()),
+            Type::Regtype => Type::from_oid(oid as u32).map(|ty| ty.to_string()),
+            _ => self.objects(ty).iter().find(|(known, ..)| *known == oid).map(|(.., name)| quote_identifier(name)),
         };
-        name.unwrap_or_else(|| id.to_string())
+        name.unwrap_or_else(|| oid.to_string())
     }
 }

@@ -1,39 +1,38 @@
-//! Errors, with PostgreSQL's codes.
+//! Constructors for SQL errors.
+
+pub mod sqlstate;
 
 use std::fmt::Display;
 
 use millrace_postgres_calls::Error;
 
+/// The error is boxed to keep results small on the per-row path.
 pub type Result<T> = std::result::Result<T, Box<Error>>;
 
-pub const SYNTAX: &str = "42601";
-pub const MISMATCH: &str = "42804";
-pub const GROUPING: &str = "42803";
-pub const BAD_ARGUMENT: &str = "22023";
-pub const TOO_LARGE: &str = "54000";
-
+/// Returns an error with a code from [`sqlstate`].
 #[cold]
 pub fn fail<T>(code: &str, message: impl Display) -> Result<T> {
     Err(Error::new(code, message.to_string()).into())
 }
 
-/// Refuses what PostgreSQL may well answer.
+/// Rejects something that may be valid in PostgreSQL.
 pub fn unsupported<T>(what: impl Display) -> Result<T> {
-    fail("0A000", format_args!("Millrace does not support {what}"))
+    fail(sqlstate::FEATURE_NOT_SUPPORTED, format_args!("Millrace does not support {what}"))
 }
 
+/// Reports a numeric overflow or underflow.
 pub fn out_of_range<T>(what: impl Display) -> Result<T> {
-    fail("22003", format_args!("{what} out of range"))
+    fail(sqlstate::NUMERIC_VALUE_OUT_OF_RANGE, format_args!("{what} out of range"))
 }
 
 pub fn division_by_zero<T>() -> Result<T> {
-    fail("22012", "division by zero")
+    fail(sqlstate::DIVISION_BY_ZERO, "division by zero")
 }
 
-/// Gives an error a place in the text, unless it has one.
-pub fn located<T>(at: usize, result: Result<T>) -> Result<T> {
+/// Attaches a byte offset in the statement to an error, unless it already has a more precise one.
+pub fn with_offset<T>(offset: usize, result: Result<T>) -> Result<T> {
     result.map_err(|mut error| {
-        error.offset.get_or_insert(at);
+        error.offset.get_or_insert(offset);
         error
     })
 }

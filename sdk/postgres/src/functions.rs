@@ -1,4 +1,7 @@
-//! Functions and operators. A function is listed only with all of its overloads that the supported types could choose.
+//! Built-in functions and operators.
+//!
+//! A name must list every PostgreSQL overload that the supported types could select, including unimplemented ones.
+//! Otherwise a call could resolve to a different overload than in PostgreSQL, and silently return a different result.
 
 pub mod aggregates;
 mod collections;
@@ -11,7 +14,9 @@ mod times;
 mod to_char;
 
 use overload::Overload;
+pub use strings::join_non_null;
 
+/// Returns the overloads of a scalar function, a set-returning function or an operator.
 pub fn overloads(name: &str) -> Vec<Overload> {
     let families = [
         math::operators,

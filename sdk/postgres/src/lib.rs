@@ -1,7 +1,10 @@
-//! Answers a statement of the PostgreSQL port from stored tables (`docs/decisions/089-postgres-port.md`). It runs in the
-//! sandbox, in a new instance for each statement, which limits its memory and its time.
+//! The query engine of the PostgreSQL port: parses, plans and runs one statement on stored tables. `README.md` has an
+//! overview, and [`answer`] is the entry point.
 //!
-//! Invariant: a query gives the answer of PostgreSQL 15 on the same rows, with its types and names, or an error.
+//! It runs in the sandbox, which limits its memory and time. The leader reuses an instance for later statements of the
+//! same tenant, so the engine must keep no state between calls.
+//!
+//! Invariant: a query returns the rows, column names and types that PostgreSQL 15 would, or an error.
 
 mod bind;
 mod catalog;

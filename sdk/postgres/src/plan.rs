@@ -1,7 +1,9 @@
-//! The plan of a query.
+//! Query plans: trees of relational operators with typed expressions.
 //!
-//! Each column of a statement has a slot of its own. An operator fills its slots with one row at a time, and expressions read
-//! them. So a subquery reads the row of its outer query as it reads its own, and a condition can move without a change.
+//! Rows are not passed between operators. Instead, every column in the statement has its own *slot* in one shared
+//! array. An operator writes the current row into its slots, and expressions read slots. A correlated subquery
+//! therefore reads outer columns like its own, and a predicate can move within the plan without renumbering its
+//! columns.
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
@@ -15,79 +17,100 @@ use crate::syntax::ast::{JoinKind, Order, SetOperator, SubqueryKind, Window};
 use crate::values::types::{NO_MODIFIER, Type};
 use crate::values::value::Value;
 
+/// An index into the executor's array of current values.
 pub type Slot = usize;
 pub type Slots = BTreeSet<Slot>;
-pub type WindowCall = (Window<Expr>, Aggregate);
 pub type Row = Vec<Value>;
 
+/// A function call with an `OVER` clause.
+#[derive(PartialEq)]
+pub struct WindowCall {
+    pub window: Window<Expr>,
+    pub call: Aggregate,
+}
+
+/// A typed expression. Its kind determines the meaning of its operands.
 #[derive(Clone, PartialEq)]
 pub struct Expr {
     pub kind: ExprKind,
     pub operands: Vec<Self>,
-    pub of: Type,
+    pub ty: Type,
+    /// The type modifier: a length, or a precision and scale.
     pub modifier: i32,
 }
 
 #[derive(Clone, PartialEq)]
 pub enum ExprKind {
     Constant(Constant),
-    /// Only in a statement that is described.
+    /// Occurs only when a statement is described. For execution, parameters are bound as constants.
     Parameter(usize),
     Column(Slot),
-    Call(Callee),
+    Call(ScalarFunction),
     Cast,
-    /// The text in which a client gets the value. For a boolean it is not that of a cast.
+    /// The operand in its text output format. This differs from a cast to text for booleans: `t` instead of `true`.
     Output,
-    /// Whether it holds if the left value is less, equal or greater.
-    Compare([bool; 3]),
+    /// A comparison, given by its result for each possible ordering of the two operands.
+    Compare {
+        if_less: bool,
+        if_equal: bool,
+        if_greater: bool,
+    },
+    /// `IS NOT DISTINCT FROM`, which also implements `IS NULL` and `IS TRUE`.
     NotDistinct,
     Not,
     And,
     Or,
-    /// Conditions and results in turns, and then the default.
+    /// The operands are alternating conditions and results, followed by the `ELSE` result.
     Case,
     Coalesce,
-    /// A value and an array. A test of two slots follows, which get the value and each element.
+    /// `value op ANY (array)` or `ALL`. The operands are the value, the array, and a predicate that reads the two
+    /// slots.
     Quantified {
-        slots: [Slot; 2],
+        value_slot: Slot,
+        element_slot: Slot,
         is_all: bool,
     },
-    /// A value and a sorted array.
+    /// `value = ANY (array)` as a binary search. The operands are the value and a sorted array.
     Member,
-    /// Its operands are the columns that it reads of outer queries.
+    /// The operands are the outer columns that the subquery reads.
     Subquery(Rc<Subquery>),
 }
 
-pub const EQUAL: ExprKind = ExprKind::Compare([false, true, false]);
+/// The operator `=`.
+pub const EQUAL: ExprKind = ExprKind::Compare { if_less: false, if_equal: true, if_greater: false };
 
+/// A literal, or the result of constant folding.
 #[derive(Clone)]
 pub struct Constant(pub Value);
 
-/// 1.0 and 1.00 are equal values, but give other results.
+/// `1.0` and `1.00` are equal values but different expressions, because their scales show in results.
 impl PartialEq for Constant {
     fn eq(&self, other: &Self) -> bool {
-        self.0 == other.0 && format!("{:?}", self.0) == format!("{:?}", other.0)
+        self.0.is_identical_to(&other.0)
     }
 }
 
+/// A resolved overload of a function or an operator.
 #[derive(Clone)]
-pub struct Callee {
+pub struct ScalarFunction {
     pub name: String,
     pub body: Body,
+    /// If false, the function is strict: a NULL argument gives NULL without a call.
     pub takes_nulls: bool,
 }
 
-impl PartialEq for Callee {
+impl PartialEq for ScalarFunction {
     fn eq(&self, other: &Self) -> bool {
         self.name == other.name
     }
 }
 
+/// A subquery that is used as an expression.
 pub struct Subquery {
     pub kind: SubqueryKind,
     pub plan: Plan,
     pub column: Expr,
-    /// By the values of the outer columns.
+    /// Memoized results, by the values of the outer columns.
     pub results: RefCell<HashMap<Row, Value>>,
 }
 
@@ -97,6 +120,7 @@ impl PartialEq for Subquery {
     }
 }
 
+/// A call of an aggregate or window function.
 #[derive(Clone, PartialEq)]
 pub struct Aggregate {
     pub function: Function,
@@ -107,27 +131,31 @@ pub struct Aggregate {
     pub result: Type,
 }
 
+/// An operator with its inputs.
 pub struct Plan {
     pub operator: Operator,
     pub inputs: Vec<Self>,
-    /// Those that it fills itself.
+    /// The slots that this operator writes, excluding those of its inputs.
     pub slots: Vec<Slot>,
 }
 
 pub enum Operator {
+    /// Reads a stored table, with one slot per column.
     Scan {
         table: usize,
         row_type: RowType,
     },
     Values(Vec<Vec<Expr>>),
-    /// An array of rows, each an array.
+    /// Emits rows from an array of arrays: a system relation, or the working table of a recursive query.
     Rows(Expr),
-    /// Gives each input row the elements of arrays side by side, and in a further slot their position.
+    /// Evaluates set-returning functions for each input row, and zips their results. An optional last slot gets the
+    /// ordinality.
     Expand(Vec<Expr>),
     Filter(Vec<Expr>),
     Project(Vec<Expr>),
     Join(Join),
-    /// The slots of the input get the first row of each group, so that the keys can be computed again.
+    /// Emits one row per group. It restores the group's first row into the input's slots, so that later operators can
+    /// evaluate the grouping expressions again.
     Aggregate {
         keys: Vec<Expr>,
         calls: Vec<Aggregate>,
@@ -135,14 +163,16 @@ pub enum Operator {
     Window(Box<WindowCall>),
     Sort {
         order: Vec<Order<Expr>>,
-        needed: Option<usize>,
+        /// If set, only this many leading rows will be read, which allows a top-N sort.
+        limit: Option<usize>,
     },
+    /// Keeps the first row for each value of these expressions.
     Distinct(Vec<Expr>),
     Limit {
         offset: usize,
         count: Option<usize>,
     },
-    /// A recursive union runs its right side on the newest rows, which it puts into one more slot.
+    /// A set operation. A recursive union has one extra slot, which holds its working table.
     Set {
         operator: SetOperator,
         is_all: bool,
@@ -151,18 +181,23 @@ pub enum Operator {
     },
 }
 
+/// A hash join, which builds an index of its right input. Without keys, it degenerates to a nested loop.
 pub struct Join {
     pub kind: JoinKind,
-    /// Expressions that have to be equal. The second ones are of the right side alone.
-    pub keys: [Vec<Expr>; 2],
+    /// The two sides of the equi-join conditions. The right keys read only the right input.
+    pub left_keys: Vec<Expr>,
+    pub right_keys: Vec<Expr>,
+    /// The remaining conditions, which are checked for each pair of rows.
     pub conditions: Vec<Expr>,
+    /// Whether the right input reads columns of the left one, and must be run for each left row.
     pub is_lateral: bool,
-    /// The right side, if it is the same in each run.
-    pub kept: RefCell<Option<Rc<Index>>>,
+    /// Set after the first run if the right input is uncorrelated.
+    pub cached_index: RefCell<Option<Rc<JoinIndex>>>,
 }
 
+/// The materialized right input of a join.
 #[derive(Default)]
-pub struct Index {
+pub struct JoinIndex {
     pub slots: Vec<Slot>,
     /// The values of those slots, row after row.
     pub values: Vec<Value>,
@@ -171,16 +206,16 @@ pub struct Index {
 }
 
 impl Expr {
-    pub fn new(kind: ExprKind, operands: Vec<Self>, of: Type) -> Self {
-        Self { kind, operands, of, modifier: NO_MODIFIER }
+    pub fn new(kind: ExprKind, operands: Vec<Self>, ty: Type) -> Self {
+        Self { kind, operands, ty, modifier: NO_MODIFIER }
     }
 
-    pub fn constant(value: impl Into<Value>, of: Type) -> Self {
-        Self::new(ExprKind::Constant(Constant(value.into())), Vec::new(), of)
+    pub fn constant(value: impl Into<Value>, ty: Type) -> Self {
+        Self::new(ExprKind::Constant(Constant(value.into())), Vec::new(), ty)
     }
 
-    pub fn column(slot: Slot, of: Type) -> Self {
-        Self::new(ExprKind::Column(slot), Vec::new(), of)
+    pub fn column(slot: Slot, ty: Type) -> Self {
+        Self::new(ExprKind::Column(slot), Vec::new(), ty)
     }
 
     pub fn as_constant(&self) -> Option<&Value> {
@@ -191,19 +226,27 @@ impl Expr {
         if let ExprKind::Column(slot) = self.kind { Some(slot) } else { None }
     }
 
-    pub fn reads(&self) -> Slots {
-        let count = if matches!(self.kind, ExprKind::Quantified { .. }) { 2 } else { usize::MAX };
-        self.operands.iter().take(count).flat_map(Self::reads).chain(self.as_column()).collect()
+    /// Returns the slots on which the expression depends.
+    pub fn slots_read(&self) -> Slots {
+        let operands = match self.kind {
+            ExprKind::Column(slot) => return Slots::from([slot]),
+            // The predicate reads only the slots that this expression writes itself.
+            ExprKind::Quantified { .. } => &self.operands[..2],
+            _ => &self.operands[..],
+        };
+        operands.iter().flat_map(Self::slots_read).collect()
     }
 }
 
 impl Aggregate {
+    /// Returns the arguments, the sort keys and the filter.
     pub fn exprs(&self) -> impl Iterator<Item = &Expr> {
         self.arguments.iter().chain(self.order.iter().map(|key| &key.expr)).chain(&self.filter)
     }
 }
 
 impl Operator {
+    /// Returns all expressions that the operator evaluates.
     pub fn exprs(&self) -> Vec<&Expr> {
         match self {
             Self::Scan { .. } | Self::Limit { .. } => Vec::new(),
@@ -212,10 +255,11 @@ impl Operator {
             Self::Expand(exprs) | Self::Filter(exprs) | Self::Project(exprs) | Self::Distinct(exprs) => {
                 exprs.iter().collect()
             }
-            Self::Join(join) => join.keys.iter().flatten().chain(&join.conditions).collect(),
+            Self::Join(join) => join.left_keys.iter().chain(&join.right_keys).chain(&join.conditions).collect(),
             Self::Aggregate { keys, calls } => keys.iter().chain(calls.iter().flat_map(Aggregate::exprs)).collect(),
             Self::Window(over) => {
-                over.0.order.iter().map(|key| &key.expr).chain(&over.0.partition).chain(over.1.exprs()).collect()
+                let sort_keys = over.window.order.iter().map(|key| &key.expr);
+                sort_keys.chain(&over.window.partition).chain(over.call.exprs()).collect()
             }
             Self::Sort { order, .. } => order.iter().map(|key| &key.expr).collect(),
             Self::Set { columns, .. } => columns.iter().flatten().collect(),
@@ -233,21 +277,28 @@ impl Plan {
         Self::leaf(Operator::Values(vec![Vec::new()]), Vec::new())
     }
 
+    /// Puts an operator on top of this plan.
     pub fn then(self, operator: Operator, slots: Vec<Slot>) -> Self {
         Self { operator, inputs: vec![self], slots }
     }
 
     /// Returns the slots that later operators can read.
     pub fn outputs(&self) -> Slots {
-        let passed =
-            self.inputs.iter().filter(|_| !matches!(self.operator, Operator::Project(_) | Operator::Set { .. }));
-        passed.flat_map(Self::outputs).chain(self.slots.iter().copied()).collect()
+        let mut outputs: Slots = self.slots.iter().copied().collect();
+
+        let hides_inputs = matches!(self.operator, Operator::Project(_) | Operator::Set { .. });
+        if !hides_inputs {
+            outputs.extend(self.inputs.iter().flat_map(Self::outputs));
+        }
+        outputs
     }
 
-    /// Returns the slots that it reads, and that others fill.
-    pub fn free(&self) -> Slots {
-        let own = self.operator.exprs().into_iter().flat_map(Expr::reads);
-        let filled: Slots = self.inputs.iter().flat_map(Self::outputs).chain(self.slots.iter().copied()).collect();
-        own.chain(self.inputs.iter().flat_map(Self::free)).filter(|slot| !filled.contains(slot)).collect()
+    /// Returns the slots that the plan reads but does not write. They are its references to outer queries.
+    pub fn free_slots(&self) -> Slots {
+        let read_here = self.operator.exprs().into_iter().flat_map(Expr::slots_read);
+        let read_by_inputs = self.inputs.iter().flat_map(Self::free_slots);
+        let written: Slots = self.inputs.iter().flat_map(Self::outputs).chain(self.slots.iter().copied()).collect();
+
+        read_here.chain(read_by_inputs).filter(|slot| !written.contains(slot)).collect()
     }
 }

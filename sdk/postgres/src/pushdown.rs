@@ -1,8 +1,9 @@
-//! Moves conditions toward their tables, and finds the keys of joins. Joins keep the order in which they are written.
+//! Predicate pushdown and the choice of join keys. Joins are not reordered by cost.
 
 use crate::plan::{EQUAL, Expr, ExprKind, Join, Operator, Plan, Slots};
 use crate::syntax::ast::JoinKind;
 
+/// Splits `a AND (b AND c)` into `a`, `b` and `c`.
 fn conjuncts(condition: Expr) -> Vec<Expr> {
     if condition.kind == ExprKind::And {
         condition.operands.into_iter().flat_map(conjuncts).collect()
@@ -11,60 +12,110 @@ fn conjuncts(condition: Expr) -> Vec<Expr> {
     }
 }
 
-/// Returns the sides of an equality of something else with an expression of these slots.
-fn as_key<'a>(condition: &'a Expr, slots: &Slots) -> Option<[&'a Expr; 2]> {
-    let [left, right] = condition.operands.as_slice() else { return None };
-    let is_key = |sides: &[&Expr; 2]| {
-        let [other, own] = sides.map(Expr::reads);
-        !own.is_empty() && !other.is_empty() && own.is_subset(slots) && other.is_disjoint(slots)
-    };
-    [[left, right], [right, left]].into_iter().filter(|_| condition.kind == EQUAL).find(is_key)
+/// Matches `x = y`, where one side reads only `right_slots` and the other only different slots. Returns the left key
+/// and the right key.
+fn as_join_key<'a>(condition: &'a Expr, right_slots: &Slots) -> Option<(&'a Expr, &'a Expr)> {
+    if condition.kind != EQUAL {
+        return None;
+    }
+    let [first, second] = condition.operands.as_slice() else { return None };
+
+    [(first, second), (second, first)].into_iter().find(|(left, right)| {
+        let left = left.slots_read();
+        let right = right.slots_read();
+        !left.is_empty() && !right.is_empty() && left.is_disjoint(right_slots) && right.is_subset(right_slots)
+    })
 }
 
-pub fn join(kind: JoinKind, [left, right]: [Plan; 2], condition: Option<Expr>) -> Plan {
+/// Plans a join. A right join becomes a left join with swapped inputs.
+pub fn join(kind: JoinKind, left: Plan, right: Plan, condition: Expr) -> Plan {
     if kind == JoinKind::Right {
-        return join(JoinKind::Left, [right, left], condition);
+        return join(JoinKind::Left, right, left, condition);
     }
-    let is_lateral = !right.free().is_disjoint(&left.outputs());
-    let mut join =
-        Join { kind, keys: Default::default(), conditions: Vec::new(), is_lateral, kept: Default::default() };
+
+    let mut join = Join {
+        kind,
+        left_keys: Vec::new(),
+        right_keys: Vec::new(),
+        conditions: Vec::new(),
+        is_lateral: !right.free_slots().is_disjoint(&left.outputs()),
+        cached_index: Default::default(),
+    };
     let mut inputs = vec![left, right];
-    for condition in condition.into_iter().flat_map(conjuncts) {
-        add_to_join(&mut join, &mut inputs, condition);
+    for condition in conjuncts(condition) {
+        add_join_condition(&mut join, &mut inputs[1], condition);
     }
     Plan { operator: Operator::Join(join), inputs, slots: Vec::new() }
 }
 
-fn add_to_join(join: &mut Join, inputs: &mut [Plan], condition: Expr) {
-    let right = inputs[1].outputs();
-    if join.kind != JoinKind::Full && condition.reads().is_subset(&right) {
-        filter(&mut inputs[1], condition);
-    } else if let Some(sides) = as_key(&condition, &right) {
-        join.keys.iter_mut().zip(sides).for_each(|(keys, side)| keys.push(side.clone()));
+/// Turns one conjunct of `ON` into a filter on the right input, a join key, or a residual condition.
+///
+/// ```sql
+/// -- Before
+/// a LEFT JOIN b ON b.x > 0 AND a.id = b.id AND a.y < b.y
+/// -- After, with the join key a.id = b.id
+/// a LEFT JOIN (SELECT * FROM b WHERE b.x > 0) b ON a.id = b.id AND a.y < b.y
+/// ```
+fn add_join_condition(join: &mut Join, right: &mut Plan, condition: Expr) {
+    let right_slots = right.outputs();
+
+    // A full join must still emit the right rows that fail the condition.
+    if join.kind != JoinKind::Full && condition.slots_read().is_subset(&right_slots) {
+        filter(right, condition);
+    } else if let Some((left_key, right_key)) = as_join_key(&condition, &right_slots) {
+        join.left_keys.push(left_key.clone());
+        join.right_keys.push(right_key.clone());
     } else {
         join.conditions.push(condition);
     }
 }
 
+/// Applies a `WHERE` condition, with each conjunct as close to its table as possible.
+///
+/// ```sql
+/// -- Before
+/// SELECT * FROM a, b WHERE a.x > 0 AND a.id = b.id
+/// -- After
+/// SELECT * FROM (SELECT * FROM a WHERE a.x > 0) a JOIN b ON a.id = b.id
+/// ```
 pub fn filter(plan: &mut Plan, condition: Expr) {
-    for condition in conjuncts(condition) {
-        let is_correlated = as_key(&condition, &plan.outputs()).is_some();
-        match &mut plan.operator {
-            Operator::Join(join)
-                if join.kind != JoinKind::Full && condition.reads().is_disjoint(&plan.inputs[1].outputs()) =>
-            {
-                filter(&mut plan.inputs[0], condition);
-            }
-            Operator::Join(join) if join.kind == JoinKind::Inner => add_to_join(join, &mut plan.inputs, condition),
-            Operator::Filter(conditions) if !is_correlated => conditions.push(condition),
-            _ => {
-                let input = std::mem::replace(plan, Plan::unit());
-                // As the right side of a join, a subquery's table is read once for all outer rows.
-                *plan = match is_correlated {
-                    true => join(JoinKind::Inner, [Plan::unit(), input], Some(condition)),
-                    false => input.then(Operator::Filter(vec![condition]), Vec::new()),
-                };
-            }
+    for conjunct in conjuncts(condition) {
+        push_conjunct(plan, conjunct);
+    }
+}
+
+fn push_conjunct(plan: &mut Plan, condition: Expr) {
+    if let Operator::Join(join) = &mut plan.operator {
+        let reads_right = !condition.slots_read().is_disjoint(&plan.inputs[1].outputs());
+        if !reads_right && join.kind != JoinKind::Full {
+            return push_conjunct(&mut plan.inputs[0], condition);
+        }
+        // `WHERE` and `ON` are equivalent only for an inner join.
+        if join.kind == JoinKind::Inner {
+            return add_join_condition(join, &mut plan.inputs[1], condition);
         }
     }
+
+    if as_join_key(&condition, &plan.outputs()).is_some() {
+        index_by_correlation(plan, condition);
+    } else if let Operator::Filter(conditions) = &mut plan.operator {
+        conditions.push(condition);
+    } else {
+        let input = std::mem::replace(plan, Plan::unit());
+        *plan = input.then(Operator::Filter(vec![condition]), Vec::new());
+    }
+}
+
+/// Turns an equality with an outer column into a join with a single empty row. The join caches the index of its right
+/// input, so the subquery scans its table once instead of once per outer row.
+///
+/// ```sql
+/// -- Before
+/// SELECT (SELECT count(*) FROM b WHERE b.id = a.id) FROM a
+/// -- After
+/// SELECT (SELECT count(*) FROM (SELECT) one_row JOIN b ON b.id = a.id) FROM a
+/// ```
+fn index_by_correlation(plan: &mut Plan, condition: Expr) {
+    let input = std::mem::replace(plan, Plan::unit());
+    *plan = join(JoinKind::Inner, Plan::unit(), input, condition);
 }

@@ -1,4 +1,4 @@
-//! Runs a plan. Each operator calls its consumer once for each row, until that has had enough.
+//! The executor. It is push-based: each operator calls its consumer once per row, until the consumer asks it to stop.
 
 mod eval;
 pub mod executor;

@@ -1,4 +1,4 @@
-//! Parses the statements that only read, with PostgreSQL's precedence.
+//! A recursive-descent parser for PostgreSQL's read-only statements.
 
 pub mod ast;
 mod calls;
@@ -8,5 +8,6 @@ mod parser;
 mod queries;
 mod statements;
 
-pub use parser::{keywords, name_parts, quoted};
+pub use lexer::NAME_BYTES_MAX;
+pub use parser::{keywords, name_parts, quote_identifier};
 pub use statements::{first_statement, type_name};

@@ -1,77 +1,99 @@
-//! The names that are in scope, and the conversions between types.
+//! The binder's state: name scopes, slot allocation, constant folding and type coercion.
 
 use std::collections::BTreeSet;
 
 use crate::context::Context;
-use crate::error::{MISMATCH, Result, fail, unsupported};
+use crate::error::{Result, fail, sqlstate, unsupported};
 use crate::functions::overload::Body;
-use crate::plan::{Aggregate, Callee, Expr, ExprKind, Operator, Plan, Slot, Slots, WindowCall};
-use crate::run::executor::Machine;
+use crate::plan::{Aggregate, Expr, ExprKind, Operator, Plan, ScalarFunction, Slot, Slots, WindowCall};
+use crate::run::executor::Executor;
 use crate::syntax::ast::{self, CommonTable, Window};
 use crate::values::types::{NO_MODIFIER, Type};
 use crate::values::value::Value;
 use crate::values::{casts, text};
 
+/// A column's name and its value.
 pub type Column = (String, Expr);
 
+/// A bound query.
 pub struct Query {
     pub plan: Plan,
-    /// Slots of the plan. Only a literal or a parameter of unknown type stands for itself, so that a union can give it one.
+    /// Each column refers to a slot of the plan. The exception is a literal or parameter of unknown type, which stays
+    /// in place so that an enclosing `UNION` can still decide its type.
     pub columns: Vec<Column>,
 }
 
+/// An item of `FROM`, as name resolution sees it.
 #[derive(Clone)]
 pub struct Table {
     pub name: String,
-    /// Missing unless it is a relation that goes by its own name.
+    /// The schema that may qualify the name. `None` for aliases, subqueries and CTEs.
     pub schema: Option<String>,
     pub columns: Vec<Column>,
-    /// The columns that decide all others.
+    /// The columns of the primary key.
     pub key: Vec<Expr>,
 }
 
+/// The names that a `FROM` clause makes visible.
 #[derive(Clone, Default)]
 pub struct Names {
     pub tables: Vec<Table>,
-    /// Those of `*`, which can be named without their table.
+    /// The columns that `*` expands to and that unqualified names can refer to.
     pub columns: Vec<Column>,
 }
 
-/// The calls that operators of a `SELECT` compute, each with its slot. A list is missing where such a call is not allowed.
+/// Collects the calls in a `SELECT` that need an operator of their own. In its expression, each call is replaced by the
+/// slot of its result. A list is `None` in clauses that do not allow that kind of call.
 #[derive(Default)]
 pub struct Calls<'a> {
     pub aggregates: Option<Vec<(Aggregate, Slot)>>,
     pub windows: Option<Vec<(WindowCall, Slot)>>,
+    /// Calls of set-returning functions.
     pub sets: Option<Vec<(Expr, Slot)>>,
     pub named_windows: &'a [(String, Window<ast::Expr>)],
 }
 
+/// One level of name resolution.
 pub enum Scope<'a> {
     Select(Names),
     /// The left side of a join, while its right side is bound.
     Lateral(Names),
+    /// A common table expression (CTE).
     With(&'a CommonTable),
-    /// A recursive table within its own query, with its columns and the slot of its newest rows. The first side has none.
-    Recursion(&'a CommonTable, Option<(Vec<Column>, Slot)>),
+    /// A recursive CTE within its own definition. The working table is `None` wherever a reference is not allowed.
+    Recursion(&'a CommonTable, Option<WorkingTable>),
 }
 
+/// The rows that the previous iteration of a recursive query produced.
+pub struct WorkingTable {
+    pub columns: Vec<Column>,
+    /// Holds all rows, as an array of arrays.
+    pub slot: Slot,
+}
+
+/// Binds one statement. The sibling modules add methods for each part of the grammar.
 pub struct Binder<'a> {
-    pub machine: Machine<'a>,
-    /// Literals keep the meaning that they had then.
-    pub when_prepared: &'a Context<'a>,
+    /// Owns the slots, and evaluates constant expressions during binding.
+    pub executor: Executor<'a>,
+    /// The session when the statement was prepared. Literals are read in that time zone.
+    pub prepare_context: &'a Context<'a>,
+    /// The innermost scope is last.
     pub scopes: Vec<Scope<'a>>,
     pub calls: Calls<'a>,
+    /// `Unknown` until the client declares a type or the binder infers one.
     pub parameter_types: Vec<Type>,
-    /// Missing if the statement is only described.
+    /// The values of the parameters. `None` if the statement is only described.
     pub arguments: Option<Vec<Value>>,
+    /// The indexes of the stored tables that the statement reads.
     pub stored_tables: BTreeSet<usize>,
 }
 
+/// Looks up a column by name, and fails if the name is ambiguous.
 pub fn find_column<'c>(columns: &'c [Column], name: &str) -> Result<Option<&'c Expr>> {
     let mut found = columns.iter().filter(|(known, _)| known == name).map(|(_, expr)| expr);
     match found.next() {
         Some(first) if found.any(|other| other != first) => {
-            fail("42702", format!("column reference \"{name}\" is ambiguous"))
+            fail(sqlstate::AMBIGUOUS_COLUMN, format!("column reference \"{name}\" is ambiguous"))
         }
         first => Ok(first),
     }
@@ -81,45 +103,67 @@ pub fn slots_of(columns: &[Column]) -> Vec<Slot> {
     columns.iter().filter_map(|(_, column)| column.as_column()).collect()
 }
 
+/// Returns the type modifier that all expressions share, or [`NO_MODIFIER`].
 pub fn common_modifier<'e>(exprs: impl IntoIterator<Item = &'e Expr>) -> i32 {
-    exprs
-        .into_iter()
-        .map(|expr| expr.modifier)
-        .reduce(|a, b| if a == b { a } else { NO_MODIFIER })
-        .unwrap_or(NO_MODIFIER)
+    let mut modifiers = exprs.into_iter().map(|expr| expr.modifier);
+    let first = modifiers.next().unwrap_or(NO_MODIFIER);
+    if modifiers.all(|modifier| modifier == first) { first } else { NO_MODIFIER }
 }
 
 impl<'a> Binder<'a> {
+    pub fn new(
+        executor: Executor<'a>,
+        prepare_context: &'a Context<'a>,
+        parameter_types: Vec<Type>,
+        arguments: Option<Vec<Value>>,
+    ) -> Self {
+        Self {
+            executor,
+            prepare_context,
+            scopes: Vec::new(),
+            calls: Calls::default(),
+            parameter_types,
+            arguments,
+            stored_tables: BTreeSet::new(),
+        }
+    }
+
     pub fn new_slot(&mut self) -> Slot {
-        self.machine.slots.push(Value::Null);
-        self.machine.is_used.push(true);
-        self.machine.slots.len() - 1
+        self.executor.slots.push(Value::Null);
+        self.executor.is_used.push(true);
+        self.executor.slots.len() - 1
     }
 
-    pub fn new_column(&mut self, of: Type, modifier: i32) -> Expr {
-        Expr { modifier, ..Expr::column(self.new_slot(), of) }
+    /// Allocates a slot, and returns a reference to it.
+    pub fn new_column(&mut self, ty: Type, modifier: i32) -> Expr {
+        Expr { modifier, ..Expr::column(self.new_slot(), ty) }
     }
 
-    pub fn used(&mut self, column: Expr) -> Expr {
-        column.reads().into_iter().for_each(|slot| self.machine.is_used[slot] = true);
+    /// Records that the statement reads a column, so that its scan decodes it.
+    pub fn mark_used(&mut self, column: Expr) -> Expr {
+        for slot in column.slots_read() {
+            self.executor.is_used[slot] = true;
+        }
         column
     }
 
-    pub fn within<T>(&mut self, scope: Scope<'a>, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+    /// Runs `bind` inside an additional scope.
+    pub fn with_scope<T>(&mut self, scope: Scope<'a>, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         self.scopes.push(scope);
         let bound = bind(self);
         self.scopes.pop();
         bound
     }
 
-    /// Binds something that sees only this many of the outermost scopes.
-    pub fn outside<T>(&mut self, count: usize, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+    /// Runs `bind` with only the outermost `count` scopes visible.
+    pub fn with_outer_scopes<T>(&mut self, count: usize, bind: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let hidden = self.scopes.split_off(count);
         let bound = bind(self);
         self.scopes.extend(hidden);
         bound
     }
 
+    /// Runs `bind` with other lists of calls, and also returns what it added to them.
     pub fn with_calls<T>(
         &mut self,
         calls: Calls<'a>,
@@ -130,7 +174,7 @@ impl<'a> Binder<'a> {
         Ok((bound?, std::mem::replace(&mut self.calls, outer)))
     }
 
-    /// Returns the innermost first.
+    /// Returns the visible `FROM` clauses, innermost first.
     pub fn visible(&self) -> impl Iterator<Item = &Names> {
         self.scopes.iter().rev().filter_map(|scope| match scope {
             Scope::Select(names) | Scope::Lateral(names) => Some(names),
@@ -138,130 +182,169 @@ impl<'a> Binder<'a> {
         })
     }
 
-    /// Returns the slots of outer queries, and of the calls that name no column of this one.
+    /// Returns the slots that depend on no column of the current query: outer columns, and calls such as `count(*)`.
     pub fn slots_without_own_columns(&self) -> Slots {
         let tables = self.visible().skip(1).flat_map(|names| &names.tables);
-        let mut slots: Slots = tables.flat_map(|table| &table.columns).flat_map(|(_, column)| column.reads()).collect();
-        let windows = self.calls.windows.iter().flatten().map(|((_, call), slot)| (call, slot));
-        for (call, slot) in self.calls.aggregates.iter().flatten().map(|(call, slot)| (call, slot)).chain(windows) {
-            if call.exprs().all(|expr| expr.reads().is_subset(&slots)) {
+        let mut slots: Slots =
+            tables.flat_map(|table| &table.columns).flat_map(|(_, column)| column.slots_read()).collect();
+
+        let aggregates = self.calls.aggregates.iter().flatten().map(|(call, slot)| (call, slot));
+        let windows = self.calls.windows.iter().flatten().map(|(over, slot)| (&over.call, slot));
+        for (call, slot) in aggregates.chain(windows) {
+            if call.exprs().all(|expr| expr.slots_read().is_subset(&slots)) {
                 slots.insert(*slot);
             }
         }
         slots
     }
 
-    /// Binds an expression whose parts are computed only for some rows, so that none may return rows of its own.
-    pub fn conditional(&mut self, bind: impl FnOnce(&mut Self) -> Result<Expr>) -> Result<Expr> {
+    /// Binds a conditional expression such as `CASE`, in which set-returning functions are not allowed.
+    pub fn without_set_functions(&mut self, bind: impl FnOnce(&mut Self) -> Result<Expr>) -> Result<Expr> {
         let sets = self.calls.sets.take();
         let bound = bind(self);
         self.calls.sets = sets;
         bound
     }
 
+    /// Resolves `table` or `schema.table`.
     pub fn table(&self, parts: &[String]) -> Result<&Table> {
         let is_named = |table: &&Table| match parts {
             [name] => table.name == *name,
             [schema, name] => table.name == *name && table.schema.as_ref() == Some(schema),
             _ => false,
         };
-        let found = self.visible().flat_map(|names| &names.tables).find(is_named);
-        found.map_or_else(|| fail("42P01", format!("missing FROM-clause entry for table \"{}\"", parts.join("."))), Ok)
+
+        match self.visible().flat_map(|names| &names.tables).find(is_named) {
+            Some(table) => Ok(table),
+            None => {
+                fail(sqlstate::UNDEFINED_TABLE, format!("missing FROM-clause entry for table \"{}\"", parts.join(".")))
+            }
+        }
     }
 
+    /// Resolves a column reference, which may be qualified.
     pub fn column(&mut self, parts: &[String]) -> Result<Expr> {
         let found = match parts {
             [name] => self.visible().find_map(|names| find_column(&names.columns, name).transpose()).transpose()?,
             [table @ .., name] => find_column(&self.table(table)?.columns, name)?,
             [] => None,
         };
+
         if let Some(column) = found.cloned() {
-            return Ok(self.used(column));
+            return Ok(self.mark_used(column));
         }
+
         if self.table(parts).is_ok() {
             return unsupported("a whole row as a value; select its columns individually");
         }
+
         let mut known = self.visible().flat_map(|names| &names.columns).map(|(name, _)| name);
-        let meant =
+        let in_other_case =
             known.find(|name| parts.last().is_some_and(|last| last != *name && last.eq_ignore_ascii_case(name)));
-        let hint = meant.map(|name| format!("; write \"{name}\", in double quotes")).unwrap_or_default();
-        fail("42703", format!("column \"{}\" does not exist{hint}", parts.join(".")))
+        let hint = in_other_case.map(|name| format!("; write \"{name}\", in double quotes")).unwrap_or_default();
+        fail(sqlstate::UNDEFINED_COLUMN, format!("column \"{}\" does not exist{hint}", parts.join(".")))
     }
 
-    /// Computes an expression of constants at once. One that fails stays, since no row may ever reach it.
-    pub fn folded(&mut self, expr: Expr) -> Expr {
-        let is_constant = expr.operands.iter().all(|operand| operand.as_constant().is_some());
-        let value = is_constant.then(|| self.machine.eval(&expr).ok()).flatten();
-        value.map(|value| Expr { modifier: expr.modifier, ..Expr::constant(value, expr.of) }).unwrap_or(expr)
+    /// Evaluates an expression now if all its operands are constants.
+    pub fn fold(&mut self, expr: Expr) -> Expr {
+        if expr.operands.iter().any(|operand| operand.as_constant().is_none()) {
+            return expr;
+        }
+
+        match self.executor.eval(&expr) {
+            Ok(value) => Expr { modifier: expr.modifier, ..Expr::constant(value, expr.ty) },
+            // The error is raised only if a row reaches the expression, which may be in an unused branch.
+            Err(_) => expr,
+        }
     }
 
-    pub fn test(&mut self, kind: ExprKind, operands: Vec<Expr>) -> Expr {
-        self.folded(Expr::new(kind, operands, Type::Bool))
+    /// Builds a boolean expression.
+    pub fn predicate(&mut self, kind: ExprKind, operands: Vec<Expr>) -> Expr {
+        self.fold(Expr::new(kind, operands, Type::Bool))
     }
 
-    /// Calls a function that has no overloads, and that gets nulls too.
-    pub fn apply(&mut self, name: &str, operands: Vec<Expr>, of: Type, body: Body) -> Expr {
-        self.folded(Expr::new(ExprKind::Call(Callee { name: name.to_owned(), body, takes_nulls: true }), operands, of))
+    /// Builds a call without overload resolution. `body` is also called with NULL arguments.
+    pub fn apply(&mut self, name: &str, operands: Vec<Expr>, ty: Type, body: Body) -> Expr {
+        self.fold(Expr::new(
+            ExprKind::Call(ScalarFunction { name: name.to_owned(), body, takes_nulls: true }),
+            operands,
+            ty,
+        ))
     }
 
-    /// Converts a value where no cast is written.
-    pub fn coerced(&mut self, expr: Expr, to: Type) -> Result<Expr> {
-        if expr.of.turns_into(to) {
+    /// Applies an implicit cast.
+    pub fn coerce(&mut self, expr: Expr, to: Type) -> Result<Expr> {
+        if expr.ty.coerces_to(to) {
             self.cast(expr, to)
         } else {
-            fail(MISMATCH, format!("the expression must be of type {to}, not {}", expr.of))
+            fail(sqlstate::DATATYPE_MISMATCH, format!("the expression must be of type {to}, not {}", expr.ty))
         }
     }
 
+    /// Applies an explicit cast. This is also where parameters and string literals get their types.
     pub fn cast(&mut self, expr: Expr, to: Type) -> Result<Expr> {
-        match (&expr.kind, expr.as_constant()) {
-            _ if expr.of == to => Ok(expr),
-            (ExprKind::Parameter(number), _) if expr.of == Type::Unknown => {
-                match std::mem::replace(&mut self.parameter_types[*number], to) {
-                    earlier if earlier == Type::Unknown || earlier == to => Ok(Expr { of: to, ..expr }),
-                    _ => fail("42P08", format!("inconsistent types deduced for parameter ${}", number + 1)),
-                }
-            }
-            (_, Some(Value::Text(literal))) if expr.of == Type::Unknown => {
-                Ok(Expr::constant(text::read(literal, to, self.when_prepared)?, to))
-            }
-            _ if casts::exists(expr.of, to) => Ok(self.folded(Expr::new(ExprKind::Cast, vec![expr], to))),
-            _ => fail("42846", format!("Millrace cannot cast type {} to {to}", expr.of)),
+        if expr.ty == to {
+            return Ok(expr);
         }
+
+        if expr.ty == Type::Unknown {
+            if let ExprKind::Parameter(index) = expr.kind {
+                let inferred = self.parameter_types[index];
+                if inferred != Type::Unknown && inferred != to {
+                    return fail(
+                        sqlstate::AMBIGUOUS_PARAMETER,
+                        format!("inconsistent types deduced for parameter ${}", index + 1),
+                    );
+                }
+                self.parameter_types[index] = to;
+                return Ok(Expr { ty: to, ..expr });
+            }
+            if let Some(Value::Text(literal)) = expr.as_constant() {
+                return Ok(Expr::constant(text::read(literal, to, self.prepare_context)?, to));
+            }
+        }
+
+        if !casts::exists(expr.ty, to) {
+            return fail(sqlstate::CANNOT_COERCE, format!("Millrace cannot cast type {} to {to}", expr.ty));
+        }
+        Ok(self.fold(Expr::new(ExprKind::Cast, vec![expr], to)))
     }
 
-    /// Makes a text of what has no type yet.
-    pub fn typed(&mut self, expr: Expr) -> Result<Expr> {
-        if expr.of == Type::Unknown { self.cast(expr, Type::Text) } else { Ok(expr) }
+    /// Gives an expression of unknown type the type `text`.
+    pub fn default_to_text(&mut self, expr: Expr) -> Result<Expr> {
+        if expr.ty == Type::Unknown { self.cast(expr, Type::Text) } else { Ok(expr) }
     }
 
+    /// Prepares an expression for use as a sort or grouping key.
     pub fn comparable(&mut self, expr: Expr) -> Result<Expr> {
-        expr.of.check_comparable().and_then(|()| self.typed(expr))
+        expr.ty.check_comparable()?;
+        self.default_to_text(expr)
     }
 
     /// Converts expressions to their common type.
-    pub fn unified(&mut self, exprs: Vec<Expr>) -> Result<(Vec<Expr>, Type)> {
-        let of = Type::common(exprs.iter().map(|expr| expr.of))?;
-        Ok((exprs.into_iter().map(|expr| self.coerced(expr, of)).collect::<Result<_>>()?, of))
+    pub fn unify(&mut self, exprs: Vec<Expr>) -> Result<(Vec<Expr>, Type)> {
+        let ty = Type::common(exprs.iter().map(|expr| expr.ty))?;
+        Ok((exprs.into_iter().map(|expr| self.coerce(expr, ty)).collect::<Result<_>>()?, ty))
     }
 
-    /// Computes expressions in an operator, and replaces each with its slot.
+    /// Adds a projection that evaluates the expressions, and replaces each expression with its new slot.
     pub fn project<'e>(&mut self, plan: Plan, exprs: impl Iterator<Item = &'e mut Expr>) -> Plan {
         let mut computed = Vec::new();
         let mut slots = Vec::new();
         for expr in exprs {
-            let column = self.new_column(expr.of, expr.modifier);
+            let column = self.new_column(expr.ty, expr.modifier);
             slots.extend(column.as_column());
             computed.push(std::mem::replace(expr, column));
         }
         plan.then(Operator::Project(computed), slots)
     }
 
-    /// Gives each column a type and a slot.
-    pub fn settled(&mut self, Query { mut plan, mut columns }: Query) -> Result<Query> {
-        if columns.iter().any(|(_, column)| column.of == Type::Unknown) {
-            columns =
-                columns.into_iter().map(|(name, column)| Ok((name, self.typed(column)?))).collect::<Result<_>>()?;
+    /// Turns the output columns of unknown type into `text` columns with slots.
+    pub fn resolve_output_types(&mut self, Query { mut plan, mut columns }: Query) -> Result<Query> {
+        if columns.iter().any(|(_, column)| column.ty == Type::Unknown) {
+            for (_, column) in &mut columns {
+                *column = self.default_to_text(column.clone())?;
+            }
             plan = self.project(plan, columns.iter_mut().map(|(_, column)| column));
         }
         Ok(Query { plan, columns })

@@ -1,31 +1,34 @@
-//! Calls of functions, of aggregates and of window functions.
+//! Binds calls of scalar, set-returning, aggregate and window functions.
 
 use super::binder::{Binder, Calls, common_modifier};
 use super::comparisons::compared_type;
-use crate::error::{BAD_ARGUMENT, GROUPING, Result, fail, unsupported};
+use crate::error::{Result, fail, sqlstate, unsupported};
 use crate::functions::aggregates::Function;
-use crate::functions::overload::{Body, choose, missing};
-use crate::functions::overloads;
-use crate::plan::{Aggregate, Callee, Expr, ExprKind, Slot, Slots};
+use crate::functions::overload::{Body, resolve, undefined_function};
+use crate::functions::{join_non_null, overloads};
+use crate::plan::{Aggregate, Expr, ExprKind, ScalarFunction, Slot, Slots, WindowCall};
 use crate::syntax::ast::{self, Call, Kind, Order, Over, Window};
-use crate::values::types::{NO_MODIFIER, Type};
+use crate::values::types::{Category, NO_MODIFIER, Type};
 use crate::values::value::Value;
 
 /// Adds a call to those of its `SELECT`, unless an equal one is there, and returns its slot.
-fn slot_among<T: PartialEq>(calls: &mut Option<Vec<(T, Slot)>>, call: T, free: Slot, what: &str) -> Result<Slot> {
-    let Some(calls) = calls else { return fail(GROUPING, format!("{what} are not allowed here")) };
-    Ok(calls.iter().find(|(known, _)| *known == call).map(|(_, slot)| *slot).unwrap_or_else(|| {
-        calls.push((call, free));
-        free
-    }))
+fn register_call<T: PartialEq>(
+    calls: &mut Option<Vec<(T, Slot)>>,
+    call: T,
+    new_slot: Slot,
+    what: &str,
+) -> Result<Slot> {
+    let Some(calls) = calls else { return fail(sqlstate::GROUPING_ERROR, format!("{what} are not allowed here")) };
+    if let Some((_, slot)) = calls.iter().find(|(known, _)| *known == call) {
+        return Ok(*slot);
+    }
+
+    calls.push((call, new_slot));
+    Ok(new_slot)
 }
 
 fn has_subquery(expr: &Expr) -> bool {
     matches!(expr.kind, ExprKind::Subquery(_)) || expr.operands.iter().any(has_subquery)
-}
-
-fn joined(values: &[Value], separator: &str) -> String {
-    values.iter().filter_map(Value::non_null).map(Value::text).collect::<Vec<_>>().join(separator)
 }
 
 fn json_object(values: &[Value]) -> Result<Value> {
@@ -36,14 +39,16 @@ fn json_object(values: &[Value]) -> Result<Value> {
         Value::Text(text) => serde_json::Value::from(&**text).to_string(),
         _ => "null".to_owned(),
     };
+
     let member = |pair: &[Value]| match pair {
         [name @ Value::Text(_), value] => Ok(format!("{} : {}", json(name), json(value))),
-        _ => fail(BAD_ARGUMENT, "json_build_object takes alternating text keys and values"),
+        _ => fail(sqlstate::INVALID_PARAMETER_VALUE, "json_build_object takes alternating text keys and values"),
     };
     Ok(format!("{{{}}}", values.chunks(2).map(member).collect::<Result<Vec<_>>>()?.join(", ")).into())
 }
 
 impl<'a> Binder<'a> {
+    /// Binds any function call.
     pub fn call(&mut self, call: &'a Call) -> Result<Expr> {
         let Call { name, is_distinct, order, filter, over, .. } = call;
         if let Some(function) = Function::named(name) {
@@ -55,26 +60,30 @@ impl<'a> Binder<'a> {
         if *is_distinct || !order.is_empty() || filter.is_some() || over.is_some() {
             return unsupported(format_args!("{name} as an aggregate or window function"));
         }
+
+        // The special cases are variadic or polymorphic in ways that a list of overloads cannot express.
         let mut arguments = self.exprs(&call.arguments)?;
-        let has_plain_json = |it: &Expr| it.of.turns_into(Type::Numeric) || it.of.is_string() || it.of == Type::Bool;
+        let has_plain_json = |argument: &Expr| {
+            argument.ty.coerces_to(Type::Numeric) || argument.ty.is_string() || argument.ty == Type::Bool
+        };
         match (name.as_str(), arguments.len()) {
             ("coalesce" | "greatest" | "least", 1..) => self.choice(name, arguments),
             ("nullif", 2) => self.null_if(arguments.remove(0), arguments.remove(0)),
-            ("concat", 1..) => self.concatenation(name, arguments, |a, _| Ok(joined(a, "").into())),
-            ("concat_ws", 2..) if arguments[0].of.turns_into(Type::Text) => {
-                self.concatenation(name, arguments, |a, _| {
-                    Ok(a[0].non_null().map(|by| joined(&a[1..], by.text())).into())
+            ("concat", 1..) => self.concatenation(name, arguments, |args, _| Ok(join_non_null(args, "").into())),
+            ("concat_ws", 2..) if arguments[0].ty.coerces_to(Type::Text) => {
+                self.concatenation(name, arguments, |args, _| {
+                    Ok(args[0].non_null().map(|separator| join_non_null(&args[1..], separator.text())).into())
                 })
             }
             ("json_build_object", _) if arguments.iter().all(has_plain_json) => {
-                Ok(self.apply(name, arguments, Type::Json, |a, _| json_object(a)))
+                Ok(self.apply(name, arguments, Type::Json, |args, _| json_object(args)))
             }
             ("pg_typeof", 1) => {
-                arguments.push(Expr::constant(i64::from(arguments[0].of.id()), Type::Regtype));
-                Ok(self.apply(name, arguments, Type::Regtype, |a, _| Ok(a[1].clone())))
+                arguments.push(Expr::constant(i64::from(arguments[0].ty.oid()), Type::Regtype));
+                Ok(self.apply(name, arguments, Type::Regtype, |args, _| Ok(args[1].clone())))
             }
             ("date", 1) => self.cast(arguments.remove(0), Type::Date),
-            ("array_to_string", 2) if arguments[0].of.element().is_some_and(|of| of != Type::Bool) => {
+            ("array_to_string", 2) if arguments[0].ty.element().is_some_and(|ty| ty != Type::Bool) => {
                 arguments[0] = self.cast(arguments[0].clone(), Type::Array(&Type::Text))?;
                 self.function(name, arguments)
             }
@@ -82,60 +91,73 @@ impl<'a> Binder<'a> {
         }
     }
 
+    /// Resolves the overload of a function or an operator, and casts the arguments to its parameter types.
     pub fn function(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
-        let types: Vec<_> = arguments.iter().map(|argument| argument.of).collect();
-        let chosen = choose(name, overloads(name), &types)?;
-        let Some(body) = chosen.body else { return missing(name, &types) };
+        let types: Vec<_> = arguments.iter().map(|argument| argument.ty).collect();
+        let overload = resolve(name, overloads(name), &types)?;
+        let Some(body) = overload.body else { return undefined_function(name, &types) };
+
         let modifier = if name == "[]" { arguments[0].modifier } else { NO_MODIFIER };
-        let result = match chosen.result {
-            Type::AnyArray if types.contains(&Type::Int2Vector) => return missing(name, &types),
+        let result = match overload.result {
+            Type::AnyArray if types.contains(&Type::Int2Vector) => return undefined_function(name, &types),
             Type::AnyArray => types[0],
-            Type::AnyElement => types[0].element().unwrap_or(chosen.result),
+            Type::AnyElement => types[0].element().unwrap_or(overload.result),
             result => result,
         };
+
         let convert = |(argument, to)| if to == Type::AnyArray { Ok(argument) } else { self.cast(argument, to) };
-        let operands = arguments.into_iter().zip(chosen.parameters).map(convert).collect::<Result<_>>()?;
-        let callee = Callee { name: name.to_owned(), body, takes_nulls: chosen.takes_nulls };
-        let call = Expr { modifier, ..Expr::new(ExprKind::Call(callee), operands, result) };
-        if !chosen.returns_rows {
-            return Ok(self.folded(call));
+        let operands = arguments.into_iter().zip(overload.parameters).map(convert).collect::<Result<_>>()?;
+        let function = ScalarFunction { name: name.to_owned(), body, takes_nulls: overload.takes_nulls };
+        let call = Expr { modifier, ..Expr::new(ExprKind::Call(function), operands, result) };
+        if !overload.returns_set {
+            return Ok(self.fold(call));
         }
-        if self.calls.sets.iter().flatten().any(|(_, slot)| call.reads().contains(slot)) {
+
+        if self.calls.sets.iter().flatten().any(|(_, slot)| call.slots_read().contains(slot)) {
             return unsupported("nested set-returning functions");
         }
-        let free = self.new_slot();
-        Ok(Expr::column(slot_among(&mut self.calls.sets, call, free, "set-returning functions")?, result))
+        let new_slot = self.new_slot();
+        Ok(Expr::column(register_call(&mut self.calls.sets, call, new_slot, "set-returning functions")?, result))
     }
 
+    /// Binds `coalesce`, `least` or `greatest`.
     fn choice(&mut self, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
-        let (arguments, of) = self.unified(arguments)?;
+        let (arguments, ty) = self.unify(arguments)?;
         let modifier = common_modifier(&arguments);
-        // The first of equal values wins, which shows in a scale.
+
+        // Among equal values, such as 1.0 and 1.00, the first one is returned. NULL sorts last, so `min` skips it.
         let body: Body = match name {
-            "coalesce" => return Ok(self.folded(Expr { modifier, ..Expr::new(ExprKind::Coalesce, arguments, of) })),
-            "least" => |a, _| Ok(a.iter().min().cloned().into()),
-            _ => |a, _| Ok(a.iter().rev().filter_map(Value::non_null).max().cloned().into()),
+            "coalesce" => return Ok(self.fold(Expr { modifier, ..Expr::new(ExprKind::Coalesce, arguments, ty) })),
+            "least" => |args, _| Ok(args.iter().min().cloned().into()),
+            _ => |args, _| Ok(args.iter().rev().filter_map(Value::non_null).max().cloned().into()),
         };
-        of.check_comparable().map(|()| Expr { modifier, ..self.apply(name, arguments, of, body) })
+        ty.check_comparable()?;
+        Ok(Expr { modifier, ..self.apply(name, arguments, ty, body) })
     }
 
-    /// The result has the type that PostgreSQL's `=` takes on its left. It has such operators for some pairs of types.
+    /// Rewrites `nullif(a, b)` to `CASE WHEN a = b THEN NULL ELSE a END`.
     fn null_if(&mut self, value: Expr, other: Expr) -> Result<Expr> {
-        let compared = compared_type("=", [value.of, other.of])?;
-        let is_kept = matches!(value.of, Type::Float4 | Type::Name)
-            || value.of.category() == 'D'
-            || (value.of.is_integer() && compared.is_integer());
-        let value = if is_kept { value } else { self.cast(value, compared)? };
-        let Expr { of, modifier, .. } = value;
-        let operands = vec![self.binary("=", value.clone(), other)?, Expr::constant(Value::Null, of), value];
-        Ok(self.folded(Expr { modifier, ..Expr::new(ExprKind::Case, operands, of) }))
+        let compared = compared_type("=", [value.ty, other.ty])?;
+
+        // The result has the left operand type of the `=` that PostgreSQL would choose. For these types it has
+        // cross-type operators, such as `int2 = int8`, so the value is not converted.
+        let keeps_type = matches!(value.ty, Type::Float4 | Type::Name)
+            || value.ty.category() == Category::DateTime
+            || (value.ty.is_integer() && compared.is_integer());
+        let value = if keeps_type { value } else { self.cast(value, compared)? };
+
+        let Expr { ty, modifier, .. } = value;
+        let operands = vec![self.binary("=", value.clone(), other)?, Expr::constant(Value::Null, ty), value];
+        Ok(self.fold(Expr { modifier, ..Expr::new(ExprKind::Case, operands, ty) }))
     }
 
+    /// Binds `concat` or `concat_ws`, which convert each argument to its output text.
     fn concatenation(&mut self, name: &str, arguments: Vec<Expr>, body: Body) -> Result<Expr> {
-        let texts = arguments
-            .into_iter()
-            .map(|it| self.typed(it).map(|it| self.folded(Expr::new(ExprKind::Output, vec![it], Type::Text))));
-        let texts = texts.collect::<Result<_>>()?;
+        let mut texts = Vec::new();
+        for argument in arguments {
+            let argument = self.default_to_text(argument)?;
+            texts.push(self.fold(Expr::new(ExprKind::Output, vec![argument], Type::Text)));
+        }
         Ok(self.apply(name, texts, Type::Text, body))
     }
 
@@ -143,66 +165,80 @@ impl<'a> Binder<'a> {
         self.expr(key).and_then(|key| self.comparable(key))
     }
 
+    /// Binds the `ORDER BY` of an aggregate or a window.
     pub fn order(&mut self, order: &'a [Order<ast::Expr>]) -> Result<Vec<Order<Expr>>> {
-        order.iter().map(|key| Ok(key.of(self.key(&key.expr)?))).collect()
+        order.iter().map(|key| Ok(key.with_expr(self.key(&key.expr)?))).collect()
     }
 
+    /// Binds the parts that aggregate and window calls share.
     fn aggregate(&mut self, function: Function, call: &'a Call) -> Result<Aggregate> {
         let mut arguments = match call.arguments.as_slice() {
             [ast::Expr { kind: Kind::Star(None), .. }] if function == Function::Count => {
                 vec![Expr::constant(true, Type::Bool)]
             }
-            written => self.exprs(written)?,
+            arguments => self.exprs(arguments)?,
         };
         let order = self.order(&call.order)?;
-        let is_of_order = matches!(function, Function::Percentile { .. } | Function::Mode);
-        if call.is_within_group != is_of_order || (is_of_order && arguments.iter().any(|it| !it.reads().is_empty())) {
+
+        // An ordered-set aggregate takes the values of `WITHIN GROUP (ORDER BY ...)` as its first argument.
+        let is_ordered_set = matches!(function, Function::Percentile { .. } | Function::Mode);
+        if call.is_within_group != is_ordered_set
+            || (is_ordered_set && arguments.iter().any(|argument| !argument.slots_read().is_empty()))
+        {
             return fail(
-                "42809",
+                sqlstate::WRONG_OBJECT_TYPE,
                 "mode and the percentile functions require WITHIN GROUP and constant arguments; no other function \
                  accepts WITHIN GROUP",
             );
         }
-        arguments.splice(..0, order.iter().filter(|_| is_of_order).map(|key| key.expr.clone()));
+        if is_ordered_set {
+            arguments.splice(..0, order.iter().map(|key| key.expr.clone()));
+        }
+
         if call.is_distinct {
-            arguments.iter().try_for_each(|argument| argument.of.check_comparable())?;
+            arguments.iter().try_for_each(|argument| argument.ty.check_comparable())?;
             if order.iter().any(|key| !arguments.contains(&key.expr)) {
                 return fail(
-                    "42P10",
+                    sqlstate::INVALID_COLUMN_REFERENCE,
                     "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
                 );
             }
         }
-        let (types, result) = function.signature(&call.name, &arguments.iter().map(|it| it.of).collect::<Vec<_>>())?;
-        let arguments = arguments.into_iter().zip(types).map(|(it, to)| self.coerced(it, to)).collect::<Result<_>>()?;
+
+        let given_types: Vec<_> = arguments.iter().map(|argument| argument.ty).collect();
+        let (types, result) = function.signature(&call.name, &given_types)?;
+        let arguments =
+            arguments.into_iter().zip(types).map(|(argument, to)| self.coerce(argument, to)).collect::<Result<_>>()?;
         let filter = call.filter.as_ref().map(|filter| self.condition(filter)).transpose()?;
         Ok(Aggregate { function, arguments, is_distinct: call.is_distinct, order, filter, result })
     }
 
     fn aggregate_call(&mut self, function: Function, call: &'a Call) -> Result<Expr> {
         if matches!(function, Function::Window(_)) {
-            return fail("42809", format!("window function {} requires an OVER clause", call.name));
+            return fail(sqlstate::WRONG_OBJECT_TYPE, format!("window function {} requires an OVER clause", call.name));
         }
         let (aggregate, _) = self.with_calls(Calls::default(), |binder| binder.aggregate(function, call))?;
-        let reads: Slots = aggregate.exprs().flat_map(Expr::reads).collect();
-        let own = self.visible().take(1).flat_map(|names| &names.tables).flat_map(|table| &table.columns);
-        let own: Slots = own.flat_map(|(_, column)| column.reads()).collect();
-        // It would belong to the outer query, even for a column that only an unused table of `WITH` names.
+
+        // In SQL, an aggregate of only outer columns belongs to the outer query, which is not implemented. A subquery
+        // can name such columns in an unused CTE, where `slots_read` does not see them.
+        let slots_read: Slots = aggregate.exprs().flat_map(Expr::slots_read).collect();
+        let own_columns = self.visible().take(1).flat_map(|names| &names.tables).flat_map(|table| &table.columns);
+        let own_slots: Slots = own_columns.flat_map(|(_, column)| column.slots_read()).collect();
         let may_hide_columns = self.visible().count() > 1 && aggregate.exprs().any(has_subquery);
-        if (!reads.is_empty() || may_hide_columns) && reads.is_disjoint(&own) {
+        if (!slots_read.is_empty() || may_hide_columns) && slots_read.is_disjoint(&own_slots) {
             return unsupported("an aggregate that refers only to columns of an outer query");
         }
         let result = aggregate.result;
-        let free = self.new_slot();
-        Ok(Expr::column(slot_among(&mut self.calls.aggregates, aggregate, free, "aggregate functions")?, result))
+        let new_slot = self.new_slot();
+        Ok(Expr::column(register_call(&mut self.calls.aggregates, aggregate, new_slot, "aggregate functions")?, result))
     }
 
     fn window_call(&mut self, function: Function, call: &'a Call, over: &'a Over) -> Result<Expr> {
-        let written = match over {
+        let definition = match over {
             Over::Window(window) => window,
             Over::Named(name) => match self.calls.named_windows.iter().find(|(known, _)| known == name) {
                 Some((_, window)) => window,
-                None => return fail("42704", format!("window \"{name}\" does not exist")),
+                None => return fail(sqlstate::UNDEFINED_OBJECT, format!("window \"{name}\" does not exist")),
             },
         };
         if call.is_distinct
@@ -211,15 +247,18 @@ impl<'a> Binder<'a> {
         {
             return unsupported("DISTINCT, ORDER BY or FILTER in this window function");
         }
+
+        // A window call may contain aggregates, as in `sum(count(*)) OVER ()`, but no other window calls.
         let allowed = Calls { aggregates: self.calls.aggregates.take(), ..Calls::default() };
         let (bound, inner) = self.with_calls(allowed, |binder| {
             let aggregate = binder.aggregate(function, call)?;
-            let partition = written.partition.iter().map(|key| binder.key(key)).collect::<Result<_>>()?;
-            Ok((Window { partition, order: binder.order(&written.order)?, frame: written.frame }, aggregate))
+            let partition = definition.partition.iter().map(|key| binder.key(key)).collect::<Result<_>>()?;
+            let window = Window { partition, order: binder.order(&definition.order)?, frame: definition.frame };
+            Ok(WindowCall { window, call: aggregate })
         })?;
         self.calls.aggregates = inner.aggregates;
-        let result = bound.1.result;
-        let free = self.new_slot();
-        Ok(Expr::column(slot_among(&mut self.calls.windows, bound, free, "window functions")?, result))
+        let result = bound.call.result;
+        let new_slot = self.new_slot();
+        Ok(Expr::column(register_call(&mut self.calls.windows, bound, new_slot, "window functions")?, result))
     }
 }

@@ -1,4 +1,7 @@
-//! The columns of each relation: a name, a type as in `pg_type`, and the value of rows that state none.
+//! The columns of each system relation, written as `NAME TYPE [DEFAULT]`.
+//!
+//! Types are spelled as in `pg_type`, where a leading underscore means an array. A column that `rows.rs` does not set
+//! gets its default, or NULL. Many relations are always empty, and exist only because clients join them.
 
 pub const PG_CATALOG: &[(&str, &str)] = &[
     ("pg_am", "oid oid, amname name, amtype char"),

@@ -1,25 +1,28 @@
-//! Aggregate functions, and those of windows.
+//! The signatures of aggregate and window functions, and the accumulators of aggregates.
 
-use super::overload::missing;
-use crate::error::{BAD_ARGUMENT, Result, fail, out_of_range};
-use crate::values::interval::checked;
+use super::overload::undefined_function;
+use crate::error::{Result, fail, out_of_range, sqlstate};
+use crate::values::interval::or_overflow;
 use crate::values::numeric::Numeric;
-use crate::values::text::fitted;
+use crate::values::text::fit_to_type;
 use crate::values::types::Type;
 use crate::values::value::Value;
 
+/// An aggregate or window function.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Function {
     Count,
     Sum,
-    Mean,
+    Avg,
+    /// Also `bool_and`, because false sorts before true.
     Min,
+    /// Also `bool_or`.
     Max,
-    Strings,
+    StringAgg,
     Array,
     Variance {
         is_sample: bool,
-        is_root: bool,
+        is_stddev: bool,
     },
     /// Its arguments are the sorted value and the fraction.
     Percentile {
@@ -30,12 +33,13 @@ pub enum Function {
     Window(WindowFunction),
 }
 
+/// A function that requires `OVER`. `run/windows.rs` evaluates it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum WindowFunction {
     RowNumber,
     Rank,
     DenseRank,
-    Tile,
+    Ntile,
     Lag,
     Lead,
     First,
@@ -43,24 +47,25 @@ pub enum WindowFunction {
 }
 
 impl Function {
+    /// Returns `None` if the name is not that of an aggregate or window function.
     pub fn named(name: &str) -> Option<Self> {
         Some(match name {
             "count" => Self::Count,
             "sum" => Self::Sum,
-            "avg" => Self::Mean,
+            "avg" => Self::Avg,
             "min" | "bool_and" | "every" => Self::Min,
             "max" | "bool_or" => Self::Max,
-            "string_agg" => Self::Strings,
+            "string_agg" => Self::StringAgg,
             "array_agg" => Self::Array,
             "variance" | "var_samp" | "var_pop" | "stddev" | "stddev_samp" | "stddev_pop" => {
-                Self::Variance { is_sample: !name.ends_with("pop"), is_root: name.starts_with("stddev") }
+                Self::Variance { is_sample: !name.ends_with("pop"), is_stddev: name.starts_with("stddev") }
             }
             "percentile_cont" | "percentile_disc" => Self::Percentile { is_continuous: name.ends_with("cont") },
             "mode" => Self::Mode,
             "row_number" => Self::Window(WindowFunction::RowNumber),
             "rank" => Self::Window(WindowFunction::Rank),
             "dense_rank" => Self::Window(WindowFunction::DenseRank),
-            "ntile" => Self::Window(WindowFunction::Tile),
+            "ntile" => Self::Window(WindowFunction::Ntile),
             "lag" => Self::Window(WindowFunction::Lag),
             "lead" => Self::Window(WindowFunction::Lead),
             "first_value" => Self::Window(WindowFunction::First),
@@ -69,34 +74,35 @@ impl Function {
         })
     }
 
-    /// Returns the types that the arguments have to turn into, and that of the result.
+    /// Returns the types to which the arguments must be coerced, and the result type.
     pub fn signature(self, name: &str, arguments: &[Type]) -> Result<(Vec<Type>, Type)> {
         use Type::{Bool, Bytea, Float4, Float8, Int2, Int4, Int8, Interval, Json, Numeric, Text, Unknown, Uuid};
-        use WindowFunction::{DenseRank, First, Lag, Last, Lead, Rank, RowNumber, Tile};
-        let same = |of: Type| (vec![of], of);
+        use WindowFunction::{DenseRank, First, Lag, Last, Lead, Ntile, Rank, RowNumber};
+        let same = |ty: Type| (vec![ty], ty);
         Ok(match (self, arguments) {
             (Self::Count, [only]) => (vec![*only], Int8),
             (Self::Sum, [only @ (Int2 | Int4)]) => (vec![*only], Int8),
             (Self::Sum, [Float4]) => same(Float4),
-            (Self::Sum | Self::Mean, [only @ (Int2 | Int4 | Int8 | Numeric)]) => (vec![*only], Numeric),
-            (Self::Sum | Self::Mean | Self::Variance { .. }, [Float4 | Float8]) => same(Float8),
-            (Self::Sum | Self::Mean, [Interval]) => same(Interval),
+            (Self::Sum | Self::Avg, [only @ (Int2 | Int4 | Int8 | Numeric)]) => (vec![*only], Numeric),
+            (Self::Sum | Self::Avg | Self::Variance { .. }, [Float4 | Float8]) => same(Float8),
+            (Self::Sum | Self::Avg, [Interval]) => same(Interval),
             (Self::Variance { .. }, [Int2 | Int4 | Int8 | Numeric]) => same(Numeric),
             (Self::Min | Self::Max, [_]) if !matches!(name, "min" | "max") => same(Bool),
-            (Self::Min | Self::Max, [only]) if only.turns_into(Text) => same(Text),
+            (Self::Min | Self::Max, [only]) if only.coerces_to(Text) => same(Text),
             (Self::Min | Self::Max, [only]) if !matches!(only, Bool | Bytea | Json | Uuid) => same(*only),
-            (Self::Strings, [_, _]) => (vec![Text; 2], Text),
+            (Self::StringAgg, [_, _]) => (vec![Text; 2], Text),
             (Self::Array, [only]) => (vec![*only], only.array()?),
             (Self::Percentile { is_continuous: true }, [_, _]) => (vec![Float8; 2], Float8),
             (Self::Percentile { .. }, [value, _]) => (vec![*value, Float8], *value),
             (Self::Window(RowNumber | Rank | DenseRank), []) => (Vec::new(), Int8),
-            (Self::Window(Tile), [_]) => same(Int4),
+            (Self::Window(Ntile), [_]) => same(Int4),
             (Self::Mode | Self::Window(First | Last), [only]) if *only != Unknown => same(*only),
             (Self::Window(Lag | Lead), [_] | [_, _] | [_, _, _]) => {
-                let of = Type::common(arguments.iter().copied().step_by(2))?;
-                (vec![of, Int4, of], of)
+                // The value and the default, which are the first and third arguments, need a common type.
+                let ty = Type::common(arguments.iter().copied().step_by(2))?;
+                (vec![ty, Int4, ty], ty)
             }
-            _ => return missing(name, arguments),
+            _ => return undefined_function(name, arguments),
         })
     }
 }
@@ -106,45 +112,50 @@ impl Function {
 pub struct Accumulator {
     count: i64,
     integer_sum: i128,
-    /// Any other sum, the least or the greatest value, or a percentile's fraction.
+    /// A non-integer sum, the minimum, the maximum, or the fraction of a percentile.
     value: Value,
+    /// The input of aggregates that need all of it. For `string_agg`, separators and values alternate.
     items: Vec<Value>,
 }
 
 impl Accumulator {
-    /// `second` is the other argument, or null.
+    /// Adds one row. `second` is the second argument, or NULL if there is none. Only the cheapest cases are inlined.
     #[inline(always)]
-    pub fn add(&mut self, function: Function, result: Type, value: &Value, second: &Value) -> Result<()> {
+    pub fn add(&mut self, function: Function, result_type: Type, value: &Value, second: &Value) -> Result<()> {
         if value.is_null() && function != Function::Array {
             return Ok(());
         }
+
         self.count += 1;
         match (function, value) {
             (Function::Count, _) => {}
-            (Function::Sum | Function::Mean, Value::Int(number)) => self.integer_sum += i128::from(*number),
-            _ => return self.add_other(function, result, value, second),
+            (Function::Sum | Function::Avg, Value::Int(number)) => self.integer_sum += i128::from(*number),
+            _ => return self.add_other(function, result_type, value, second),
         }
         Ok(())
     }
 
     #[inline(never)]
-    fn add_other(&mut self, function: Function, result: Type, value: &Value, second: &Value) -> Result<()> {
+    fn add_other(&mut self, function: Function, result_type: Type, value: &Value, second: &Value) -> Result<()> {
         match (function, &mut self.value, value) {
-            (Function::Sum | Function::Mean | Function::Min | Function::Max, Value::Null, _) => {
+            (Function::Sum | Function::Avg | Function::Min | Function::Max, Value::Null, _) => {
                 self.value = value.clone()
             }
-            (Function::Sum | Function::Mean, Value::Numeric(sum), _) => std::rc::Rc::make_mut(sum).add(value.numeric()),
-            (Function::Sum | Function::Mean, Value::Float(sum), _) => match sum.0 + value.float() {
-                next if next.is_infinite() && sum.0.is_finite() && value.float().is_finite() => {
-                    return out_of_range(result);
+            (Function::Sum | Function::Avg, Value::Numeric(sum), _) => std::rc::Rc::make_mut(sum).add(value.numeric()),
+            (Function::Sum | Function::Avg, Value::Float(sum), _) => {
+                let next = sum.0 + value.float();
+                if next.is_infinite() && sum.0.is_finite() && value.float().is_finite() {
+                    return out_of_range(result_type);
                 }
-                next => self.value = fitted(next.into(), result)?,
-            },
-            (Function::Sum | Function::Mean, sum, _) => *sum = checked(sum.interval().plus(value.interval()))?.into(),
+                self.value = fit_to_type(next.into(), result_type)?;
+            }
+            (Function::Sum | Function::Avg, sum, _) => {
+                *sum = or_overflow(sum.interval().plus(value.interval()))?.into()
+            }
             (Function::Min, least, _) if value <= least => *least = value.clone(),
             (Function::Max, greatest, _) if value >= greatest => *greatest = value.clone(),
             (Function::Count | Function::Min | Function::Max | Function::Window(_), ..) => {}
-            (Function::Strings, ..) => self.items.extend([second.clone(), value.clone()]),
+            (Function::StringAgg, ..) => self.items.extend([second.clone(), value.clone()]),
             (
                 Function::Array | Function::Mode | Function::Variance { .. } | Function::Percentile { .. },
                 fraction,
@@ -157,34 +168,38 @@ impl Accumulator {
         Ok(())
     }
 
-    pub fn result(&self, function: Function, result: Type) -> Result<Value> {
+    /// Returns the aggregate of the rows so far.
+    pub fn result(&self, function: Function, result_type: Type) -> Result<Value> {
         let count = self.count;
         Ok(match (function, &self.value) {
             (Function::Count, _) => count.into(),
             _ if count == 0 => Value::Null,
-            (Function::Sum, Value::Null) if result == Type::Int8 => {
-                i64::try_from(self.integer_sum).or_else(|_| out_of_range(result))?.into()
+            (Function::Sum, Value::Null) if result_type == Type::Int8 => {
+                i64::try_from(self.integer_sum).or_else(|_| out_of_range(result_type))?.into()
             }
             (Function::Sum, Value::Null) => Numeric::new(self.integer_sum, 0).into(),
-            (Function::Mean, Value::Null) => Numeric::new(self.integer_sum, 0).divided(&Numeric::new(count, 0))?.into(),
-            (Function::Mean, Value::Numeric(sum)) => sum.divided(&Numeric::new(count, 0))?.into(),
-            (Function::Mean, Value::Float(sum)) => ((0.0 + sum.0) / count as f64).into(),
-            (Function::Mean, sum) => checked(sum.interval().scaled(|field| field / count as f64))?.into(),
-            (Function::Strings, _) => {
+            (Function::Avg, Value::Null) => Numeric::new(self.integer_sum, 0).divide(&Numeric::new(count, 0))?.into(),
+            (Function::Avg, Value::Numeric(sum)) => sum.divide(&Numeric::new(count, 0))?.into(),
+            // Adding zero turns -0 into 0, because PostgreSQL's sum starts at 0 here.
+            (Function::Avg, Value::Float(sum)) => ((0.0 + sum.0) / count as f64).into(),
+            (Function::Avg, sum) => or_overflow(sum.interval().scaled(|field| field / count as f64))?.into(),
+            (Function::StringAgg, _) => {
+                // The first value has no separator before it.
                 self.items[1..].iter().filter_map(Value::non_null).map(Value::text).collect::<String>().into()
             }
             (Function::Mode, _) => {
-                self.items.chunk_by(Value::eq).rev().max_by_key(|equal| equal.len()).map(|it| it[0].clone()).into()
+                // The input is sorted. Reversing it makes the first of several equally frequent values win.
+                self.items.chunk_by(Value::eq).rev().max_by_key(|run| run.len()).map(|run| run[0].clone()).into()
             }
             (Function::Array, _) => self.items.clone().into(),
             (Function::Variance { is_sample: true, .. }, _) if count == 1 => Value::Null,
-            (Function::Variance { is_sample, is_root }, _) if result == Type::Numeric => {
+            (Function::Variance { is_sample, is_stddev }, _) if result_type == Type::Numeric => {
                 let variance = self.exact_variance(count - i64::from(is_sample))?;
-                if is_root { variance.root() } else { variance }.into()
+                if is_stddev { variance.sqrt() } else { variance }.into()
             }
-            (Function::Variance { is_sample, is_root }, _) => {
+            (Function::Variance { is_sample, is_stddev }, _) => {
                 let variance = self.squared_deviations()? / (count - i64::from(is_sample)) as f64;
-                if is_root { variance.sqrt() } else { variance }.into()
+                if is_stddev { variance.sqrt() } else { variance }.into()
             }
             (Function::Percentile { is_continuous }, Value::Float(fraction)) => {
                 self.percentile(fraction.0, is_continuous)?
@@ -193,26 +208,29 @@ impl Accumulator {
         })
     }
 
-    fn exact_variance(&self, freedom: i64) -> Result<Numeric> {
+    /// Computes `(n * sum(x²) - sum(x)²) / (n * degrees_of_freedom)`.
+    fn exact_variance(&self, degrees_of_freedom: i64) -> Result<Numeric> {
         let mut sum = Numeric::default();
         let mut squares = Numeric::default();
         for number in self.items.iter().map(Value::numeric) {
             sum.add(number);
-            squares.add(&number.times(number));
+            squares.add(&number.multiply(number));
         }
-        let spread = squares.times(&Numeric::new(self.count, 0)).aligned(&sum.times(&sum), |a, b| a - b);
-        if spread.signum() == 0 {
+
+        let numerator = squares.multiply(&Numeric::new(self.count, 0)).aligned(&sum.multiply(&sum), |a, b| a - b);
+        if numerator.signum() == 0 {
             Ok(Numeric::default())
         } else {
-            spread.divided(&Numeric::new(self.count * freedom, 0))
+            numerator.divide(&Numeric::new(self.count * degrees_of_freedom, 0))
         }
     }
 
-    /// By the method of Youngs and Cramer, as in PostgreSQL.
+    /// Sums the squared deviations from the mean. The Youngs-Cramer algorithm gives the same rounding as in PostgreSQL.
     fn squared_deviations(&self) -> Result<f64> {
         if self.items.iter().any(|item| !item.float().is_finite()) {
             return Ok(f64::NAN);
         }
+
         let mut sum = self.items[0].float();
         let mut squares = 0.0;
         for (number, count) in self.items[1..].iter().map(Value::float).zip((2..).map(f64::from)) {
@@ -224,13 +242,20 @@ impl Accumulator {
 
     fn percentile(&self, fraction: f64, is_continuous: bool) -> Result<Value> {
         if !(0.0..=1.0).contains(&fraction) {
-            return fail(BAD_ARGUMENT, format!("percentile value {fraction} is not between 0 and 1"));
+            return fail(
+                sqlstate::INVALID_PARAMETER_VALUE,
+                format!("percentile value {fraction} is not between 0 and 1"),
+            );
         }
+
         if !is_continuous {
             return Ok(self.items[((fraction * self.count as f64).ceil() as usize).saturating_sub(1)].clone());
         }
-        let place = fraction * (self.count - 1) as f64;
-        let [low, high] = [place.floor(), place.ceil()].map(|at| self.items[at as usize].float());
-        Ok(if place.fract() == 0.0 { low } else { low + place.fract() * (high - low) }.into())
+
+        let position = fraction * (self.count - 1) as f64;
+        let low = self.items[position.floor() as usize].float();
+        let high = self.items[position.ceil() as usize].float();
+        let interpolated = if position.fract() == 0.0 { low } else { low + position.fract() * (high - low) };
+        Ok(interpolated.into())
     }
 }

@@ -1,13 +1,13 @@
-//! Functions of arrays and JSON, and those that return rows.
+//! Array functions, JSON operators and set-returning functions.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
 
-use super::overload::{Body, Overload, lacking, of};
-use super::strings::split;
-use crate::error::{BAD_ARGUMENT, Result, TOO_LARGE, fail};
+use super::overload::{Body, Overload, overload, unsupported_overload};
+use super::strings::{join_non_null, split};
+use crate::error::{Result, fail, sqlstate};
 use crate::syntax::name_parts;
 use crate::values::text::checked_text;
 use crate::values::times::Zone;
@@ -17,149 +17,179 @@ use crate::values::types::Type::{
 };
 use crate::values::value::Value;
 
+/// Maximum length of a series, which is built in memory.
 const SERIES_MAX: usize = 2_000_000;
 
-/// `direction` is the sign of the step.
-fn series(a: &[Value], direction: Ordering, next: impl Fn(i64) -> Result<Option<i64>>) -> Result<Value> {
+/// Generates the values from `args[0]` to `args[1]`. `direction` is the sign of the step, and `next` returns `None` on
+/// overflow.
+fn series(args: &[Value], direction: Ordering, next: impl Fn(i64) -> Result<Option<i64>>) -> Result<Value> {
     if direction.is_eq() {
-        return fail(BAD_ARGUMENT, "step size cannot equal zero");
+        return fail(sqlstate::INVALID_PARAMETER_VALUE, "step size cannot equal zero");
     }
     let mut items = Vec::new();
-    let mut at = Some(a[0].int());
-    while let Some(item) = at.filter(|item| item.cmp(&a[1].int()) != direction) {
+    let mut current = Some(args[0].int());
+    let end = args[1].int();
+
+    while let Some(item) = current
+        && item.cmp(&end) != direction
+    {
         if items.len() == SERIES_MAX {
-            return fail(TOO_LARGE, format!("generate_series can return at most {SERIES_MAX} rows"));
+            return fail(
+                sqlstate::PROGRAM_LIMIT_EXCEEDED,
+                format!("generate_series can return at most {SERIES_MAX} rows"),
+            );
         }
         items.push(item);
-        at = next(item)?;
+        current = next(item)?;
     }
     Ok(items.into_iter().collect())
 }
 
-fn times(a: &[Value], zone: &Zone) -> Result<Value> {
-    series(a, a[2].interval().span_us().cmp(&0), |at| a[2].interval().after(at, zone).map(Some))
+fn timestamp_series(args: &[Value], zone: &Zone) -> Result<Value> {
+    let step = args[2].interval();
+    series(args, step.span_us().cmp(&0), |timestamp| step.add_to(timestamp, zone).map(Some))
 }
 
-fn element(items: &Value, at: i64) -> Result<Value> {
-    Ok(usize::try_from(at).ok().and_then(|at| items.array().get(at)).cloned().into())
+/// Returns the element at a zero-based index, or NULL if there is none.
+fn element(items: &Value, index: i64) -> Result<Value> {
+    Ok(usize::try_from(index).ok().and_then(|index| items.array().get(index)).cloned().into())
 }
 
-/// Returns the length of a dimension, unless the array lacks it.
-fn extent(a: &[Value]) -> Option<usize> {
-    Some(a[0].array().len()).filter(|length| *length > 0 && a[1].int() == 1)
+/// Takes an array and a dimension, and returns that dimension's length. An empty array has no dimensions.
+fn dimension_length(args: &[Value]) -> Option<usize> {
+    let length = args[0].array().len();
+    let dimension = args[1].int();
+    if dimension == 1 && length > 0 { Some(length) } else { None }
 }
 
-fn has(items: &Value, item: &Value) -> bool {
+fn contains(items: &Value, item: &Value) -> bool {
     !item.is_null() && items.array().contains(item)
 }
 
-fn concatenated(arrays: &[Value]) -> Value {
+fn concatenate(arrays: &[Value]) -> Value {
     if arrays.iter().all(Value::is_null) {
         return Value::Null;
     }
     arrays.iter().filter_map(Value::non_null).flat_map(Value::array).cloned().collect()
 }
 
-/// Fails for an escape of half a character.
-fn decoded<T>(outcome: serde_json::Result<T>) -> Result<T> {
-    outcome.or_else(|error| fail("22P02", format!("invalid input for type json: {error}")))
+/// The JSON was validated when it was read, but decoding can still fail on an unpaired surrogate.
+fn or_invalid_json<T>(outcome: serde_json::Result<T>) -> Result<T> {
+    outcome
+        .or_else(|error| fail(sqlstate::INVALID_TEXT_REPRESENTATION, format!("invalid input for type json: {error}")))
 }
 
-fn member(a: &[Value]) -> Result<Option<&str>> {
-    let json = a[0].text().trim_ascii_start();
-    let found = match &a[1] {
-        Value::Int(at) if json.starts_with('[') => {
-            let items: Vec<&RawValue> = decoded(serde_json::from_str(json))?;
-            let at = if *at < 0 { at + items.len() as i64 } else { *at };
-            usize::try_from(at).ok().and_then(|at| items.get(at).copied())
+/// Implements `json -> key` and `json -> index`. A negative index counts from the end.
+fn json_member(args: &[Value]) -> Result<Option<&str>> {
+    let json = args[0].text().trim_ascii_start();
+    let found = match &args[1] {
+        Value::Int(index) if json.starts_with('[') => {
+            let items: Vec<&RawValue> = or_invalid_json(serde_json::from_str(json))?;
+            let index = if *index < 0 { index + items.len() as i64 } else { *index };
+            usize::try_from(index).ok().and_then(|index| items.get(index).copied())
         }
         Value::Text(name) if json.starts_with('{') => {
-            decoded(serde_json::from_str::<BTreeMap<String, &RawValue>>(json))?.remove(&**name)
+            or_invalid_json(serde_json::from_str::<BTreeMap<String, &RawValue>>(json))?.remove(&**name)
         }
         _ => None,
     };
     Ok(found.map(RawValue::get))
 }
 
-fn member_text(a: &[Value]) -> Result<Value> {
-    match member(a)? {
+/// Implements `->>`, which unquotes a string and turns a JSON null into NULL.
+fn json_member_text(args: &[Value]) -> Result<Value> {
+    match json_member(args)? {
         Some(json) if json.starts_with('"') => {
-            checked_text(decoded(serde_json::from_str::<String>(json))?.as_bytes()).map(Value::from)
+            checked_text(or_invalid_json(serde_json::from_str::<String>(json))?.as_bytes()).map(Value::from)
         }
         other => Ok(other.filter(|json| *json != "null").into()),
     }
 }
 
+fn string_to_array(text: &Value, separator: &Value) -> Value {
+    let Value::Text(text) = text else { return Value::Null };
+
+    // A NULL separator splits into characters, and an empty string has no parts.
+    if separator.is_null() || text.is_empty() {
+        return text.chars().map(String::from).collect();
+    }
+    split(text, separator.text()).into_iter().collect()
+}
+
+/// Returns this module's overloads of a name.
 pub fn functions(name: &str) -> Vec<Overload> {
-    let of_dimension =
-        |array: Body, vector: Body| vec![of(&[AnyArray, Int4], Int4, array), of(&[Int2Vector, Int4], Int4, vector)];
-    let of_two = |body: Body| vec![of(&[AnyArray; 2], Bool, body)];
-    let integers: Body = |a, _| {
-        let step = a.get(2).map_or(1, Value::int);
-        series(a, step.cmp(&0), |at| Ok(at.checked_add(step)))
+    // An `int2vector` needs its own overloads, because its subscripts start at 0.
+    let array_and_vector = |array: Body, vector: Body| {
+        vec![overload(&[AnyArray, Int4], Int4, array), overload(&[Int2Vector, Int4], Int4, vector)]
     };
+    let array_predicate = |body: Body| vec![overload(&[AnyArray; 2], Bool, body)];
+    let integer_series: Body = |args, _| {
+        let step = args.get(2).map_or(1, Value::int);
+        series(args, step.cmp(&0), |number| Ok(number.checked_add(step)))
+    };
+
     match name {
         "generate_series" => vec![
-            of(&[Int4; 3], Int4, integers).optional(1).rows(),
-            of(&[Int8; 3], Int8, integers).optional(1).rows(),
-            of(&[Timestamp, Timestamp, Interval], Timestamp, |a, _| times(a, &Zone::UTC)).rows(),
-            of(&[Timestamptz, Timestamptz, Interval], Timestamptz, |a, cx| times(a, &cx.zone)).rows(),
-            lacking(&[Numeric; 3]).optional(1),
+            overload(&[Int4; 3], Int4, integer_series).optional(1).set_returning(),
+            overload(&[Int8; 3], Int8, integer_series).optional(1).set_returning(),
+            overload(&[Timestamp, Timestamp, Interval], Timestamp, |args, _| timestamp_series(args, &Zone::UTC))
+                .set_returning(),
+            overload(&[Timestamptz, Timestamptz, Interval], Timestamptz, |args, context| {
+                timestamp_series(args, &context.zone)
+            })
+            .set_returning(),
+            unsupported_overload(&[Numeric; 3]).optional(1),
         ],
-        "unnest" => vec![of(&[AnyArray], AnyElement, |a, _| Ok(a[0].clone())).rows()],
+        "unnest" => vec![overload(&[AnyArray], AnyElement, |args, _| Ok(args[0].clone())).set_returning()],
         "generate_subscripts" => {
-            let both = of_dimension(
-                |a, _| Ok((1..=extent(a).unwrap_or(0)).collect()),
-                |a, _| Ok((0..extent(a).unwrap_or(0)).collect()),
+            let both = array_and_vector(
+                |args, _| Ok((1..=dimension_length(args).unwrap_or(0)).collect()),
+                |args, _| Ok((0..dimension_length(args).unwrap_or(0)).collect()),
             );
-            both.into_iter().map(Overload::rows).collect()
+            both.into_iter().map(Overload::set_returning).collect()
         }
+        // Clients list the columns of a key with this. It returns records with a value `x` and a position `n`.
         "_pg_expandarray" => {
-            let numbered: Body =
-                |a, _| Ok(a[0].array().iter().zip(1..).map(|(item, at)| vec![item.clone(), Value::Int(at)]).collect());
-            vec![of(&[Int2Vector], Record, numbered).rows()]
+            let numbered: Body = |args, _| {
+                Ok(args[0].array().iter().zip(1..).map(|(item, index)| vec![item.clone(), Value::Int(index)]).collect())
+            };
+            vec![overload(&[Int2Vector], Record, numbered).set_returning()]
         }
-        ".x" => vec![of(&[Record], Int2, |a, _| element(&a[0], 0))],
-        ".n" => vec![of(&[Record], Int4, |a, _| element(&a[0], 1))],
+        ".x" => vec![overload(&[Record], Int2, |args, _| element(&args[0], 0))],
+        ".n" => vec![overload(&[Record], Int4, |args, _| element(&args[0], 1))],
         "[]" => vec![
-            of(&[AnyArray, Int8], AnyElement, |a, _| element(&a[0], a[1].int().saturating_sub(1))),
-            of(&[Int2Vector, Int8], Int2, |a, _| element(&a[0], a[1].int())),
+            overload(&[AnyArray, Int8], AnyElement, |args, _| element(&args[0], args[1].int().saturating_sub(1))),
+            overload(&[Int2Vector, Int8], Int2, |args, _| element(&args[0], args[1].int())),
         ],
-        "array_length" => vec![of(&[AnyArray, Int4], Int4, |a, _| Ok(extent(a).into()))],
-        "array_lower" => {
-            of_dimension(|a, _| Ok(extent(a).map(|_| 1_i64).into()), |a, _| Ok(extent(a).map(|_| 0_i64).into()))
-        }
-        "array_upper" => {
-            of_dimension(|a, _| Ok(extent(a).into()), |a, _| Ok(extent(a).map(|length| length - 1).into()))
-        }
-        "cardinality" => vec![of(&[AnyArray], Int4, |a, _| Ok(a[0].array().len().into()))],
-        "@>" => of_two(|a, _| Ok(a[1].array().iter().all(|item| has(&a[0], item)).into())),
-        "<@" => of_two(|a, _| Ok(a[0].array().iter().all(|item| has(&a[1], item)).into())),
-        "&&" => of_two(|a, _| Ok(a[0].array().iter().any(|item| has(&a[1], item)).into())),
-        "||" => vec![of(&[AnyArray; 2], AnyArray, |a, _| Ok(concatenated(a))).taking_nulls()],
-        "array_to_string" => vec![of(&[Array(&Text), Text], Text, |a, _| {
-            Ok(a[0]
-                .array()
-                .iter()
-                .filter_map(Value::non_null)
-                .map(Value::text)
-                .collect::<Vec<_>>()
-                .join(a[1].text())
-                .into())
+        "array_length" => vec![overload(&[AnyArray, Int4], Int4, |args, _| Ok(dimension_length(args).into()))],
+        "array_lower" => array_and_vector(
+            |args, _| Ok(dimension_length(args).map(|_| 1_i64).into()),
+            |args, _| Ok(dimension_length(args).map(|_| 0_i64).into()),
+        ),
+        "array_upper" => array_and_vector(
+            |args, _| Ok(dimension_length(args).into()),
+            |args, _| Ok(dimension_length(args).map(|length| length - 1).into()),
+        ),
+        "cardinality" => vec![overload(&[AnyArray], Int4, |args, _| Ok(args[0].array().len().into()))],
+        "@>" => array_predicate(|args, _| Ok(args[1].array().iter().all(|item| contains(&args[0], item)).into())),
+        "<@" => array_predicate(|args, _| Ok(args[0].array().iter().all(|item| contains(&args[1], item)).into())),
+        "&&" => array_predicate(|args, _| Ok(args[0].array().iter().any(|item| contains(&args[1], item)).into())),
+        "||" => vec![overload(&[AnyArray; 2], AnyArray, |args, _| Ok(concatenate(args))).taking_nulls()],
+        "array_to_string" => vec![overload(&[Array(&Text), Text], Text, |args, _| {
+            Ok(join_non_null(args[0].array(), args[1].text()).into())
         })],
         "string_to_array" => {
-            let parts: Body = |a, _| {
-                Ok(match [&a[0], &a[1]].map(|it| it.non_null().map(Value::text)) {
-                    [None, _] => Value::Null,
-                    [Some(text @ ""), _] | [Some(text), None] => text.chars().map(String::from).collect(),
-                    [Some(text), Some(separator)] => split(text, separator).into_iter().collect(),
-                })
-            };
-            vec![of(&[Text; 2], Array(&Text), parts).taking_nulls()]
+            vec![overload(&[Text; 2], Array(&Text), |args, _| Ok(string_to_array(&args[0], &args[1]))).taking_nulls()]
         }
-        "parse_ident" => vec![of(&[Text], Array(&Text), |a, _| Ok(name_parts(a[0].text())?.into_iter().collect()))],
-        "->" => [Text, Int4].map(|by| of(&[Json, by], Json, |a, _| Ok(member(a)?.into()))).into(),
-        "->>" => [Text, Int4].map(|by| of(&[Json, by], Text, |a, _| member_text(a))).into(),
+        "parse_ident" => {
+            vec![overload(&[Text], Array(&Text), |args, _| Ok(name_parts(args[0].text())?.into_iter().collect()))]
+        }
+        "->" => [Text, Int4]
+            .map(|key_type| overload(&[Json, key_type], Json, |args, _| Ok(json_member(args)?.into())))
+            .into(),
+        "->>" => {
+            [Text, Int4].map(|key_type| overload(&[Json, key_type], Text, |args, _| json_member_text(args))).into()
+        }
         _ => Vec::new(),
     }
 }

@@ -1,4 +1,5 @@
-//! `to_char` of a timestamp or an interval. A letter outside of the known patterns is refused, since it may begin another.
+//! `to_char` for timestamps and intervals. An unknown letter in the format is an error, because it may start a pattern
+//! that PostgreSQL would replace.
 
 use millrace_formats::calendar::{civil_from_days, day_of_year, iso_week, since_monday, since_sunday};
 
@@ -22,17 +23,17 @@ const MONTHS: [&str; 12] = [
     "December",
 ];
 const DAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
-/// These begin like known patterns.
-const UNKNOWN: [&str; 3] = ["SSSS", "IDDD", "DDDD"];
+/// Unsupported patterns that start like supported ones.
+const UNSUPPORTED_PATTERNS: [&str; 3] = ["SSSS", "IDDD", "DDDD"];
 
-/// A pattern, its value, and the width of that.
+/// A pattern, its value, and the width to which the value is padded.
 type Field<T> = (&'static str, T, usize);
 
-/// Longer patterns come first.
+/// Returns the numeric patterns. A pattern must come before its own prefixes.
 fn numbers(days: i64, us: i64) -> [Field<i64>; 17] {
     let (year, month, day) = civil_from_days(days);
     let (iso_year, week) = iso_week(days);
-    let on_dial = (us / HOUR_US + 11) % 12 + 1;
+    let hour_12 = (us / HOUR_US + 11) % 12 + 1;
     [
         ("YYYY", year, 4),
         ("YY", year % 100, 2),
@@ -45,8 +46,8 @@ fn numbers(days: i64, us: i64) -> [Field<i64>; 17] {
         ("DD", day.into(), 2),
         ("D", since_sunday(days) + 1, 1),
         ("HH24", us / HOUR_US, 2),
-        ("HH12", on_dial, 2),
-        ("HH", on_dial, 2),
+        ("HH12", hour_12, 2),
+        ("HH", hour_12, 2),
         ("MI", us / MINUTE_US % 60, 2),
         ("SS", us / SECOND_US % 60, 2),
         ("MS", us / 1000 % 1000, 3),
@@ -57,41 +58,56 @@ fn numbers(days: i64, us: i64) -> [Field<i64>; 17] {
 fn words(days: i64, us: i64) -> [Field<&'static str>; 6] {
     let month = MONTHS[civil_from_days(days).1 as usize - 1];
     let day = DAYS[since_sunday(days) as usize];
-    let half = if us < 12 * HOUR_US { "AM" } else { "PM" };
+    let meridiem = if us < 12 * HOUR_US { "AM" } else { "PM" };
     [
         ("Month", month, 9),
         ("Mon", &month[..3], 3),
         ("Day", day, 9),
         ("Dy", &day[..3], 3),
-        ("AM", half, 2),
-        ("PM", half, 2),
+        ("AM", meridiem, 2),
+        ("PM", meridiem, 2),
     ]
 }
 
-/// Returns the text of the pattern at the start of a format, and the rest.
+/// Formats the pattern at the start of `format`, and also returns the rest of the format.
 fn field<'f>(format: &'f str, words: &[Field<&str>], numbers: &[Field<i64>]) -> Option<(String, &'f str)> {
-    let bare = format.strip_prefix("FM").or(format.strip_prefix("fm"));
-    let format = bare.unwrap_or(format);
-    let spellings: [fn(&str) -> String; 3] = [str::to_owned, str::to_ascii_uppercase, str::to_ascii_lowercase];
-    let starts =
-        |pattern: &str| spellings.iter().find_map(|spell| Some((spell, format.strip_prefix(&spell(pattern))?)));
-    let width = |pattern: &str, width: usize| if bare.is_none() || ["MS", "US"].contains(&pattern) { width } else { 0 };
-    let word = words.iter().find_map(|&(pattern, word, full)| {
-        starts(pattern).map(|(spell, rest)| (format!("{:1$}", spell(word), width(pattern, full)), rest))
-    });
-    let number = || {
-        numbers.iter().find_map(|&(pattern, number, full)| {
-            starts(pattern).map(|(_, rest)| (format!("{number:00$}", width(pattern, full)), rest))
-        })
-    };
-    word.or_else(number).filter(|_| UNKNOWN.into_iter().all(|pattern| starts(pattern).is_none()))
+    // The prefix `FM` (fill mode) suppresses padding.
+    let after_prefix = format.strip_prefix("FM").or(format.strip_prefix("fm"));
+    let is_padded = after_prefix.is_none();
+    let format = after_prefix.unwrap_or(format);
+
+    // The case of a pattern selects the case of its output: `Mon`, `MON` or `mon`.
+    let cases: [fn(&str) -> String; 3] = [str::to_owned, str::to_ascii_uppercase, str::to_ascii_lowercase];
+    let strip_pattern =
+        |pattern: &str| cases.iter().find_map(|to_case| Some((to_case, format.strip_prefix(&to_case(pattern))?)));
+    if UNSUPPORTED_PATTERNS.into_iter().any(|pattern| strip_pattern(pattern).is_some()) {
+        return None;
+    }
+
+    for &(pattern, word, width) in words {
+        if let Some((to_case, rest)) = strip_pattern(pattern) {
+            let width = if is_padded { width } else { 0 };
+            return Some((format!("{:width$}", to_case(word)), rest));
+        }
+    }
+
+    for &(pattern, number, width) in numbers {
+        if let Some((_, rest)) = strip_pattern(pattern) {
+            // Fractions of a second always keep their leading zeros.
+            let width = if is_padded || matches!(pattern, "MS" | "US") { width } else { 0 };
+            return Some((format!("{number:0width$}"), rest));
+        }
+    }
+    None
 }
 
+/// Formats a local time, given in microseconds since 1970.
 pub fn to_char(local: i64, format: &str) -> Result<Value> {
     let [days, us] = [local.div_euclid(DAY_US), local.rem_euclid(DAY_US)];
-    formatted(format, &words(days, us), &numbers(days, us))
+    apply_format(format, &words(days, us), &numbers(days, us))
 }
 
+/// Formats the days and the time of an interval.
 pub fn interval_to_char(Interval { days, us, .. }: Interval, format: &str) -> Result<Value> {
     let signed = |pattern, number: i64| (pattern, number, 2 + usize::from(number < 0));
     let numbers = [
@@ -101,10 +117,14 @@ pub fn interval_to_char(Interval { days, us, .. }: Interval, format: &str) -> Re
         signed("SS", us / SECOND_US % 60),
         ("MS", us / 1000 % 1000, 3),
     ];
-    formatted(format, &[], &numbers)
+    apply_format(format, &[], &numbers)
 }
 
-fn formatted(format: &str, words: &[Field<&str>], numbers: &[Field<i64>]) -> Result<Value> {
+fn apply_format(format: &str, words: &[Field<&str>], numbers: &[Field<i64>]) -> Result<Value> {
+    if format.is_empty() {
+        return Ok(Value::Null);
+    }
+
     let mut text = String::new();
     let mut rest = format;
     while let Some(first) = rest.chars().next() {
@@ -122,5 +142,5 @@ fn formatted(format: &str, words: &[Field<&str>], numbers: &[Field<i64>]) -> Res
         text += &part;
         rest = after;
     }
-    Ok(Some(text).filter(|_| !format.is_empty()).into())
+    Ok(text.into())
 }

@@ -1,22 +1,40 @@
 //! Evaluates expressions.
 
-use super::executor::Machine;
-use crate::error::{Result, fail};
-use crate::plan::{Callee, Constant, Expr, ExprKind, Row, Subquery};
+use std::cmp::Ordering;
+
+use super::executor::Executor;
+use crate::error::{Result, fail, sqlstate};
+use crate::plan::{Constant, Expr, ExprKind, Row, ScalarFunction, Subquery};
 use crate::syntax::ast::SubqueryKind;
 use crate::values::value::Value;
 use crate::values::{casts, text};
 
-/// Maximum number of results that a subquery remembers.
+/// Maximum number of memoized results per subquery.
 const RESULTS_MAX: usize = 4_096;
 
-impl Machine<'_> {
+/// Evaluates `value = ANY (sorted_array)`.
+fn is_member(value: &Value, sorted_array: &Value) -> Value {
+    let Value::Array(items) = sorted_array else { return Value::Null };
+    let Some(last) = items.last() else { return Value::Bool(false) };
+    if value.is_null() {
+        return Value::Null;
+    }
+    if items.binary_search(value).is_ok() {
+        return Value::Bool(true);
+    }
+
+    // Without a match, a NULL element makes the result unknown. NULL sorts last.
+    if last.is_null() { Value::Null } else { Value::Bool(false) }
+}
+
+impl Executor<'_> {
     pub fn eval_all<'e>(&mut self, exprs: impl IntoIterator<Item = &'e Expr>) -> Result<Row> {
         exprs.into_iter().map(|expr| self.eval(expr)).collect()
     }
 
-    pub fn all_hold(&mut self, conditions: &[Expr]) -> Result<bool> {
-        self.each(conditions, |machine, condition| Ok(matches!(machine.eval(condition)?, Value::Bool(true))))
+    /// Returns whether all conditions are true. NULL counts as false.
+    pub fn all_true(&mut self, conditions: &[Expr]) -> Result<bool> {
+        self.each(conditions, |executor, condition| Ok(matches!(executor.eval(condition)?, Value::Bool(true))))
     }
 
     /// Returns the value of a column or a constant without a copy.
@@ -29,6 +47,7 @@ impl Machine<'_> {
         }
     }
 
+    /// Evaluates an expression on the current row.
     #[inline]
     pub fn eval(&mut self, expr: &Expr) -> Result<Value> {
         match self.borrowed(expr) {
@@ -37,80 +56,93 @@ impl Machine<'_> {
         }
     }
 
-    fn compute(&mut self, Expr { kind, operands, of, modifier }: &Expr) -> Result<Value> {
+    fn compute(&mut self, Expr { kind, operands, ty, modifier }: &Expr) -> Result<Value> {
         Ok(match kind {
             ExprKind::Column(slot) => self.slots[*slot].clone(),
             ExprKind::Constant(Constant(value)) => value.clone(),
-            ExprKind::Parameter(number) => return fail("42P02", format!("there is no parameter ${}", number + 1)),
-            ExprKind::Call(callee) => text::fitted(self.call(callee, operands)?, *of)?,
-            ExprKind::Cast => {
-                casts::modified(casts::cast(self.eval(&operands[0])?, operands[0].of, *of, self.context)?, *modifier)?
+            ExprKind::Parameter(number) => {
+                return fail(sqlstate::UNDEFINED_PARAMETER, format!("there is no parameter ${}", number + 1));
             }
-            ExprKind::Output => self
-                .eval(&operands[0])?
-                .non_null()
-                .map(|it| text::write(it, operands[0].of, self.context))
-                .transpose()?
-                .into(),
-            ExprKind::Compare(holds) => match [self.eval(&operands[0])?, self.eval(&operands[1])?] {
-                [Value::Null, _] | [_, Value::Null] => Value::Null,
-                [left, right] => holds[(left.cmp(&right) as isize + 1) as usize].into(),
+            ExprKind::Call(function) => text::fit_to_type(self.call(function, operands)?, *ty)?,
+            ExprKind::Cast => {
+                let value = self.eval(&operands[0])?;
+                let cast = casts::cast(value, operands[0].ty, *ty, self.context)?;
+                casts::apply_modifier(cast, *modifier)?
+            }
+            ExprKind::Output => match self.eval(&operands[0])? {
+                Value::Null => Value::Null,
+                value => text::write(&value, operands[0].ty, self.context)?.into(),
             },
+            ExprKind::Compare { if_less, if_equal, if_greater } => {
+                let left = self.eval(&operands[0])?;
+                let right = self.eval(&operands[1])?;
+                if left.is_null() || right.is_null() {
+                    return Ok(Value::Null);
+                }
+                Value::Bool(match left.cmp(&right) {
+                    Ordering::Less => *if_less,
+                    Ordering::Equal => *if_equal,
+                    Ordering::Greater => *if_greater,
+                })
+            }
             ExprKind::NotDistinct => (self.eval(&operands[0])? == self.eval(&operands[1])?).into(),
             ExprKind::Not => self.eval(&operands[0])?.non_null().map(|value| !value.boolean()).into(),
-            ExprKind::And => self.junction(true, operands, Self::eval)?,
-            ExprKind::Or => self.junction(false, operands, Self::eval)?,
-            ExprKind::Case => {
-                for (result, condition) in operands.chunks(2).filter_map(<[Expr]>::split_last) {
-                    if self.all_hold(condition)? {
-                        return self.eval(result);
-                    }
-                }
-                Value::Null
-            }
-            ExprKind::Coalesce => {
-                operands.iter().map(|it| self.eval(it)).find(|it| *it != Ok(Value::Null)).transpose()?.into()
-            }
-            ExprKind::Quantified { slots, is_all } => {
-                let [value, Value::Array(items)] = [self.eval(&operands[0])?, self.eval(&operands[1])?] else {
-                    return Ok(Value::Null);
-                };
-                self.slots[slots[0]] = value;
-                self.junction(*is_all, &items, |machine, item| {
-                    machine.slots[slots[1]] = item.clone();
-                    machine.eval(&operands[2])
+            ExprKind::And => self.and_or(true, operands, Self::eval)?,
+            ExprKind::Or => self.and_or(false, operands, Self::eval)?,
+            ExprKind::Case => self.case(operands)?,
+            ExprKind::Coalesce => self.coalesce(operands)?,
+            ExprKind::Quantified { value_slot, element_slot, is_all } => {
+                let value = self.eval(&operands[0])?;
+                let Value::Array(items) = self.eval(&operands[1])? else { return Ok(Value::Null) };
+
+                self.slots[*value_slot] = value;
+                self.and_or(*is_all, &items, |executor, item| {
+                    executor.slots[*element_slot] = item.clone();
+                    executor.eval(&operands[2])
                 })?
             }
-            ExprKind::Member => match [self.eval(&operands[0])?, self.eval(&operands[1])?] {
-                [_, Value::Array(items)] if items.is_empty() => false.into(),
-                [Value::Null, _] | [_, Value::Null] => Value::Null,
-                [value, items] if items.array().binary_search(&value).is_ok() => true.into(),
-                [_, items] => items.array().last().and_then(Value::non_null).map(|_| false).into(),
-            },
-            ExprKind::Subquery(subquery) => self.remembered(subquery, operands)?,
+            ExprKind::Member => is_member(&self.eval(&operands[0])?, &self.eval(&operands[1])?),
+            ExprKind::Subquery(subquery) => self.memoized_subquery(subquery, operands)?,
         })
     }
 
-    fn call(&mut self, callee: &Callee, operands: &[Expr]) -> Result<Value> {
+    fn case(&mut self, mut operands: &[Expr]) -> Result<Value> {
+        while let [condition, result, rest @ ..] = operands {
+            if matches!(self.eval(condition)?, Value::Bool(true)) {
+                return self.eval(result);
+            }
+            operands = rest;
+        }
+        self.eval(&operands[0])
+    }
+
+    fn coalesce(&mut self, operands: &[Expr]) -> Result<Value> {
+        for operand in operands {
+            let value = self.eval(operand)?;
+            if !value.is_null() {
+                return Ok(value);
+            }
+        }
+        Ok(Value::Null)
+    }
+
+    fn call(&mut self, function: &ScalarFunction, operands: &[Expr]) -> Result<Value> {
+        // The common arities avoid an allocation.
         let arguments: &[Value] = match operands {
             [only] => &[self.eval(only)?],
             [left, right] => &[self.eval(left)?, self.eval(right)?],
             _ => &self.eval_all(operands)?,
         };
-        if callee.takes_nulls || !arguments.iter().any(Value::is_null) {
-            (callee.body)(arguments, self.context)
+
+        if function.takes_nulls || !arguments.iter().any(Value::is_null) {
+            (function.body)(arguments, self.context)
         } else {
             Ok(Value::Null)
         }
     }
 
-    /// `AND` or `OR`, with three values.
-    fn junction<T>(
-        &mut self,
-        is_and: bool,
-        items: &[T],
-        test: impl Fn(&mut Self, &T) -> Result<Value>,
-    ) -> Result<Value> {
+    /// Combines tests with `AND` or `OR` in three-valued logic, and stops as soon as the result is known.
+    fn and_or<T>(&mut self, is_and: bool, items: &[T], test: impl Fn(&mut Self, &T) -> Result<Value>) -> Result<Value> {
         let mut result = is_and.into();
         for item in items {
             match test(self, item)? {
@@ -122,16 +154,18 @@ impl Machine<'_> {
         Ok(result)
     }
 
-    fn remembered(&mut self, subquery: &Subquery, outer: &[Expr]) -> Result<Value> {
+    fn memoized_subquery(&mut self, subquery: &Subquery, outer: &[Expr]) -> Result<Value> {
         let key = self.eval_all(outer)?;
         if let Some(known) = subquery.results.borrow().get(&key) {
             return Ok(known.clone());
         }
+
         let result = self.subquery(subquery)?;
-        // Other values can be equal, and yet be spelled differently.
-        let is_exact =
+
+        // Equal values of other types can still give different results, such as 1.0 and 1.00 cast to text.
+        let can_memoize =
             key.iter().all(|value| matches!(value, Value::Null | Value::Bool(_) | Value::Int(_) | Value::Text(_)));
-        if is_exact && subquery.results.borrow().len() < RESULTS_MAX {
+        if can_memoize && subquery.results.borrow().len() < RESULTS_MAX {
             subquery.results.borrow_mut().insert(key, result.clone());
         }
         Ok(result)
@@ -139,13 +173,17 @@ impl Machine<'_> {
 
     fn subquery(&mut self, Subquery { kind, plan, column, .. }: &Subquery) -> Result<Value> {
         let mut values = Vec::new();
-        self.run(plan, &mut |machine| {
+        self.run(plan, &mut |executor| {
             if *kind == SubqueryKind::Scalar && !values.is_empty() {
-                return fail("21000", "more than one row returned by a subquery used as an expression");
+                return fail(
+                    sqlstate::CARDINALITY_VIOLATION,
+                    "more than one row returned by a subquery used as an expression",
+                );
             }
-            values.push(machine.eval(column)?);
+            values.push(executor.eval(column)?);
             Ok(*kind != SubqueryKind::Exists)
         })?;
+
         Ok(match kind {
             SubqueryKind::Scalar => values.pop().into(),
             SubqueryKind::Exists => (!values.is_empty()).into(),

@@ -1,4 +1,4 @@
-//! The slots of a running statement.
+//! The executor's state, and helpers that all operators share.
 
 use std::cmp::Ordering;
 
@@ -9,30 +9,39 @@ use crate::storage::Storage;
 use crate::syntax::ast::Order;
 use crate::values::value::Value;
 
-/// Takes the row that is in the slots, and returns whether it wants more. An operator returns false if its consumer has.
-pub type Consumer<'c, 'a> = &'c mut dyn FnMut(&mut Machine<'a>) -> Result<bool>;
+/// Processes the row that is currently in the slots, and returns whether it wants more rows. An operator returns false
+/// only if its consumer did.
+pub type Consumer<'c, 'a> = &'c mut dyn FnMut(&mut Executor<'a>) -> Result<bool>;
 
-pub struct Machine<'a> {
+/// Executes one statement. The sibling modules add the operators as methods.
+pub struct Executor<'a> {
     pub context: &'a Context<'a>,
     pub storage: &'a dyn Storage,
+    /// The current value of each column in the statement.
     pub slots: Vec<Value>,
-    /// A column of a table is decoded only if the statement names it.
+    /// Whether the statement reads each slot. Unused columns are neither decoded nor buffered.
     pub is_used: Vec<bool>,
 }
 
-impl<'a> Machine<'a> {
+impl<'a> Executor<'a> {
+    pub fn new(context: &'a Context<'a>, storage: &'a dyn Storage) -> Self {
+        Self { context, storage, slots: Vec::new(), is_used: Vec::new() }
+    }
+
+    /// Returns the slots that an operator must save to buffer a row of `plan`.
     pub fn used_outputs(&self, plan: &Plan) -> Vec<Slot> {
         plan.outputs().into_iter().filter(|slot| self.is_used[*slot]).collect()
     }
 
+    /// Copies a row out of its slots.
     pub fn save(&self, slots: &[Slot]) -> impl Iterator<Item = Value> {
         slots.iter().map(|slot| self.slots[*slot].clone())
     }
 
-    /// Slots for which there is no value become null.
+    /// Copies a row into its slots. If `values` is shorter, the remaining slots become NULL.
     pub fn load(&mut self, slots: &[Slot], values: &[Value]) {
-        for (at, slot) in slots.iter().enumerate() {
-            self.slots[*slot] = values.get(at).cloned().unwrap_or_default();
+        for (index, slot) in slots.iter().enumerate() {
+            self.slots[*slot] = values.get(index).cloned().unwrap_or_default();
         }
     }
 
@@ -50,19 +59,24 @@ impl<'a> Machine<'a> {
         Ok(true)
     }
 
+    /// Loads a row and passes it to the consumer.
     pub fn emit(&mut self, slots: &[Slot], row: &[Value], consumer: Consumer<'_, 'a>) -> Result<bool> {
         self.load(slots, row);
         consumer(self)
     }
 }
 
-/// Sorts rows that begin with the values of their order. Equal ones keep theirs, so that pages of a result fit together.
+/// Sorts rows that start with their sort keys. The sort is stable, so paging with `LIMIT` and `OFFSET` is consistent.
 pub fn sort(rows: &mut [Row], order: &[Order<Expr>]) {
-    let compare = |(key, (a, b)): (&Order<Expr>, (&Value, &Value))| {
-        let is_reversed = if a.is_null() || b.is_null() { key.nulls_first } else { key.is_descending };
-        if is_reversed { b.cmp(a) } else { a.cmp(b) }
-    };
-    rows.sort_by(|a, b| {
-        order.iter().zip(a.iter().zip(b)).map(compare).find(|it| it.is_ne()).unwrap_or(Ordering::Equal)
+    rows.sort_by(|left_row, right_row| {
+        for (key, (left, right)) in order.iter().zip(left_row.iter().zip(right_row)) {
+            // The natural order of values is ascending, with NULL last.
+            let is_reversed = if left.is_null() || right.is_null() { key.nulls_first } else { key.is_descending };
+            let ordering = if is_reversed { right.cmp(left) } else { left.cmp(right) };
+            if ordering.is_ne() {
+                return ordering;
+            }
+        }
+        Ordering::Equal
     });
 }

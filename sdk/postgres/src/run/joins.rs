@@ -1,11 +1,11 @@
-//! Joins each left row with an index of the right side.
+//! Hash joins: the right input is materialized in an index, which each left row probes.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 
-use super::executor::{Consumer, Machine};
+use super::executor::{Consumer, Executor};
 use crate::error::Result;
-use crate::plan::{Index, Join, Plan};
+use crate::plan::{Join, JoinIndex, Plan};
 use crate::syntax::ast::JoinKind;
 use crate::values::value::Value;
 
@@ -15,66 +15,87 @@ fn hash(key: &[Value]) -> u64 {
     hasher.finish()
 }
 
-impl Index {
-    fn row(&self, number: usize) -> &[Value] {
-        &self.values[number * self.slots.len()..]
+impl JoinIndex {
+    /// Returns the values from the start of a row onwards.
+    fn row(&self, row_number: usize) -> &[Value] {
+        &self.values[row_number * self.slots.len()..]
     }
 
-    /// Returns the rows that may have a key. Null equals nothing.
+    /// Returns the rows whose key has the same hash. A key that contains NULL matches nothing.
     fn candidates(&self, key: &[Value]) -> impl Iterator<Item = usize> {
-        let wanted = Some(hash(key)).filter(|_| !key.contains(&Value::Null));
-        let from = &self.hashes[self.hashes.partition_point(|(hash, _)| Some(*hash) < wanted)..];
-        from.iter().take_while(move |(hash, _)| Some(*hash) == wanted).map(|(_, number)| *number)
+        let wanted = hash(key);
+        let start = if key.contains(&Value::Null) {
+            self.hashes.len()
+        } else {
+            self.hashes.partition_point(|(hash, _)| *hash < wanted)
+        };
+        self.hashes[start..].iter().take_while(move |(hash, _)| *hash == wanted).map(|(_, row_number)| *row_number)
     }
 }
 
-impl<'a> Machine<'a> {
-    fn index(&mut self, join: &Join, right: &Plan) -> Result<Rc<Index>> {
-        if let Some(kept) = &*join.kept.borrow() {
-            return Ok(Rc::clone(kept));
+impl<'a> Executor<'a> {
+    /// Builds the index of the right input, or reuses that of an earlier run.
+    fn build_index(&mut self, join: &Join, right: &Plan) -> Result<Rc<JoinIndex>> {
+        if let Some(cached_index) = &*join.cached_index.borrow() {
+            return Ok(Rc::clone(cached_index));
         }
-        let mut index = Index { slots: self.used_outputs(right), ..Index::default() };
-        self.run(right, &mut |machine| {
-            index.hashes.push((hash(&machine.eval_all(&join.keys[1])?), index.hashes.len()));
-            index.values.extend(machine.save(&index.slots));
+
+        let mut index = JoinIndex { slots: self.used_outputs(right), ..JoinIndex::default() };
+        self.run(right, &mut |executor| {
+            let key = executor.eval_all(&join.right_keys)?;
+            index.hashes.push((hash(&key), index.hashes.len()));
+            index.values.extend(executor.save(&index.slots));
             Ok(true)
         })?;
+
         index.hashes.sort_unstable();
         let index = Rc::new(index);
-        if !join.is_lateral && right.free().is_empty() {
-            join.kept.replace(Some(Rc::clone(&index)));
+        if !join.is_lateral && right.free_slots().is_empty() {
+            join.cached_index.replace(Some(Rc::clone(&index)));
         }
         Ok(index)
     }
 
+    /// Runs an inner, left or full join.
     pub fn join(&mut self, join: &Join, inputs: &[Plan], consumer: Consumer<'_, 'a>) -> Result<bool> {
-        let mut index = if join.is_lateral { Rc::default() } else { self.index(join, &inputs[1])? };
-        let mut is_matched = vec![false; if join.kind == JoinKind::Full { index.hashes.len() } else { 0 }];
-        let wants_more = self.run(&inputs[0], &mut |machine| {
+        let mut index = if join.is_lateral { Rc::default() } else { self.build_index(join, &inputs[1])? };
+        let mut is_matched = if join.kind == JoinKind::Full { vec![false; index.hashes.len()] } else { Vec::new() };
+
+        let wants_more = self.run(&inputs[0], &mut |executor| {
             if join.is_lateral {
-                index = machine.index(join, &inputs[1])?;
+                index = executor.build_index(join, &inputs[1])?;
             }
-            let key = machine.eval_all(&join.keys[0])?;
-            let mut needs_nulls = join.kind != JoinKind::Inner;
-            for number in index.candidates(&key) {
-                machine.load(&index.slots, index.row(number));
-                if machine.eval_all(&join.keys[1])? == key && machine.all_hold(&join.conditions)? {
-                    needs_nulls = false;
-                    if let Some(flag) = is_matched.get_mut(number) {
-                        *flag = true;
-                    }
-                    if !consumer(machine)? {
-                        return Ok(false);
-                    }
+
+            let key = executor.eval_all(&join.left_keys)?;
+            let mut has_match = false;
+            for row_number in index.candidates(&key) {
+                executor.load(&index.slots, index.row(row_number));
+                if executor.eval_all(&join.right_keys)? != key || !executor.all_true(&join.conditions)? {
+                    continue;
+                }
+
+                has_match = true;
+                if join.kind == JoinKind::Full {
+                    is_matched[row_number] = true;
+                }
+                if !consumer(executor)? {
+                    return Ok(false);
                 }
             }
-            Ok(!needs_nulls || machine.emit(&index.slots, &[], consumer)?)
+
+            if has_match || join.kind == JoinKind::Inner {
+                return Ok(true);
+            }
+            // An outer join pads an unmatched left row with NULL.
+            executor.emit(&index.slots, &[], consumer)
         })?;
         if !wants_more || is_matched.is_empty() {
             return Ok(wants_more);
         }
+
+        // A full join ends with the unmatched right rows, padded with NULL on the left.
         self.load(&self.used_outputs(&inputs[0]), &[]);
-        let unmatched = (0..is_matched.len()).filter(|number| !is_matched[*number]);
-        self.each(unmatched, |machine, number| machine.emit(&index.slots, index.row(number), consumer))
+        let unmatched = (0..is_matched.len()).filter(|row_number| !is_matched[*row_number]);
+        self.each(unmatched, |executor, row_number| executor.emit(&index.slots, index.row(row_number), consumer))
     }
 }

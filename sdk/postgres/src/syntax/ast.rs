@@ -1,14 +1,16 @@
-//! The syntax tree. Names without quotes are in lower case.
+//! The syntax tree. Unquoted identifiers are already folded to lower case.
 
 use millrace_postgres_calls::Command;
 
 pub enum Statement {
-    /// With `Select` or `Declare`.
+    /// A query, whose command is `Select` or `Declare`.
     Query(Box<Query>, Command),
     Show(String),
+    /// A statement that only affects the session. The port carries it out.
     Command(Command),
 }
 
+/// A query body with the clauses that can surround it.
 pub struct Query {
     pub with: Vec<CommonTable>,
     pub body: Body,
@@ -17,6 +19,7 @@ pub struct Query {
     pub offset: Option<Expr>,
 }
 
+/// A common table expression (CTE): one entry of `WITH`.
 pub struct CommonTable {
     pub alias: Alias,
     pub query: Query,
@@ -26,8 +29,13 @@ pub struct CommonTable {
 pub enum Body {
     Select(Box<Select>),
     Values(Vec<Vec<Expr>>),
+    /// A query in parentheses.
     Nested(Box<Query>),
-    Set { operator: SetOperator, is_all: bool, sides: Box<[Self; 2]> },
+    Set {
+        operator: SetOperator,
+        is_all: bool,
+        sides: Box<[Self; 2]>,
+    },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,8 +47,9 @@ pub enum SetOperator {
 
 #[derive(Default)]
 pub struct Select {
-    /// Empty for all columns.
+    /// The expressions of `DISTINCT ON`. The list is empty for a plain `DISTINCT`.
     pub distinct: Option<Vec<Expr>>,
+    /// The select list, with optional aliases.
     pub items: Vec<(Expr, Option<String>)>,
     pub from: Option<Relation>,
     pub filter: Option<Expr>,
@@ -49,6 +58,7 @@ pub struct Select {
     pub windows: Vec<(String, Window<Expr>)>,
 }
 
+/// A sort key. `E` is an expression of either the syntax tree or the plan.
 #[derive(Clone, PartialEq)]
 pub struct Order<E> {
     pub expr: E,
@@ -56,13 +66,15 @@ pub struct Order<E> {
     pub nulls_first: bool,
 }
 
+/// `name` or `name (column, ...)`.
 pub struct Alias {
     pub name: String,
     pub columns: Vec<String>,
 }
 
+/// An item of `FROM`. A comma is represented as an inner join without a condition.
 pub enum Relation {
-    Table { at: usize, name: Vec<String>, alias: Option<Alias> },
+    Table { offset: usize, name: Vec<String>, alias: Option<Alias> },
     Query { query: Box<Query>, alias: Option<Alias>, is_lateral: bool },
     Function { call: Expr, alias: Option<Alias>, has_ordinality: bool },
     Join { kind: JoinKind, sides: Box<[Self; 2]>, on: Option<Expr>, using: Vec<String> },
@@ -77,7 +89,8 @@ pub enum JoinKind {
 }
 
 pub struct Expr {
-    pub at: usize,
+    /// The byte offset in the statement, for error messages.
+    pub offset: usize,
     pub kind: Kind,
 }
 
@@ -86,12 +99,14 @@ pub enum Kind {
     Bool(bool),
     Number(String),
     String(String),
-    /// Counts from 0.
+    /// A zero-based index: `$1` is 0.
     Parameter(usize),
     Name(Vec<String>),
+    /// `*` or `table.*`.
     Star(Option<Vec<String>>),
     /// A symbol, or words such as `and`, `is null` and `between`.
     Operator(String, Vec<Expr>),
+    /// `left operator ANY (right)` or `ALL`.
     Quantified {
         operator: String,
         is_all: bool,
@@ -101,12 +116,14 @@ pub enum Kind {
     Cast(Box<Expr>, TypeName),
     Case {
         operand: Option<Box<Expr>>,
+        /// The `WHEN` and `THEN` expressions.
         arms: Vec<[Expr; 2]>,
         otherwise: Option<Box<Expr>>,
     },
     Subquery(SubqueryKind, Box<Query>),
     Array(Vec<Expr>),
     Row(Vec<Expr>),
+    /// `(record).field`.
     Field(Box<Expr>, String),
 }
 
@@ -117,6 +134,7 @@ pub enum SubqueryKind {
     Array,
 }
 
+/// A function call, with the clauses that aggregate and window functions allow.
 #[derive(Default)]
 pub struct Call {
     pub name: String,
@@ -140,12 +158,12 @@ pub struct Window<E> {
     pub frame: Frame,
 }
 
-/// Its bounds are offsets from the current row; `None` is unbounded.
+/// A window frame. Its bounds are signed offsets from the current row, and `None` means unbounded.
 #[derive(Clone, Copy, PartialEq)]
 pub struct Frame {
     pub start: Option<i32>,
     pub end: Option<i32>,
-    /// Whether the current row stands for all that sort alike.
+    /// True for `RANGE`, where `CURRENT ROW` includes all rows with an equal sort key.
     pub has_peers: bool,
 }
 
@@ -157,18 +175,18 @@ pub struct TypeName {
 }
 
 impl Expr {
-    pub fn operator(at: usize, name: &str, operands: Vec<Self>) -> Self {
-        Self { at, kind: Kind::Operator(name.to_owned(), operands) }
+    pub fn operator(offset: usize, name: &str, operands: Vec<Self>) -> Self {
+        Self { offset, kind: Kind::Operator(name.to_owned(), operands) }
     }
 
-    pub fn call(at: usize, name: &str, arguments: Vec<Self>) -> Self {
-        Self { at, kind: Kind::Call(Call { name: name.to_owned(), arguments, ..Call::default() }.into()) }
+    pub fn call(offset: usize, name: &str, arguments: Vec<Self>) -> Self {
+        Self { offset, kind: Kind::Call(Call { name: name.to_owned(), arguments, ..Call::default() }.into()) }
     }
 }
 
 impl Order<Expr> {
-    /// Returns the same order of something else.
-    pub fn of<E>(&self, expr: E) -> Order<E> {
+    /// Returns a sort key with the same direction for another expression.
+    pub fn with_expr<E>(&self, expr: E) -> Order<E> {
         Order { expr, is_descending: self.is_descending, nulls_first: self.nulls_first }
     }
 }

@@ -1,16 +1,16 @@
-//! Operators and their operands.
+//! Parses expressions by precedence climbing.
 
 use super::ast::{Expr, Kind, SubqueryKind};
 use super::lexer::TokenKind;
 use super::parser::Parser;
-use crate::error::{Result, located, unsupported};
+use crate::error::{Result, unsupported, with_offset};
 
 /// The protocol counts parameters in 16 bits.
 const PARAMETERS_MAX: usize = u16::MAX as usize;
 
-/// How tightly an operator binds.
+/// PostgreSQL's operator precedence, from lowest to highest.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
-pub enum Level {
+pub enum Precedence {
     None,
     Or,
     And,
@@ -18,6 +18,7 @@ pub enum Level {
     Is,
     Comparison,
     Like,
+    /// Any operator without a level of its own, such as `||` or `->`.
     Other,
     Sum,
     Product,
@@ -28,22 +29,29 @@ pub enum Level {
     Postfix,
 }
 
-fn negated(is_negated: bool, expr: Expr) -> Expr {
-    if is_negated { Expr::operator(expr.at, "not", vec![expr]) } else { expr }
+fn negate_if(is_negated: bool, expr: Expr) -> Expr {
+    if is_negated { Expr::operator(expr.offset, "not", vec![expr]) } else { expr }
 }
 
 impl Parser {
     pub fn expr(&mut self) -> Result<Expr> {
-        self.expr_above(Level::None)
+        self.expr_above(Precedence::None)
     }
 
-    pub fn expr_above(&mut self, least: Level) -> Result<Expr> {
+    /// Parses an expression whose operators all bind more tightly than `minimum`.
+    pub fn expr_above(&mut self, minimum: Precedence) -> Result<Expr> {
         self.nested(|parser| {
             let mut left = parser.prefixed()?;
-            while let Some(level) = Some(parser.level()).filter(|level| *level > least) {
+            loop {
+                let precedence = parser.precedence();
+                if precedence <= minimum {
+                    break;
+                }
                 parser.deepen()?;
-                left = parser.infix(left, level)?;
-                if level == Level::Comparison && parser.level() == level {
+                left = parser.infix(left, precedence)?;
+
+                // Comparisons are not associative: `a = b = c` is an error.
+                if precedence == Precedence::Comparison && parser.precedence() == precedence {
                     return parser.unexpected();
                 }
             }
@@ -51,55 +59,62 @@ impl Parser {
         })
     }
 
-    fn level(&self) -> Level {
+    /// Returns the precedence of the next token as an infix or postfix operator.
+    fn precedence(&self) -> Precedence {
         let token = self.peek(0);
         match token.text.as_str() {
-            _ if matches!(token.kind, TokenKind::String | TokenKind::QuotedName) => Level::None,
-            "or" => Level::Or,
-            "and" => Level::And,
-            "is" | "isnull" | "notnull" => Level::Is,
-            "=" | "<>" | "<" | "<=" | ">" | ">=" => Level::Comparison,
-            "not" | "between" | "in" | "like" | "ilike" | "similar" => Level::Like,
-            "+" | "-" => Level::Sum,
-            "*" | "/" | "%" => Level::Product,
-            "^" => Level::Power,
-            "at" if self.is(1, "time") => Level::Zone,
-            "collate" => Level::Collation,
-            "::" | "[" => Level::Postfix,
-            _ if token.kind == TokenKind::Operator || self.sees("operator (") => Level::Other,
-            _ => Level::None,
+            _ if matches!(token.kind, TokenKind::String | TokenKind::QuotedName) => Precedence::None,
+            "or" => Precedence::Or,
+            "and" => Precedence::And,
+            "is" | "isnull" | "notnull" => Precedence::Is,
+            "=" | "<>" | "<" | "<=" | ">" | ">=" => Precedence::Comparison,
+            "not" | "between" | "in" | "like" | "ilike" | "similar" => Precedence::Like,
+            "+" | "-" => Precedence::Sum,
+            "*" | "/" | "%" => Precedence::Product,
+            "^" => Precedence::Power,
+            "at" if self.is(1, "time") => Precedence::Zone,
+            "collate" => Precedence::Collation,
+            "::" | "[" => Precedence::Postfix,
+            _ if token.kind == TokenKind::Operator || self.next_is("operator (") => Precedence::Other,
+            _ => Precedence::None,
         }
     }
 
-    fn infix(&mut self, left: Expr, level: Level) -> Result<Expr> {
-        let at = self.at();
-        match level {
-            Level::Or | Level::And => {
-                let word = if level == Level::Or { "or" } else { "and" };
+    /// Parses the operator after `left`, and its remaining operands.
+    fn infix(&mut self, left: Expr, precedence: Precedence) -> Result<Expr> {
+        let offset = self.offset();
+        match precedence {
+            Precedence::Or | Precedence::And => {
+                let word = if precedence == Precedence::Or { "or" } else { "and" };
+
+                // A chain becomes one node, so that its length does not count against the depth limit.
                 let mut operands = vec![left];
                 while self.eat(word) {
-                    operands.push(self.expr_above(level)?);
+                    operands.push(self.expr_above(precedence)?);
                 }
-                Ok(Expr::operator(at, word, operands))
+                Ok(Expr::operator(offset, word, operands))
             }
-            Level::Is => self.test(left),
-            Level::Like => self.predicate(left),
-            Level::Zone => {
+            Precedence::Is => self.is_predicate(left),
+            Precedence::Like => self.predicate(left),
+            Precedence::Zone => {
                 self.expect("at time zone")?;
-                Ok(Expr::call(at, "timezone", vec![self.expr_above(level)?, left]))
+                Ok(Expr::call(offset, "timezone", vec![self.expr_above(precedence)?, left]))
             }
-            Level::Collation => {
+            Precedence::Collation => {
                 self.eat_any(&["collate pg_catalog .", "collate"]);
                 match self.label()?.as_str() {
-                    "default" => Ok(Expr::operator(at, "collate", vec![left])),
-                    _ => located(at, unsupported("collations; text sorts by its code points")),
+                    "default" => Ok(Expr::operator(offset, "collate", vec![left])),
+                    _ => with_offset(offset, unsupported("collations; text sorts by its code points")),
                 }
             }
-            Level::Postfix if self.eat("::") => Ok(Expr { at, kind: Kind::Cast(left.into(), self.type_name()?) }),
-            Level::Postfix => {
+            Precedence::Postfix if self.eat("::") => {
+                Ok(Expr { offset, kind: Kind::Cast(left.into(), self.type_name()?) })
+            }
+            Precedence::Postfix => {
                 self.expect("[")?;
                 let index = self.expr()?;
-                self.expect("]").map(|()| Expr::operator(at, "[]", vec![left, index]))
+                self.expect("]")?;
+                Ok(Expr::operator(offset, "[]", vec![left, index]))
             }
             _ => {
                 let is_qualified = self.eat("operator ( pg_catalog .");
@@ -107,102 +122,119 @@ impl Parser {
                 if is_qualified {
                     self.expect(")")?;
                 }
-                self.right_side(at, operator, left, level)
+                self.right_side(offset, operator, left, precedence)
             }
         }
     }
 
-    fn right_side(&mut self, at: usize, operator: String, left: Expr, level: Level) -> Result<Expr> {
+    /// Parses the right operand of a binary operator, which may be `ANY (...)` or `ALL (...)`.
+    fn right_side(&mut self, offset: usize, operator: String, left: Expr, precedence: Precedence) -> Result<Expr> {
         let kind = match self.eat_any(&["any", "some", "all"]) {
             Some(word) => {
                 Kind::Quantified { operator, is_all: word == "all", sides: [left, self.parenthesized()?].into() }
             }
-            None => Kind::Operator(operator, vec![left, self.expr_above(level)?]),
+            None => Kind::Operator(operator, vec![left, self.expr_above(precedence)?]),
         };
-        Ok(Expr { at, kind })
+        Ok(Expr { offset, kind })
     }
 
-    fn test(&mut self, left: Expr) -> Result<Expr> {
-        let at = self.at();
-        let verb = self.eat_any(&["is not", "is", "isnull", "notnull"]);
-        let is_negated = matches!(verb, Some("is not" | "notnull"));
-        if matches!(verb, Some("isnull" | "notnull")) || self.eat("null") {
-            return Ok(negated(is_negated, Expr::operator(at, "is null", vec![left])));
-        }
-        match self.eat_any(&["true", "false", "unknown", "distinct from"]) {
-            // `NOT` keeps a null, and takes only a boolean.
-            Some("unknown") => Ok(negated(is_negated, Expr::operator(at, "is null", vec![negated(true, left)]))),
-            Some("distinct from") => {
-                Ok(negated(!is_negated, Expr::operator(at, "is", vec![left, self.expr_above(Level::Is)?])))
-            }
-            Some(word) => Ok(negated(
-                is_negated,
-                Expr::operator(at, "is", vec![left, Expr { at, kind: Kind::Bool(word == "true") }]),
-            )),
-            None => self.unexpected(),
-        }
+    /// Parses `IS [NOT] ...`. In the tree, the operator `is` means `IS NOT DISTINCT FROM`.
+    fn is_predicate(&mut self, left: Expr) -> Result<Expr> {
+        let offset = self.offset();
+        let keyword = self.eat_any(&["is not", "is", "isnull", "notnull"]);
+        let mut is_negated = matches!(keyword, Some("is not" | "notnull"));
+
+        let predicate = if matches!(keyword, Some("isnull" | "notnull")) || self.eat("null") {
+            Expr::operator(offset, "is null", vec![left])
+        } else if self.eat("unknown") {
+            // `(NOT x) IS NULL` has the same value as `x IS NULL`, but requires `x` to be a boolean.
+            Expr::operator(offset, "is null", vec![Expr::operator(left.offset, "not", vec![left])])
+        } else if self.eat("distinct from") {
+            is_negated = !is_negated;
+            Expr::operator(offset, "is", vec![left, self.expr_above(Precedence::Is)?])
+        } else if let Some(word) = self.eat_any(&["true", "false"]) {
+            Expr::operator(offset, "is", vec![left, Expr { offset, kind: Kind::Bool(word == "true") }])
+        } else {
+            return self.unexpected();
+        };
+        Ok(negate_if(is_negated, predicate))
     }
 
+    /// Parses `[NOT] BETWEEN`, `IN`, `LIKE` and `ILIKE`.
     fn predicate(&mut self, left: Expr) -> Result<Expr> {
-        let at = self.at();
+        let offset = self.offset();
         let is_negated = self.eat("not");
-        self.refuse(&["similar to", "between symmetric"])?;
+        self.reject(&["similar to", "between symmetric"])?;
         let kind = match self.eat_any(&["between", "in", "like", "ilike"]) {
             None => return self.unexpected(),
             Some("between") => {
-                let low = self.expr_above(Level::Like)?;
+                let low = self.expr_above(Precedence::Like)?;
                 self.expect("and")?;
-                Kind::Operator("between".to_owned(), vec![left, low, self.expr_above(Level::Like)?])
+                Kind::Operator("between".to_owned(), vec![left, low, self.expr_above(Precedence::Like)?])
             }
             Some("in") => {
                 let mut items =
-                    if self.sees_query(1) { vec![self.parenthesized()?] } else { self.enclosed_list(Self::expr)? };
+                    if self.starts_query(1) { vec![self.parenthesized()?] } else { self.enclosed_list(Self::expr)? };
                 items.insert(0, left);
                 Kind::Operator("in".to_owned(), items)
             }
             Some(word) => {
-                let operator = [if is_negated { "!~~" } else { "~~" }, if word == "ilike" { "*" } else { "" }].concat();
-                let mut like = self.right_side(at, operator, left, Level::Like)?;
+                let operator = match (word, is_negated) {
+                    ("like", false) => "~~",
+                    ("like", true) => "!~~",
+                    (_, false) => "~~*",
+                    (_, true) => "!~~*",
+                };
+                let mut like = self.right_side(offset, operator.to_owned(), left, Precedence::Like)?;
                 if let Kind::Operator(_, operands) = &mut like.kind {
-                    operands.extend(self.clause("escape", |parser| parser.expr_above(Level::Like))?);
+                    operands.extend(self.clause("escape", |parser| parser.expr_above(Precedence::Like))?);
                 }
                 return Ok(like);
             }
         };
-        Ok(negated(is_negated, Expr { at, kind }))
+        Ok(negate_if(is_negated, Expr { offset, kind }))
     }
 
+    /// Parses an operand with its prefix operators.
     fn prefixed(&mut self) -> Result<Expr> {
-        let at = self.at();
+        let offset = self.offset();
         let Some(operator) = self.eat_any(&["not", "-", "+"]) else { return self.primary() };
-        match self.expr_above(if operator == "not" { Level::Not } else { Level::Sign })? {
-            // The sign decides whether the least integer fits its type.
-            Expr { kind: Kind::Number(digits), .. } if operator == "-" => Ok(Expr {
-                at,
-                kind: Kind::Number(digits.strip_prefix('-').map_or_else(|| format!("-{digits}"), str::to_owned)),
-            }),
-            operand => Ok(Expr::operator(at, operator, vec![operand])),
+        let precedence = if operator == "not" { Precedence::Not } else { Precedence::Sign };
+        let operand = self.expr_above(precedence)?;
+
+        // The sign becomes part of a literal, because -2147483648 is an `int4` and 2147483648 is not.
+        if operator == "-"
+            && let Kind::Number(digits) = &operand.kind
+        {
+            let digits = match digits.strip_prefix('-') {
+                Some(positive) => positive.to_owned(),
+                None => format!("-{digits}"),
+            };
+            return Ok(Expr { offset, kind: Kind::Number(digits) });
         }
+        Ok(Expr::operator(offset, operator, vec![operand]))
     }
 
     fn subquery(&mut self, kind: SubqueryKind) -> Result<Kind> {
         Ok(Kind::Subquery(kind, self.enclosed(Self::query)?.into()))
     }
 
+    /// Parses a scalar subquery, a row, a field selection or a plain expression in parentheses.
     fn parenthesized(&mut self) -> Result<Expr> {
-        let at = self.at();
-        if self.sees_query(1) {
-            return Ok(Expr { at, kind: self.subquery(SubqueryKind::Scalar)? });
+        let offset = self.offset();
+        if self.starts_query(1) {
+            return Ok(Expr { offset, kind: self.subquery(SubqueryKind::Scalar)? });
         }
+
         Ok(match <[Expr; 1]>::try_from(self.enclosed_list(Self::expr)?) {
-            Ok([only]) if self.eat(".") => Expr { at, kind: Kind::Field(only.into(), self.label()?) },
+            Ok([only]) if self.eat(".") => Expr { offset, kind: Kind::Field(only.into(), self.label()?) },
             Ok([only]) => only,
-            Err(items) => Expr { at, kind: Kind::Row(items) },
+            Err(items) => Expr { offset, kind: Kind::Row(items) },
         })
     }
 
     fn primary(&mut self) -> Result<Expr> {
-        let at = self.at();
+        let offset = self.offset();
         let kind = if let Some(digits) = self.take(TokenKind::Number) {
             Kind::Number(digits)
         } else if let Some(text) = self.take(TokenKind::String) {
@@ -212,13 +244,14 @@ impl Parser {
                 Ok(number @ 1..=PARAMETERS_MAX) => Kind::Parameter(number - 1),
                 _ => return self.unexpected(),
             }
-        } else if self.sees("(") {
+        } else if self.next_is("(") {
             return self.parenthesized();
-        } else if self.sees("exists (") && self.eat("exists") {
+        } else if self.next_is("exists (") {
+            self.expect("exists")?;
             self.subquery(SubqueryKind::Exists)?
         } else {
             match self.eat_any(&["*", "null", "true", "false", "case", "cast", "array [ ]", "array [", "array"]) {
-                None => return self.named(),
+                None => return self.identifier_expr(),
                 Some("*") => Kind::Star(None),
                 Some("null") => Kind::Null,
                 Some("case") => self.case()?,
@@ -230,24 +263,27 @@ impl Parser {
                 Some("array [ ]") => Kind::Array(Vec::new()),
                 Some("array [") => {
                     let items = self.separated(",", Self::expr)?;
-                    self.expect("]").map(|()| Kind::Array(items))?
+                    self.expect("]")?;
+                    Kind::Array(items)
                 }
                 Some("array") => self.subquery(SubqueryKind::Array)?,
                 Some(word) => Kind::Bool(word == "true"),
             }
         };
-        Ok(Expr { at, kind })
+        Ok(Expr { offset, kind })
     }
 
     fn case(&mut self) -> Result<Kind> {
-        let operand = if self.sees("when") { None } else { Some(self.expr()?.into()) };
+        let operand = if self.next_is("when") { None } else { Some(self.expr()?.into()) };
         self.expect("when")?;
         let arms = self.separated("when", |parser| {
             let condition = parser.expr()?;
             parser.expect("then")?;
             Ok([condition, parser.expr()?])
         })?;
+
         let otherwise = self.clause("else", Self::expr)?.map(Box::new);
-        self.expect("end").map(|()| Kind::Case { operand, arms, otherwise })
+        self.expect("end")?;
+        Ok(Kind::Case { operand, arms, otherwise })
     }
 }

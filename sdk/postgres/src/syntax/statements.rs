@@ -1,19 +1,20 @@
-//! Statements: queries, and those about the session.
+//! Parses statements: queries and session commands.
 
 use millrace_postgres_calls::Command;
 
 use super::ast::{Statement, TypeName};
 use super::lexer::{TokenKind, tokens};
 use super::parser::Parser;
-use crate::error::{Result, fail, located, unsupported};
+use crate::error::{Result, fail, sqlstate, unsupported, with_offset};
 
-const WRITES: [&str; 12] = [
+const WRITE_STATEMENTS: [&str; 12] = [
     "alter", "comment", "create", "delete", "drop", "grant", "insert", "merge", "refresh", "revoke", "truncate",
     "update",
 ];
-const OTHERS: [&str; 11] =
+const UNSUPPORTED_STATEMENTS: [&str; 11] =
     ["analyze", "call", "copy", "do", "execute", "explain", "listen", "lock", "move", "prepare", "vacuum"];
-const MODES: [&str; 7] = [
+/// Transaction modes that are accepted and have no effect.
+const TRANSACTION_MODES: [&str; 7] = [
     ",",
     "isolation level read committed",
     "isolation level read uncommitted",
@@ -23,32 +24,36 @@ const MODES: [&str; 7] = [
     "not deferrable",
 ];
 
-/// Also returns the offset of the next statement.
+/// Parses the first statement of a script. Also returns the offset of the next one.
 pub fn first_statement(text: &str) -> Result<(Statement, Option<usize>)> {
     let (tokens, next) = tokens(text)?;
     Ok((Parser::new(tokens).until_end(Parser::statement)?, next))
 }
 
+/// Parses the text of a `regtype` literal.
 pub fn type_name(text: &str) -> Result<TypeName> {
-    Parser::whole(text, Parser::type_name)
+    Parser::parse_embedded(text, Parser::type_name)
 }
 
 impl Parser {
     fn statement(&mut self) -> Result<Statement> {
-        if self.sees_query(0) || self.sees("(") {
+        if self.starts_query(0) || self.next_is("(") {
             return Ok(Statement::Query(self.query()?.into(), Command::Select));
         }
-        if let Some(verb) = self.eat_any(&WRITES) {
+
+        if let Some(verb) = self.eat_any(&WRITE_STATEMENTS) {
             let verb = verb.to_uppercase();
             return fail(
-                "25006",
+                sqlstate::READ_ONLY_SQL_TRANSACTION,
                 format!("cannot execute {verb}: the PostgreSQL port is read-only; change tables with `millrace sql`"),
             );
         }
-        self.refuse(&OTHERS)?;
+
+        self.reject(&UNSUPPORTED_STATEMENTS)?;
         if self.eat("show") {
             return self.setting_name().map(Statement::Show);
         }
+
         if self.eat("declare") {
             let cursor = self.name()?;
             self.eat("no scroll");
@@ -64,18 +69,21 @@ impl Parser {
         if let Some(verb) = self.eat_any(&["begin", "start", "commit", "end", "rollback", "abort"]) {
             self.eat_any(&["work", "transaction"]);
             return match verb {
-                "begin" | "start" => self.modes().map(|()| Command::Begin),
+                "begin" | "start" => self.transaction_modes().map(|()| Command::Begin),
                 "commit" | "end" => Ok(Command::Commit),
                 _ if self.eat_any(&["to savepoint", "to"]).is_some() => self.name().map(Command::RollbackTo),
                 _ => Ok(Command::Rollback),
             };
         }
+
         if self.eat_any(&["set transaction", "set session characteristics as transaction"]).is_some() {
-            return self.modes().map(|()| Command::Other("SET".to_owned()));
+            return self.transaction_modes().map(|()| Command::Other("SET".to_owned()));
         }
+
         let verbs =
             ["savepoint", "release", "set", "reset", "discard all", "deallocate", "close", "fetch", "unlisten *"];
         Ok(match self.eat_any(&verbs) {
+            // If there are tokens, the caller reports them as a syntax error.
             None => Command::Empty,
             Some("savepoint") => Command::Savepoint(self.name()?),
             Some("release") => {
@@ -95,15 +103,16 @@ impl Parser {
         })
     }
 
+    /// Parses `ALL` as `None`, and anything else with `rule`.
     fn unless_all<T>(&mut self, rule: fn(&mut Self) -> Result<T>) -> Result<Option<T>> {
-        (!self.eat("all")).then(|| rule(self)).transpose()
+        if self.eat("all") { Ok(None) } else { rule(self).map(Some) }
     }
 
-    fn modes(&mut self) -> Result<()> {
-        while self.eat_any(&MODES).is_some() {}
-        if self.sees("isolation") {
-            return located(
-                self.at(),
+    fn transaction_modes(&mut self) -> Result<()> {
+        while self.eat_any(&TRANSACTION_MODES).is_some() {}
+        if self.next_is("isolation") {
+            return with_offset(
+                self.offset(),
                 unsupported("this isolation level; each statement reads the latest checkpoint, as in READ COMMITTED"),
             );
         }
@@ -111,24 +120,27 @@ impl Parser {
     }
 
     fn fetch(&mut self) -> Result<Command> {
-        self.refuse(&["prior", "first", "last", "absolute", "relative", "backward"])?;
+        self.reject(&["prior", "first", "last", "absolute", "relative", "backward"])?;
         self.eat_any(&["forward", "next"]);
         let count =
             self.unless_all(|parser| if parser.peek(0).kind == TokenKind::Number { parser.integer() } else { Ok(1) })?;
         if count == Some(0) {
             return unsupported("FETCH 0");
         }
+
         self.eat_any(&["from", "in"]);
         Ok(Command::Fetch { cursor: self.name()?, count: count.map(|count| count.unsigned_abs().into()) })
     }
 
+    /// Parses the name of a setting, including SQL's special spellings.
     fn setting_name(&mut self) -> Result<String> {
-        let spelled = [
+        let aliases = [
             ("time zone", "timezone"),
             ("transaction isolation level", "transaction_isolation"),
             ("names", "client_encoding"),
         ];
-        match spelled.iter().find(|(words, _)| self.eat(words)) {
+
+        match aliases.iter().find(|(words, _)| self.eat(words)) {
             Some((_, name)) => Ok((*name).to_owned()),
             None => Ok(self.separated(".", Self::label)?.join(".")),
         }
@@ -138,8 +150,10 @@ impl Parser {
         let is_local = self.eat_any(&["local", "session"]) == Some("local");
         let name = self.setting_name()?;
         self.eat_any(&["to", "="]);
-        let part = |parser: &mut Self| {
-            parser.take(TokenKind::String).or_else(|| parser.take(TokenKind::Number)).map_or_else(|| parser.label(), Ok)
+
+        let part = |parser: &mut Self| match parser.take(TokenKind::String).or_else(|| parser.take(TokenKind::Number)) {
+            Some(literal) => Ok(literal),
+            None => parser.label(),
         };
         let value = if self.eat_any(&["default", "local"]).is_some() {
             None

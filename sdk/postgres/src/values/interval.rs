@@ -6,12 +6,13 @@ use std::hash::{Hash, Hasher};
 
 use millrace_formats::calendar::add_months;
 
-use super::times::{DAY_US, HOUR_US, MINUTE_US, SECOND_US, Zone, check_days, check_moment, clock, clock_text};
-use crate::error::{Result, fail};
+use super::times::{DAY_US, HOUR_US, MINUTE_US, SECOND_US, Zone, check_days, check_timestamp, clock_text, take_clock};
+use crate::error::{Result, fail, sqlstate};
 
 /// Where intervals are compared or divided, a month has this many days.
 const MONTH_DAYS: i32 = 30;
 
+/// The fields are separate, because the lengths of a month and a day depend on the date to which they are added.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Interval {
     pub months: i32,
@@ -19,6 +20,7 @@ pub struct Interval {
     pub us: i64,
 }
 
+/// A unit of time, as a multiple of one field of [`Interval`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
     Months(i32),
@@ -45,16 +47,18 @@ impl Unit {
     }
 }
 
-pub fn checked(interval: Option<Interval>) -> Result<Interval> {
-    interval.map_or_else(|| fail("22008", "interval out of range"), Ok)
+/// Turns the `None` of checked interval arithmetic into an error.
+pub fn or_overflow(interval: Option<Interval>) -> Result<Interval> {
+    interval.map_or_else(|| fail(sqlstate::DATETIME_FIELD_OVERFLOW, "interval out of range"), Ok)
 }
 
 impl Interval {
-    /// Returns the difference of two times.
+    /// Converts the difference of two timestamps to days and a time.
     pub fn between(us: i64) -> Self {
         Self { months: 0, days: (us / DAY_US) as i32, us: us % DAY_US }
     }
 
+    /// Returns the length by which intervals are compared.
     pub fn span_us(self) -> i128 {
         (i128::from(self.months) * i128::from(MONTH_DAYS) + i128::from(self.days)) * i128::from(DAY_US)
             + i128::from(self.us)
@@ -76,7 +80,8 @@ impl Interval {
     pub fn scaled(self, scale: impl Fn(f64) -> f64) -> Option<Self> {
         const DAY_S: f64 = 86_400.0;
         let to_micros = |number: f64| (number * 1e6).round_ties_even() / 1e6;
-        let whole = |number: f64| Some(number as i128).filter(|_| number.is_finite());
+        let whole = |number: f64| if number.is_finite() { Some(number as i128) } else { None };
+
         let months = scale(self.months.into());
         let days = scale(self.days.into());
         let more_days = to_micros(months.fract() * f64::from(MONTH_DAYS));
@@ -88,17 +93,22 @@ impl Interval {
         })
     }
 
-    /// Months and days go by the zone's clock, one after the other.
-    pub fn after(self, mut instant: i64, zone: &Zone) -> Result<i64> {
-        for step in [(self.months, 0), (0, self.days)].into_iter().filter(|step| *step != (0, 0)) {
+    /// Adds the interval to a timestamp. Months and then days are added in local time, and the rest as elapsed time.
+    pub fn add_to(self, mut instant: i64, zone: &Zone) -> Result<i64> {
+        for (added_months, added_days) in [(self.months, 0), (0, self.days)] {
+            // Even a round trip through local time would move an instant in a repeated hour.
+            if added_months == 0 && added_days == 0 {
+                continue;
+            }
+
             let local = zone.to_local(instant)?;
-            let days = check_days(add_months(local.div_euclid(DAY_US), step.0) + i64::from(step.1))?;
+            let days = check_days(add_months(local.div_euclid(DAY_US), added_months) + i64::from(added_days))?;
             instant = zone.to_instant(days * DAY_US + local.rem_euclid(DAY_US))?;
         }
-        check_moment(instant.saturating_add(self.us))
+        check_timestamp(instant.saturating_add(self.us))
     }
 
-    /// Reads amounts with their units, and then perhaps a clock: `1 day -02:00`, `5m`.
+    /// Parses amounts with units, optionally followed by a time and by `ago`: `1 day -02:00`, `5m ago`.
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.to_ascii_lowercase();
         let mut rest = text.strip_suffix(" ago").unwrap_or(&text);
@@ -107,28 +117,43 @@ impl Interval {
         loop {
             let is_negative = rest.starts_with('-');
             rest = rest.strip_prefix(['+', '-']).unwrap_or(rest);
-            let after = rest.trim_start_matches(|digit: char| digit.is_ascii_digit() || digit == '.');
-            let part = if after.starts_with(':') {
+            let after_number = rest.trim_start_matches(|digit: char| digit.is_ascii_digit() || digit == '.');
+            let part = if after_number.starts_with(':') {
                 let has_time = sum.us != 0 || units.iter().any(|unit| matches!(unit, Unit::Micros(_)));
-                Self { us: clock(&mut rest).filter(|_| rest.is_empty() && !has_time)?, ..Self::default() }
+                let us = take_clock(&mut rest)?;
+                if has_time || !rest.is_empty() {
+                    return None;
+                }
+                Self { us, ..Self::default() }
             } else {
-                let amount = &rest[..rest.len() - after.len()];
-                let named = after.trim_ascii_start();
-                rest = named.trim_start_matches(|letter: char| letter.is_ascii_alphabetic());
-                let name = if named.is_empty() { "s" } else { &named[..named.len() - rest.len()] };
-                let unit = Unit::named(name).filter(|unit| *unit != Unit::Months(3) && !units.contains(unit))?;
+                let amount = &rest[..rest.len() - after_number.len()];
+                let from_unit = after_number.trim_ascii_start();
+                rest = from_unit.trim_start_matches(|ch: char| ch.is_ascii_alphabetic());
+
+                // A final number without a unit means seconds. PostgreSQL rejects quarters and repeated units.
+                let name = if from_unit.is_empty() { "s" } else { &from_unit[..from_unit.len() - rest.len()] };
+                let unit = Unit::named(name)?;
+                if unit == Unit::Months(3) || units.contains(&unit) {
+                    return None;
+                }
                 units.push(unit);
-                Self::of(amount, unit)?
+                Self::from_amount(amount, unit)?
             };
             sum = sum.plus(if is_negative { part.negated()? } else { part })?;
-            rest = Some(rest).filter(|it| !it.starts_with(['+', '-']))?.trim_start_matches([' ', ',']);
+
+            // A sign needs a separator before it: `1h-30m` is invalid.
+            if rest.starts_with(['+', '-']) {
+                return None;
+            }
+            rest = rest.trim_start_matches([' ', ',']);
             if rest.is_empty() {
                 return if text.ends_with(" ago") { sum.negated() } else { Some(sum) };
             }
         }
     }
 
-    fn of(amount: &str, unit: Unit) -> Option<Self> {
+    /// Converts an unsigned amount. Fractions are supported for units up to a day.
+    fn from_amount(amount: &str, unit: Unit) -> Option<Self> {
         let (whole, fraction) = amount.split_at(amount.find('.').unwrap_or(amount.len()));
         let whole: i64 = whole.parse().ok()?;
         let fraction: f64 = if fraction.is_empty() { 0.0 } else { fraction.parse().ok()? };
@@ -164,14 +189,13 @@ impl fmt::Display for Interval {
         let mut plus = "";
         for (count, unit) in [(self.months / 12, "year"), (self.months % 12, "mon"), (self.days, "day")] {
             if count != 0 {
-                parts.push(format!(
-                    "{}{count} {unit}{}",
-                    if count > 0 { plus } else { "" },
-                    if count == 1 { "" } else { "s" }
-                ));
+                let sign = if count > 0 { plus } else { "" };
+                let plural = if count == 1 { "" } else { "s" };
+                parts.push(format!("{sign}{count} {unit}{plural}"));
                 plus = if count < 0 { "+" } else { "" };
             }
         }
+
         if parts.is_empty() || self.us != 0 {
             parts.push(format!("{}{}", if self.us < 0 { "-" } else { plus }, clock_text(self.us.unsigned_abs())));
         }

@@ -1,4 +1,4 @@
-//! The type `numeric`, without NaN and infinities. Each value has its own scale, which shows in its text.
+//! The arbitrary-precision type `numeric`, without NaN and infinities.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -15,6 +15,7 @@ const BITS_MAX: u64 = 16_000;
 /// PostgreSQL gives a quotient at least this many digits. It counts them in groups of four.
 const QUOTIENT_DIGITS_MIN: i32 = 16;
 
+/// The number `digits / 10^scale`. The scale affects how it prints, but not how it compares.
 #[derive(Debug, Clone, Default)]
 pub struct Numeric {
     pub digits: BigInt,
@@ -37,6 +38,7 @@ fn power_of_ten(exponent: i32) -> BigInt {
 }
 
 impl Numeric {
+    /// A negative scale is multiplied out.
     pub fn new(digits: impl Into<BigInt>, scale: i32) -> Self {
         match scale {
             0.. => Self { digits: digits.into(), scale },
@@ -44,14 +46,17 @@ impl Numeric {
         }
     }
 
+    /// Parses a decimal number with an optional sign and exponent.
     pub fn parse(text: &str) -> Option<Self> {
         let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
         let exponent = exponent.parse::<i32>().ok().filter(|exponent| (-SCALE_MAX..=SCALE_MAX).contains(exponent))?;
         let unsigned = number.strip_prefix(['+', '-']).unwrap_or(number);
         let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
+
         let digits = || whole.bytes().chain(fraction.bytes()).map(|digit| digit.wrapping_sub(b'0'));
         let magnitude = match i32::try_from(whole.len() + fraction.len()).ok()? {
             _ if digits().any(|digit| digit > 9) => return None,
+            // These fit in a `u64`, which is faster.
             1..=19 => digits().fold(0, |sum: u64, digit| sum * 10 + u64::from(digit)).into(),
             20..=SCALE_MAX => BigInt::from_radix_be(Sign::Plus, &digits().collect::<Vec<_>>(), 10)?,
             _ => return None,
@@ -59,12 +64,13 @@ impl Numeric {
         Some(Self::new(if number.starts_with('-') { -magnitude } else { magnitude }, fraction.len() as i32 - exponent))
     }
 
-    /// Keeps this many significant digits, and no zeros at the end.
+    /// Rounds a float to a number of significant digits, and drops trailing zeros.
     pub fn from_float(number: f64, digits: usize) -> Result<Self> {
         let parsed = Self::parse(&format!("{number:.*e}", digits - 1));
         parsed.map_or_else(|| unsupported(format_args!("{number} as a numeric")), |parsed| Ok(parsed.trimmed()))
     }
 
+    /// Rejects numbers beyond the engine's limits, which are lower than PostgreSQL's.
     pub fn check_size(&self) -> Result<()> {
         if self.scale > SCALE_MAX || self.digits.bits() > BITS_MAX {
             unsupported("a numeric with this many digits")
@@ -73,6 +79,7 @@ impl Numeric {
         }
     }
 
+    /// Drops trailing zeros after the decimal point.
     pub fn trimmed(mut self) -> Self {
         while self.scale > 0 && (&self.digits % 10_u32).sign() == Sign::NoSign {
             self = Self { digits: self.digits / 10_u32, scale: self.scale - 1 };
@@ -81,10 +88,14 @@ impl Numeric {
     }
 
     pub fn signum(&self) -> i64 {
-        self.digits.sign().cmp(&Sign::NoSign) as i64
+        match self.digits.sign() {
+            Sign::Minus => -1,
+            Sign::NoSign => 0,
+            Sign::Plus => 1,
+        }
     }
 
-    /// Returns its digits with a scale that is not smaller.
+    /// Returns the unscaled digits for `scale`, which must be at least the number's own.
     pub fn digits_at(&self, scale: i32) -> Cow<'_, BigInt> {
         if scale == self.scale {
             Cow::Borrowed(&self.digits)
@@ -103,26 +114,30 @@ impl Numeric {
         if self.scale == other.scale { self.digits += &other.digits } else { *self = self.aligned(other, |a, b| a + b) }
     }
 
-    pub fn times(&self, other: &Self) -> Self {
+    pub fn multiply(&self, other: &Self) -> Self {
         Self { digits: &self.digits * &other.digits, scale: self.scale + other.scale }
     }
 
+    /// Rounds or pads to a scale. A negative scale rounds to tens, hundreds and so on.
     pub fn rounded(&self, scale: i32, rounding: Rounding) -> Self {
         if scale >= self.scale {
             return Self { digits: self.digits_at(scale).into_owned(), scale };
         }
+
         let unit = power_of_ten(self.scale - scale);
-        let rest = &self.digits % &unit;
-        let grows = match rounding {
-            Rounding::HalfAway => rest.magnitude() * 2_u32 >= *unit.magnitude(),
+        let remainder = &self.digits % &unit;
+        let rounds_away = match rounding {
+            Rounding::HalfAway => remainder.magnitude() * 2_u32 >= *unit.magnitude(),
             Rounding::TowardZero => false,
-            Rounding::Down => rest.sign() == Sign::Minus,
-            Rounding::Up => rest.sign() == Sign::Plus,
+            Rounding::Down => remainder.sign() == Sign::Minus,
+            Rounding::Up => remainder.sign() == Sign::Plus,
         };
-        Self::new(&self.digits / unit + self.signum() * i64::from(grows), scale)
+
+        let adjustment = if rounds_away { self.signum() } else { 0 };
+        Self::new(&self.digits / unit + adjustment, scale)
     }
 
-    /// Returns its groups of four digits from the first that is not zero, and the power of 10,000 of that one.
+    /// Returns the digits in base 10,000, as PostgreSQL stores them, and the exponent (weight) of the first one.
     pub fn groups(&self) -> (Vec<u16>, i32) {
         let after_point = (self.scale + 3) / 4;
         let digits = self.digits_at(4 * after_point).magnitude().to_radix_be(10);
@@ -132,24 +147,34 @@ impl Numeric {
         (groups, weight)
     }
 
-    pub fn divided(&self, divisor: &Self) -> Result<Self> {
+    /// Divides, and gives the quotient the scale that PostgreSQL would.
+    pub fn divide(&self, divisor: &Self) -> Result<Self> {
         if divisor.signum() == 0 {
             return division_by_zero();
         }
-        let [(own, own_weight), (other, other_weight)] = [self, divisor].map(Self::groups);
-        let weight = own_weight - other_weight - i32::from(own[0] <= other[0]);
+
+        // Estimate the quotient's weight from the leading groups.
+        let (dividend_groups, dividend_weight) = self.groups();
+        let (divisor_groups, divisor_weight) = divisor.groups();
+        let mut weight = dividend_weight - divisor_weight;
+        if dividend_groups[0] <= divisor_groups[0] {
+            weight -= 1;
+        }
         let scale = (QUOTIENT_DIGITS_MIN - 4 * weight).max(self.scale).max(divisor.scale);
+
+        // Compute one extra digit for rounding.
         let digits = &*self.digits_at(scale + 1 + divisor.scale) / &divisor.digits;
         Ok(Self { digits, scale: scale + 1 }.rounded(scale, Rounding::HalfAway))
     }
 
     /// Returns the square root of its magnitude, at its own scale.
-    pub fn root(&self) -> Self {
+    pub fn sqrt(&self) -> Self {
         let scale = self.scale + 1;
         Self::new(self.digits_at(2 * scale).magnitude().sqrt(), scale).rounded(self.scale, Rounding::HalfAway)
     }
 
-    pub fn has_at_most(&self, precision: i32) -> bool {
+    /// Returns whether the number has at most `precision` digits.
+    pub fn fits_precision(&self, precision: i32) -> bool {
         self.digits.magnitude() < power_of_ten(precision).magnitude()
     }
 }
@@ -172,6 +197,9 @@ impl fmt::Display for Numeric {
         let scale = self.scale.unsigned_abs() as usize;
         let digits = format!("{:0>1$}", self.digits.magnitude().to_string(), scale + 1);
         let (whole, fraction) = digits.split_at(digits.len() - scale);
-        write!(f, "{}{whole}{}{fraction}", if self.signum() < 0 { "-" } else { "" }, if scale > 0 { "." } else { "" })
+
+        let sign = if self.signum() < 0 { "-" } else { "" };
+        let point = if scale > 0 { "." } else { "" };
+        write!(f, "{sign}{whole}{point}{fraction}")
     }
 }

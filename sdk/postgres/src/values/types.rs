@@ -1,19 +1,21 @@
-//! Types, and which of them turn into others without a cast.
+//! PostgreSQL's types, their OIDs, and the implicit casts between them.
 
 use std::fmt;
 
 use millrace_formats::typed::Kind;
 
-use crate::error::{MISMATCH, Result, fail, unsupported};
+use crate::error::{Result, fail, sqlstate, unsupported};
 use crate::syntax::ast::TypeName;
 
-/// A type has no length or precision. PostgreSQL adds four to those that it has.
+/// The type modifier (`typmod`) of a type without a length or precision.
 pub const NO_MODIFIER: i32 = -1;
+/// PostgreSQL adds the size of a value's header to every other modifier.
 const MODIFIER_OFFSET: i32 = 4;
 
+/// A type, named as in `pg_type`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Type {
-    /// Of a string literal, `NULL` or a parameter, until its context decides.
+    /// The type of a string literal, `NULL` or a parameter, until its context determines another.
     Unknown,
     Bool,
     Int2,
@@ -25,6 +27,7 @@ pub enum Type {
     Text,
     Varchar,
     Name,
+    /// The single-byte `"char"` of the system catalog, not SQL's `CHAR(n)`.
     Char,
     Bytea,
     Uuid,
@@ -38,68 +41,89 @@ pub enum Type {
     Regclass,
     Regtype,
     Regnamespace,
-    /// An array that counts from 0.
+    /// An array of `int2` whose subscripts start at 0.
     Int2Vector,
     Void,
-    /// An element of an `int2vector` and its position.
+    /// The result of `_pg_expandarray`. Other records are not supported.
     Record,
-    /// Only in signatures.
+    /// Occurs in signatures, and as the type of the plan's internal arrays.
     AnyArray,
     AnyElement,
     Array(&'static Self),
 }
 
-pub struct Info {
-    pub of: Type,
-    pub id: u32,
-    pub array_id: u32,
+/// A group of related types, which guides implicit casts. The values are those of `pg_type.typcategory`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Category {
+    Array = b'A',
+    Boolean = b'B',
+    DateTime = b'D',
+    Numeric = b'N',
+    Pseudo = b'P',
+    String = b'S',
+    Timespan = b'T',
+    UserDefined = b'U',
+    Unknown = b'X',
+}
+
+/// A type's row in `pg_type`.
+pub struct TypeInfo {
+    pub ty: Type,
+    pub oid: u32,
+    /// 0 if arrays of this type are not supported.
+    pub array_oid: u32,
     pub name: &'static str,
     pub sql_name: &'static str,
+    /// Negative if the size varies.
     pub bytes: i16,
-    pub category: char,
+    pub category: Category,
 }
 
 const fn info(
-    of: Type,
-    [id, array_id]: [u32; 2],
-    [name, sql_name]: [&'static str; 2],
+    ty: Type,
+    oid: u32,
+    array_oid: u32,
+    name: &'static str,
+    sql_name: &'static str,
     bytes: i16,
-    category: char,
-) -> Info {
-    Info { of, id, array_id, name, sql_name, bytes, category }
+    category: Category,
+) -> TypeInfo {
+    TypeInfo { ty, oid, array_oid, name, sql_name, bytes, category }
 }
 
-pub static TYPES: [Info; 27] = [
-    info(Type::Unknown, [705, 0], ["unknown"; 2], -2, 'X'),
-    info(Type::Bool, [16, 1000], ["bool", "boolean"], 1, 'B'),
-    info(Type::Int2, [21, 1005], ["int2", "smallint"], 2, 'N'),
-    info(Type::Int4, [23, 1007], ["int4", "integer"], 4, 'N'),
-    info(Type::Int8, [20, 1016], ["int8", "bigint"], 8, 'N'),
-    info(Type::Numeric, [1700, 1231], ["numeric"; 2], -1, 'N'),
-    info(Type::Float4, [700, 1021], ["float4", "real"], 4, 'N'),
-    info(Type::Float8, [701, 1022], ["float8", "double precision"], 8, 'N'),
-    info(Type::Text, [25, 1009], ["text"; 2], -1, 'S'),
-    info(Type::Varchar, [1043, 1015], ["varchar", "character varying"], -1, 'S'),
-    info(Type::Name, [19, 1003], ["name"; 2], 64, 'S'),
-    info(Type::Char, [18, 1002], ["char", "\"char\""], 1, 'S'),
-    info(Type::Bytea, [17, 1001], ["bytea"; 2], -1, 'U'),
-    info(Type::Uuid, [2950, 2951], ["uuid"; 2], 16, 'U'),
-    info(Type::Json, [114, 199], ["json"; 2], -1, 'U'),
-    info(Type::Date, [1082, 1182], ["date"; 2], 4, 'D'),
-    info(Type::Time, [1083, 1183], ["time", "time without time zone"], 8, 'D'),
-    info(Type::Timestamp, [1114, 1115], ["timestamp", "timestamp without time zone"], 8, 'D'),
-    info(Type::Timestamptz, [1184, 1185], ["timestamptz", "timestamp with time zone"], 8, 'D'),
-    info(Type::Interval, [1186, 1187], ["interval"; 2], 16, 'T'),
-    info(Type::Oid, [26, 1028], ["oid"; 2], 4, 'N'),
-    info(Type::Regclass, [2205, 2210], ["regclass"; 2], 4, 'N'),
-    info(Type::Regtype, [2206, 2211], ["regtype"; 2], 4, 'N'),
-    info(Type::Regnamespace, [4089, 4090], ["regnamespace"; 2], 4, 'N'),
-    info(Type::Int2Vector, [22, 0], ["int2vector"; 2], -1, 'A'),
-    info(Type::Void, [2278, 0], ["void"; 2], 4, 'P'),
-    info(Type::Record, [2249, 0], ["record"; 2], -1, 'P'),
+/// All supported types except arrays. `Unknown` must be first.
+pub static TYPES: [TypeInfo; 27] = [
+    info(Type::Unknown, 705, 0, "unknown", "unknown", -2, Category::Unknown),
+    info(Type::Bool, 16, 1000, "bool", "boolean", 1, Category::Boolean),
+    info(Type::Int2, 21, 1005, "int2", "smallint", 2, Category::Numeric),
+    info(Type::Int4, 23, 1007, "int4", "integer", 4, Category::Numeric),
+    info(Type::Int8, 20, 1016, "int8", "bigint", 8, Category::Numeric),
+    info(Type::Numeric, 1700, 1231, "numeric", "numeric", -1, Category::Numeric),
+    info(Type::Float4, 700, 1021, "float4", "real", 4, Category::Numeric),
+    info(Type::Float8, 701, 1022, "float8", "double precision", 8, Category::Numeric),
+    info(Type::Text, 25, 1009, "text", "text", -1, Category::String),
+    info(Type::Varchar, 1043, 1015, "varchar", "character varying", -1, Category::String),
+    info(Type::Name, 19, 1003, "name", "name", 64, Category::String),
+    info(Type::Char, 18, 1002, "char", "\"char\"", 1, Category::String),
+    info(Type::Bytea, 17, 1001, "bytea", "bytea", -1, Category::UserDefined),
+    info(Type::Uuid, 2950, 2951, "uuid", "uuid", 16, Category::UserDefined),
+    info(Type::Json, 114, 199, "json", "json", -1, Category::UserDefined),
+    info(Type::Date, 1082, 1182, "date", "date", 4, Category::DateTime),
+    info(Type::Time, 1083, 1183, "time", "time without time zone", 8, Category::DateTime),
+    info(Type::Timestamp, 1114, 1115, "timestamp", "timestamp without time zone", 8, Category::DateTime),
+    info(Type::Timestamptz, 1184, 1185, "timestamptz", "timestamp with time zone", 8, Category::DateTime),
+    info(Type::Interval, 1186, 1187, "interval", "interval", 16, Category::Timespan),
+    info(Type::Oid, 26, 1028, "oid", "oid", 4, Category::Numeric),
+    info(Type::Regclass, 2205, 2210, "regclass", "regclass", 4, Category::Numeric),
+    info(Type::Regtype, 2206, 2211, "regtype", "regtype", 4, Category::Numeric),
+    info(Type::Regnamespace, 4089, 4090, "regnamespace", "regnamespace", 4, Category::Numeric),
+    info(Type::Int2Vector, 22, 0, "int2vector", "int2vector", -1, Category::Array),
+    info(Type::Void, 2278, 0, "void", "void", 4, Category::Pseudo),
+    info(Type::Record, 2249, 0, "record", "record", -1, Category::Pseudo),
 ];
 
-/// In each, a type turns into any later one.
+/// Within each list, a type can be implicitly cast to any later one.
 const WIDENINGS: [&[Type]; 3] = [
     &[Type::Int2, Type::Int4, Type::Int8, Type::Numeric, Type::Float4, Type::Float8],
     &[Type::Date, Type::Timestamp, Type::Timestamptz],
@@ -110,44 +134,50 @@ pub fn numeric_modifier(precision: i32, scale: i32) -> i32 {
     (precision << 16 | scale) + MODIFIER_OFFSET
 }
 
-/// Returns the precision and the scale in a modifier. A length is in the place of the scale.
+/// Splits a modifier into precision and scale. For `varchar`, the second part is the length.
 pub fn modifier_parts(modifier: i32) -> Option<[i32; 2]> {
-    (modifier >= MODIFIER_OFFSET).then(|| [(modifier - MODIFIER_OFFSET) >> 16, (modifier - MODIFIER_OFFSET) & 0xffff])
+    if modifier < MODIFIER_OFFSET {
+        return None;
+    }
+    let packed = modifier - MODIFIER_OFFSET;
+    Some([packed >> 16, packed & 0xffff])
 }
 
 impl Type {
+    /// Returns all supported types, including arrays.
     pub fn all() -> impl Iterator<Item = Self> {
-        TYPES.iter().flat_map(|info| [Some(info.of), (info.array_id != 0).then_some(Self::Array(&info.of))]).flatten()
+        TYPES.iter().flat_map(|info| [Some(info.ty), (info.array_oid != 0).then_some(Self::Array(&info.ty))]).flatten()
     }
 
-    pub fn with_id(id: u32) -> Option<Self> {
-        Self::all().find(|of| of.id() == id)
+    pub fn from_oid(oid: u32) -> Option<Self> {
+        Self::all().find(|ty| ty.oid() == oid)
     }
 
-    /// Returns a type with its modifier.
+    /// Resolves a type name to a type and its modifier.
     pub fn named(TypeName { name, modifiers, is_array }: &TypeName) -> Result<(Self, i32)> {
-        let Some(info) = TYPES[1..].iter().find(|info| info.name == name && info.category != 'P') else {
+        let Some(info) = TYPES[1..].iter().find(|info| info.name == name && info.category != Category::Pseudo) else {
             return unsupported(format_args!("the type {name}"));
         };
-        let modifier = match (info.of, modifiers.as_slice()) {
+
+        let modifier = match (info.ty, modifiers.as_slice()) {
             (_, []) => NO_MODIFIER,
             (Self::Numeric, [precision @ 1..=1000]) => numeric_modifier(*precision, 0),
             (Self::Numeric, [precision @ 1..=1000, scale @ 0..=1000]) => numeric_modifier(*precision, *scale),
             (Self::Varchar, [length @ 1..=0xffff]) => length + MODIFIER_OFFSET,
             _ => return unsupported(format_args!("this length or precision of {name}")),
         };
-        Ok((if *is_array { info.of.array()? } else { info.of }, modifier))
+        Ok((if *is_array { info.ty.array()? } else { info.ty }, modifier))
     }
 
     /// Returns the type and the modifier of a stored column.
-    pub fn of_stored(kind: &Kind) -> (Self, i32) {
-        let of = match kind {
+    pub fn from_stored(kind: &Kind) -> (Self, i32) {
+        let ty = match kind {
             Kind::Decimal { precision, scale } => {
                 return (Self::Numeric, numeric_modifier((*precision).into(), (*scale).into()));
             }
             Kind::Array(item) if item.kind.is_scalar() => {
-                let (element, modifier) = Self::of_stored(&item.kind);
-                return (Self::Array(&element.info().of), modifier);
+                let (element, modifier) = Self::from_stored(&item.kind);
+                return (Self::Array(&element.info().ty), modifier);
             }
             Kind::Boolean => Self::Bool,
             Kind::TinyInt | Kind::SmallInt => Self::Int2,
@@ -165,37 +195,39 @@ impl Type {
             Kind::TimestampLtz(_) => Self::Timestamptz,
             Kind::Array(_) | Kind::Map(..) | Kind::Row(_) => Self::Json,
         };
-        (of, NO_MODIFIER)
+        (ty, NO_MODIFIER)
     }
 
-    /// For an array, that of its elements.
-    pub fn info(self) -> &'static Info {
-        let of = if let Self::Array(element) = self { *element } else { self };
-        TYPES.iter().find(|info| info.of == of).unwrap_or(&TYPES[0])
+    /// Returns the type's entry in [`TYPES`]. For an array, that is the entry of its element type.
+    pub fn info(self) -> &'static TypeInfo {
+        let ty = if let Self::Array(element) = self { *element } else { self };
+        TYPES.iter().find(|info| info.ty == ty).unwrap_or(&TYPES[0])
     }
 
     pub fn is_array(self) -> bool {
         matches!(self, Self::Array(_))
     }
 
-    pub fn id(self) -> u32 {
-        if self.is_array() { self.info().array_id } else { self.info().id }
+    pub fn oid(self) -> u32 {
+        if self.is_array() { self.info().array_oid } else { self.info().oid }
     }
 
     pub fn bytes(self) -> i16 {
         if self.is_array() { -1 } else { self.info().bytes }
     }
 
-    pub fn category(self) -> char {
-        if self.is_array() { 'A' } else { self.info().category }
+    pub fn category(self) -> Category {
+        if self.is_array() { Category::Array } else { self.info().category }
     }
 
+    /// Returns the name in `pg_type`, such as `_int4`.
     pub fn catalog_name(self) -> String {
         [if self.is_array() { "_" } else { "" }, self.info().name].concat()
     }
 
+    /// Returns the SQL name, such as `numeric(5,2)[]`.
     pub fn with_modifier(self, modifier: i32) -> String {
-        let size = match (self.info().of, modifier_parts(modifier)) {
+        let size = match (self.info().ty, modifier_parts(modifier)) {
             (Self::Numeric, Some([precision, scale])) => format!("({precision},{scale})"),
             (Self::Varchar, Some([_, length])) => format!("({length})"),
             _ => String::new(),
@@ -203,13 +235,15 @@ impl Type {
         [self.info().sql_name, &size, if self.is_array() { "[]" } else { "" }].concat()
     }
 
+    /// Returns the type of an array of this type.
     pub fn array(self) -> Result<Self> {
-        if self.is_array() || self.info().array_id == 0 {
+        if self.is_array() || self.info().array_oid == 0 {
             return unsupported(format_args!("arrays of {self}"));
         }
-        Ok(Self::Array(&self.info().of))
+        Ok(Self::Array(&self.info().ty))
     }
 
+    /// Returns the element type, if this is an array or an `int2vector`.
     pub fn element(self) -> Option<Self> {
         match self {
             Self::Array(element) => Some(*element),
@@ -226,7 +260,7 @@ impl Type {
         WIDENINGS[0].contains(&self)
     }
 
-    pub fn is_id(self) -> bool {
+    pub fn is_oid(self) -> bool {
         matches!(self, Self::Oid | Self::Regclass | Self::Regtype | Self::Regnamespace)
     }
 
@@ -234,41 +268,54 @@ impl Type {
         matches!(self, Self::Text | Self::Varchar | Self::Name)
     }
 
+    /// Returns whether overload resolution favours this type within its category.
     pub fn is_preferred(self) -> bool {
         matches!(self, Self::Bool | Self::Float8 | Self::Oid | Self::Text | Self::Timestamptz | Self::Interval)
     }
 
+    /// Rejects the types that have no equality or order.
     pub fn check_comparable(self) -> Result<()> {
-        if self.info().of == Self::Json || self.category() == 'P' {
-            return fail("42883", format!("values of type {self} cannot be compared or sorted"));
+        if self.info().ty == Self::Json || self.category() == Category::Pseudo {
+            return fail(sqlstate::UNDEFINED_FUNCTION, format!("values of type {self} cannot be compared or sorted"));
         }
         Ok(())
     }
 
-    pub fn turns_into(self, other: Self) -> bool {
+    /// Returns whether there is an implicit cast to `other`.
+    pub fn coerces_to(self, other: Self) -> bool {
         match (self, other) {
             (_, Self::AnyArray) => self.element().is_some(),
             (Self::Unknown, _) => true,
-            (Self::Array(from), Self::Array(to)) => from.turns_into(*to),
-            _ if other.is_id() => self.is_id() || self.is_integer() || (other == Self::Regclass && self.is_string()),
+            (Self::Array(from), Self::Array(to)) => from.coerces_to(*to),
+            _ if other.is_oid() => self.is_oid() || self.is_integer() || (other == Self::Regclass && self.is_string()),
             (Self::Text | Self::Varchar, _) => other.is_string(),
             (Self::Name, Self::Text) => true,
             _ => {
                 self == other
-                    || WIDENINGS.iter().any(|chain| chain.iter().skip_while(|of| **of != self).any(|of| *of == other))
+                    || WIDENINGS.iter().any(|chain| chain.iter().skip_while(|ty| **ty != self).any(|ty| *ty == other))
             }
         }
     }
 
-    /// Returns the type of the branches of `CASE`, `UNION` and their like.
+    /// Returns the type to which the branches of `CASE`, `UNION` and similar constructs are coerced.
     pub fn common(types: impl Iterator<Item = Self>) -> Result<Self> {
-        let mut known = types.filter(|of| *of != Self::Unknown);
-        let first = known.next().unwrap_or(Self::Text);
-        known.try_fold(first, |so_far, next| match (so_far.category() == next.category(), next.turns_into(so_far)) {
-            (true, true) => Ok(so_far),
-            (true, false) if so_far.turns_into(next) => Ok(next),
-            _ => fail(MISMATCH, format!("types {so_far} and {next} cannot be matched: add a cast")),
-        })
+        let mut known = types.filter(|ty| *ty != Self::Unknown);
+        let mut common = known.next().unwrap_or(Self::Text);
+
+        for next in known {
+            let is_same_category = common.category() == next.category();
+            if is_same_category && next.coerces_to(common) {
+                continue;
+            }
+            if !is_same_category || !common.coerces_to(next) {
+                return fail(
+                    sqlstate::DATATYPE_MISMATCH,
+                    format!("types {common} and {next} cannot be matched: add a cast"),
+                );
+            }
+            common = next;
+        }
+        Ok(common)
     }
 }
 

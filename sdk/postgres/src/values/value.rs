@@ -1,4 +1,4 @@
-//! Values. Their types are in the plan, which only compares values of one type.
+//! Runtime values. A value does not carry its SQL type: the plan does, and compares only values of the same type.
 
 use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
@@ -11,7 +11,7 @@ use super::numeric::Numeric;
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
     Bool(bool),
-    /// Also ids, the days of a date, and the microseconds of a time or since 1970.
+    /// An integer, an OID, a date in days, or a time or timestamp in microseconds.
     Int(i64),
     Float(Float),
     Numeric(Rc<Numeric>),
@@ -25,26 +25,26 @@ pub enum Value {
     Null,
 }
 
-/// Both zeros are equal, and NaN is above all others.
+/// A float with PostgreSQL's total order: -0 equals 0, and NaN is greater than every number.
 #[derive(Debug, Clone, Copy)]
 pub struct Float(pub f64);
 
-/// Gives a type with `Ord` the traits that have to agree with it.
+/// Implements `PartialOrd`, `PartialEq` and `Eq` in terms of `Ord`.
 macro_rules! compared_by_order {
-    ($($of:ty),+) => {$(
-        impl PartialOrd for $of {
+    ($($ty:ty),+) => {$(
+        impl PartialOrd for $ty {
             fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
                 Some(self.cmp(other))
             }
         }
 
-        impl PartialEq for $of {
+        impl PartialEq for $ty {
             fn eq(&self, other: &Self) -> bool {
                 self.cmp(other).is_eq()
             }
         }
 
-        impl Eq for $of {}
+        impl Eq for $ty {}
     )+};
 }
 
@@ -58,10 +58,13 @@ impl Ord for Float {
 
 impl Hash for Float {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (!self.0.is_nan()).then(|| (self.0 + 0.0).to_bits()).hash(state);
+        // Equal floats must hash alike. Adding zero turns -0 into 0.
+        let bits = if self.0.is_nan() { None } else { Some((self.0 + 0.0).to_bits()) };
+        bits.hash(state);
     }
 }
 
+/// Generates a `From` conversion and an accessor, such as `value.int()`, for each variant.
 macro_rules! variants {
     ($($variant:ident($inner:pat): $from:ty, $getter:ident -> $to:ty = $get:expr;)+) => {$(
         impl From<$from> for Value {
@@ -129,6 +132,23 @@ impl Value {
     }
 
     pub fn non_null(&self) -> Option<&Self> {
-        Some(self).filter(|value| !value.is_null())
+        if self.is_null() { None } else { Some(self) }
+    }
+
+    /// A stricter equality, which distinguishes `1.0` from `1.00`, 0 from -0, and `1 day` from `24 hours`.
+    pub fn is_identical_to(&self, other: &Self) -> bool {
+        if self != other {
+            return false;
+        }
+
+        match (self, other) {
+            (Self::Float(left), Self::Float(right)) => left.0.is_nan() || left.0.to_bits() == right.0.to_bits(),
+            (Self::Numeric(left), Self::Numeric(right)) => left.scale == right.scale,
+            (Self::Interval(left), Self::Interval(right)) => left.months == right.months && left.days == right.days,
+            (Self::Array(left), Self::Array(right)) => {
+                left.iter().zip(right.iter()).all(|(left, right)| left.is_identical_to(right))
+            }
+            _ => true,
+        }
     }
 }
