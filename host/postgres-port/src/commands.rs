@@ -168,9 +168,9 @@ impl State {
 
     fn set(&mut self, name: String, value: Option<String>, is_local: bool) {
         let value = value.unwrap_or_else(|| self.initial.get(&name).unwrap_or_default().to_owned());
-        let Changed { effective, lasting } = &mut self.transaction.settings;
+        let Changed { effective, persistent } = &mut self.transaction.settings;
         if !is_local {
-            lasting.0.insert(name.clone(), value.clone());
+            persistent.0.insert(name.clone(), value.clone());
         }
         effective.0.insert(name, value);
     }
@@ -179,7 +179,8 @@ impl State {
         match name {
             Some(name) => self.set(name, None, false),
             None => {
-                self.transaction.settings = Changed { effective: self.initial.clone(), lasting: self.initial.clone() }
+                self.transaction.settings =
+                    Changed { effective: self.initial.clone(), persistent: self.initial.clone() }
             }
         }
     }

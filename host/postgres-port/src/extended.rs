@@ -33,8 +33,12 @@ impl Session {
                     if error.code.starts_with("28") {
                         return Err(Fault::Fatal(error));
                     }
-                    self.report_error(&error).await?;
+                    self.report_error(&outgoing::error("ERROR", &error)).await?;
                     skips = EXTENDED.contains(&tag);
+                }
+                Err(Fault::StalePlan) => {
+                    self.report_error(&outgoing::stale_plan()).await?;
+                    skips = true;
                 }
                 other => other?,
             }
@@ -139,7 +143,7 @@ impl Session {
                 self.call((text, 0), &described.parameter_types, arguments, Some(time_zone.clone())).await?;
             match answer.command {
                 Command::Select if answer.columns != described.columns => {
-                    return Err(Error::new("0A000", outgoing::CHANGED_RESULT).into());
+                    return Err(Fault::StalePlan);
                 }
                 Command::Select | Command::Show => {}
                 Command::Fetch { .. } => drop(self.state.apply(answer, &mut rows)?),

@@ -58,6 +58,8 @@ pub enum Message {
 pub(crate) enum Fault {
     /// The client is told, and may go on.
     Refused(Error),
+    /// Like `Refused`, for a prepared statement whose result columns have changed.
+    StalePlan,
     /// The client is told, and disconnected.
     Fatal(Error),
     Disconnected,

@@ -173,14 +173,14 @@ impl Session {
             self.state.database.clone_from(&self.state.user);
         }
         for (name, value) in wanted {
-            if self.state.transaction.settings.lasting.get(&name) != Some(&value) {
+            if self.state.transaction.settings.persistent.get(&name) != Some(&value) {
                 let name = name.replace('"', "\"\"");
                 let text = format!("SET \"{name}\" = '{}'", value.replace('\'', "''"));
                 let (answer, mut rows) = self.call((&text, 0), &[], Some(Arguments::default()), None).await?;
                 self.state.apply(answer, &mut rows)?;
             }
         }
-        self.state.initial = self.state.transaction.settings.lasting.clone();
+        self.state.initial = self.state.transaction.settings.persistent.clone();
         Ok(())
     }
 }

@@ -27,10 +27,19 @@ fn put_text(out: &mut Vec<u8>, text: &str) {
 
 /// The error's offset has to count characters by now.
 pub(crate) fn error(severity: &str, error: &Error) -> Vec<u8> {
+    error_from_routine(severity, error, None)
+}
+
+/// Drivers recognize the name of this PostgreSQL routine, and prepare the statement again.
+pub(crate) fn stale_plan() -> Vec<u8> {
+    let error = Error::new("0A000", "cached plan must not change result type");
+    error_from_routine("ERROR", &error, Some("RevalidateCachedQuery"))
+}
+
+fn error_from_routine(severity: &str, error: &Error, routine: Option<&str>) -> Vec<u8> {
     let position = error.offset.map(|offset| (offset + 1).to_string());
     let fields = [(b'S', severity), (b'V', severity), (b'C', &error.code), (b'M', &error.message)];
-    // By this name drivers know that preparing the statement again will help.
-    let routine = (error.message == CHANGED_RESULT).then_some((b'R', "RevalidateCachedQuery"));
+    let routine = routine.map(|name| (b'R', name));
     message(b'E', |out| {
         for (kind, text) in fields.into_iter().chain(position.as_deref().map(|text| (b'P', text))).chain(routine) {
             out.push(kind);
@@ -39,8 +48,6 @@ pub(crate) fn error(severity: &str, error: &Error) -> Vec<u8> {
         out.push(0);
     })
 }
-
-pub(crate) const CHANGED_RESULT: &str = "cached plan must not change result type";
 
 pub(crate) fn oldest_version(unknown_options: &[String]) -> Vec<u8> {
     message(b'v', |out| {

@@ -162,21 +162,24 @@ impl Session {
         }
         let settings = self.state.transaction.settings.effective.clone();
         let earlier = self.state.reported.replace(settings.clone());
-        for (name, _) in REPORTED.into_iter().filter(|_| earlier.as_ref() != Some(&settings)) {
-            if earlier.as_ref().is_none_or(|earlier| earlier.get(name) != settings.get(name)) {
-                self.send(&outgoing::parameter_status(name, settings.get(name).unwrap_or_default())).await?;
+        if earlier.as_ref() != Some(&settings) {
+            for (name, _) in REPORTED {
+                if earlier.as_ref().is_none_or(|earlier| earlier.get(name) != settings.get(name)) {
+                    self.send(&outgoing::parameter_status(name, settings.get(name).unwrap_or_default())).await?;
+                }
             }
         }
         self.send(&outgoing::ready(status as u8)).await?;
         Ok(self.stream.flush().await?)
     }
 
-    pub async fn report_error(&mut self, error: &Error) -> Result<(), Fault> {
+    /// Fails the transaction, and sends an `ErrorResponse` message.
+    pub async fn report_error(&mut self, response: &[u8]) -> Result<(), Fault> {
         match self.state.transaction.status {
             Status::Idle => self.state.end_transaction(false),
             Status::Open | Status::Aborted => self.state.transaction.abort(),
         }
-        self.send(&outgoing::error("ERROR", error)).await?;
+        self.send(response).await?;
         Ok(self.stream.flush().await?)
     }
 }

@@ -19,7 +19,7 @@ pub(crate) enum Status {
 pub(crate) struct Changed {
     pub effective: Settings,
     /// Without the changes of `SET LOCAL`.
-    pub lasting: Settings,
+    pub persistent: Settings,
 }
 
 #[derive(Default)]
@@ -33,8 +33,8 @@ pub(crate) struct Transaction {
 
 impl Transaction {
     pub fn end(&mut self, commits: bool) {
-        let committed = if commits { &self.settings.lasting } else { &self.committed }.clone();
-        let settings = Changed { effective: committed.clone(), lasting: committed.clone() };
+        let committed = if commits { &self.settings.persistent } else { &self.committed }.clone();
+        let settings = Changed { effective: committed.clone(), persistent: committed.clone() };
         *self = Self { settings, committed, ..Self::default() };
     }
 
