@@ -18,7 +18,7 @@ const TICK_MS: u64 = 250;
 const SPEED: u64 = 4;
 
 /// Each job stays this many records behind the one before it, so that a swap without a freeze would go back in time.
-const LAG: u64 = 5;
+const LAG: u64 = 12;
 
 /// Declarations conclude their changes at every so many ticks.
 const CHANGE_TICKS: u64 = 5;
