@@ -93,7 +93,7 @@ guests: build (_bundles millrace examples)
 # Compile everything that the tests need.
 compile:
     {{linted}} cargo build --locked --workspace --all-targets
-    cd sdk/sql && {{linted}} cargo test --quiet --locked --workspace --no-run
+    cd host/runtimes/sql && {{linted}} cargo test --quiet --locked --workspace --no-run
 
 # Build the example applications into target/bundles.
 bundles: compile (_bundles "target/debug/millrace" examples)
@@ -138,7 +138,7 @@ test-rust-examples:
 # Run the tests of SQL's planner, operators and functions.
 [group("suites")]
 test-sql *FILTER:
-    cd sdk/sql && {{linted}} cargo test --locked --workspace --no-fail-fast -- "$@"
+    cd host/runtimes/sql && {{linted}} cargo test --locked --workspace --no-fail-fast -- "$@"
 
 # Compare random queries with DuckDB. Needs `just compile`.
 [group("suites")]
@@ -197,7 +197,7 @@ _lint-rust:
     ! {{linted}} cargo build --locked --workspace --all-targets 2>&1 | grep --after-context=8 '^warning'
     cargo fmt --check
     cd sdk/python/native && cargo fmt --check
-    for workspace in guest-examples sdk/sql; do ( \
+    for workspace in guest-examples host/runtimes/sql; do ( \
         cd $workspace && cargo fmt --check && {{linted}} cargo test --quiet --locked --workspace --no-run && \
         ! {{linted}} cargo test --locked --workspace --no-run 2>&1 | grep --after-context=8 '^warning' \
     ); done
@@ -214,7 +214,7 @@ _lint-wasm:
     lint() { cargo clippy --quiet --locked --target wasm32-unknown-unknown "$@" -- --deny warnings; }
     # Only a macro uses wasmparser here.
     lint --config profile.dev.package.wasmparser.opt-level=0 --target-dir target/core --package millrace-modules --examples --features wasm
-    lint --manifest-path sdk/sql/Cargo.toml --package millrace-sql
+    lint --manifest-path host/runtimes/sql/Cargo.toml --package millrace-sql
     (cd sdk/python/native && lint)
     cd guest-examples && lint --workspace
 
@@ -257,7 +257,7 @@ _lint-tiers:
 _dependencies:
     cargo deny --log-level error --all-features check bans licenses sources
     cd guest-examples && cargo deny --log-level error --all-features --config ../deny.toml check bans licenses sources
-    cd sdk/sql && cargo deny --log-level error --all-features --config ../../deny.toml check bans licenses sources
+    cd host/runtimes/sql && cargo deny --log-level error --all-features --config ../../../deny.toml check bans licenses sources
     scripts/advisories
 
 # Build the manual as a site with search and the SDKs' reference, in target/site.
@@ -272,7 +272,7 @@ ui-bench: guests
 # Fuzz a parser; SECURITY.md lists the targets. Needs cargo-fuzz.
 fuzz TARGET SECONDS="60":
     mkdir -p tests/fuzz/corpus/{{TARGET}}
-    MILLRACE_FUZZ_TARGET={{TARGET}} cargo fuzz run --fuzz-dir {{ if TARGET =~ "^sql-" { "sdk/sql/fuzz" } else { "tests/fuzz" } }} --features libfuzzer --sanitizer none millrace-fuzz tests/fuzz/corpus/{{TARGET}} -- -max_total_time={{SECONDS}}
+    MILLRACE_FUZZ_TARGET={{TARGET}} cargo fuzz run --fuzz-dir {{ if TARGET =~ "^sql-" { "host/runtimes/sql/fuzz" } else { "tests/fuzz" } }} --features libfuzzer --sanitizer none millrace-fuzz tests/fuzz/corpus/{{TARGET}} -- -max_total_time={{SECONDS}}
 
 # Kill, stop and starve processes while jobs run, and check the committed output. `--rounds N --seed S`.
 chaos *ARGS: guests

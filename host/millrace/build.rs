@@ -1,5 +1,5 @@
 //! Makes cargo embed the SDKs again when a file is added, because the embedding macro detects only changed files. Also
-//! compiles the Wasm modules that the binary embeds: `sdk/modules`, `sdk/sql` and `sdk/python/native`.
+//! compiles the Wasm modules that the binary embeds: `host/runtimes/modules`, `host/runtimes/sql` and `sdk/python/native`.
 
 #[path = "src/commands/toolchain.rs"]
 mod toolchain;
@@ -26,7 +26,7 @@ const PROFILE: [(&str, &str); 4] = [
     ("CARGO_PROFILE_RELEASE_STRIP", "debuginfo"),
 ];
 
-/// A project in `sdk` that one run of cargo compiles.
+/// A project that one run of cargo compiles.
 struct Project {
     folder: &'static str,
     arguments: &'static [&'static str],
@@ -38,7 +38,7 @@ struct Project {
 
 const PROJECTS: [Project; 3] = [
     Project {
-        folder: "modules",
+        folder: "host/runtimes/modules",
         arguments: &["build", "--examples", "--features", "wasm"],
         flags: &[],
         modules: &[
@@ -51,14 +51,14 @@ const PROJECTS: [Project; 3] = [
     },
     // The crate type is set here, because cargo skips link-time optimisation for a crate that is also an ordinary library.
     Project {
-        folder: "sql",
+        folder: "host/runtimes/sql",
         arguments: &["rustc", "--package", "millrace-sql", "--lib", "--crate-type", "cdylib"],
         flags: &[],
         modules: &[("sql.wasm", "millrace_sql.wasm")],
     },
     // A shared library, which imports the interpreter's memory and functions.
     Project {
-        folder: "python/native",
+        folder: "sdk/python/native",
         arguments: &["rustc", "--lib"],
         flags: &[
             "-Crelocation-model=pic",
@@ -68,39 +68,27 @@ const PROJECTS: [Project; 3] = [
     },
 ];
 
+/// The sources that the binary embeds or compiles, by parent directory. Where tools write into a project, only its
+/// other parts are listed.
+const WATCHED: [(&str, &[&str]); 6] = [
+    ("sdk", &["c", "core", "go", "inspect", "java/src", "javascript", "rust", "rust-macros", "services", "wit"]),
+    ("sdk/python", &["build", "millrace", "native/Cargo.toml", "native/src", "runtime", "wheels"]),
+    ("host/common", &["formats", "postgres-calls", "sql-catalog"]),
+    ("host/millrace", &["src/commands/toolchain.rs", "templates"]),
+    ("host/runtimes", &["connectors", "modules", "postgres-query"]),
+    (
+        "host/runtimes/sql",
+        &["Cargo.lock", "Cargo.toml", "operators", "planner/src", "runtime", "scalar", "syntax", "tables"],
+    ),
+];
+
 fn main() -> Result<()> {
-    // Watch only parts of the SDKs whose tools write to other folders in them.
-    let whole = [
-        "c",
-        "connectors",
-        "core",
-        "formats",
-        "go",
-        "inspect",
-        "javascript",
-        "modules",
-        "postgres",
-        "postgres-calls",
-        "rust",
-        "rust-macros",
-        "services",
-        "sql-catalog",
-        "wit",
-    ];
-    for part in
-        whole.into_iter().chain(["java/src", "python/millrace", "python/runtime", "python/build", "python/wheels"])
-    {
-        println!("cargo::rerun-if-changed=../../sdk/{part}");
+    for (parent, parts) in WATCHED {
+        for part in parts {
+            println!("cargo::rerun-if-changed=../../{parent}/{part}");
+        }
     }
-    for part in ["Cargo.lock", "Cargo.toml", "operators", "planner/src", "runtime", "scalar", "syntax", "tables"] {
-        println!("cargo::rerun-if-changed=../../sdk/sql/{part}");
-    }
-    for part in ["Cargo.toml", "src"] {
-        println!("cargo::rerun-if-changed=../../sdk/python/native/{part}");
-    }
-    for part in ["templates", "src/commands/toolchain.rs"] {
-        println!("cargo::rerun-if-changed={part}");
-    }
+
     let folder = PathBuf::from(std::env::var("OUT_DIR").context("OUT_DIR is not set")?);
     println!("cargo::rerun-if-env-changed={WITHOUT_CORE}");
     let skips_modules = std::env::var_os(WITHOUT_CORE).is_some();
@@ -113,7 +101,7 @@ fn main() -> Result<()> {
         }
 
         let output = build(&project)
-            .with_context(|| format!("cannot compile the built-in Wasm modules in sdk/{}", project.folder))?;
+            .with_context(|| format!("cannot compile the built-in Wasm modules in {}", project.folder))?;
         for (name, file) in project.modules {
             std::fs::copy(output.join(file), folder.join(name)).with_context(|| format!("cannot embed {file}"))?;
         }
@@ -123,7 +111,7 @@ fn main() -> Result<()> {
 
 /// Returns the folder of cargo's output.
 fn build(Project { folder, arguments, flags, .. }: &Project) -> Result<PathBuf> {
-    let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../sdk").join(folder);
+    let project = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(folder);
     let workspace = Workspace::of(&project)?;
     let toolchain = Toolchain::find(&workspace)?;
     // The outer cargo has locked its target folder, so the modules need their own. All profiles of this binary share it.

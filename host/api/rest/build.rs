@@ -11,7 +11,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 
 /// The output folder of `scripts/page`.
-const DIST: &str = "../../web-ui/dist";
+const DIST: &str = "../../../web-ui/dist";
 
 /// The sources of the page.
 const SOURCES: [&str; 6] = ["index.html", "package-lock.json", "tsconfig.json", "vite.config.ts", "src", "public"];
@@ -19,9 +19,9 @@ const SOURCES: [&str; 6] = ["index.html", "package-lock.json", "tsconfig.json", 
 fn main() -> std::io::Result<()> {
     // Watch the sources, not the output folder. This script writes to that folder, so Cargo would rerun it every time.
     for source in SOURCES {
-        println!("cargo::rerun-if-changed=../../web-ui/{source}");
+        println!("cargo::rerun-if-changed=../../../web-ui/{source}");
     }
-    let built = Command::new("../../scripts/page").stdin(Stdio::null()).output()?;
+    let built = Command::new("../../../scripts/page").stdin(Stdio::null()).output()?;
     if !built.status.success() {
         for line in String::from_utf8_lossy(&built.stderr).lines() {
             println!("cargo::error={line}");

@@ -13,7 +13,7 @@ const SELECTED: &[Connectors] = &[
 
 /// Makes the selected connectors available by name. Call this before anything looks up a connector.
 pub(crate) fn register() {
-    millrace_catalog::register(SELECTED);
+    millrace_connector_registry::register(SELECTED);
 }
 
 #[cfg(test)]
@@ -25,7 +25,7 @@ mod tests {
     #[test]
     fn the_connector_reference_matches_the_code() {
         super::register();
-        let page = millrace_catalog::manual();
+        let page = millrace_connector_registry::manual();
         assert!(!page.contains("|  |\n"), "an option needs a doc comment");
 
         let committed = std::fs::read_to_string(PAGE).unwrap();

@@ -1,4 +1,4 @@
-//! The components that `build.rs` compiles from `sdk/modules` and `sdk/sql`.
+//! The components that `build.rs` compiles from `host/runtimes/modules` and `host/runtimes/sql`.
 
 use std::sync::LazyLock;
 
@@ -19,7 +19,7 @@ const SQL_MODULE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/sql.wasm"));
 
 const CONTRACT_WIT: &str = include_str!("../../../sdk/wit/millrace.wit");
 const DIAGNOSTICS_WIT: &str = include_str!("../../../sdk/wit/diagnostics/diagnostics.wit");
-const POSTGRES_WIT: &str = include_str!("../../../sdk/postgres/wit/query.wit");
+const POSTGRES_WIT: &str = include_str!("../../runtimes/postgres-query/wit/query.wit");
 const PROCESS_WIT: &str = include_str!("../../../sdk/wit/program/process.wit");
 
 /// What the program adapter imports and exports besides the interfaces of the Rust SDK.
@@ -32,7 +32,7 @@ world programs {
 /// What the SQL runtime imports besides the interfaces of the Rust SDK.
 const SQL_WIT: &str = "package millrace:sql; world sql { import millrace:app/files@0.4.0; }";
 
-/// For contributors: the path of a compiled module of `sdk/sql`, which is used instead of the embedded one.
+/// For contributors: the path of a compiled module of `host/runtimes/sql`, which is used instead of the embedded one.
 const SQL_RUNTIME: &str = "MILLRACE_SQL_RUNTIME";
 
 /// Returns the connectors that run as guest code and their digest, or why there are none.

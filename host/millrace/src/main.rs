@@ -61,7 +61,7 @@ fn main() -> ExitCode {
         Command::Config(options) => commands::config::run(&options),
         Command::Completions(options) => commands::manual::completions(&options),
         Command::Connectors => {
-            progress::print_lines(&millrace_catalog::manual());
+            progress::print_lines(&millrace_connector_registry::manual());
             Ok(())
         }
         Command::Man(options) => commands::manual::man(&options),

@@ -1,4 +1,4 @@
-// Sends requests through the services (sdk/modules/src/services/http.rs).
+// Sends requests through the services (host/runtimes/modules/src/services/http.rs).
 
 package millracehttp
 

@@ -1,4 +1,4 @@
-//! The state of SQL's operators, as `sdk/sql/operators` writes it. Values carry tags but no types, so a decimal is shown
+//! The state of SQL's operators, as `host/runtimes/sql/operators` writes it. Values carry tags but no types, so a decimal is shown
 //! without its point, and a date as a number of days.
 
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-// The events of sdk/sql/tables/src/nexmark/events.rs, which explains them, in Flink's internal form.
+// The events of host/runtimes/sql/tables/src/nexmark/events.rs, which explains them, in Flink's internal form.
 // Strings are UTF-8 already, and the long ones are not even copied.
 
 import org.apache.flink.table.data.*;

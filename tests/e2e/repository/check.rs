@@ -31,7 +31,7 @@ fn a_change_selects_the_lints_and_tests_that_it_can_affect() -> Result<()> {
         r"
 plan = lambda path: ' '.join(sum(commands([path]), []))
 assert 'all()' in plan('something/new')
-state, go = plan('host/state/src/lib.rs'), plan('sdk/go/tags.go')
+state, go = plan('host/worker/state/src/lib.rs'), plan('sdk/go/tags.go')
 assert '_lint-rust' in state and 'rdeps(=millrace-state)' in state and 'test(/./)' in state, state
 assert '_lint-go' in go and '^suites::go(_built)?$' in go and '_lint-rust' not in go and 'test(/./)' not in go, go",
     )

@@ -38,7 +38,7 @@ const LAYERS: [&[&str]; 11] = [
     &["connector-net", "streams"],
     &["connector-basic", "connector-file", "connector-guest", "connector-kafka", "connector-postgres"],
     &["connector-iceberg"],
-    &["catalog"],
+    &["connector-registry"],
     &["jobmanager", "taskmanager"],
     &["rest", "client", "platforms"],
     &["cli"],
@@ -123,14 +123,17 @@ fn the_host_links_no_query_engine() -> Result<()> {
     Ok(())
 }
 
-/// Every crate of the workspace is in a layer.
+/// The directories of the native crates, apart from the binary.
+const GROUPS: [&str; 5] = ["host/api", "host/common", "host/connectors", "host/control", "host/worker"];
+
 #[test]
-fn no_crate_is_forgotten() -> Result<()> {
-    for (parent, prefix) in [("host", ""), ("host/connectors", "connector-")] {
-        for entry in std::fs::read_dir(repository::root().join(parent))? {
-            let name = format!("{prefix}{}", entry?.file_name().to_string_lossy());
-            let name = if name == "millrace" { "cli" } else { &name };
-            assert!(name == "connectors" || LAYERS.iter().any(|layer| layer.contains(&name)), "{name} is in no layer");
+fn every_native_crate_is_in_a_layer() -> Result<()> {
+    let workspace: Value = serde_json::from_str(&cargo(&["metadata", "--no-deps", "--format-version", "1"])?)?;
+    for package in workspace["packages"].as_array().unwrap() {
+        let parent = Path::new(package["manifest_path"].as_str().unwrap()).ancestors().nth(2).unwrap();
+        if GROUPS.iter().any(|group| parent.ends_with(group)) {
+            let name = package["name"].as_str().unwrap().trim_start_matches("millrace-");
+            assert!(LAYERS.iter().any(|layer| layer.contains(&name)), "{name} is in no layer");
         }
     }
     Ok(())
@@ -243,7 +246,7 @@ fn circular(imports: &BTreeMap<String, BTreeSet<String>>) -> Vec<&String> {
 #[test]
 fn files_do_not_import_each_other_in_circles() -> Result<()> {
     let mut found = BTreeMap::new();
-    for parent in ["host", "host/connectors", "sdk", "sdk/sql"] {
+    for parent in GROUPS.into_iter().chain(["host", "host/runtimes", "host/runtimes/sql", "sdk"]) {
         for entry in fs::read_dir(repository::root().join(parent))? {
             let folder = entry?.path();
             if !folder.join("Cargo.toml").exists() || !folder.join("src").exists() {

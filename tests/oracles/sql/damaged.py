@@ -110,7 +110,7 @@ def main() -> None:
     parser.add_argument("--count", type=int, default=100, help="the number of expressions")
     options = parser.parse_args()
     WORK.mkdir(parents=True, exist_ok=True)
-    native = Native(ROOT / "sdk/sql/target/debug/examples/run")
+    native = Native(ROOT / "host/runtimes/sql/target/debug/examples/run")
     tally: Counter[str] = Counter()
     with tempfile.TemporaryDirectory(dir=WORK) as folder, closing(CachedFlink(Path(folder), WORK)) as flink:
         for seed in range(options.seed, options.seed + options.count):

@@ -17,7 +17,7 @@ ROUNDED = Path(__file__).resolve().with_name("rounded.sql")
 
 @dataclass(frozen=True)
 class Native:
-    """The example `run` of sdk/sql, which has the SDK's test engine."""
+    """The example `run` of host/runtimes/sql, which has the SDK's test engine."""
 
     binary: Path
 

@@ -60,7 +60,7 @@ impl TaskLog for Silent {
 
 async fn read(options: &Value, batch_bytes: usize) -> Result<Vec<Vec<u8>>, ConnectorError> {
     let connector = NativeConnector { connector: "file".to_owned(), options: options.to_string() };
-    let source = || millrace_catalog::source(&connector);
+    let source = || millrace_connector_registry::source(&connector);
     let context = SourceContext::alone(Reach::unrestricted(), Arc::new(Silent));
     let mut rows = Vec::new();
     for split in source()?.splits(None, 1, &context.reach).await?.splits {

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-use millrace_catalog::{connectors, operator, sink, source};
 use millrace_client::api;
 use millrace_connector_api::{Endpoints, Reach};
+use millrace_connector_registry::{connectors, operator, sink, source};
 use millrace_graph::{GraphContext, GraphLimits, JobGraph, NativeConnector, SlotSharing, StreamGraph};
 use millrace_types::Quota;
 
@@ -28,7 +28,7 @@ pub fn graph(bytes: &[u8]) {
 /// Checks contact no service, and these connectors may reach no file.
 pub fn connector_options(bytes: &[u8]) {
     static NAMES: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
-        millrace_catalog::register(&[
+        millrace_connector_registry::register(&[
             millrace_connector_iceberg::CONNECTORS,
             millrace_connector_kafka::CONNECTORS,
             millrace_connector_postgres::CONNECTORS,

@@ -1,4 +1,4 @@
-/** Splits the text of a failure, as `host/types/src/failure/display.rs` writes it. */
+/** Splits the text of a failure, as `host/common/types/src/failure/display.rs` writes it. */
 
 export interface Frame {
   name: string;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
-use millrace_catalog::ConnectorDescription;
+use millrace_connector_registry::ConnectorDescription;
 use millrace_resource_core::TaskManagerView;
 use millrace_rest_api::{
     AllocatedSlot, ClusterConfig, ClusterOverview, Empty, Features, Hardware, MemoryConfiguration, Resource,
@@ -69,7 +69,7 @@ async fn config(State(state): State<RestState>) -> Json<ClusterConfig> {
 
 /// `GET /connectors`.
 async fn connectors() -> Json<Vec<ConnectorDescription>> {
-    Json(millrace_catalog::connectors())
+    Json(millrace_connector_registry::connectors())
 }
 
 /// `GET /overview`.

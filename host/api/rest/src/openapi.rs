@@ -229,7 +229,7 @@ mod tests {
     #[test]
     fn every_query_parameter_of_flink_is_taken() {
         let document = document();
-        let recorded = include_str!("../../../tests/fixtures/flink-rest/PARAMETERS.txt");
+        let recorded = include_str!("../../../../tests/fixtures/flink-rest/PARAMETERS.txt");
         for line in recorded.lines() {
             let [method, path, names] = line.split('\t').collect::<Vec<_>>().try_into().unwrap();
             let parts = path

@@ -52,7 +52,7 @@ fn compare(language: &Language, oracle: &str) {
     let seed = std::env::var("MILLRACE_SEED").map_or_else(|_| random(), |seed| seed.parse().unwrap());
     println!("MILLRACE_SEED={seed}");
     let count = if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { SCHEMAS_IN_ACCEPTANCE } else { SCHEMAS };
-    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
     let mut python = Command::new(format!("{root}/scripts/python"))
         .args([
             format!("{root}/tests/oracles/formats/compare.py"),

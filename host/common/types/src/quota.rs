@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn names_are_read_back_and_the_manual_has_them_all() {
-        let manual = include_str!("../../../docs/operate/tenants.md");
+        let manual = include_str!("../../../../docs/operate/tenants.md");
         for quota in Quota::ALL {
             assert_eq!(quota.to_string().parse::<Quota>().unwrap(), quota);
             assert_eq!(serde_json::to_value(quota).unwrap(), quota.name());

@@ -35,7 +35,7 @@ struct Invalid {
 }
 
 fn folder() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../sdk/vectors")
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../sdk/vectors")
 }
 
 /// Reads a file of vectors; a missing one fails the test.

@@ -1,4 +1,4 @@
-//! The options of the connectors in `sdk/connectors`.
+//! The options of the connectors in `host/runtimes/connectors`.
 
 mod broker;
 pub(crate) mod mqtt;

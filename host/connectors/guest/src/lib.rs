@@ -1,6 +1,6 @@
 //! Sources and sinks that run as guest code, behind the traits of native ones (`sdk/wit/connector`).
 //!
-//! The connector `guest` runs one of the job's bundle. `webhook`, `mqtt` and `nats` run those of `sdk/connectors`, which
+//! The connector `guest` runs one of the job's bundle. `webhook`, `mqtt` and `nats` run those of `host/runtimes/connectors`, which
 //! the program includes; only their options are here.
 //!
 //! Invariants:

@@ -198,7 +198,7 @@ async fn remove(client: &Client, options: &Mirror, plan: &Plan, job: Option<Stri
         await_end(client, &job).await?;
         removed.push(format!("the job {job}"));
     }
-    let dropped = millrace_catalog::source(&plan.source())?.remove(&Reach::unrestricted()).await;
+    let dropped = millrace_connector_registry::source(&plan.source())?.remove(&Reach::unrestricted()).await;
     removed.extend(dropped.context(
         "cannot drop the replication slot (if `millrace apply` manages this mirror, remove it from the jobs file \
          first)",

@@ -1,4 +1,4 @@
-//! The PostgreSQL query engine as a Wasm module, which implements the world in `sdk/postgres/wit/query.wit`.
+//! The PostgreSQL query engine as a Wasm module, which implements the world in `host/runtimes/postgres-query/wit/query.wit`.
 //!
 //! The bindings are written by hand, so that building Millrace does not compile a bindings generator for four functions.
 #![expect(unsafe_code, reason = "calls of the component ABI")]

@@ -3,7 +3,7 @@
 #![allow(clippy::pedantic, reason = "generated")]
 
 wasmtime::component::bindgen!({
-    path: "../../sdk/wit",
+    path: "../../../sdk/wit",
     world: "application",
     imports: {
         "millrace:app/host.emit": async | trappable,
@@ -19,7 +19,7 @@ wasmtime::component::bindgen!({
 /// An extra interface that interpreters import. It belongs to no world of the contract.
 pub mod files {
     wasmtime::component::bindgen!({
-        path: "../../sdk/wit",
+        path: "../../../sdk/wit",
         inline: "package millrace:host; world files { import millrace:app/files@0.4.0; }",
         world: "millrace:host/files",
         imports: { default: trappable },
@@ -29,7 +29,7 @@ pub mod files {
 /// The contract of connectors.
 pub mod connectors {
     wasmtime::component::bindgen!({
-        path: "../../sdk/wit/connector",
+        path: "../../../sdk/wit/connector",
         world: "connectors",
         imports: { default: async | trappable },
         exports: { default: async },
@@ -40,7 +40,7 @@ pub mod connectors {
 /// The optional exports. A component may have any of them, so each is looked up alone.
 pub mod diagnostics {
     wasmtime::component::bindgen!({
-        path: "../../sdk/wit/diagnostics",
+        path: "../../../sdk/wit/diagnostics",
         world: "diagnostics",
         exports: { default: async },
     });
@@ -49,7 +49,7 @@ pub mod diagnostics {
 /// The import of the program adapter.
 pub mod programs {
     wasmtime::component::bindgen!({
-        path: "../../sdk/wit/program",
+        path: "../../../sdk/wit/program",
         world: "adapter",
         imports: { default: async | trappable },
     });
@@ -58,7 +58,7 @@ pub mod programs {
 /// The interface of the PostgreSQL query engine.
 pub mod postgres {
     wasmtime::component::bindgen!({
-        path: "../../sdk/postgres/wit",
+        path: "../../runtimes/postgres-query/wit",
         world: "query",
         imports: { default: async | trappable },
         exports: { default: async },

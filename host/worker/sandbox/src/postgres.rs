@@ -1,4 +1,4 @@
-//! Runs the PostgreSQL query engine, whose interface is `sdk/postgres/wit/query.wit`.
+//! Runs the PostgreSQL query engine, whose interface is `host/runtimes/postgres-query/wit/query.wit`.
 
 use millrace_types::SandboxLimits;
 

@@ -1,4 +1,4 @@
-//! The host's half of `millrace:postgres/storage`. `sdk/postgres/wit/query.wit` specifies each function.
+//! The host's half of `millrace:postgres/storage`. `host/runtimes/postgres-query/wit/query.wit` specifies each function.
 
 use async_trait::async_trait;
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_catalog::ComponentLoader;
+use millrace_connector_registry::ComponentLoader;
 use millrace_sandbox::{CompiledComponent, Sandbox};
 use millrace_types::{Digest, Failure, TenantId};
 use tokio::sync::OnceCell;

@@ -74,7 +74,8 @@ pub async fn serve(
         let handle = TaskManager::start(life, sandbox.clone(), components.clone(), outbound)?;
         tracing::info!(id = %handle.id(), jobmanager = %connection.jobmanager, "connected to the JobManager");
         on_registered(&handle);
-        let tracker = PresenceTracker::new(|sink| millrace_catalog::sink(sink).is_ok_and(|sink| sink.is_collected()));
+        let tracker =
+            PresenceTracker::new(|sink| millrace_connector_registry::sink(sink).is_ok_and(|sink| sink.is_collected()));
         let drain = options.drain.clone();
         let mut life = Life { handle, components, from_tasks, tracker, drain, newest: LeaderEpoch(0) };
         let ended = tokio::select! {

@@ -85,7 +85,7 @@ pub(crate) fn shown(grants: &Grants) -> TenantGrants {
 }
 
 fn endpoints(stated: &TenantGrants) -> Result<BTreeSet<Grant>, String> {
-    let connectors = millrace_catalog::connectors();
+    let connectors = millrace_connector_registry::connectors();
     let brokers = stated.kafka.iter().map(|broker| format!("{KAFKA}://{broker}"));
     let all = stated.http.iter().chain(&stated.other).cloned().chain(brokers);
     all.map(|text| {

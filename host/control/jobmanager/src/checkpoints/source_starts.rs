@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_catalog::JobComponents;
 use millrace_connector_api::{ConnectorError, Reach, Revision, Saved, SourceConnector};
+use millrace_connector_registry::JobComponents;
 use millrace_graph::{JobGraph, NativeConnector, NodeKind, Partitioning, StreamNode};
 use millrace_job_core::{CompletedCheckpoint, SourceState, SplitListing, SplitState, StartFrom, counted};
 use millrace_protocol::SplitId;
@@ -60,7 +60,7 @@ impl SourceStarts {
     ) -> Result<Self, Failure> {
         let (mut by_uid, mut notes) = (BTreeMap::new(), Vec::new());
         for (vertex, node, connector) in native_sources(graph) {
-            let source = millrace_catalog::source_with_code(connector, code).await;
+            let source = millrace_connector_registry::source_with_code(connector, code).await;
             let source = source.map_err(|error| Failure::from(error).in_operator(&node.name))?;
             let operator = from.and_then(|checkpoint| checkpoint.operators.get(&node.uid));
             let saved = match operator.and_then(|operator| Some((operator.source.as_ref()?, operator.is_finished()))) {
@@ -80,7 +80,8 @@ impl SourceStarts {
 
     /// Returns false if [`Self::decide`] has nothing to decide for such a job.
     pub(crate) fn may_exist(graph: &JobGraph, is_restored: bool) -> bool {
-        let mut sources = native_sources(graph).into_iter().filter_map(|(_, _, it)| millrace_catalog::source(it).ok());
+        let mut sources =
+            native_sources(graph).into_iter().filter_map(|(_, _, it)| millrace_connector_registry::source(it).ok());
         sources.any(|source| is_restored || source.lists_once())
     }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use millrace_catalog::sink;
+use millrace_connector_registry::sink;
 use millrace_graph::{NodeKind, StreamGraph, StreamNode};
 use millrace_types::{JobId, JobStatus};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_catalog::JobComponents;
+use millrace_connector_registry::JobComponents;
 use millrace_graph::StreamGraph;
 use millrace_job_core::{CompletedCheckpoint, Input, JobView, fit_graph};
 use millrace_metadata::MetadataError;

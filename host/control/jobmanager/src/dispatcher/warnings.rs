@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use millrace_catalog::{sink, source};
+use millrace_connector_registry::{sink, source};
 use millrace_graph::{NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
 use millrace_inspect::StateType;
 use millrace_job_core::CompletedCheckpoint;

@@ -1,6 +1,6 @@
 //! The options `execution.failed-records` of a run.
 
-use millrace_catalog::{sink, source};
+use millrace_connector_registry::{sink, source};
 use millrace_graph::{JobGraph, NativeConnector, NodeKind};
 use millrace_protocol::{FAILED_COUNT_OPTION, FAILED_PERCENT_OPTION, FailedRecordSettings};
 use millrace_types::parse_duration_ms;

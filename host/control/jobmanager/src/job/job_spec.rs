@@ -112,7 +112,9 @@ pub(crate) fn repeats_output(
 
 fn has_sink(graph: &JobGraph, is_wanted: impl Fn(&dyn SinkConnector) -> bool) -> bool {
     graph.vertices.iter().flat_map(|vertex| &vertex.nodes).any(|(_, node)| match &node.kind {
-        NodeKind::NativeSink(connector) => millrace_catalog::sink(connector).is_ok_and(|sink| is_wanted(&*sink)),
+        NodeKind::NativeSink(connector) => {
+            millrace_connector_registry::sink(connector).is_ok_and(|sink| is_wanted(&*sink))
+        }
         _ => false,
     })
 }

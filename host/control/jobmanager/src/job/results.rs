@@ -28,7 +28,7 @@ const ROWS_PER_ANSWER_MAX: usize = 10_000;
 /// Returns whether a node is a sink whose rows go to the client.
 pub(crate) fn collects(node: &StreamNode) -> bool {
     let NodeKind::NativeSink(connector) = &node.kind else { return false };
-    millrace_catalog::sink(connector).is_ok_and(|sink| sink.is_collected())
+    millrace_connector_registry::sink(connector).is_ok_and(|sink| sink.is_collected())
 }
 
 /// A part of a job's results.

@@ -49,7 +49,7 @@ impl RuntimeMode {
                 continue;
             };
             // A source with invalid options fails when its splits are listed.
-            let Ok(source) = millrace_catalog::source(connector) else { continue };
+            let Ok(source) = millrace_connector_registry::source(connector) else { continue };
 
             if !source.is_endless() {
                 // Generated splits all advance at the same rate, so none has to wait for another.

@@ -20,7 +20,8 @@ pub(super) fn schedule_discovery(spec: &JobSpec, inbox: &MasterInbox) {
     for (_, node, source) in spec.graph.sources() {
         let NodeKind::NativeSource(connector) = &source.kind else { continue };
         // A source with invalid options fails when its splits are listed.
-        let interval = millrace_catalog::source(connector).ok().and_then(|source| source.discovery_interval());
+        let interval =
+            millrace_connector_registry::source(connector).ok().and_then(|source| source.discovery_interval());
         let Some(interval) = interval else { continue };
         let inbox = inbox.clone();
         tokio::spawn(async move {
@@ -59,7 +60,9 @@ impl SplitLister {
         match found.map(|source| (&source.name, &source.kind)) {
             Some((name, NodeKind::NativeSource(connector))) => {
                 let reach = self.reach.of_tenant(&spec.tenant, &spec.settings.tenant, None);
-                let listed = match millrace_catalog::source_with_code(connector, &self.bundles.code_of(spec)).await {
+                let listed = match millrace_connector_registry::source_with_code(connector, &self.bundles.code_of(spec))
+                    .await
+                {
                     Ok(source) => source.splits_after_restore(seen.as_deref(), unfinished, parallelism, &reach).await,
                     Err(error) => Err(error),
                 };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_catalog::{ComponentLoader, JobComponents};
+use millrace_connector_registry::{ComponentLoader, JobComponents};
 use millrace_graph::GuestCode;
 use millrace_job_core::JobSpec;
 use millrace_protocol::ComponentRef;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use millrace_catalog::{operator, sink, source};
 use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_registry::{operator, sink, source};
 use millrace_graph::{
     GraphContext, GraphLimits, JobGraph, NativeConnector, NodeKind, SinkStage, StreamEdge, StreamGraph, StreamNode,
 };

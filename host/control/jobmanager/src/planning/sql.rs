@@ -1,4 +1,4 @@
-//! Passes a script to the SQL runtime, and asks it for a description. `sdk/sql/runtime` is the other side.
+//! Passes a script to the SQL runtime, and asks it for a description. `host/runtimes/sql/runtime` is the other side.
 //!
 //! The script travels in the arguments of a run, so that all statements share one component and one bundle.
 

@@ -79,7 +79,7 @@ impl TenantStatements {
         }
         let reach = self.service.calls.reach_of(&self.tenant);
         let ask = async {
-            let source = millrace_catalog::source(connector)?;
+            let source = millrace_connector_registry::source(connector)?;
             source.check(&reach).await?;
             source.schema(&reach).await
         };

@@ -26,7 +26,7 @@ struct Decoded {
 /// Returns the table that a node fills.
 pub(crate) fn table_of(node: &StreamNode) -> Option<Table> {
     let NodeKind::NativeSink(connector) = &node.kind else { return None };
-    millrace_catalog::sink(connector).ok()?.table()
+    millrace_connector_registry::sink(connector).ok()?.table()
 }
 
 fn sinks_of(record: &JobRecord) -> Arc<[TableSink]> {

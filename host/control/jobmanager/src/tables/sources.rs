@@ -13,7 +13,7 @@ use crate::error::DispatcherError;
 
 pub(super) fn unbounded_sources(graph: &StreamGraph) -> Vec<(&StreamNode, Box<dyn SourceConnector>)> {
     let source = |node: &StreamNode| match &node.kind {
-        NodeKind::NativeSource(connector) => millrace_catalog::source(connector).ok(),
+        NodeKind::NativeSource(connector) => millrace_connector_registry::source(connector).ok(),
         _ => None,
     };
     graph.nodes.iter().filter_map(|node| Some((node, source(node).filter(|source| source.is_endless())?))).collect()

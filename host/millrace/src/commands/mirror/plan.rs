@@ -73,8 +73,8 @@ impl Plan {
             connector,
         };
         // This also keeps a password out of the bundle.
-        millrace_catalog::source(&plan.source())?;
-        millrace_catalog::sink(&plan.sink())?;
+        millrace_connector_registry::source(&plan.source())?;
+        millrace_connector_registry::sink(&plan.sink())?;
         Ok(plan)
     }
 

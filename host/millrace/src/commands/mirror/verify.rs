@@ -83,8 +83,10 @@ impl TaskLog for Silent {
 
 /// Reads a snapshot, until it ends or `each` returns false.
 async fn read_source(options: &Value, mut each: impl FnMut(Event<'_>) -> bool) -> Result<()> {
-    let source =
-        millrace_catalog::source(&NativeConnector { connector: "postgres".to_owned(), options: options.to_string() })?;
+    let source = millrace_connector_registry::source(&NativeConnector {
+        connector: "postgres".to_owned(),
+        options: options.to_string(),
+    })?;
     source.probe(&Reach::unrestricted()).await?;
     let mut reader = source.reader(SourceContext::alone(Reach::unrestricted(), Arc::new(Silent)))?;
     let arrived = reader.arrived().context("the source cannot wake its reader")?;
@@ -212,7 +214,7 @@ pub(super) async fn run(options: &Mirror, plan: &Plan) -> Result<()> {
         options.wait.as_deref().map_or(Ok(plan.delay_ms), millrace_types::parse_duration_ms).context("--wait")?;
     let mut source = plan.source.clone();
     (source["snapshot"], source["truncate-first"]) = (json!("initial-only"), json!(false));
-    let sides = Sides { source, sink: millrace_catalog::sink(&plan.sink())?, hasher: RandomState::new() };
+    let sides = Sides { source, sink: millrace_connector_registry::sink(&plan.sink())?, hasher: RandomState::new() };
     let progress = Progress::new(options.cluster.json);
     let tables = sides.tables().await?;
     let name = |table: &Table| format!("{}.{}", table.source.schema, table.source.table);

@@ -108,7 +108,11 @@ impl Session {
             MODE => return key.at.fail("the runtime mode must be 'streaming', 'batch' or 'automatic'"),
             other if !is_own(other) || IGNORED.iter().any(|start| other.starts_with(start)) => {}
             other => {
-                return key.at.fail(unknown("option", other, [ZONE, TTL, CACHE, IDLE_TIMEOUT, DUPLICATES, NOT_NULL, SUM_OVERFLOW]));
+                return key.at.fail(unknown(
+                    "option",
+                    other,
+                    [ZONE, TTL, CACHE, IDLE_TIMEOUT, DUPLICATES, NOT_NULL, SUM_OVERFLOW],
+                ));
             }
         }
         self.given.remove(&key.text);

@@ -1,7 +1,7 @@
 //! The component that plans and runs SQL.
 //!
 //! The script is the component's `.sql` files, or else comes in the arguments of the run. Clients reach the planner
-//! through the interface `description`; `host/jobmanager/src/planning/sql.rs` is the other side.
+//! through the interface `description`; `host/control/jobmanager/src/planning/sql.rs` is the other side.
 
 mod describe;
 #[cfg(target_arch = "wasm32")]

@@ -26,7 +26,8 @@ const ENGINE: &str = r#"(module
 
 fn engine_component() -> Vec<u8> {
     let mut resolve = Resolve::default();
-    let package = resolve.push_str("query.wit", include_str!("../../../../sdk/postgres/wit/query.wit")).unwrap();
+    let package =
+        resolve.push_str("query.wit", include_str!("../../../../runtimes/postgres-query/wit/query.wit")).unwrap();
     let world = resolve.select_world(&[package], None).unwrap();
 
     let mut module = wat::parse_str(ENGINE).unwrap();

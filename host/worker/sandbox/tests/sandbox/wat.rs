@@ -181,7 +181,7 @@ impl Guest {
 
     pub fn component(&self) -> Vec<u8> {
         let mut resolve = Resolve::default();
-        let wit = concat!(env!("CARGO_MANIFEST_DIR"), "/../../sdk/wit/millrace.wit");
+        let wit = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../sdk/wit/millrace.wit");
         let wit = std::fs::read_to_string(wit).expect("the contract is there");
         let package = resolve.push_str("millrace.wit", &wit).expect("the contract parses");
         let world = if self.world == "wasi" {

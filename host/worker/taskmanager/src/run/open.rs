@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_catalog::{JobComponents, operator, sink_with_code, source_with_code};
 use millrace_connector_api::{
     AsyncRequests, Reach, RestoredSink, SinkContext, SourceContext, SourceReader, SplitOrder, TaskLog,
 };
+use millrace_connector_registry::{JobComponents, operator, sink_with_code, source_with_code};
 use millrace_graph::{Format, NativeConnector, NodeKind, Segment as SegmentPlan, StreamNode};
 use millrace_network::{ChannelSender, DataPlane, EdgeOptions, Exchange, OutputEdgeWriter};
 use millrace_protocol::{OperatorCounter, OutputChannel, OutputEdge, Rerouting, TaskDeployment, ToJobManager};
@@ -339,7 +339,8 @@ impl Opener<'_> {
         }
 
         // Errors are reported when the task's own reader is created.
-        let source = millrace_catalog::source(connector).ok().filter(|source| source.order() == SplitOrder::Whole)?;
+        let source =
+            millrace_connector_registry::source(connector).ok().filter(|source| source.order() == SplitOrder::Whole)?;
         let mut reader = source.reader(SourceContext { log: Arc::new(NoLog), ..context.clone() }).ok()?;
         prepare_reader(self.task, context.node, &mut *reader);
         Some(Previewer::new(self.task, context.node, reader))

@@ -517,7 +517,7 @@ async fn arrived(arrivals: Option<&Arrived>) {
 fn queue_of(kind: Option<&NodeKind>) -> SplitQueue {
     let Some(NodeKind::NativeSource(connector)) = kind else { return SplitQueue::new(Reading::InTurns) };
     // A source with invalid options fails when it is opened.
-    let Ok(source) = millrace_catalog::source(connector) else { return SplitQueue::new(Reading::InTurns) };
+    let Ok(source) = millrace_connector_registry::source(connector) else { return SplitQueue::new(Reading::InTurns) };
     let reading = match source.order() {
         SplitOrder::Whole => Reading::Whole,
         SplitOrder::Together => Reading::Together,

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use millrace_catalog::source;
 use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_registry::source;
 use millrace_graph::{
     Format, GraphContext, GraphLimits, GuestCode, JobGraph, NativeConnector, NodeKind, Partitioning, StreamEdge,
     StreamGraph, StreamNode, WatermarkAlignment,

@@ -165,7 +165,7 @@ impl Relay {
 
     pub fn component(&self) -> Vec<u8> {
         let mut resolve = Resolve::default();
-        let wit = concat!(env!("CARGO_MANIFEST_DIR"), "/../../sdk/wit");
+        let wit = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../sdk/wit");
         let (package, _) = resolve.push_path(wit).expect("the contract parses");
         let world = resolve.select_world(&[package], Some("operators")).expect("the world exists");
         let mut module = wat::parse_str(self.wat()).expect("the WAT parses");

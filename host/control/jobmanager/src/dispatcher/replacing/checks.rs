@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use millrace_catalog::source;
+use millrace_connector_registry::source;
 use millrace_inspect::StateType;
 use millrace_job_core::declared::Version;
 use millrace_job_core::replacing::Handover;
@@ -149,7 +149,7 @@ impl TenantDispatcher {
             return Ok(());
         };
         let reach = services.calls.reach_of(&self.tenant);
-        let code = millrace_catalog::JobComponents {
+        let code = millrace_connector_registry::JobComponents {
             loader: &services.bundles,
             tenant: &self.tenant,
             settings: &services.calls.settings_of(&self.tenant, Some(job)),

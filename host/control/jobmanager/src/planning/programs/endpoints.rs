@@ -1,6 +1,6 @@
 //! Turns `--from` and `--to`, with their options, into connectors.
 
-use millrace_catalog::{OptionDescription, connectors};
+use millrace_connector_registry::{OptionDescription, connectors};
 use millrace_graph::NativeConnector;
 use serde_json::{Map, Value, json};
 

@@ -1,6 +1,6 @@
 //! The job of a program that runs on its own: a source, the program and a sink, all taken from the run's arguments.
 
-use millrace_catalog::{sink, source};
+use millrace_connector_registry::{sink, source};
 use millrace_graph::{Format, GuestCode, NativeConnector, NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
 use millrace_types::{Failure, FailureKind, NodeId};
 

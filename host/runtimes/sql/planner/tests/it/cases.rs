@@ -26,13 +26,13 @@ fn differing(folder: &str, parallelism: u32, seed: Option<u64>) -> millrace::Res
 
 #[test]
 fn queries_give_flinks_rows() {
-    assert_eq!(differing("../../../tests/oracles/sql/cases", 1, None).unwrap(), [""; 0]);
+    assert_eq!(differing("../../../../tests/oracles/sql/cases", 1, None).unwrap(), [""; 0]);
 }
 
 #[test]
 fn subtasks_and_new_instances_change_no_row() {
     for seed in 0..5 {
-        assert_eq!(differing("../../../tests/oracles/sql/cases", 3, Some(seed)).unwrap(), [""; 0]);
+        assert_eq!(differing("../../../../tests/oracles/sql/cases", 3, Some(seed)).unwrap(), [""; 0]);
     }
 }
 

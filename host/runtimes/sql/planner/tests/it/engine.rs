@@ -13,7 +13,7 @@ use sql_planner::{File, Options, Outcome, Script, plan};
 
 /// Without a seed, each row is a batch. A seed chooses the size of batches, and replaces instances at random.
 pub fn run_file(path: &Path, parallelism: u32, seed: Option<u64>) -> Result<String> {
-    let rounded = include_str!("../../../../../tests/oracles/sql/rounded.sql");
+    let rounded = include_str!("../../../../../../tests/oracles/sql/rounded.sql");
     let files =
         [("rounded.sql".to_owned(), rounded.to_owned()), (path.display().to_string(), std::fs::read_to_string(path)?)];
     let files = files.map(|(name, text)| File { name, text });

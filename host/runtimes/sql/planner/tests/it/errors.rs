@@ -129,7 +129,7 @@ fn size_and_nesting_have_limits() {
 
 #[test]
 fn a_query_that_lacks_any_one_word_is_planned_or_refused_within_its_text() {
-    for entry in std::fs::read_dir("../../../tests/oracles/sql/cases").unwrap() {
+    for entry in std::fs::read_dir("../../../../tests/oracles/sql/cases").unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_none_or(|end| end != "sql") {
             continue;

@@ -36,7 +36,7 @@ fn an_operator_keeps_its_uid_exactly_if_it_computes_the_same() {
 /// A query that is built again with a later release has to find its savepoint's state.
 #[test]
 fn the_uids_of_the_cases_stay_as_recorded() {
-    let cases = std::fs::read_dir("../../../tests/oracles/sql/cases").unwrap().map(|entry| entry.unwrap().path());
+    let cases = std::fs::read_dir("../../../../tests/oracles/sql/cases").unwrap().map(|entry| entry.unwrap().path());
     let mut lines: Vec<String> = cases
         .filter(|path| path.extension().is_some_and(|end| end == "sql"))
         .map(|path| {

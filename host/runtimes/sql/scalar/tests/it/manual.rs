@@ -2,7 +2,7 @@
 
 use sql_scalar::{function_names, is_function};
 
-const MANUAL: &str = include_str!("../../../../../docs/sql/functions.md");
+const MANUAL: &str = include_str!("../../../../../../docs/sql/functions.md");
 /// What the parser and the typing create, and nobody writes.
 const INTERNAL: [&str; 7] =
     ["CURRENT UNIX_TIMESTAMP", "FIELD", "ITEM", "JSON OF PARTS", "NEGATE", "PERCENTILE OF", "SATURATING CAST"];

@@ -145,7 +145,7 @@ impl Opener<'_> {
         sink: &NativeConnector,
         outlet: Outlet,
     ) -> Result<Segment, TaskError> {
-        let table = millrace_catalog::sink(sink).map_err(Failure::from)?.table();
+        let table = millrace_connector_registry::sink(sink).map_err(Failure::from)?.table();
         let table = table.ok_or_else(|| broken(format!("the sink of node {id} has no table")))?;
         let names = BTreeMap::from([(id, (node.uid.clone(), node.name.clone()))]);
         let (state, _) = self.restored_state(&names, true).await?;

@@ -27,7 +27,7 @@ const CALLS_PER_FUNCTION: usize = 3;
 
 /// Runs the generator, and returns a module for each seed.
 fn generate(seeds: &Range<u64>) -> Vec<Vec<u8>> {
-    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
     let mut command = Command::new(env!("CARGO"));
     command.current_dir(root).args(["run", "--quiet", "--locked", "--manifest-path", "tests/oracles/smith/Cargo.toml"]);
     command.args(["--target-dir", "target/smith", "--", &seeds.start.to_string(), &seeds.end.to_string()]);
