@@ -201,7 +201,7 @@ pub(crate) struct ClusterArgs {
 
 /// What connectors may access.
 #[derive(Debug, Args)]
-pub(crate) struct ReachArgs {
+pub(crate) struct AccessPolicyArgs {
     /// A directory that file connectors may access; may be repeated. By default, a standalone cluster that listens on
     /// loopback allows every file that its user can read. Other processes allow no files.
     #[arg(long, value_name = "DIR")]
@@ -234,7 +234,7 @@ pub(crate) struct Standalone {
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) listen: Option<String>,
     #[command(flatten)]
-    pub(crate) reach: ReachArgs,
+    pub(crate) policy: AccessPolicyArgs,
     #[command(flatten)]
     pub(crate) config: ConfigArgs,
 }
@@ -252,7 +252,7 @@ pub(crate) struct JobManagerArgs {
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) rpc: Option<String>,
     #[command(flatten)]
-    pub(crate) reach: ReachArgs,
+    pub(crate) policy: AccessPolicyArgs,
     /// Start and stop local TaskManager processes on demand. Sets `resourcemanager.driver` to `process`.
     #[arg(long)]
     pub(crate) native: bool,
@@ -308,7 +308,7 @@ pub(crate) struct TaskManager {
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     #[command(flatten)]
-    pub(crate) reach: ReachArgs,
+    pub(crate) policy: AccessPolicyArgs,
     /// Crash at a point of a checkpoint, for tests of recovery.
     #[arg(long, value_name = "POINT:PASSES", hide = true)]
     pub(crate) crash_at: Option<CrashAt>,

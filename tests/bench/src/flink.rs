@@ -50,7 +50,7 @@ async fn measure(flink: &Session, jar: &Path, run: Run<'_>) -> Result<f64> {
     let (records_before, cpu_before) = progress(flink, &job).await?;
     tokio::time::sleep(WINDOW).await;
     let (records, cpu) = progress(flink, &job).await?;
-    let completed = checkpoints::figures(&flink.jobs.client, &job).await?.completed;
+    let completed = checkpoints::stats(&flink.jobs.client, &job).await?.completed;
     ensure!(completed > 0, "Flink's job {job} has completed no checkpoint");
     Ok((records - records_before) / (cpu - cpu_before) / 1e6)
 }

@@ -124,7 +124,7 @@ async fn takeover(folder: &Path) -> Result<((u64, u64), (u64, u64))> {
     let mut leaders = Vec::new();
     let mut adoptions = Vec::new();
     for _ in 0..KILLS {
-        checkpoints::wait_for(&cluster, &job, |figures| figures.completed >= 1).await?;
+        checkpoints::wait_for(&cluster, &job, |stats| stats.completed >= 1).await?;
         let old = cluster.leader().await?;
         let others = others_of(&cluster, old)?;
         let killed = Instant::now();
@@ -243,12 +243,12 @@ async fn jobs(folder: &Path) -> Result<Jobs> {
     let submitted_s = began.elapsed().as_secs_f64();
     let leader = cluster.leader().await?;
     let process = cluster.job_managers[leader].id();
-    let before = figures(&cluster, &ids).await?;
+    let before = stats(&cluster, &ids).await?;
     let watched = Instant::now();
     let cpu = crate::process::cpu_seconds_of(process)?;
     tokio::time::sleep(WATCHED).await;
     let cpu = crate::process::cpu_seconds_of(process)? - cpu;
-    let after = figures(&cluster, &ids).await?;
+    let after = stats(&cluster, &ids).await?;
     let seconds = watched.elapsed().as_secs_f64();
     let others = others_of(&cluster, leader)?;
     let killed = Instant::now();
@@ -267,13 +267,13 @@ async fn jobs(folder: &Path) -> Result<Jobs> {
 }
 
 /// Returns the numbers of completed and failed checkpoints of all jobs, estimated from the queried ones.
-async fn figures(cluster: &Processes, ids: &[String]) -> Result<(u64, u64)> {
+async fn stats(cluster: &Processes, ids: &[String]) -> Result<(u64, u64)> {
     let mut completed = 0;
     let mut failed = 0;
     for id in ids.iter().step_by(ASKED) {
-        let figures = checkpoints::figures(&cluster.client, id).await?;
-        completed += figures.completed;
-        failed += figures.failed;
+        let stats = checkpoints::stats(&cluster.client, id).await?;
+        completed += stats.completed;
+        failed += stats.failed;
     }
     Ok((completed * ASKED as u64, failed * ASKED as u64))
 }

@@ -147,8 +147,8 @@ async fn wait_for_compiled(cluster: &Processes) -> Result<()> {
 /// Returns just after the last of these checkpoints.
 async fn wait_for_checkpoints(cluster: &Processes, job: &str, count: usize) -> Result<()> {
     for _ in 0..count {
-        let before = checkpoints::figures(&cluster.client, job).await?.latest;
-        let is_newer = async || Ok((checkpoints::figures(&cluster.client, job).await?.latest > before).then_some(()));
+        let before = checkpoints::stats(&cluster.client, job).await?.latest;
+        let is_newer = async || Ok((checkpoints::stats(&cluster.client, job).await?.latest > before).then_some(()));
         wait::until("a checkpoint", is_newer).await?;
     }
     Ok(())

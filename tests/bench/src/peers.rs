@@ -167,8 +167,8 @@ struct Outcome {
 fn run_rust_peer(program: &Path, query: &str, records: u64, parallelism: u32) -> Result<Outcome> {
     let mut run = Command::new(program);
     let printed = output_of(run.args([query, &records.to_string(), &parallelism.to_string()]))?;
-    let figures = printed.trim().split_once(' ');
-    let (cpu_s, rows) = figures.with_context(|| format!("{} printed {printed:?}", program.display()))?;
+    let stats = printed.trim().split_once(' ');
+    let (cpu_s, rows) = stats.with_context(|| format!("{} printed {printed:?}", program.display()))?;
     Ok(Outcome { rate: records as f64 / cpu_s.parse::<f64>()? / 1e6, rows: rows.parse()? })
 }
 

@@ -60,7 +60,7 @@ async fn once(folder: &Path, job_managers: usize) -> Result<u64> {
     ];
     let job =
         cluster.run(&repository::bundle("nexmark")?, Run { args, parallelism: 1, options, ..Run::default() }).await?;
-    checkpoints::wait_for(&cluster, &job, |figures| figures.completed >= 2).await?;
+    checkpoints::wait_for(&cluster, &job, |stats| stats.completed >= 2).await?;
     metrics::wait_for(&cluster, 2, |all| all.iter().all(|metrics| metrics.get(metrics::COMPONENTS) == Some(&1)))
         .await?;
     let victim = cluster.running(&job).await?;

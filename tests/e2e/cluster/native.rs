@@ -76,7 +76,7 @@ async fn task_managers_come_with_a_job_are_replaced_and_go_and_the_rows_are_exac
     workers::signal(*pid, Signal::KILL)?;
     let second = workers.wait_for(|now| now.len() == 2 && !now.contains_key(killed)).await?;
     assert!(first.iter().filter(|(name, _)| *name != killed).all(|(name, pid)| second.get(name) == Some(pid)));
-    checkpoints::wait_for(&cluster, &query.job, |figures| figures.restored > 0).await?;
+    checkpoints::wait_for(&cluster, &query.job, |stats| stats.restored > 0).await?;
     cluster.wait_running(&query.job).await?;
 
     query.wait_for_checkpoints(&cluster, 2).await?;

@@ -190,12 +190,12 @@ async fn each_record_has_one_answer_though_a_task_manager_is_killed() -> Result<
         let run = Run { parallelism: 2, options, ..Run::default() };
         let id = cluster.run(&job.bundle(folder.path(), &service)?, run).await?;
         service.wait_for(|asked| asked.waiting == 40).await?;
-        let before = checkpoints::figures(&cluster.client, &id).await?.completed;
-        checkpoints::wait_for(&cluster, &id, |figures| figures.completed > before + 1).await?;
+        let before = checkpoints::stats(&cluster.client, &id).await?.completed;
+        checkpoints::wait_for(&cluster, &id, |stats| stats.completed > before + 1).await?;
         let victim = cluster.running(&id).await?;
         cluster.kill_task_manager(victim)?;
         cluster.add_task_manager()?;
-        checkpoints::wait_for(&cluster, &id, |figures| figures.restored > 0).await?;
+        checkpoints::wait_for(&cluster, &id, |stats| stats.restored > 0).await?;
         service.answers.send_replace(OPEN);
         cluster.wait_finished(&id).await?;
         job.assert_exact()?;

@@ -111,7 +111,7 @@ async fn apply_does_not_repeat_the_output_of_a_job_without_checkpoints(hosted: &
 async fn a_cancel_says_that_it_keeps_the_checkpoint_of_a_restarting_job(hosted: &Hosted) -> Result<()> {
     let user = hosted.tenant("cancelling").await?;
     let well = user.start(Pipe::IDLE, with(&[CHECKPOINTS])).await?;
-    checkpoints::wait_for(&user, &well, |figures| figures.completed > 0).await?;
+    checkpoints::wait_for(&user, &well, |stats| stats.completed > 0).await?;
     ensure!(user.command(&["cancel", &well]).await? == (true, format!("Job {well} is CANCELED.\n")));
     let job = copying(&user, &[CHECKPOINTS]).await?;
     user.delete("/streams/in").await?.ok()?;

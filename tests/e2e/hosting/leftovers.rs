@@ -74,7 +74,7 @@ async fn a_restarting_job_of_a_suspended_tenant_ends_and_leaves_its_checkpoint(h
         ("restart-strategy.fixed-delay.delay", "1 h"),
     ];
     let job = user.start(pipe(), Run { options: [&[checkpointed][..], &slowly].concat(), ..Run::default() }).await?;
-    checkpoints::wait_for(&user, &job, |figures| figures.completed > 0).await?;
+    checkpoints::wait_for(&user, &job, |stats| stats.completed > 0).await?;
     user.delete("/streams/in").await?.ok()?;
     let reaches = async |state| {
         let all: ClusterJobs = hosted.admin.get("/cluster/jobs").await?.parsed()?;
@@ -101,7 +101,7 @@ async fn a_restarting_job_of_a_suspended_tenant_ends_and_leaves_its_checkpoint(h
         user.start(pipe(), Run { from: Some(&left.id), options: vec![checkpointed], ..Run::default() }).await?;
     ensure!(user.follow("out").await?.lines(1).await? == ["anew"]);
 
-    checkpoints::wait_for(&user, &second, |figures| figures.completed > 0).await?;
+    checkpoints::wait_for(&user, &second, |stats| stats.completed > 0).await?;
     user.client.cancel_keeping_checkpoints(&second).await?;
     ensure!(user.savepoints().await?.iter().any(|left| left.job.as_ref() == Some(&second)));
     Ok(())

@@ -25,7 +25,7 @@ async fn settle(user: &User) -> Result<(String, String)> {
     user.append("kept", "kept").await?;
     let options = vec![("execution.checkpointing.interval", "300 ms")];
     let job = user.start(Pipe::IDLE, Run { options, ..Run::default() }).await?;
-    checkpoints::wait_for(user, &job, |figures| figures.completed > 0).await?;
+    checkpoints::wait_for(user, &job, |stats| stats.completed > 0).await?;
     let savepoint = user.savepoint(&job).await?;
     Ok((job, savepoint))
 }

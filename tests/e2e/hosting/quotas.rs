@@ -30,14 +30,14 @@ impl Neighbour {
         let user = hosted.tenant("neighbour").await?;
         let pipe = Pipe { to: ("stream", "name = \"numbers\""), ..Pipe::IDLE };
         let job = user.start(pipe, Run { options: vec![CHECKPOINTS], ..Run::default() }).await?;
-        checkpoints::wait_for(&user, &job, |figures| figures.completed > 0).await?;
+        checkpoints::wait_for(&user, &job, |stats| stats.completed > 0).await?;
         Ok(Self { user, job })
     }
 
     async fn is_unharmed(&self) -> Result<()> {
         let Self { user, job } = self;
-        let before = checkpoints::figures(&user.client, job).await?;
-        let after = checkpoints::wait_for(user, job, |figures| figures.completed > before.completed).await?;
+        let before = checkpoints::stats(&user.client, job).await?;
+        let after = checkpoints::wait_for(user, job, |stats| stats.completed > before.completed).await?;
         ensure!((after.failed, after.restored) == (0, 0), "{after:?}");
         let numbers = user.get("/streams/numbers").await?.lines()?;
         ensure!(numbers.iter().zip(0..).all(|(line, number)| *line == format!("{number}")), "{numbers:?}");
@@ -72,7 +72,7 @@ async fn a_job_above_a_lowered_quota_runs_again_or_names_it() -> Result<()> {
     let mut hosted = Hosted::start(&[])?;
     let user = hosted.tenant("acme").await?;
     let job = user.start(Pipe::IDLE, Run { parallelism: 2, options: vec![CHECKPOINTS], ..Run::default() }).await?;
-    checkpoints::wait_for(&user, &job, |figures| figures.completed > 0).await?;
+    checkpoints::wait_for(&user, &job, |stats| stats.completed > 0).await?;
     hosted.limit("acme", json!({ "slots": 1 })).await?;
     let user = hosted.kill_and_restart(&user)?;
     let names_it = |text: &String| text.contains("quota") && text.contains("slots");

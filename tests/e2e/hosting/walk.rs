@@ -142,7 +142,7 @@ async fn a_customer_needs_only_a_url_and_a_token() -> Result<()> {
     let uploaded: SavepointInfo = user.post("/savepoints", archive).await?.parsed()?;
     user.append("orders", order("bob", "jam") + &order("bob", "tea")).await?;
     let job = start(&user, &bundle, Some(&uploaded.location)).await?;
-    let restored = checkpoints::wait_for(&user, &job, |figures| figures.completed > 0 || figures.restored > 1).await?;
+    let restored = checkpoints::wait_for(&user, &job, |stats| stats.completed > 0 || stats.restored > 1).await?;
     ensure!(restored.restored == 1, "{}", user.failure(&job).await?);
     let mut totals = user.follow("totals").await?;
     assert_eq!(totals.lines(2).await?, ["bob 12", "bob 15"]);

@@ -45,18 +45,18 @@ async fn a_job_goes_on_at_the_parallelism_that_its_slots_allow() -> Result<()> {
     let job = query.job.clone();
     wait_for_parallelism(&cluster, &job, 3).await?;
     // If a slot was offered late, the job has already scaled up once.
-    let at_start = checkpoints::wait_for(&cluster, &job, |figures| figures.completed >= 2).await?;
+    let at_start = checkpoints::wait_for(&cluster, &job, |stats| stats.completed >= 2).await?;
 
     cluster.kill_task_manager(0)?;
     wait_for_parallelism(&cluster, &job, 2).await?;
-    let before = checkpoints::figures(&cluster.client, &job).await?.completed;
-    checkpoints::wait_for(&cluster, &job, |figures| figures.completed > before).await?;
+    let before = checkpoints::stats(&cluster.client, &job).await?.completed;
+    checkpoints::wait_for(&cluster, &job, |stats| stats.completed > before).await?;
 
     cluster.add_task_manager()?;
     wait_for_parallelism(&cluster, &job, 3).await?;
     query.wait_for_checkpoints(&cluster, 1).await?;
-    let figures = checkpoints::figures(&cluster.client, &job).await?;
-    assert_eq!(figures.restored, at_start.restored + 2, "{figures:?}");
+    let stats = checkpoints::stats(&cluster.client, &job).await?;
+    assert_eq!(stats.restored, at_start.restored + 2, "{stats:?}");
     let history = cluster.client.exceptions(&job).await?.exception_history;
     assert_eq!(history.entries.len(), 1, "only the death is a failure: {:#?}", history.entries);
     query.is_exact(&cluster).await

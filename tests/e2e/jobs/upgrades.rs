@@ -60,7 +60,7 @@ impl Job {
         arguments.extend(own.iter().map(String::as_str));
         let started = answer(&command(cluster, "run", &arguments)?)?;
         let id = started["jobid"].as_str().context("no job")?.to_owned();
-        checkpoints::wait_for(cluster, &id, |figures| figures.completed >= 1).await?;
+        checkpoints::wait_for(cluster, &id, |stats| stats.completed >= 1).await?;
         Ok(Self { id, output })
     }
 
@@ -118,11 +118,11 @@ async fn code_is_replaced_at_a_barrier_and_recovery_uses_it() -> Result<()> {
     ensure!((&upgraded["way"], &upgraded["jobid"]) == (&"barrier".into(), &job.id.as_str().into()), "{upgraded}");
     ensure!(cluster.attempts(&job.id).await? == before, "a task was restarted");
     let upgraded_at = upgraded["checkpoint"].as_u64();
-    checkpoints::wait_for(&cluster, &job.id, |figures| figures.latest > upgraded_at).await?;
+    checkpoints::wait_for(&cluster, &job.id, |stats| stats.latest > upgraded_at).await?;
     let victim = cluster.running(&job.id).await?;
     cluster.kill_task_manager(victim)?;
     cluster.add_task_manager()?;
-    checkpoints::wait_for(&cluster, &job.id, |figures| figures.restored >= 1).await?;
+    checkpoints::wait_for(&cluster, &job.id, |stats| stats.restored >= 1).await?;
     cluster.restart_job_manager().await?;
     cluster.wait_running(&job.id).await?;
     job.wait_for_rows_of(2).await?;

@@ -132,7 +132,7 @@ async fn each_record_counts_once_whatever_dies() -> Result<()> {
     let args = [&["--query", "q0", "--output", &bids], &generated[..]].concat();
     let options = OPTIONS.to_vec();
     let writing = cluster.run(&nexmark, Run { args, parallelism: 4, options, ..Run::default() }).await?;
-    checkpoints::wait_for(&cluster, &writing, |figures| figures.completed > 0).await?;
+    checkpoints::wait_for(&cluster, &writing, |stats| stats.completed > 0).await?;
 
     let args = vec!["--query", "q5", "--follow", "--input", &bids, "--output", &rows];
     let query = Run { args, parallelism: 4, options: OPTIONS.to_vec(), ..Run::default() };

@@ -33,7 +33,7 @@ fn expect(other: &mut OtherClient, end: u32) -> Result<()> {
 async fn checkpoint(cluster: &Processes, job: &str) -> Result<()> {
     cluster.wait_running(job).await?;
     let id = checkpoints::take(cluster, job).await?;
-    checkpoints::wait_for(cluster, job, |figures| figures.latest >= Some(id)).await.map(drop)
+    checkpoints::wait_for(cluster, job, |stats| stats.latest >= Some(id)).await.map(drop)
 }
 
 fn cluster_command(arguments: &[&str]) -> Result<()> {

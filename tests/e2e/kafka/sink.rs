@@ -90,8 +90,8 @@ impl Stage {
     async fn checkpoint(&self, job: &str) -> Result<String> {
         self.cluster.wait_running(job).await?;
         let id = checkpoints::take(&self.cluster, job).await?;
-        let figures = checkpoints::wait_for(&self.cluster, job, |figures| figures.latest >= Some(id)).await?;
-        figures.latest_path.context("a checkpoint without a path")
+        let stats = checkpoints::wait_for(&self.cluster, job, |stats| stats.latest >= Some(id)).await?;
+        stats.latest_path.context("a checkpoint without a path")
     }
 
     async fn savepoint(&self, job: &str) -> Result<String> {

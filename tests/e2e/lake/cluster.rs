@@ -171,7 +171,7 @@ impl Round {
 
     async fn checkpoints(&self, more: u64) -> Result<()> {
         let before = checkpoints::wait_for(&self.cluster, &self.job, |_| true).await?.completed;
-        checkpoints::wait_for(&self.cluster, &self.job, |figures| figures.completed >= before + more).await.map(drop)
+        checkpoints::wait_for(&self.cluster, &self.job, |stats| stats.completed >= before + more).await.map(drop)
     }
 
     async fn suffer(&mut self, fault: Fault) -> Result<()> {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use millrace_types::SnapshotKind;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -15,9 +15,9 @@ use super::job::{Job, numbered};
 pub const SAVEPOINT: SnapshotKind = SnapshotKind::Savepoint { stop: false };
 
 /// Returns the sorted ids in the visible files of a sink `file`.
-pub async fn visible(sink: &Value, reach: &Reach) -> Result<Vec<u64>> {
+pub async fn visible(sink: &Value, policy: &AccessPolicy) -> Result<Vec<u64>> {
     let format = if sink["format"].is_null() { &json!("json-lines") } else { &sink["format"] };
-    let rows = match read(&json!({ "paths": [sink["path"]], "format": format, "s3": sink["s3"] }), reach, 0).await {
+    let rows = match read(&json!({ "paths": [sink["path"]], "format": format, "s3": sink["s3"] }), policy, 0).await {
         Err(error)
             if ["no files to read", "no file or directory", "no object"]
                 .iter()
@@ -95,11 +95,11 @@ fn work_files(folder: &Path, ending: &str) -> Vec<std::path::PathBuf> {
 
 #[tokio::test]
 async fn each_row_appears_once_and_no_journal_is_left() -> Result<()> {
-    let reach = Reach::unrestricted();
+    let policy = AccessPolicy::unrestricted();
     for seed in seeds(12) {
         let folder = tempfile::tempdir()?;
         let options = with(&varied(seed), &json!({ "path": folder.path() }));
-        story(Job::new(&options, &reach), seed, 40, async || visible(&options, &reach).await).await?;
+        story(Job::new(&options, &policy), seed, 40, async || visible(&options, &policy).await).await?;
         ensure!(work_files(folder.path(), ".journal").is_empty(), "seed {seed}");
         ensure!(work_files(folder.path(), ".pending").is_empty(), "seed {seed}");
     }
@@ -108,18 +108,18 @@ async fn each_row_appears_once_and_no_journal_is_left() -> Result<()> {
 
 #[tokio::test]
 async fn files_stay_open_across_checkpoints_until_their_time_is_over() -> Result<()> {
-    let (folder, reach) = (tempfile::tempdir()?, Reach::unrestricted());
+    let (folder, policy) = (tempfile::tempdir()?, AccessPolicy::unrestricted());
     let options = with(&varied(0), &json!({ "path": folder.path() }));
-    let mut job = Job::new(&options, &reach);
+    let mut job = Job::new(&options, &policy);
     job.start(1, None).await?;
     let mut newest = None;
     for id in 0..5 {
         job.write(0, &numbered(id..id + 1)).await?;
         newest = Some(job.complete(SnapshotKind::Checkpoint).await?);
     }
-    ensure!(visible(&options, &reach).await?.is_empty());
+    ensure!(visible(&options, &policy).await?.is_empty());
     job.finish().await?;
-    ensure!(visible(&options, &reach).await? == [0, 1, 2, 3, 4] && std::fs::read_dir(folder.path())?.count() == 2);
+    ensure!(visible(&options, &policy).await? == [0, 1, 2, 3, 4] && std::fs::read_dir(folder.path())?.count() == 2);
     refused(job.start(1, newest.as_ref()).await, "a later checkpoint has published them, or it was removed")?;
 
     // Without further rows, too.
@@ -128,7 +128,7 @@ async fn files_stay_open_across_checkpoints_until_their_time_is_over() -> Result
     job.write(0, &numbered(5..6)).await?;
     millrace_tests::wait::until("the file to roll", async || {
         job.complete(SnapshotKind::Checkpoint).await?;
-        Ok((visible(&options, &reach).await? == [5]).then_some(()))
+        Ok((visible(&options, &policy).await? == [5]).then_some(()))
     })
     .await
 }
@@ -179,12 +179,12 @@ pub async fn a_copy_repeats_nothing_in_the_original_output(
 
 #[tokio::test]
 async fn a_copy_of_a_job_repeats_no_rows_in_the_original_folder() -> Result<()> {
-    let reach = Reach::unrestricted();
+    let policy = AccessPolicy::unrestricted();
     for format in [json!({}), varied(0)] {
         let folder = tempfile::tempdir()?;
         let [options, of_copy] = ["a", "b"].map(|name| with(&format, &json!({ "path": folder.path().join(name) })));
-        let seen = async || visible(&options, &reach).await;
-        a_copy_repeats_nothing_in_the_original_output(Job::new(&options, &reach), of_copy, seen).await?;
+        let seen = async || visible(&options, &policy).await;
+        a_copy_repeats_nothing_in_the_original_output(Job::new(&options, &policy), of_copy, seen).await?;
     }
     Ok(())
 }
@@ -205,25 +205,26 @@ pub async fn a_job_without_checkpoints_may_start_over(
 
 #[tokio::test]
 async fn savepoints_and_jobs_without_checkpoints_are_exact() -> Result<()> {
-    let (folder, reach) = (tempfile::tempdir()?, Reach::unrestricted());
+    let (folder, policy) = (tempfile::tempdir()?, AccessPolicy::unrestricted());
     let options = with(&varied(0), &json!({ "path": folder.path().join("a") }));
-    a_savepoint_outlives_a_rollback(Job::new(&options, &reach), async || visible(&options, &reach).await).await?;
+    a_savepoint_outlives_a_rollback(Job::new(&options, &policy), async || visible(&options, &policy).await).await?;
     let options = with(&varied(0), &json!({ "path": folder.path().join("b") }));
-    a_job_without_checkpoints_may_start_over(Job::new(&options, &reach), async || visible(&options, &reach).await).await
+    a_job_without_checkpoints_may_start_over(Job::new(&options, &policy), async || visible(&options, &policy).await)
+        .await
 }
 
 #[tokio::test]
 async fn a_sink_may_change_from_plain_lines_and_back() -> Result<()> {
-    let (folder, reach) = (tempfile::tempdir()?, Reach::unrestricted());
+    let (folder, policy) = (tempfile::tempdir()?, AccessPolicy::unrestricted());
     let plain = json!({ "path": folder.path() });
-    let mut job = Job::new(&plain, &reach);
+    let mut job = Job::new(&plain, &policy);
     job.start(1, None).await?;
     for (id, options) in (0..).zip([with(&plain, &json!({ "compression": "gzip" })), plain.clone()]) {
         job.write(0, &numbered(id..id + 1)).await?;
         let savepoint = job.prepare(SAVEPOINT).await?;
         job.options = options;
         job.start_anew(1, &savepoint).await?;
-        ensure!(visible(&plain, &reach).await?.into_iter().eq(0..=id));
+        ensure!(visible(&plain, &policy).await?.into_iter().eq(0..=id));
     }
     Ok(())
 }

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex};
 
 use anyhow::{Context, Result, bail};
 use millrace_connector_api::{
-    CollectSender, ConnectorError, Entry, PollStatus, Reach, Secrets, SinkConnector, SourceConnector, SourceContext,
-    TaskLog,
+    AccessPolicy, CollectSender, ConnectorError, Entry, PollStatus, Secrets, SinkConnector, SourceConnector,
+    SourceContext, TaskLog,
 };
 use millrace_connector_file::CONNECTORS;
 use millrace_test_servers::S3Server;
@@ -70,7 +70,7 @@ pub struct Lake {
     pub server: S3Server,
     pub oracle: Oracle,
     pub folder: TempDir,
-    pub reach: Reach,
+    pub policy: AccessPolicy,
 }
 
 impl Lake {
@@ -88,7 +88,7 @@ impl Lake {
             server,
             oracle,
             folder,
-            reach: Reach { secrets: Secrets::new(Some(secrets)), ..Reach::unrestricted() },
+            policy: AccessPolicy { secrets: Secrets::new(Some(secrets)), ..AccessPolicy::unrestricted() },
         })
     }
 
@@ -159,15 +159,15 @@ pub fn sink(options: &Value) -> Result<Box<dyn SinkConnector>> {
     }
 }
 
-pub fn source_context(reach: &Reach, log: &Arc<Log>) -> SourceContext {
+pub fn source_context(policy: &AccessPolicy, log: &Arc<Log>) -> SourceContext {
     let (job, node) = (JobId::from_bytes([7; 16]), NodeId(0));
-    SourceContext { job, node, checkpointed: true, ..SourceContext::alone(reach.clone(), log.clone()) }
+    SourceContext { job, node, checkpointed: true, ..SourceContext::alone(policy.clone(), log.clone()) }
 }
 
 /// Reads all splits of a source in their order.
-pub async fn read(options: &Value, reach: &Reach, seed: u64) -> Result<Vec<String>> {
-    let splits = source(options)?.splits(None, 3, reach).await?.splits;
-    read_splits(options, &splits, source_context(reach, &Arc::default()), seed).await
+pub async fn read(options: &Value, policy: &AccessPolicy, seed: u64) -> Result<Vec<String>> {
+    let splits = source(options)?.splits(None, 3, policy).await?.splits;
+    read_splits(options, &splits, source_context(policy, &Arc::default()), seed).await
 }
 
 /// Polls for random amounts, and now and then goes on with a new reader, as after a restore.

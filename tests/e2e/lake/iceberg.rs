@@ -39,7 +39,7 @@ async fn rows_of_tables_are_changed() -> Result<()> {
 }
 
 fn job(lake: &Lake, table: &str) -> Job {
-    Job::new(&lake.table(table, &json!({ "schema": "id BIGINT", "commit-interval": "100000 h" })), &lake.reach)
+    Job::new(&lake.table(table, &json!({ "schema": "id BIGINT", "commit-interval": "100000 h" })), &lake.policy)
 }
 
 fn ids(oracle: &mut Oracle, table: &str) -> Result<Vec<u64>> {
@@ -64,7 +64,7 @@ async fn every_type_and_partition_is_read_back(lake: &mut Lake) -> Result<()> {
         let (spec, table) = (&specs[seed as usize % 4], format!("types.t{seed}"));
         let count = if seed % 4 == 0 { 300 } else { 16 };
         let (rows, schema) = random_rows(&mut lake.oracle, lake.folder.path(), "iceberg", seed, count)?;
-        Job::write_all(&lake.table(&table, &json!({ "schema": schema, "partition-by": spec })), &lake.reach, &rows)
+        Job::write_all(&lake.table(&table, &json!({ "schema": schema, "partition-by": spec })), &lake.policy, &rows)
             .await?;
         let files = lake
             .oracle
@@ -146,7 +146,7 @@ async fn maintenance_does_not_stop_a_job_or_go_unnoticed(lake: &mut Lake) -> Res
 
 async fn journaled_rows_reach_no_other_column(lake: &mut Lake) -> Result<()> {
     let options = json!({ "schema": "id BIGINT, other BIGINT", "commit-interval": "100000 h" });
-    let mut job = Job::new(&lake.table("a.renamed", &options), &lake.reach);
+    let mut job = Job::new(&lake.table("a.renamed", &options), &lake.policy);
     job.start(1, None).await?;
     job.write(0, &numbered(0..2)).await?;
     let checkpoint = job.complete(SnapshotKind::Checkpoint).await?;
@@ -205,7 +205,7 @@ async fn an_unknown_outcome_is_looked_up(lake: &mut Lake) -> Result<()> {
 async fn what_cannot_be_known_is_an_error(lake: &mut Lake) -> Result<()> {
     let (mut job, name) = (job(lake, "a.old"), "a.old");
     let without_schema = with(&job.options, &json!({ "schema": null }));
-    refused(sink(&without_schema)?.probe(&lake.reach).await.map_err(Into::into), "the table does not exist")?;
+    refused(sink(&without_schema)?.probe(&lake.policy).await.map_err(Into::into), "the table does not exist")?;
     job.start(1, None).await?;
     job.write(0, &numbered(0..1)).await?;
     let old = job.complete(ROLLING).await?;

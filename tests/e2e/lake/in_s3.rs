@@ -46,16 +46,16 @@ async fn text_is_read_as_local_text_is(lake: &mut Lake) -> Result<()> {
         lake.oracle.call("formats.compress", json!([path]))?;
         let compressed = lake.put("text/a.csv.gz", std::fs::read(lake.folder.path().join("a.csv.gz"))?)?;
         for options in [json!({ "format": "lines" }), json!({ "format": "csv", "schema": "text STRING, id INT" })] {
-            let expected = read(&with(&options, &json!({ "paths": [path] })), &lake.reach, seed).await?;
+            let expected = read(&with(&options, &json!({ "paths": [path] })), &lake.policy, seed).await?;
             for url in [&url, &compressed] {
                 let options = with(&options, &json!({ "paths": [url], "s3": lake.s3(), "split-size": 5_000 + seed }));
-                ensure!(expected.len() > 1_000 && read(&options, &lake.reach, seed).await? == expected, "{options}");
+                ensure!(expected.len() > 1_000 && read(&options, &lake.policy, seed).await? == expected, "{options}");
             }
         }
     }
     // Each byte begins a split.
     let options = json!({ "paths": [lake.put("text/b", "a\n\nbc\r\nd\n")?], "s3": lake.s3(), "split-size": 1 });
-    ensure!(read(&options, &lake.reach, 0).await? == ["a", "", "bc", "d"]);
+    ensure!(read(&options, &lake.policy, 0).await? == ["a", "", "bc", "d"]);
     Ok(())
 }
 
@@ -84,7 +84,7 @@ async fn each_way_to_save_text_gives_the_same_rows(lake: &mut Lake) -> Result<()
             let csv = json!({ "format": "csv", "schema": "id INT, name STRING", "split-size": 11 });
             let options = with(&with(&place, &csv), &more);
             let rows = [format!(r#"{{"id":1,"name":"Zoë"{added}}}"#), format!(r#"{{"id":2,"name":"🐕, b"{added}}}"#)];
-            let found = read(&options, &lake.reach, 0).await?;
+            let found = read(&options, &lake.policy, 0).await?;
             ensure!(found == vec![rows; count].concat(), "{options}: {found:?}");
         }
     }
@@ -103,27 +103,27 @@ async fn folders_and_globs_find_objects(lake: &mut Lake) -> Result<()> {
         ("in/_h*/*", &["in/_hidden/e.txt"]),
         ("in/.f.txt", &["in/.f.txt"]),
     ] {
-        let found = read(&json!({ "paths": [lake.server.prefix(path)], "s3": lake.s3() }), &lake.reach, 0).await?;
+        let found = read(&json!({ "paths": [lake.server.prefix(path)], "s3": lake.s3() }), &lake.policy, 0).await?;
         ensure!(found == expected, "{path}: {found:?}");
     }
     let options = json!({ "paths": [lake.server.prefix("i")], "s3": lake.s3() });
-    refused(read(&options, &lake.reach, 0).await, "no object matches")?;
+    refused(read(&options, &lake.policy, 0).await, "no object matches")?;
     let wrong_key = with(&lake.s3(), &json!({ "secret-key": { "secret": "access" } }));
-    refused(read(&with(&options, &json!({ "s3": wrong_key })), &lake.reach, 0).await, "403")
+    refused(read(&with(&options, &json!({ "s3": wrong_key })), &lake.policy, 0).await, "403")
 }
 
 async fn a_monitor_reads_each_version_once(lake: &mut Lake) -> Result<()> {
     let options = json!({ "paths": [lake.server.prefix("new")], "s3": lake.s3(), "monitor-interval": "1 s" });
-    let (log, reach) = (Arc::new(Log::default()), lake.reach.clone());
-    let context = source_context(&reach, &log);
-    let mut listing = source(&options)?.splits(None, 1, &reach).await?;
+    let (log, policy) = (Arc::new(Log::default()), lake.policy.clone());
+    let context = source_context(&policy, &log);
+    let mut listing = source(&options)?.splits(None, 1, &policy).await?;
     for (key, content, expected) in [("a", "1", &["1"][..]), ("b", "2", &["2"]), ("a", "3", &["3"]), ("_c", "4", &[])] {
         lake.put(&format!("new/{key}"), content)?;
-        listing = source(&options)?.splits(listing.seen.as_deref(), 1, &reach).await?;
+        listing = source(&options)?.splits(listing.seen.as_deref(), 1, &policy).await?;
         ensure!(read_splits(&options, &listing.splits, context.clone(), 0).await? == expected);
     }
     let (replaced, removed) = (lake.put("new/d", "5")?, lake.put("new/e", "6")?);
-    listing = source(&options)?.splits(listing.seen.as_deref(), 1, &reach).await?;
+    listing = source(&options)?.splits(listing.seen.as_deref(), 1, &policy).await?;
     lake.put("new/d", "7")?;
     lake.oracle.call("servers.delete", json!([removed]))?;
     ensure!(read_splits(&options, &listing.splits, context.clone(), 0).await?.is_empty());
@@ -134,7 +134,7 @@ async fn a_monitor_reads_each_version_once(lake: &mut Lake) -> Result<()> {
     let saved =
         Saved { splits: listing.splits.into_iter().map(|split| (split, Vec::new())).collect(), seen: listing.seen };
     let changed = with(&options, &json!({ "paths": [lake.server.prefix("new/[ab]"), lake.put("other", "8")?] }));
-    let revision = source(&changed)?.revise(&saved, &reach).await?.context("no revision")?;
+    let revision = source(&changed)?.revise(&saved, &policy).await?.context("no revision")?;
     let splits: Vec<_> = revision.saved.splits.into_iter().map(|(split, _)| split).collect();
     ensure!(read_splits(&changed, &splits, context, 0).await? == ["8"] && revision.notes[0].contains(&replaced));
     Ok(())
@@ -148,7 +148,7 @@ async fn large_files_go_both_ways(lake: &mut Lake) -> Result<()> {
     let rows = read_to_file(
         lake.folder.path(),
         &json!({ "paths": [url], "format": "parquet", "s3": lake.s3() }),
-        &lake.reach,
+        &lake.policy,
         1,
     )
     .await?;
@@ -156,40 +156,40 @@ async fn large_files_go_both_ways(lake: &mut Lake) -> Result<()> {
 
     let rows: Vec<_> = std::fs::read_to_string(rows)?.lines().map(str::to_owned).collect();
     let options = json!({ "path": lake.server.prefix("large"), "s3": lake.s3(), "roll-interval": "100000 h" });
-    let mut job = Job::new(&options, &lake.reach);
+    let mut job = Job::new(&options, &lake.policy);
     job.start(1, None).await?;
     job.write(0, &rows).await?;
     let checkpoint = job.complete(SnapshotKind::Checkpoint).await?;
     job.start(1, Some(&checkpoint)).await?;
     job.finish().await?;
-    ensure!(read(&json!({ "paths": [options["path"]], "s3": lake.s3() }), &lake.reach, 1).await? == rows);
+    ensure!(read(&json!({ "paths": [options["path"]], "s3": lake.s3() }), &lake.policy, 1).await? == rows);
     Ok(())
 }
 
 async fn each_row_appears_once(lake: &mut Lake) -> Result<()> {
-    let (reach, s3, folder) = (&lake.reach, lake.s3(), lake.server.prefix("once"));
+    let (policy, s3, folder) = (&lake.policy, lake.s3(), lake.server.prefix("once"));
     let at = |name: &str, seed| with(&varied(seed), &json!({ "path": format!("{folder}/{name}"), "s3": s3 }));
     for seed in seeds(2).map(|number| 3 * number) {
         let options = at(&seed.to_string(), seed);
-        story(Job::new(&options, reach), seed, 24, async || visible(&options, reach).await).await?;
+        story(Job::new(&options, policy), seed, 24, async || visible(&options, policy).await).await?;
     }
     for seed in seeds(2) {
-        interleave(&json!({ "path": format!("{folder}/mixed{seed}"), "s3": s3 }), reach, seed).await?;
+        interleave(&json!({ "path": format!("{folder}/mixed{seed}"), "s3": s3 }), policy, seed).await?;
     }
     let keys = lake.oracle.call("servers.keys", json!([folder]))?.to_string();
     ensure!(keys.contains(".parquet") && !keys.contains(".journal"), "{keys}");
     let options = at("savepoint", 0);
-    a_savepoint_outlives_a_rollback(Job::new(&options, reach), async || visible(&options, reach).await).await?;
+    a_savepoint_outlives_a_rollback(Job::new(&options, policy), async || visible(&options, policy).await).await?;
     let options = at("original", 0);
-    let seen = async || visible(&options, reach).await;
-    a_copy_repeats_nothing_in_the_original_output(Job::new(&options, reach), at("copy", 0), seen).await?;
+    let seen = async || visible(&options, policy).await;
+    a_copy_repeats_nothing_in_the_original_output(Job::new(&options, policy), at("copy", 0), seen).await?;
     let options = at("over", 0);
-    a_job_without_checkpoints_may_start_over(Job::new(&options, reach), async || visible(&options, reach).await).await
+    a_job_without_checkpoints_may_start_over(Job::new(&options, policy), async || visible(&options, policy).await).await
 }
 
 async fn an_aborted_upload_is_reported(lake: &mut Lake) -> Result<()> {
     let folder = lake.server.prefix("aborted");
-    let mut job = Job::new(&json!({ "path": folder, "s3": lake.s3() }), &lake.reach);
+    let mut job = Job::new(&json!({ "path": folder, "s3": lake.s3() }), &lake.policy);
     job.start(1, None).await?;
     job.write(0, &numbered(0..1)).await?;
     let checkpoint = job.prepare(SnapshotKind::Checkpoint).await?;
@@ -215,7 +215,7 @@ async fn an_aborted_upload_is_reported(lake: &mut Lake) -> Result<()> {
 
     // A journal has the last copy of the rows, and has to stay.
     let folder = lake.server.prefix("journaled");
-    let mut job = Job::new(&json!({ "path": folder, "s3": lake.s3(), "roll-interval": "100000 h" }), &lake.reach);
+    let mut job = Job::new(&json!({ "path": folder, "s3": lake.s3(), "roll-interval": "100000 h" }), &lake.policy);
     job.start(1, None).await?;
     job.write(0, &numbered(0..1)).await?;
     let journaled = job.complete(SnapshotKind::Checkpoint).await?;

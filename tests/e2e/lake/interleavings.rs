@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
-use millrace_connector_api::{Reach, RestoredSink, Sink, SinkContext};
+use millrace_connector_api::{AccessPolicy, RestoredSink, Sink, SinkContext};
 use millrace_types::{CheckpointId, JobId, SnapshotKind};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -232,7 +232,7 @@ impl Model {
     }
 
     async fn visible(&self) -> Result<Vec<u64>> {
-        visible(&self.options, &self.first().reach).await
+        visible(&self.options, &self.first().policy).await
     }
 
     async fn run(mut self, steps: Vec<Step>) -> Result<()> {
@@ -275,7 +275,7 @@ impl Model {
 }
 
 /// Runs the steps of a seed. `place` has the sink's path and store.
-pub async fn interleave(place: &Value, reach: &Reach, seed: u64) -> Result<()> {
+pub async fn interleave(place: &Value, policy: &AccessPolicy, seed: u64) -> Result<()> {
     let schema = "id BIGINT, p INT";
     let format = match seed % 4 {
         0 => json!({ "format": "parquet", "schema": schema, "partition-by": ["p"] }),
@@ -283,7 +283,7 @@ pub async fn interleave(place: &Value, reach: &Reach, seed: u64) -> Result<()> {
         2 => json!({ "format": "json-lines", "schema": schema, "partition-by": ["p"], "compression": "gzip" }),
         _ => json!({ "format": "avro", "schema": schema, "roll-size": 30 }),
     };
-    let first = Some(context(reach, &std::sync::Arc::default()));
+    let first = Some(context(policy, &std::sync::Arc::default()));
     let model = Model { options: with(place, &format), first, next_checkpoint: 1, ..Model::default() };
     let rng = &mut StdRng::seed_from_u64(seed);
     model.run((0..30).map(|_| step(rng)).collect()).await.with_context(|| format!("seed {seed}"))
@@ -293,7 +293,7 @@ pub async fn interleave(place: &Value, reach: &Reach, seed: u64) -> Result<()> {
 async fn the_rows_of_completed_checkpoints_are_there_exactly_once() -> Result<()> {
     for seed in seeds(60) {
         let folder = tempfile::tempdir()?;
-        interleave(&json!({ "path": folder.path() }), &Reach::unrestricted(), seed).await?;
+        interleave(&json!({ "path": folder.path() }), &AccessPolicy::unrestricted(), seed).await?;
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use bytes::Bytes;
-use millrace_connector_api::{Reach, RestoredSink, Sink, SinkContext};
+use millrace_connector_api::{AccessPolicy, RestoredSink, Sink, SinkContext};
 use millrace_types::{CheckpointId, CrashPoints, JobId, NodeId, SnapshotKind, Timestamp};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use serde_json::Value;
@@ -22,7 +22,7 @@ pub struct Job {
     pub options: Value,
     pub checkpointed: bool,
     pub log: Arc<Log>,
-    reach: Reach,
+    policy: AccessPolicy,
     run: u8,
     attempts: u32,
     checkpoints: u64,
@@ -38,7 +38,7 @@ pub fn batch(rows: impl IntoIterator<Item: AsRef<[u8]>>) -> BatchView {
 }
 
 /// Returns the context of the only subtask in a job's first attempt.
-pub fn context(reach: &Reach, log: &Arc<Log>) -> SinkContext {
+pub fn context(policy: &AccessPolicy, log: &Arc<Log>) -> SinkContext {
     SinkContext {
         job: JobId::from_bytes([7; 16]),
         submitted_at: Timestamp(0),
@@ -51,7 +51,7 @@ pub fn context(reach: &Reach, log: &Arc<Log>) -> SinkContext {
         checkpointed: true,
         restored: None,
         lineage: None,
-        reach: reach.clone(),
+        policy: policy.clone(),
         crash_points: CrashPoints::default(),
         log: log.clone(),
         collect: log.clone(),
@@ -59,14 +59,24 @@ pub fn context(reach: &Reach, log: &Arc<Log>) -> SinkContext {
 }
 
 impl Job {
-    pub fn new(options: &Value, reach: &Reach) -> Self {
-        let (options, reach, (log, subtasks)) = (options.clone(), reach.clone(), Default::default());
-        Self { options, checkpointed: true, log, reach, run: 0, attempts: 0, checkpoints: 0, subtasks, committer: None }
+    pub fn new(options: &Value, policy: &AccessPolicy) -> Self {
+        let (options, policy, (log, subtasks)) = (options.clone(), policy.clone(), Default::default());
+        Self {
+            options,
+            checkpointed: true,
+            log,
+            policy,
+            run: 0,
+            attempts: 0,
+            checkpoints: 0,
+            subtasks,
+            committer: None,
+        }
     }
 
     /// Writes rows with one subtask and without checkpoints.
-    pub async fn write_all(options: &Value, reach: &Reach, rows: &[impl AsRef<[u8]>]) -> Result<()> {
-        let mut job = Self { checkpointed: false, ..Self::new(options, reach) };
+    pub async fn write_all(options: &Value, policy: &AccessPolicy, rows: &[impl AsRef<[u8]>]) -> Result<()> {
+        let mut job = Self { checkpointed: false, ..Self::new(options, policy) };
         job.start(1, None).await?;
         job.write(0, rows).await?;
         job.finish().await
@@ -91,7 +101,7 @@ impl Job {
                 checkpoint: CheckpointId(from.id),
                 committables,
             }),
-            ..context(&self.reach, &self.log)
+            ..context(&self.policy, &self.log)
         };
         let mut subtasks = Vec::new();
         for subtask in 0..parallelism {

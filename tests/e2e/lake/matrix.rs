@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
-use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_api::{AccessPolicy, ConnectorError};
 use millrace_test_servers::PostgresServer;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ fn unless_refused(rows: Result<Vec<String>>) -> Result<Vec<String>> {
 
 #[tokio::test]
 async fn each_type_of_parquet_and_avro_is_read_right_or_refused() -> Result<()> {
-    let (mut oracle, folder, reach) = (Oracle::start()?, tempfile::tempdir()?, Reach::unrestricted());
+    let (mut oracle, folder, policy) = (Oracle::start()?, tempfile::tempdir()?, AccessPolicy::unrestricted());
     for format in ["parquet", "avro"] {
         let (cases, types): (u32, Vec<String>) =
             serde_json::from_value(oracle.call("matrix.write", json!([format, folder.path()]))?)?;
@@ -32,7 +32,7 @@ async fn each_type_of_parquet_and_avro_is_read_right_or_refused() -> Result<()> 
         for (case, declared) in (0..cases).flat_map(|case| types.iter().map(move |declared| (case, declared))) {
             let path = folder.path().join(case.to_string());
             let options = json!({ "paths": [path], "format": format, "schema": format!("v {declared}") });
-            let rows = unless_refused(read(&options, &reach, 0).await)?;
+            let rows = unless_refused(read(&options, &policy, 0).await)?;
             cells.push(json!([case, declared, rows.first().map(|row| member(row, "v")).transpose()?]));
         }
         oracle.call("matrix.check", json!([format, cells]))?;
@@ -42,7 +42,7 @@ async fn each_type_of_parquet_and_avro_is_read_right_or_refused() -> Result<()> 
 
 #[tokio::test]
 async fn each_type_of_postgresql_is_read_right_or_refused() -> Result<()> {
-    let (mut oracle, server, reach) = (Oracle::start()?, PostgresServer::start(&[])?, Reach::unrestricted());
+    let (mut oracle, server, policy) = (Oracle::start()?, PostgresServer::start(&[])?, AccessPolicy::unrestricted());
     let (statements, tables, types): (String, Vec<Vec<u32>>, Vec<String>) =
         serde_json::from_value(oracle.call("matrix.postgres_tables", json!([]))?)?;
     let url = server.url("postgres");
@@ -57,8 +57,8 @@ async fn each_type_of_postgresql_is_read_right_or_refused() -> Result<()> {
             (millrace_connector_postgres::CONNECTORS.sources[0].read)(&options.to_string())
         };
         let rows = async {
-            let splits = source()?.splits(None, 1, &reach).await?.splits;
-            read_with(&|| Ok(source()?), &splits, source_context(&reach, &Arc::default()), None).await
+            let splits = source()?.splits(None, 1, &policy).await?.splits;
+            read_with(&|| Ok(source()?), &splits, source_context(&policy, &Arc::default()), None).await
         };
         let rows = unless_refused(rows.await)?;
         let rows = rows.iter().map(|event| member(event, "after")).collect::<Result<Vec<_>>>()?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Result, ensure};
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::json;
@@ -40,14 +40,14 @@ fn wrong_options_are_named() -> Result<()> {
 
 #[tokio::test]
 async fn a_damaged_file_gives_an_error_that_names_it() -> Result<()> {
-    let (folder, reach) = (tempfile::tempdir()?, Reach::unrestricted());
+    let (folder, policy) = (tempfile::tempdir()?, AccessPolicy::unrestricted());
     let rows: Vec<_> = (0..60).map(|id| json!({ "id": id, "tags": { "a": vec!["x"; id % 3] } }).to_string()).collect();
     let damaged = folder.path().join("damaged");
     for (format, compression) in [("parquet", "none"), ("avro", "none"), ("avro", "snappy")] {
         let path = folder.path().join(format!("{format}-{compression}"));
         let schema = "id INT, tags MAP<STRING, ARRAY<STRING>>";
         let options = json!({ "path": path, "format": format, "schema": schema, "compression": compression });
-        Job::write_all(&options, &reach, &rows).await?;
+        Job::write_all(&options, &policy, &rows).await?;
         let intact =
             std::fs::read_dir(&path)?.flatten().find_map(|entry| std::fs::read(entry.path()).ok()).unwrap_or_default();
         let options = json!({ "paths": [damaged], "format": format });
@@ -56,25 +56,25 @@ async fn a_damaged_file_gives_an_error_that_names_it() -> Result<()> {
             bytes[rng.random_range(0..intact.len())] ^= rng.random_range(1..=u8::MAX);
             std::fs::write(&damaged, bytes)?;
             // Without checksums, another value is as good as the written one.
-            match read(&options, &reach, seed).await {
+            match read(&options, &policy, seed).await {
                 Ok(rows) => ensure!(rows.iter().all(|row| serde_json::from_str::<serde_json::Value>(row).is_ok())),
                 Err(error) => ensure!(error.to_string().contains("damaged\" as"), "{format}, seed {seed}: {error}"),
             }
         }
         std::fs::write(&damaged, &intact[..intact.len() - 1])?;
-        refused(read(&options, &reach, 0).await, if format == "avro" { "truncated" } else { "it is unfinished" })?;
+        refused(read(&options, &policy, 0).await, if format == "avro" { "truncated" } else { "it is unfinished" })?;
     }
     Ok(())
 }
 
 #[tokio::test]
 async fn a_monitor_skips_a_local_file_only_if_it_sees_the_removal() -> Result<()> {
-    let (folder, reach, log) = (tempfile::tempdir()?, Reach::unrestricted(), Arc::new(Log::default()));
+    let (folder, policy, log) = (tempfile::tempdir()?, AccessPolicy::unrestricted(), Arc::new(Log::default()));
     let (path, days) = (folder.path().join("a"), |count: u64| UNIX_EPOCH + Duration::from_secs(count * 86_400));
     std::fs::write(&path, "PAR1")?;
     File::open(&path)?.set_modified(days(2))?;
     let options = json!({ "paths": [folder.path()], "format": "parquet", "monitor-interval": "1 s" });
-    let (splits, context) = (source(&options)?.splits(None, 1, &reach).await?.splits, source_context(&reach, &log));
+    let (splits, context) = (source(&options)?.splits(None, 1, &policy).await?.splits, source_context(&policy, &log));
     std::fs::remove_file(path)?;
     ensure!(read_splits(&options, &splits, context.clone(), 0).await?.is_empty() && log.text().contains("was removed"));
     // As a mount point on which nothing is mounted.
@@ -92,5 +92,5 @@ async fn a_schema_that_is_too_deep_for_the_stack_is_refused() -> Result<()> {
         [b"PAR1", &footer[..], &(footer.len() as u32).to_le_bytes(), b"PAR1"].concat(),
     )?;
     let options = json!({ "paths": [folder.path()], "format": "parquet" });
-    refused(read(&options, &Reach::unrestricted(), 0).await, "more than 66 levels")
+    refused(read(&options, &AccessPolicy::unrestricted(), 0).await, "more than 66 levels")
 }

@@ -1,7 +1,7 @@
 //! Schemas, and the values that their types take or refuse.
 
 use anyhow::{Error, Result, ensure};
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use millrace_formats::typed::{Chunk, RowType};
 use serde_json::json;
 
@@ -92,18 +92,18 @@ fn a_wrong_schema_is_refused_with_its_place() -> Result<()> {
 
 #[tokio::test]
 async fn csv_with_a_schema_becomes_typed_rows() -> Result<()> {
-    let (folder, reach) = (tempfile::tempdir()?, Reach::unrestricted());
+    let (folder, policy) = (tempfile::tempdir()?, AccessPolicy::unrestricted());
     std::fs::write(
         folder.path().join("a.csv"),
         "Name,unused,at,n\n\"a \"\"b\"\"\",x,2026-01-31,007\n,x,,\nNA,x,NA,NA\n",
     )?;
     let mut options = json!({ "paths": [folder.path()], "format": "csv", "schema": "n INT, name STRING, at DATE" });
-    refused(read(&options, &reach, 0).await, "line 4, at byte 49: column \"n\": \"NA\" does not fit the type INT")?;
+    refused(read(&options, &policy, 0).await, "line 4, at byte 49: column \"n\": \"NA\" does not fit the type INT")?;
     std::fs::write(folder.path().join("a.csv"), "Name,unused,at,n\n\"a \"\"b\"\"\",x,2026-01-31,007\n,x,,\n")?;
-    let rows = read(&options, &reach, 0).await?;
+    let rows = read(&options, &policy, 0).await?;
     ensure!(rows == [r#"{"n":7,"name":"a \"b\"","at":"2026-01-31"}"#, r#"{"n":null,"name":"","at":null}"#], "{rows:?}");
     std::fs::write(folder.path().join("a.csv"), "name,at,n\nNA,NA,NA\n")?;
     options["null-literal"] = json!("NA");
-    ensure!(read(&options, &reach, 0).await? == [r#"{"n":null,"name":null,"at":null}"#]);
+    ensure!(read(&options, &policy, 0).await? == [r#"{"n":null,"name":null,"at":null}"#]);
     Ok(())
 }

@@ -32,12 +32,12 @@ pub async fn changes_are_applied(lake: &mut Lake) -> Result<()> {
 async fn a_replaced_column_and_a_wider_float_key_are_noticed(lake: &mut Lake) -> Result<()> {
     let name = "changes.replaced";
     let options = |of: &str| json!({ "schema": format!("id {of} NOT NULL, v STRING"), "key": ["id"], "evolve": true });
-    let mut job = Job::new(&lake.table(name, &options("FLOAT")), &lake.reach);
+    let mut job = Job::new(&lake.table(name, &options("FLOAT")), &lake.policy);
     job.start(1, None).await?;
     lake.oracle.call("iceberg.replace_column", json!([name, "v"]))?;
     job.write(0, &[r#"{"id": 0.1, "v": "a"}"#]).await?;
     refused(job.complete(ROLLING).await, "dropped and added again")?;
-    let mut wider = Job::new(&lake.table(name, &options("DOUBLE")), &lake.reach);
+    let mut wider = Job::new(&lake.table(name, &options("DOUBLE")), &lake.policy);
     refused(wider.start(1, None).await, "cannot become a double")
 }
 
@@ -45,7 +45,7 @@ async fn a_replaced_column_and_a_wider_float_key_are_noticed(lake: &mut Lake) ->
 async fn changes_exceed_every_buffer(lake: &mut Lake) -> Result<()> {
     const KEYS: u32 = 80_000;
     let options = json!({ "schema": "name STRING NOT NULL, id INT", "key": ["name"], "commit-interval": "100000 h" });
-    let mut job = Job::new(&lake.table("changes.large", &options), &lake.reach);
+    let mut job = Job::new(&lake.table("changes.large", &options), &lake.policy);
     job.start(1, None).await?;
     let mut ids = BTreeMap::new();
     for version in 0..3 {
@@ -86,7 +86,7 @@ async fn story(lake: &mut Lake, seed: u64) -> Result<()> {
         "schema": "id INT NOT NULL, at TIMESTAMP_LTZ, text STRING", "partition-by": [if is_identity { "at" } else { "day(at)" }],
         "format": "debezium-json", "key": if has_key { vec!["id"] } else { vec![] }, "commit-interval": "100000 h",
     });
-    let mut job = Job::new(&lake.table(&name, &options), &lake.reach);
+    let mut job = Job::new(&lake.table(&name, &options), &lake.policy);
     let mut parallelism = 2;
     job.start(parallelism, None).await?;
     let mut rows: Vec<Row> = Vec::new();
@@ -143,7 +143,7 @@ async fn a_description_extends_its_table(lake: &mut Lake) -> Result<()> {
     };
     let row = |row: Value| json!({ "op": "u", "source": source, "after": row }).to_string();
     let options = json!({ "table": null, "namespace": "changes", "format": "debezium-json", "evolve": true });
-    let mut job = Job::new(&lake.table("", &options), &lake.reach);
+    let mut job = Job::new(&lake.table("", &options), &lake.policy);
     job.start(1, None).await?;
     job.write(0, &[describe(&["INT"], true), row(json!({ "id": 1 })), row(json!({ "id": 2 }))]).await?;
     let saved = job.complete(SnapshotKind::Checkpoint).await?;
@@ -187,7 +187,7 @@ async fn a_description_extends_its_table(lake: &mut Lake) -> Result<()> {
 /// One file has ids, and one has them only by the table's name mapping. Fields have been renamed since.
 async fn rows_are_found_by_the_ids_of_their_fields(lake: &mut Lake) -> Result<()> {
     lake.oracle.call("iceberg.create_and_rename", json!(["changes.renamed"]))?;
-    let mut job = Job::new(&lake.table("changes.renamed", &json!({ "format": "debezium-json" })), &lake.reach);
+    let mut job = Job::new(&lake.table("changes.renamed", &json!({ "format": "debezium-json" })), &lake.policy);
     job.start(1, None).await?;
     let delete = |n: i32| {
         let before = json!({ "id": n, "m": -n, "pair": { "x": n, "b": -n }, "items": [{ "c": n }] });

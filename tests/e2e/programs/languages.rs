@@ -83,7 +83,7 @@ impl Count {
     async fn check(&mut self) -> Result<()> {
         self.cluster.wait_running(&self.job).await?;
         self.append()?;
-        checkpoints::wait_for(&self.cluster, &self.job, |figures| figures.completed > 0).await?;
+        checkpoints::wait_for(&self.cluster, &self.job, |stats| stats.completed > 0).await?;
 
         let committed = wait::until("the count of each record", async || {
             // The stream may not exist before the first commit.

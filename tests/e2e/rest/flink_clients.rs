@@ -82,7 +82,7 @@ async fn the_command_line_of_flink_steers_jobs() -> Result<()> {
     assert_eq!(cluster.client.job(&job).await?.state, JobStatus::Finished);
     let again = cluster.run(&bundle, run(Some(stopped.trim_start_matches("file:")))).await?;
     cluster.wait_running(&again).await?;
-    assert_eq!(checkpoints::figures(&cluster.client, &again).await?.restored, 1);
+    assert_eq!(checkpoints::stats(&cluster.client, &again).await?.restored, 1);
     flink.run(&["cancel", &again])?;
     cluster.wait_for(&again, |details| details.state == JobStatus::Canceled).await?;
 

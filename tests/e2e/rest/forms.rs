@@ -48,7 +48,7 @@ async fn a_savepoint_is_named_in_the_query_and_state_left_behind() -> Result<()>
     let job =
         run(&cluster, &format!("{path}&allowNonRestoredState=true"), &other).await?.map_err(anyhow::Error::msg)?;
     cluster.wait_running(&job).await?;
-    assert_eq!(checkpoints::figures(&cluster.client, &job).await?.restored, 1);
+    assert_eq!(checkpoints::stats(&cluster.client, &job).await?.restored, 1);
     Ok(())
 }
 

@@ -142,7 +142,7 @@ impl<C: Deref<Target = Jobs>> Session<C> {
             return Ok(path);
         }
         let job = self.ids.get(JOB).context("a job")?;
-        let newest = checkpoints::figures(&self.cluster.client, job).await?.latest.context("a checkpoint")?;
+        let newest = checkpoints::stats(&self.cluster.client, job).await?.latest.context("a checkpoint")?;
         Ok(path.replace(CHECKPOINT, &format!("/details/{newest}")))
     }
 
@@ -178,7 +178,7 @@ impl<C: Deref<Target = Jobs>> Session<C> {
         match name {
             "jobs" => {
                 let details = self.cluster.wait_running(&first).await?;
-                checkpoints::wait_for(&self.cluster, &first, |figures| figures.completed >= 1).await?;
+                checkpoints::wait_for(&self.cluster, &first, |stats| stats.completed >= 1).await?;
                 self.ids.insert(SOURCE.to_owned(), details.vertices[0].id.clone());
                 self.ids.insert(SINK.to_owned(), details.vertices[1].id.clone());
             }
@@ -186,7 +186,7 @@ impl<C: Deref<Target = Jobs>> Session<C> {
                 self.cluster.wait_for(&first, |details| details.state == JobStatus::Finished).await?;
             }
             "job-checkpoints-restored" => {
-                checkpoints::wait_for(&self.cluster, &restored, |figures| figures.completed >= 1).await?;
+                checkpoints::wait_for(&self.cluster, &restored, |stats| stats.completed >= 1).await?;
             }
             "job-canceled" => {
                 self.cluster.wait_for(&restored, |details| details.state == JobStatus::Canceled).await?;

@@ -101,7 +101,7 @@ async fn no_request_that_the_description_allows_or_forbids_is_answered_by_a_faul
     cluster.wait_running(&victim).await?;
     let vertices: Vec<String> =
         cluster.wait_running(&running).await?.vertices.into_iter().map(|vertex| vertex.id).collect();
-    checkpoints::wait_for(&cluster, &running, |figures| figures.latest.is_some()).await?;
+    checkpoints::wait_for(&cluster, &running, |stats| stats.latest.is_some()).await?;
     let jar = cluster.client.upload(&repository::bundle("nexmark")?).await?;
     let other_jar = cluster.client.upload(&repository::bundle("faulty")?).await?;
 

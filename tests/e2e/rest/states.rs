@@ -143,7 +143,7 @@ async fn walk_job<C: Deref<Target = Jobs>>(
     session.ids.insert(JOB.to_owned(), job.to_owned());
     session.ids.insert(SOURCE.to_owned(), details.vertices[0].id.clone());
     session.ids.insert(SINK.to_owned(), details.vertices.last().context("a vertex")?.id.clone());
-    let newest = checkpoints::figures(&session.cluster.client, job).await?.latest;
+    let newest = checkpoints::stats(&session.cluster.client, job).await?.latest;
     let mut answers = BTreeMap::new();
     let of_job = |recorded: &&Recorded| {
         // A new leader does not know yet which attempts run.
@@ -246,7 +246,7 @@ async fn jobs_that_wait_for_others_say_so() -> Result<()> {
     let index = index()?;
     let job = cluster.run(&bundle, run("passes", &[("execution.checkpointing.interval", "200 ms")])).await?;
     cluster.wait_running(&job).await?;
-    checkpoints::wait_for(&cluster, &job, |figures| figures.completed >= 1).await?;
+    checkpoints::wait_for(&cluster, &job, |stats| stats.completed >= 1).await?;
     cluster.wait_for(&job, |details| details.vertices[0].metrics.write_records > 0).await?;
     let waiting = cluster.run(&bundle, run("passes", &[])).await?;
     cluster.wait_for(&waiting, |details| details.state == JobStatus::Created).await?;

@@ -130,7 +130,7 @@ async fn through_a_kill(names: &[String]) -> Result<()> {
     let mut outcomes = Vec::new();
     for job in &jobs {
         job.wait_for_half(&cluster, 1).await?;
-        ensure!(checkpoints::figures(&cluster.client, &job.id).await?.restored > 0, "{} began anew", job.name);
+        ensure!(checkpoints::stats(&cluster.client, &job.id).await?.restored > 0, "{} began anew", job.name);
         checkpoints::drain(&cluster.client, &job.id, &folder.join("savepoints").to_string_lossy()).await?;
         cluster.wait_finished(&job.id).await?;
         let rounded = fs::read_to_string(cases().with_file_name("rounded.sql"))?;

@@ -89,7 +89,7 @@ async fn falls_back(damage: impl Fn(&Path) -> Result<()>, of_metadata: bool) -> 
         cluster.kill_task_manager(victim)?;
         cluster.add_task_manager()?;
     }
-    checkpoints::wait_for(&cluster, &job, |figures| figures.restored_id == Some(good)).await?;
+    checkpoints::wait_for(&cluster, &job, |stats| stats.restored_id == Some(good)).await?;
     let history = serde_json::to_string(&cluster.client.exceptions(&job).await?)?;
     assert!(history.contains(&format!("checkpoint {newest}")), "{history}");
     query.is_exact(&cluster).await
@@ -149,6 +149,6 @@ async fn jobs_whose_checkpoints_cannot_be_read_for_a_while_wait_for_them() -> Re
     cluster.wait_for(&second.job, |details| details.state == JobStatus::Canceled).await?;
     let (first, taken, metadata) = jobs.pop().context("two jobs")?;
     show(&metadata)?;
-    checkpoints::wait_for(&cluster, &first.job, |figures| figures.restored_id == Some(taken)).await?;
+    checkpoints::wait_for(&cluster, &first.job, |stats| stats.restored_id == Some(taken)).await?;
     first.is_exact(&cluster).await
 }

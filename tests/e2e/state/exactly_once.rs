@@ -24,7 +24,7 @@ async fn gives_the_expected_rows(query: &'static str) -> Result<()> {
         let victim = cluster.running(&query.job).await?;
         cluster.kill_task_manager(victim)?;
         cluster.add_task_manager()?;
-        checkpoints::wait_for(&cluster, &query.job, |figures| figures.restored > 0).await?;
+        checkpoints::wait_for(&cluster, &query.job, |stats| stats.restored > 0).await?;
         query.is_exact(&cluster).await.with_context(|| format!("at parallelism {parallelism}"))?;
     }
     Ok(())

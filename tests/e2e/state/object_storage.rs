@@ -135,8 +135,8 @@ async fn a_job_whose_state_is_in_s3_survives_deaths_and_leaves_nothing() -> Resu
     let pace = Pace::begin(3_000);
     let output = folder.path().join("rows");
     let job = s3.run("q5", Input::Endless(pace.per_second), "4", &output)?;
-    checkpoints::wait_for(&s3.cluster, &job, |figures| figures.completed >= 2).await?;
-    let path = checkpoints::figures(&s3.cluster.client, &job).await?.latest_path.context("no path")?;
+    checkpoints::wait_for(&s3.cluster, &job, |stats| stats.completed >= 2).await?;
+    let path = checkpoints::stats(&s3.cluster.client, &job).await?.latest_path.context("no path")?;
     ensure!(path.starts_with(&s3.server.prefix(&format!("checkpoints/{job}/chk-"))), "{path}");
     ensure!(s3.names(&format!("checkpoints/{job}/shared")).await?.len() >= 4);
     let victim = s3.cluster.running(&job).await?;
@@ -148,11 +148,11 @@ async fn a_job_whose_state_is_in_s3_survives_deaths_and_leaves_nothing() -> Resu
         restored(RESTORED_LOCAL) && restored(RESTORED_REMOTE)
     })
     .await?;
-    let restored = checkpoints::wait_for(&s3.cluster, &job, |figures| figures.restored > 0).await?;
-    let next = checkpoints::wait_for(&s3.cluster, &job, |figures| figures.latest > restored.latest).await?;
+    let restored = checkpoints::wait_for(&s3.cluster, &job, |stats| stats.restored > 0).await?;
+    let next = checkpoints::wait_for(&s3.cluster, &job, |stats| stats.latest > restored.latest).await?;
     s3.cluster.restart_job_manager().await?;
     s3.cluster.wait_running(&job).await?;
-    checkpoints::wait_for(&s3.cluster, &job, |figures| figures.latest > next.latest).await?;
+    checkpoints::wait_for(&s3.cluster, &job, |stats| stats.latest > next.latest).await?;
     let stopped = s3.output_of("stop", &[&job, "-p", &s3.server.prefix("mine/savepoints")])?;
     let savepoint = stopped["location"].as_str().context("no location")?;
     let records = pace.end();
@@ -179,7 +179,7 @@ async fn a_savepoint_in_s3_is_begun_with_and_disposed_of() -> Result<()> {
     let pace = Pace::begin(500);
     let output = folder.path().join("rows");
     let job = s3.run("wc", Input::Endless(pace.per_second), "2", &output)?;
-    checkpoints::wait_for(&s3.cluster, &job, |figures| figures.completed >= 1).await?;
+    checkpoints::wait_for(&s3.cluster, &job, |stats| stats.completed >= 1).await?;
 
     let outside = s3.command("savepoint", &[&job, &s3.server.prefix("elsewhere")])?;
     let refusal = String::from_utf8_lossy(&outside.stderr).into_owned();
@@ -216,7 +216,7 @@ async fn code_is_replaced_at_a_barrier_whose_checkpoint_is_in_s3() -> Result<()>
     let victim = s3.cluster.running(&job.id).await?;
     s3.cluster.kill_task_manager(victim)?;
     s3.cluster.add_task_manager()?;
-    checkpoints::wait_for(&s3.cluster, &job.id, |figures| figures.restored >= 1).await?;
+    checkpoints::wait_for(&s3.cluster, &job.id, |stats| stats.restored >= 1).await?;
     job.wait_for_rows_of(2).await?;
     let by_release = job.stop(&s3.cluster).await?;
     ensure!(by_release.keys().eq(&[1, 2]), "{by_release:?}");

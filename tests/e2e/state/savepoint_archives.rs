@@ -87,7 +87,7 @@ async fn only_a_whole_savepoint_is_taken_from_an_archive() -> Result<()> {
     let options = vec![("execution.checkpointing.interval", "200 ms")];
     let run = Run { args: vec!["--output", "files://rows"], parallelism: 2, options, ..Run::default() };
     let job = owner.run(&tally, run.clone()).await?;
-    checkpoints::wait_for(&owner, &job, |figures| figures.completed >= 3).await?;
+    checkpoints::wait_for(&owner, &job, |stats| stats.completed >= 3).await?;
     let location = owner.stop(&job).await?;
     let listed = owner.savepoints().await?.pop().context("the savepoint is not listed")?;
     assert_eq!((&listed.location, listed.job.as_ref(), listed.is_checkpoint), (&location, Some(&job), false));
@@ -122,7 +122,7 @@ async fn only_a_whole_savepoint_is_taken_from_an_archive() -> Result<()> {
     assert_eq!(owner.savepoints().await?, Vec::new());
     // The savepoint names part files of its first owner, which the new job must not touch.
     let job = user.run(&tally, Run { from: Some(&uploaded.location), ..run }).await?;
-    let figures = checkpoints::wait_for(&user, &job, |figures| figures.completed > 0 || figures.restored > 1).await?;
-    ensure!(figures.restored == 1, "{}", user.failure(&job).await?);
+    let stats = checkpoints::wait_for(&user, &job, |stats| stats.completed > 0 || stats.restored > 1).await?;
+    ensure!(stats.restored == 1, "{}", user.failure(&job).await?);
     Ok(())
 }

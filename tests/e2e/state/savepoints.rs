@@ -78,7 +78,7 @@ impl<'a> Case<'a> {
 
 /// Stops a job after its first checkpoint, and returns the location of its savepoint.
 async fn stop(cluster: &Processes, job: &str) -> Result<String> {
-    checkpoints::wait_for(cluster, job, |figures| figures.completed >= 1).await?;
+    checkpoints::wait_for(cluster, job, |stats| stats.completed >= 1).await?;
     let folder = cluster.folder().join("savepoints");
     let stopped = millrace(cluster, "stop", &[job, "-p", folder.to_str().context("a path")?])?;
     ensure!(stopped["status"] == "FINISHED", "{stopped}");
@@ -219,7 +219,7 @@ async fn a_retained_checkpoint_is_left_alone_or_claimed() -> Result<()> {
     wait::until("three checkpoints are complete", async || {
         // The request is refused until all tasks run.
         drop(output_of(&cluster, "checkpoints", &[&job, "--trigger"])?);
-        Ok((checkpoints::figures(&cluster.client, &job).await?.completed >= 3).then_some(()))
+        Ok((checkpoints::stats(&cluster.client, &job).await?.completed >= 3).then_some(()))
     })
     .await?;
 
@@ -240,7 +240,7 @@ async fn a_retained_checkpoint_is_left_alone_or_claimed() -> Result<()> {
 
     let unclaimed = ["-s", &newest, "--claim-mode", "NO_CLAIM"];
     let reader = case.run(&cluster, (1, Length::Endless), &unclaimed, &folder.path().join("unclaimed"))?;
-    checkpoints::wait_for(&cluster, &reader, |figures| figures.completed >= 2).await?;
+    checkpoints::wait_for(&cluster, &reader, |stats| stats.completed >= 2).await?;
     millrace(&cluster, "cancel", &[&reader])?;
     ensure!(retained(&job_folder)? == kept, "a job deleted what it had not claimed");
 

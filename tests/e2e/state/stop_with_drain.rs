@@ -32,7 +32,7 @@ async fn a_drain_whose_savepoint_cannot_be_written_loses_nothing() -> Result<()>
     let Savepoint::Failed(why) = outcome else { anyhow::bail!("the savepoint cannot be complete: {outcome:?}") };
     ensure!(why.contains("savepoint could not be taken"), "{why}");
     query.still_runs(&cluster).await?;
-    checkpoints::wait_for(&cluster, &query.job, |figures| figures.restored >= 1).await?;
+    checkpoints::wait_for(&cluster, &query.job, |stats| stats.restored >= 1).await?;
     ensure!(cluster.failure(&query.job).await?.contains("savepoint could not be taken"));
     query.is_exact(&cluster).await
 }

@@ -45,7 +45,7 @@ async fn what_a_task_commits_and_what_it_sends_on_are_both_exact_after_a_kill() 
         let victim = cluster.running(&query.job).await?;
         cluster.kill_task_manager(victim)?;
         cluster.add_task_manager()?;
-        checkpoints::wait_for(&cluster, &query.job, |figures| figures.restored >= 1).await?;
+        checkpoints::wait_for(&cluster, &query.job, |stats| stats.restored >= 1).await?;
         let records = query.finish(&cluster).await?;
         // The event density does not matter for sentences.
         let expected = Expected::of("wc", records, 1)?;

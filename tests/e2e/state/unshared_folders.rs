@@ -78,8 +78,8 @@ async fn checkpoints_that_the_jobmanager_does_not_find_do_not_count() -> Result<
     let job = jobs.run(&repository::bundle("nexmark")?, run).await?;
     let _task_manager = task_manager(folder.path(), &job_manager).await?;
     // Before the first row there is no state, and a checkpoint without files may complete.
-    let first = checkpoints::wait_for(&jobs, &job, |figures| figures.failed >= 1).await?;
-    let later = checkpoints::wait_for(&jobs, &job, |figures| figures.failed >= first.failed + 3).await?;
+    let first = checkpoints::wait_for(&jobs, &job, |stats| stats.failed >= 1).await?;
+    let later = checkpoints::wait_for(&jobs, &job, |stats| stats.failed >= first.failed + 3).await?;
     assert_eq!(later.completed, first.completed, "a checkpoint with files that are not there counts");
     let response = checkpoints::get(&jobs.client, &format!("/jobs/{job}/checkpoints")).await?.to_string();
     assert!(

@@ -111,8 +111,8 @@ async fn tell(seed: u64, folder: &std::path::Path) -> Result<()> {
     let all_came = has_seen(records.len()).await;
     // Whatever would come twice has come after two more checkpoints.
     for job in [&jobs[0], &jobs[0], &jobs[1], &jobs[1]] {
-        let before = checkpoints::wait_for(&cluster, job, |figures| figures.latest.is_some()).await?;
-        checkpoints::wait_for(&cluster, job, |figures| figures.latest > before.latest).await?;
+        let before = checkpoints::wait_for(&cluster, job, |stats| stats.latest.is_some()).await?;
+        checkpoints::wait_for(&cluster, job, |stats| stats.latest > before.latest).await?;
     }
     each_once("middle", &records, &read(user, "middle").await?)?;
     let output = read(user, "out").await?;

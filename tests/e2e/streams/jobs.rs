@@ -99,7 +99,7 @@ async fn records_appear_with_their_checkpoint_and_go_on_from_a_savepoint(hosted:
     arrived(&job, 2).await?;
     // The first periodic checkpoint may come at any time, so only a job that has had none must show nothing.
     let early = user.stream("out").await?.map_or(0, |out| out.next);
-    ensure!(early == 0 || checkpoints::figures(&user.client, &job).await?.completed > 0, "records are not held back");
+    ensure!(early == 0 || checkpoints::stats(&user.client, &job).await?.completed > 0, "records are not held back");
     checkpoints::take(&user, &job).await?;
     let mut out = user.follow("out").await?;
     ensure!(out.lines(2).await? == ["a", "b"]);

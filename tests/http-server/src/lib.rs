@@ -4,7 +4,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use millrace_connector_api::{Endpoints, Reach, Secrets};
+use millrace_connector_api::{AccessPolicy, Endpoints, Secrets};
 use rustls::ServerConfig;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
@@ -66,9 +66,13 @@ impl Server {
     }
 
     /// Allows this server and its secrets.
-    pub fn reach(&self) -> Reach {
+    pub fn policy(&self) -> AccessPolicy {
         let secrets = Secrets::new(Some(self.secrets.path().to_owned()));
-        Reach { endpoints: Endpoints::none().naming([self.origin.as_str()]).unwrap(), secrets, ..Reach::none() }
+        AccessPolicy {
+            endpoints: Endpoints::none().naming([self.origin.as_str()]).unwrap(),
+            secrets,
+            ..AccessPolicy::none()
+        }
     }
 }
 

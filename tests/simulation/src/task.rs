@@ -12,7 +12,7 @@ mod source;
 mod writer;
 
 use millrace_protocol::{
-    SplitAssignment, TaskDeployment, TaskFigures, TaskOrder, TaskReport, TaskRestore, ToJobManager, UpgradeOrder,
+    SplitAssignment, TaskDeployment, TaskOrder, TaskReport, TaskRestore, TaskStats, ToJobManager, UpgradeOrder,
 };
 use millrace_task_core::{Chains, Orders, TaskProtocol};
 use millrace_types::{AllocationId, AttemptId, CheckpointId, ExecutionState, Failure, FailureKind, Timestamp};
@@ -383,7 +383,7 @@ pub(crate) fn report(
         state,
         at,
         failure,
-        figures: TaskFigures::default(),
+        stats: TaskStats::default(),
         accumulators: Default::default(),
     })
 }

@@ -83,7 +83,7 @@ impl TaskManager {
             id: self.id.clone(),
             memory_free_bytes: 0,
             allocated: self.slots.granted().map(|(slot, grant)| (slot, grant.allocation, grant.job)).collect(),
-            figures: Vec::new(),
+            stats: Vec::new(),
             metrics: BTreeMap::new(),
         })
     }

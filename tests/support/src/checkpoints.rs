@@ -18,7 +18,7 @@ const STOPS_MAX: usize = 5;
 
 /// Checkpoint statistics of a job.
 #[derive(Debug, Clone, Default)]
-pub struct Figures {
+pub struct Stats {
     pub completed: u64,
     pub in_progress: u64,
     pub failed: u64,
@@ -43,11 +43,11 @@ pub enum Savepoint {
 }
 
 /// Returns the current checkpoint statistics of a job.
-pub async fn figures(client: &Client, job: &str) -> Result<Figures> {
+pub async fn stats(client: &Client, job: &str) -> Result<Stats> {
     let text = get(client, &format!("/jobs/{job}/checkpoints")).await?;
     let count = |name: &str| text.pointer(&format!("/counts/{name}")).and_then(Value::as_u64).unwrap_or_default();
     let latest = text.pointer("/latest/completed");
-    Ok(Figures {
+    Ok(Stats {
         completed: count("completed"),
         in_progress: count("in_progress"),
         failed: count("failed"),
@@ -78,11 +78,11 @@ pub async fn take(jobs: &Jobs, job: &str) -> Result<u64> {
 }
 
 /// Waits until a job's checkpoint statistics satisfy a condition; fails if the job ends before.
-pub async fn wait_for(jobs: &Jobs, job: &str, condition: impl Fn(&Figures) -> bool) -> Result<Figures> {
+pub async fn wait_for(jobs: &Jobs, job: &str, condition: impl Fn(&Stats) -> bool) -> Result<Stats> {
     let deadline = Instant::now() + PATIENCE;
     loop {
         // On a busy machine a group may elect another leader at any time, and answers nothing meanwhile.
-        let found = match figures(&jobs.client, job).await {
+        let found = match stats(&jobs.client, job).await {
             Ok(found) if condition(&found) => return Ok(found),
             found => found,
         };

@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use millrace_connector_api::{ConnectorError, PollStatus, Reach, SourceContext, TaskLog};
+use millrace_connector_api::{AccessPolicy, ConnectorError, PollStatus, SourceContext, TaskLog};
 use millrace_graph::NativeConnector;
 use millrace_types::RECORD_BYTES_MAX;
 use millrace_wire::{BatchBuilder, BatchFlags};
@@ -61,9 +61,9 @@ impl TaskLog for Silent {
 async fn read(options: &Value, batch_bytes: usize) -> Result<Vec<Vec<u8>>, ConnectorError> {
     let connector = NativeConnector { connector: "file".to_owned(), options: options.to_string() };
     let source = || millrace_connector_registry::source(&connector);
-    let context = SourceContext::alone(Reach::unrestricted(), Arc::new(Silent));
+    let context = SourceContext::alone(AccessPolicy::unrestricted(), Arc::new(Silent));
     let mut rows = Vec::new();
-    for split in source()?.splits(None, 1, &context.reach).await?.splits {
+    for split in source()?.splits(None, 1, &context.policy).await?.splits {
         let mut offset = Vec::new();
         while rows.len() < ROWS_MAX {
             let mut out = BatchBuilder::new(BatchFlags::default());

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use millrace_connector_net::{Decoder, ReadOptions, ValueFormat};
 use millrace_formats::form::Form;
 use millrace_formats::schema::{Language, Schema, WriteOptions};
@@ -28,7 +28,8 @@ pub fn json_schema(bytes: &[u8]) {
 pub fn debezium_json(bytes: &[u8]) {
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().build() else { return };
     let options = ReadOptions { form: Form { decimal_strings: true, ..Form::default() }, ..ReadOptions::default() };
-    let decoder = runtime.block_on(Decoder::open(ValueFormat::DebeziumJson, options, b',', None, &Reach::none()));
+    let decoder =
+        runtime.block_on(Decoder::open(ValueFormat::DebeziumJson, options, b',', None, &AccessPolicy::none()));
     let Ok(mut decoder) = decoder else { panic!("a decoder without a registry cannot be opened") };
     let _any_answer = decoder.decode(&Arc::from("changes"), bytes);
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use millrace_client::api;
-use millrace_connector_api::{Endpoints, Reach};
+use millrace_connector_api::{AccessPolicy, Endpoints};
 use millrace_connector_registry::{connectors, operator, sink, source};
 use millrace_graph::{GraphContext, GraphLimits, JobGraph, NativeConnector, SlotSharing, StreamGraph};
 use millrace_types::Quota;
@@ -37,13 +37,13 @@ pub fn connector_options(bytes: &[u8]) {
     });
     let Ok(options) = std::str::from_utf8(bytes) else { return };
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().build() else { return };
-    let reach = Reach { endpoints: Endpoints::unrestricted(), ..Reach::none() };
+    let policy = AccessPolicy { endpoints: Endpoints::unrestricted(), ..AccessPolicy::none() };
     for name in NAMES.iter() {
         let connector = NativeConnector { connector: name.clone(), options: options.to_owned() };
         let _any_answers = (
-            source(&connector).and_then(|source| runtime.block_on(source.check(&reach))),
-            sink(&connector).and_then(|sink| runtime.block_on(sink.check(&reach))),
-            operator(&connector).and_then(|operator| operator.check(&reach)),
+            source(&connector).and_then(|source| runtime.block_on(source.check(&policy))),
+            sink(&connector).and_then(|sink| runtime.block_on(sink.check(&policy))),
+            operator(&connector).and_then(|operator| operator.check(&policy)),
         );
     }
 }

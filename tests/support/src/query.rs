@@ -68,9 +68,9 @@ impl Query {
     /// Waits for this many more checkpoints.
     pub async fn wait_for_checkpoints(&self, jobs: &Jobs, more: u64) -> Result<()> {
         // Compares ids, because a new leader's counts leave out the checkpoints of its predecessor.
-        let before = checkpoints::wait_for(jobs, &self.job, |figures| figures.latest.is_some()).await?;
+        let before = checkpoints::wait_for(jobs, &self.job, |stats| stats.latest.is_some()).await?;
         let until = before.latest.unwrap_or_default() + more;
-        checkpoints::wait_for(jobs, &self.job, |figures| figures.latest.is_some_and(|id| id >= until)).await?;
+        checkpoints::wait_for(jobs, &self.job, |stats| stats.latest.is_some_and(|id| id >= until)).await?;
         Ok(())
     }
 

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
-use millrace_jobmanager::{ClusterFigures, JobInfo, TenantDispatcher};
+use millrace_jobmanager::{ClusterStats, JobInfo, TenantDispatcher};
 use millrace_protocol::DataCounts;
 use millrace_rest_api::{
     AttemptAccumulators, JobAccumulators, SubtaskAccumulators, SubtasksAccumulators, UserAccumulator,
@@ -22,13 +22,13 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::error::RestError;
-use crate::figures::endpoint;
 use crate::jobs::job_of;
 use crate::metrics::task::Subject;
 use crate::metrics::{Tasks, vertex_index};
 use crate::openapi::get;
 use crate::path::{Path, Query, path_parameter};
 use crate::state::RestState;
+use crate::stats::endpoint;
 use crate::tenant::{Tenant, VIEWER};
 
 pub(crate) fn routes() -> ApiRouter<RestState> {
@@ -102,11 +102,11 @@ async fn look(
     state: &RestState,
     tenant: &TenantDispatcher,
     id: &str,
-) -> Result<(JobInfo, std::sync::Arc<ClusterFigures>), RestError> {
+) -> Result<(JobInfo, std::sync::Arc<ClusterStats>), RestError> {
     // Checks first that the job exists, so that unknown ids cause no requests to TaskManagers.
     job_of(tenant, id)?;
-    let figures = state.services.dispatcher.cluster_figures().await;
-    Ok((job_of(tenant, id)?, figures))
+    let stats = state.services.dispatcher.cluster_stats().await;
+    Ok((job_of(tenant, id)?, stats))
 }
 
 /// Returns the final accumulators of a job that has ended, as Flink's clients read them.
@@ -133,11 +133,11 @@ async fn job(
     Path(id): Path<String>,
     Query(query): Query<JobQuery>,
 ) -> Answer<JobAccumulators> {
-    let (job, figures) = look(&state, &tenant, &id).await?;
+    let (job, stats) = look(&state, &tenant, &id).await?;
     let mut merged = Merged::default();
     let mut counts: BTreeMap<NodeId, DataCounts> = BTreeMap::new();
     for vertex in 0..job.view.graph.vertices.len() {
-        let tasks = Tasks::new(&job, &figures, vertex);
+        let tasks = Tasks::new(&job, &stats, vertex);
         for (node, accumulators) in tasks.iter().flat_map(Tasks::subjects).flat_map(|subject| by_operator(&subject)) {
             merged.add(accumulators);
             counts.entry(node).or_default().add_accumulators(accumulators);
@@ -157,10 +157,10 @@ async fn vertex(
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
 ) -> Answer<VertexAccumulators> {
-    let (job, figures) = look(&state, &tenant, &id).await?;
+    let (job, stats) = look(&state, &tenant, &id).await?;
     let index = vertex_index(&job, &vertex)?;
     let mut merged = Merged::default();
-    let tasks = Tasks::new(&job, &figures, index);
+    let tasks = Tasks::new(&job, &stats, index);
     tasks.iter().flat_map(Tasks::subjects).for_each(|subject| merged.add_subtask(&subject));
     let id = job.view.graph.vertices[index].id.to_string();
     Ok(Json(VertexAccumulators { id, user_accumulators: merged.shown() }))
@@ -172,9 +172,9 @@ async fn subtasks(
     Tenant(tenant): Tenant,
     Path((id, vertex)): Path<(String, String)>,
 ) -> Answer<SubtasksAccumulators> {
-    let (job, figures) = look(&state, &tenant, &id).await?;
+    let (job, stats) = look(&state, &tenant, &id).await?;
     let index = vertex_index(&job, &vertex)?;
-    let tasks = Tasks::new(&job, &figures, index);
+    let tasks = Tasks::new(&job, &stats, index);
     let subtasks = tasks.iter().flat_map(Tasks::subjects).map(|subject| {
         let mut merged = Merged::default();
         merged.add_subtask(&subject);
@@ -197,11 +197,11 @@ async fn attempt(
     Tenant(tenant): Tenant,
     Path((id, vertex, subtask, attempt)): Path<(String, String, String, String)>,
 ) -> Answer<AttemptAccumulators> {
-    let (job, figures) = look(&state, &tenant, &id).await?;
+    let (job, stats) = look(&state, &tenant, &id).await?;
     let index = vertex_index(&job, &vertex)?;
     let (subtask, attempt): (u32, u32) =
         (path_parameter("subtaskindex", &subtask)?, path_parameter("attempt", &attempt)?);
-    let tasks = Tasks::new(&job, &figures, index);
+    let tasks = Tasks::new(&job, &stats, index);
     let subject = tasks.iter().flat_map(Tasks::subjects).find(|subject| subject.attempt.subtask == subtask);
     let subject =
         subject.ok_or_else(|| RestError::not_found(format!("Invalid subtask index for vertex: {subtask}")))?;

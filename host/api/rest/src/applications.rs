@@ -15,12 +15,12 @@ use millrace_types::{JobStatus, Timestamp};
 use crate::accumulators;
 use crate::answer::Accepted;
 use crate::error::RestError;
-use crate::figures::{duration, millis, time_or_minus_one};
 use crate::jobs::{cancel_by_get, job_of, summary};
 use crate::openapi::{get, post};
 use crate::path::Path;
 use crate::processes::job_config;
 use crate::state::RestState;
+use crate::stats::{duration, millis, time_or_minus_one};
 use crate::tenant::{ADMIN, OPERATOR, Tenant, VIEWER};
 use millrace_jobmanager::now;
 

@@ -8,12 +8,12 @@ use millrace_protocol::{TaskCounter, TaskDetail};
 use millrace_rest_api::{SubtaskBackpressure, VertexBackpressure};
 
 use crate::error::RestError;
-use crate::figures::millis;
 use crate::jobs::job_of;
 use crate::metrics::{Tasks, vertex_index};
 use crate::openapi::get;
 use crate::path::Path;
 use crate::state::RestState;
+use crate::stats::millis;
 use crate::tenant::{Tenant, VIEWER};
 
 /// Upper bounds of the backpressure ratio for the levels `ok` and `low`.
@@ -77,11 +77,11 @@ async fn backpressure(
 ) -> Result<Json<VertexBackpressure>, RestError> {
     let job = job_of(&tenant, &id)?;
     let index = vertex_index(&job, &vertex)?;
-    let figures = state.services.dispatcher.cluster_figures().await;
-    let tasks = Tasks::new(&job, &figures, index);
+    let stats = state.services.dispatcher.cluster_stats().await;
+    let tasks = Tasks::new(&job, &stats, index);
     let subjects = tasks.iter().flat_map(Tasks::subjects);
     let subtasks = subjects.filter_map(|subject| Some(of_subtask(subject.attempt.subtask, subject.detail?)));
-    Ok(Json(of_vertex(subtasks.collect(), millis(figures.at))))
+    Ok(Json(of_vertex(subtasks.collect(), millis(stats.at))))
 }
 
 #[cfg(test)]

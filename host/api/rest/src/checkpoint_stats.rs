@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use millrace_job_core::{CheckpointStatus, CheckpointView, VertexFigures};
-use millrace_protocol::SnapshotFigures;
+use millrace_protocol::SnapshotStats;
 use millrace_rest_api::{
     AlignmentSpread, CheckpointEntry, DurationSpread, Quantile, Spread, SubtaskAlignment, SubtaskCheckpoint,
     SubtaskDurations, SubtasksSummary, VertexCheckpoint,
 };
 use millrace_types::{SnapshotKind, Timestamp};
 
-use crate::figures::{millis, time_or_minus_one};
+use crate::stats::{millis, time_or_minus_one};
 
 /// Returns the statistics of a checkpoint. Includes its vertices only if `with_tasks` is set.
 pub(crate) fn entry(view: &CheckpointView, now: Timestamp, with_tasks: bool) -> CheckpointEntry {
@@ -33,12 +33,12 @@ pub(crate) fn entry(view: &CheckpointView, now: Timestamp, with_tasks: bool) -> 
         savepoint_format: is_savepoint.then(|| "NATIVE".to_owned()),
         trigger_timestamp: millis(view.triggered_at),
         latest_ack_timestamp: time_or_minus_one(view.acknowledged_at),
-        checkpointed_size: view.figures.checkpointed_bytes,
-        state_size: view.figures.state_bytes,
+        checkpointed_size: view.stats.checkpointed_bytes,
+        state_size: view.stats.state_bytes,
         end_to_end_duration: i64::try_from(view.duration_ms(now)).unwrap_or(i64::MAX),
         alignment_buffered: 0,
-        processed_data: view.figures.processed_bytes,
-        persisted_data: view.figures.persisted_bytes,
+        processed_data: view.stats.processed_bytes,
+        persisted_data: view.stats.persisted_bytes,
         num_subtasks: view.subtasks,
         num_acknowledged_subtasks: view.acknowledged,
         checkpoint_type: checkpoint_type.to_owned(),
@@ -60,7 +60,7 @@ fn names(status: CheckpointStatus) -> (&'static str, &'static str) {
 
 /// Returns a vertex's part of a checkpoint.
 pub(crate) fn part_of(view: &CheckpointView, part: &VertexFigures) -> VertexCheckpoint {
-    let sum = |of: fn(&SnapshotFigures) -> u64| part.subtasks.values().map(|(_, figures)| of(figures)).sum();
+    let sum = |of: fn(&SnapshotStats) -> u64| part.subtasks.values().map(|(_, stats)| of(stats)).sum();
     let latest = part.subtasks.values().map(|(at, _)| *at).max();
     let acknowledged = u32::try_from(part.subtasks.len()).unwrap_or(u32::MAX);
     let status = match view.status {
@@ -71,12 +71,12 @@ pub(crate) fn part_of(view: &CheckpointView, part: &VertexFigures) -> VertexChec
         id: view.id.0,
         status: names(status).1.to_owned(),
         latest_ack_timestamp: time_or_minus_one(latest),
-        checkpointed_size: sum(|figures| figures.checkpointed_bytes),
-        state_size: sum(|figures| figures.state_bytes),
+        checkpointed_size: sum(|stats| stats.checkpointed_bytes),
+        state_size: sum(|stats| stats.state_bytes),
         end_to_end_duration: latest.map_or(-1, |at| signed(at.since_ms(view.triggered_at))),
         alignment_buffered: 0,
-        processed_data: sum(|figures| figures.processed_bytes),
-        persisted_data: sum(|figures| figures.persisted_bytes),
+        processed_data: sum(|stats| stats.processed_bytes),
+        persisted_data: sum(|stats| stats.persisted_bytes),
         num_subtasks: part.parallelism,
         num_acknowledged_subtasks: acknowledged,
     }
@@ -84,24 +84,24 @@ pub(crate) fn part_of(view: &CheckpointView, part: &VertexFigures) -> VertexChec
 
 /// Returns a subtask's part of a checkpoint.
 pub(crate) fn subtask_of(view: &CheckpointView, part: &VertexFigures, index: u32) -> SubtaskCheckpoint {
-    let Some((at, figures)) = part.subtasks.get(&index) else {
+    let Some((at, stats)) = part.subtasks.get(&index) else {
         return SubtaskCheckpoint::Pending { index, status: "pending_or_failed".to_owned() };
     };
     SubtaskCheckpoint::Completed {
         index,
         ack_timestamp: millis(*at),
         end_to_end_duration: signed(at.since_ms(view.triggered_at)),
-        checkpointed_size: figures.checkpointed_bytes,
-        state_size: figures.state_bytes,
-        checkpoint: SubtaskDurations { sync: figures.sync_ms, asynchronous: figures.async_ms },
+        checkpointed_size: stats.checkpointed_bytes,
+        state_size: stats.state_bytes,
+        checkpoint: SubtaskDurations { sync: stats.sync_ms, asynchronous: stats.async_ms },
         alignment: SubtaskAlignment {
             buffered: 0,
-            processed: figures.processed_bytes,
-            persisted: figures.persisted_bytes,
-            duration: figures.alignment_ms,
+            processed: stats.processed_bytes,
+            persisted: stats.persisted_bytes,
+            duration: stats.alignment_ms,
         },
-        start_delay: figures.start_delay_ms,
-        unaligned_checkpoint: figures.unaligned,
+        start_delay: stats.start_delay_ms,
+        unaligned_checkpoint: stats.unaligned,
         aborted: false,
         status: "completed".to_owned(),
     }
@@ -109,22 +109,22 @@ pub(crate) fn subtask_of(view: &CheckpointView, part: &VertexFigures, index: u32
 
 /// Returns statistics over the subtasks of a vertex.
 pub(crate) fn subtasks_summary(view: &CheckpointView, part: &VertexFigures) -> SubtasksSummary {
-    let over = |of: fn(&SnapshotFigures) -> u64| spread(part.subtasks.values().map(|(_, figures)| of(figures)));
+    let over = |of: fn(&SnapshotStats) -> u64| spread(part.subtasks.values().map(|(_, stats)| of(stats)));
     SubtasksSummary {
-        checkpointed_size: over(|figures| figures.checkpointed_bytes),
-        state_size: over(|figures| figures.state_bytes),
+        checkpointed_size: over(|stats| stats.checkpointed_bytes),
+        state_size: over(|stats| stats.state_bytes),
         end_to_end_duration: spread(part.subtasks.values().map(|(at, _)| at.since_ms(view.triggered_at))),
         checkpoint_duration: DurationSpread {
-            sync: over(|figures| figures.sync_ms),
-            asynchronous: over(|figures| figures.async_ms),
+            sync: over(|stats| stats.sync_ms),
+            asynchronous: over(|stats| stats.async_ms),
         },
         alignment: AlignmentSpread {
             buffered: zeros(),
-            processed: over(|figures| figures.processed_bytes),
-            persisted: over(|figures| figures.persisted_bytes),
-            duration: over(|figures| figures.alignment_ms),
+            processed: over(|stats| stats.processed_bytes),
+            persisted: over(|stats| stats.persisted_bytes),
+            duration: over(|stats| stats.alignment_ms),
         },
-        start_delay: over(|figures| figures.start_delay_ms),
+        start_delay: over(|stats| stats.start_delay_ms),
     }
 }
 
@@ -170,10 +170,9 @@ mod tests {
     use super::*;
 
     fn view(acknowledged: &[u32]) -> (CheckpointView, VertexFigures) {
-        let figures =
-            |index: u32| SnapshotFigures { checkpointed_bytes: 10 + u64::from(index), ..SnapshotFigures::default() };
-        let subtasks =
-            acknowledged.iter().map(|index| (*index, (Timestamp(1_010 + u64::from(*index)), figures(*index))));
+        let stats =
+            |index: u32| SnapshotStats { checkpointed_bytes: 10 + u64::from(index), ..SnapshotStats::default() };
+        let subtasks = acknowledged.iter().map(|index| (*index, (Timestamp(1_010 + u64::from(*index)), stats(*index))));
         let part = VertexFigures { parallelism: 2, subtasks: subtasks.collect() };
         let view = CheckpointView {
             id: CheckpointId(6),
@@ -189,7 +188,7 @@ mod tests {
             vertices: [(VertexId::from_bytes([1; 16]), Arc::new(part.clone()))].into(),
             subtasks: 2,
             acknowledged: acknowledged.len() as u32,
-            figures: SnapshotFigures::default(),
+            stats: SnapshotStats::default(),
         };
         (view, part)
     }

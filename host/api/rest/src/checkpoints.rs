@@ -2,20 +2,20 @@
 
 use aide::axum::ApiRouter;
 use axum::Json;
-use millrace_job_core::{CheckpointMode, CheckpointView, Figures, Retention, VertexFigures};
+use millrace_job_core::{CheckpointMode, CheckpointView, Retention, Stats, VertexFigures};
 use millrace_rest_api::{
     CheckpointConfig, CheckpointCounts, CheckpointEntry, CheckpointStatistics, CheckpointsSummary, Externalization,
     LatestCheckpoints, Quantile, RestoredCheckpoint, Spread, VertexCheckpointDetails,
 };
 use millrace_types::{CheckpointId, StateBackendKind, VertexId};
 
-use crate::checkpoint_figures::{entry, part_of, subtask_of, subtasks_summary, zeros};
+use crate::checkpoint_stats::{entry, part_of, subtask_of, subtasks_summary, zeros};
 use crate::error::RestError;
-use crate::figures::millis;
 use crate::jobs::job_of;
 use crate::openapi::get;
 use crate::path::{Path, path_parameter};
 use crate::state::RestState;
+use crate::stats::millis;
 use crate::tenant::{Tenant, VIEWER};
 use millrace_jobmanager::now;
 
@@ -146,15 +146,15 @@ fn signed(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
 }
 
-pub(crate) fn spread(figures: &Figures) -> Spread {
-    let quantile = |percent: f64| match figures.percentile(percent) {
+pub(crate) fn spread(stats: &Stats) -> Spread {
+    let quantile = |percent: f64| match stats.percentile(percent) {
         Some(number) => Quantile::Number(number),
         None => Quantile::Text("NaN".to_owned()),
     };
     Spread {
-        min: signed(figures.min()),
-        max: signed(figures.max()),
-        avg: signed(figures.average()),
+        min: signed(stats.min()),
+        max: signed(stats.max()),
+        avg: signed(stats.average()),
         p50: quantile(50.0),
         p90: quantile(90.0),
         p95: quantile(95.0),

@@ -116,12 +116,12 @@ async fn task_manager(
         info: info_of(&found, &state),
         allocated_slots,
         used_slots,
-        metrics: figures_of(&found.metrics),
+        metrics: stats_of(&found.metrics),
     }))
 }
 
 /// Returns the metrics of a TaskManager from its newest heartbeat. Reports all its memory as Flink's heap.
-fn figures_of(reported: &BTreeMap<String, u64>) -> TaskManagerFigures {
+fn stats_of(reported: &BTreeMap<String, u64>) -> TaskManagerFigures {
     let of = |name: &str| reported.get(name).copied().unwrap_or(0);
     TaskManagerFigures {
         heap_used: of("Status.JVM.Memory.Heap.Used"),

@@ -13,12 +13,12 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::error::RestError;
-use crate::figures::millis;
 use crate::jobs::job_of;
 use crate::metrics::vertex_index;
 use crate::openapi::get;
 use crate::path::{Path, Query, cannot_resolve, path_parameter};
 use crate::state::RestState;
+use crate::stats::millis;
 use crate::tenant::{Tenant, VIEWER};
 
 /// Status codes that Flink sends in the timestamp field.

@@ -18,11 +18,11 @@ use serde::Deserialize;
 use crate::answer::Accepted;
 use crate::bundles::capability_names;
 use crate::error::RestError;
-use crate::figures::{duration, io_figures, is_complete, millis, time_or_minus_one};
 use crate::openapi::{get, patch};
 use crate::path::{Path, Query, cannot_resolve, path_parameter, query_parameter};
 use crate::plan::plan_of;
 use crate::state::RestState;
+use crate::stats::{duration, io_stats, is_complete, millis, time_or_minus_one};
 use crate::tenant::{OPERATOR, Tenant, VIEWER};
 use millrace_jobmanager::now;
 
@@ -166,7 +166,7 @@ fn vertex_summary(job: &JobInfo, index: usize, now: Timestamp) -> Option<VertexS
         end_time: time_or_minus_one(end),
         duration: duration(start, end, now),
         tasks: tasks.task_counts(),
-        metrics: io_figures(&tasks.figures(), is_complete(tasks)),
+        metrics: io_stats(&tasks.stats(), is_complete(tasks)),
     })
 }
 

@@ -15,7 +15,7 @@ use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use millrace_job_core::VertexView;
-use millrace_jobmanager::{ClusterFigures, JobInfo};
+use millrace_jobmanager::{ClusterStats, JobInfo};
 use millrace_rest_api::Metric;
 use millrace_types::{AttemptId, JobId, TaskManagerId, Timestamp};
 use schemars::JsonSchema;
@@ -151,11 +151,11 @@ async fn jobs(
 ) -> Answer<Aggregated> {
     let ids = query.jobs.as_deref().map(|ids| ids.split(',').map(|id| query_parameter::<JobId>("jobs", id)).collect());
     let wanted: Option<BTreeSet<JobId>> = ids.transpose()?;
-    let figures = state.services.dispatcher.cluster_figures().await;
+    let stats = state.services.dispatcher.cluster_stats().await;
     let now = now();
     let jobs = tenant.jobs();
     let jobs = jobs.iter().filter(|job| wanted.as_ref().is_none_or(|wanted| wanted.contains(&job.view.job)));
-    let metrics: Vec<Metrics> = jobs.map(|job| metrics_of_job(job, &figures, now)).collect();
+    let metrics: Vec<Metrics> = jobs.map(|job| metrics_of_job(job, &stats, now)).collect();
     query.answer(&metrics)
 }
 
@@ -167,15 +167,15 @@ async fn job(
     Query(query): Query<MetricsQuery>,
 ) -> Answer<Vec<Metric>> {
     job_of(&tenant, &id)?;
-    let figures = state.services.dispatcher.cluster_figures().await;
+    let stats = state.services.dispatcher.cluster_stats().await;
     let job = job_of(&tenant, &id)?;
-    Ok(Json(select(&metrics_of_job(&job, &figures, now()), query.get.as_deref())))
+    Ok(Json(select(&metrics_of_job(&job, &stats, now()), query.get.as_deref())))
 }
 
 /// Returns all metrics of a job. The rate of its sources is available only while they run.
-pub(crate) fn metrics_of_job(job: &JobInfo, figures: &ClusterFigures, now: Timestamp) -> Metrics {
+pub(crate) fn metrics_of_job(job: &JobInfo, stats: &ClusterStats, now: Timestamp) -> Metrics {
     let mut metrics = job_metrics(&job.view, now);
-    if let Some(rate) = records_read_per_second(job, figures) {
+    if let Some(rate) = records_read_per_second(job, stats) {
         metrics.insert("numRecordsInPerSecond".to_owned(), Value::Real(rate));
     }
     metrics
@@ -183,8 +183,8 @@ pub(crate) fn metrics_of_job(job: &JobInfo, figures: &ClusterFigures, now: Times
 
 /// Returns the number of records per second that a job reads from its sources; `None` if no source runs or has reported
 /// yet.
-pub(crate) fn records_read_per_second(job: &JobInfo, figures: &ClusterFigures) -> Option<f64> {
-    let vertices = (0..job.view.graph.vertices.len()).filter_map(|vertex| Tasks::new(job, figures, vertex));
+pub(crate) fn records_read_per_second(job: &JobInfo, stats: &ClusterStats) -> Option<f64> {
+    let vertices = (0..job.view.graph.vertices.len()).filter_map(|vertex| Tasks::new(job, stats, vertex));
     let rates = vertices.filter_map(|tasks| {
         tasks.subjects().filter_map(|subject| subject.records_read_per_second()).reduce(|sum, rate| sum + rate)
     });
@@ -194,29 +194,29 @@ pub(crate) fn records_read_per_second(job: &JobInfo, figures: &ClusterFigures) -
 /// The tasks of a vertex, with the data for their metrics.
 pub(crate) struct Tasks<'a> {
     job: &'a JobInfo,
-    figures: &'a ClusterFigures,
+    stats: &'a ClusterStats,
     vertex: usize,
     tasks: &'a VertexView,
 }
 
 impl<'a> Tasks<'a> {
-    pub(crate) fn new(job: &'a JobInfo, figures: &'a ClusterFigures, vertex: usize) -> Option<Self> {
+    pub(crate) fn new(job: &'a JobInfo, stats: &'a ClusterStats, vertex: usize) -> Option<Self> {
         let tasks = job.view.vertices.get(vertex)?.as_ref();
-        job.view.graph.vertices.get(vertex).map(|_| Self { job, figures, vertex, tasks })
+        job.view.graph.vertices.get(vertex).map(|_| Self { job, stats, vertex, tasks })
     }
 
     /// Returns the subtasks, in order.
     pub(crate) fn subjects(&self) -> impl Iterator<Item = Subject<'a>> {
         let graph = &*self.job.view.graph;
         let vertex = self.vertex;
-        let figures = self.figures;
+        let stats = self.stats;
         let splits = &self.job.view.splits;
         let job = self.job.view.job;
         let id = graph.vertices[vertex].id;
         self.tasks.subtasks.iter().zip(0..).map(move |(subtask, index)| {
             let attempt = AttemptId { job, vertex: id, subtask: index, attempt: subtask.attempt };
             // After a task has ended, its last periodic report is out of date.
-            let detail = figures.task(attempt).filter(|_| !subtask.state.is_terminal());
+            let detail = stats.task(attempt).filter(|_| !subtask.state.is_terminal());
             Subject { graph, splits, vertex, subtask, attempt, detail }
         })
     }
@@ -238,9 +238,9 @@ async fn vertex(
 ) -> Answer<Vec<Metric>> {
     let job = job_of(&tenant, &id)?;
     let index = vertex_index(&job, &vertex)?;
-    let figures = state.services.dispatcher.cluster_figures().await;
+    let stats = state.services.dispatcher.cluster_stats().await;
     let mut metrics = Metrics::new();
-    for subject in Tasks::new(&job, &figures, index).iter().flat_map(Tasks::subjects) {
+    for subject in Tasks::new(&job, &stats, index).iter().flat_map(Tasks::subjects) {
         let subtask = subject.attempt.subtask;
         metrics.extend(subject.all_metrics().into_iter().map(|(name, value)| (format!("{subtask}.{name}"), value)));
     }
@@ -257,8 +257,8 @@ async fn subtasks(
     let job = job_of(&tenant, &id)?;
     let index = vertex_index(&job, &vertex)?;
     let is_meant = query.subtasks()?;
-    let figures = state.services.dispatcher.cluster_figures().await;
-    let subjects = Tasks::new(&job, &figures, index);
+    let stats = state.services.dispatcher.cluster_stats().await;
+    let subjects = Tasks::new(&job, &stats, index);
     let subjects = subjects.iter().flat_map(Tasks::subjects).filter(|subject| is_meant(subject.attempt.subtask));
     query.answer(&subjects.map(|subject| subject.all_metrics()).collect::<Vec<_>>())
 }
@@ -273,8 +273,8 @@ async fn subtask(
     let job = job_of(&tenant, &id)?;
     let vertex = vertex_index(&job, &vertex)?;
     let index: u32 = path_parameter("subtaskindex", &index)?;
-    let figures = state.services.dispatcher.cluster_figures().await;
-    let found = Tasks::new(&job, &figures, vertex).and_then(|tasks| tasks.subjects().nth(index as usize));
+    let stats = state.services.dispatcher.cluster_stats().await;
+    let found = Tasks::new(&job, &stats, vertex).and_then(|tasks| tasks.subjects().nth(index as usize));
     let found = found.ok_or_else(|| RestError::not_found(format!("Invalid subtask index for vertex: {index}")))?;
     Ok(Json(select(&found.all_metrics(), query.get.as_deref())))
 }
@@ -288,8 +288,8 @@ async fn watermarks(
     const NAME: &str = "currentInputWatermark";
     let job = job_of(&tenant, &id)?;
     let index = vertex_index(&job, &vertex)?;
-    let figures = state.services.dispatcher.cluster_figures().await;
-    let subjects = Tasks::new(&job, &figures, index);
+    let stats = state.services.dispatcher.cluster_stats().await;
+    let subjects = Tasks::new(&job, &stats, index);
     let watermark = |subject: Subject<'_>| {
         let value = subject.task_metrics().get(NAME).map(Value::text)?;
         Some(Metric { id: format!("{}.{NAME}", subject.attempt.subtask), value: Some(value) })

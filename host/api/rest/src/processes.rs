@@ -12,11 +12,11 @@ use millrace_types::{LOG_TAIL_BYTES_MAX, TaskManagerId};
 
 use crate::answer::Text;
 use crate::error::RestError;
-use crate::figures::millis;
 use crate::jobs::job_of;
 use crate::openapi::get;
 use crate::path::Path;
 use crate::state::RestState;
+use crate::stats::millis;
 use crate::tenant::{ADMIN, Tenant, VIEWER};
 
 pub(crate) fn routes() -> ApiRouter<RestState> {

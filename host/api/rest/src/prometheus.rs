@@ -13,7 +13,7 @@ use std::fmt::Write as _;
 use aide::axum::ApiRouter;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use millrace_jobmanager::{ClusterFigures, JobInfo, TenantAccounting, TenantAlerts, TenantDispatcher};
+use millrace_jobmanager::{ClusterStats, JobInfo, TenantAccounting, TenantAlerts, TenantDispatcher};
 use millrace_types::{JobStatus, Quota, Role, TaskManagerId, TenantId};
 
 use crate::answer::Text;
@@ -130,7 +130,7 @@ fn host_of(address: &str) -> &str {
 
 /// `GET /metrics`. An admin who names no tenant gets all.
 async fn exposition(State(state): State<RestState>, Caller(principal): Caller, headers: HeaderMap) -> Text {
-    let figures = state.services.dispatcher.cluster_figures().await;
+    let stats = state.services.dispatcher.cluster_stats().await;
     let mut exposition = Exposition::new(SERIES_MAX);
     let here = Labels::default().with("host", &state.address.ip().to_string());
     exposition.add(
@@ -152,9 +152,9 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
     for tenant in tenants.into_iter().map(|tenant| state.services.dispatcher.as_tenant(tenant)) {
         let accounting = TenantAccounting::new(&state.services.accounting, tenant.tenant());
         let alerts = TenantAlerts::new(&state.services.alerting, tenant.tenant());
-        add_tenant(&mut exposition, &here, &tenant, &accounting, &figures);
+        add_tenant(&mut exposition, &here, &tenant, &accounting, &stats);
         for job in tenant.jobs() {
-            add_job(&mut exposition, &here, &tenant, &alerts, &job, &figures);
+            add_job(&mut exposition, &here, &tenant, &alerts, &job, &stats);
             running.extend((!job.view.status.is_terminal()).then(|| (tenant.tenant().clone(), job)));
         }
     }
@@ -162,7 +162,7 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
     for of_operators in [false, true] {
         for (tenant, job) in &running {
             for vertex in 0..job.view.graph.vertices.len() {
-                let Some(tasks) = Tasks::new(job, &figures, vertex) else { continue };
+                let Some(tasks) = Tasks::new(job, &stats, vertex) else { continue };
                 add_tasks(&mut exposition, tenant, job, &tasks, &hosts, of_operators);
             }
         }
@@ -175,11 +175,11 @@ fn add_tenant(
     here: &Labels,
     tenant: &TenantDispatcher,
     accounting: &TenantAccounting,
-    figures: &ClusterFigures,
+    stats: &ClusterStats,
 ) {
     let labels = here.with("tenant", tenant.tenant().as_str());
     exposition.add("jobmanager_tenant", &labels, &usage::metrics(&accounting.usage()));
-    let used = accounting.quota_use_of(figures);
+    let used = accounting.quota_use_of(stats);
     for quota in Quota::ALL {
         let amounts = [("limit", tenant.quotas().quota(quota)), ("used", used.get(&quota).copied())];
         let metrics = amounts.into_iter().filter_map(|(name, amount)| Some((name.to_owned(), Value::count(amount?))));
@@ -193,7 +193,7 @@ fn add_job(
     tenant: &TenantDispatcher,
     alerts: &TenantAlerts,
     job: &JobInfo,
-    figures: &ClusterFigures,
+    stats: &ClusterStats,
 ) {
     let (view, now) = (&job.view, now());
     let flag = |name: &str, is_set: bool| (name.to_owned(), Value::count(u64::from(is_set)));
@@ -201,7 +201,7 @@ fn add_job(
         JobStatus::Failed => Metrics::from([flag("failed", true)]),
         status if status.is_terminal() => return,
         _ => {
-            let mut metrics = metrics_of_job(job, figures, now);
+            let mut metrics = metrics_of_job(job, stats, now);
             metrics.extend([
                 flag("failed", false),
                 flag("notRunning", view.status != JobStatus::Running),

@@ -8,8 +8,8 @@ use millrace_jobmanager::{JobInfo, TenantDispatcher};
 use millrace_rest_api::{RescaleDetails, RescaledSlots, RescaledVertex, Resource, SchedulerStateSpan};
 
 use crate::error::RestError;
-use crate::figures::millis;
 use crate::path::cannot_resolve;
+use crate::stats::millis;
 
 /// Returns an id made from half of the job's id and a number, so that ids of different jobs differ.
 fn id_of(job: &JobInfo, number: u64) -> String {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use aide::axum::ApiRouter;
 use axum::Json;
-use millrace_job_core::{Figures, RESCALES_MAX, Rescale, RescaleEnd, RescaleHistory};
+use millrace_job_core::{RESCALES_MAX, Rescale, RescaleEnd, RescaleHistory, Stats};
 use millrace_jobmanager::{JobInfo, TenantDispatcher};
 use millrace_rest_api::{
     AutoscaledVertex, AutoscalerInfo, Empty, LatestRescales, ParallelismRange, RescaleConfig, RescaleCounts,
@@ -21,7 +21,7 @@ use crate::error::RestError;
 use crate::jobs::job_of;
 use crate::openapi::{get, put};
 use crate::path::{Path, path_parameter};
-use crate::rescale_figures::{details, number_of, terminal_state};
+use crate::rescale_stats::{details, number_of, terminal_state};
 use crate::state::RestState;
 use crate::tenant::{OPERATOR, Tenant, VIEWER};
 
@@ -188,11 +188,11 @@ async fn summary(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<Resca
     let history = &job.view.rescales;
     let durations = |wanted: fn(RescaleEnd) -> bool| -> Spread {
         let ended = history.entries.iter().filter_map(|rescale| Some((rescale.started_at, rescale.ended?)));
-        let mut figures = Figures::default();
+        let mut stats = Stats::default();
         for (started, (ended, _)) in ended.filter(|(_, (_, end))| wanted(*end)) {
-            figures.add(ended.since_ms(started));
+            stats.add(ended.since_ms(started));
         }
-        spread(&figures)
+        spread(&stats)
     };
     Ok(Json(RescalesSummary {
         rescales_counts: counts(history),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use millrace_job_core::{SubtaskView, VertexView};
-use millrace_protocol::TaskFigures;
+use millrace_protocol::TaskStats;
 use millrace_rest_api::{Aggregate, IoFigures, VertexFigures};
 use millrace_types::{ExecutionState, TaskManagerId, Timestamp};
 
@@ -22,19 +22,19 @@ pub(crate) fn duration(start: Option<Timestamp>, end: Option<Timestamp>, now: Ti
 }
 
 /// Returns the input and output of tasks. For running tasks, the values are from their last report.
-pub(crate) fn io_figures(figures: &TaskFigures, complete: bool) -> IoFigures {
+pub(crate) fn io_stats(stats: &TaskStats, complete: bool) -> IoFigures {
     IoFigures {
-        read_bytes: figures.bytes_in,
+        read_bytes: stats.bytes_in,
         read_bytes_complete: complete,
-        write_bytes: figures.bytes_out,
+        write_bytes: stats.bytes_out,
         write_bytes_complete: complete,
-        read_records: figures.records_in,
+        read_records: stats.records_in,
         read_records_complete: complete,
-        write_records: figures.records_out,
+        write_records: stats.records_out,
         write_records_complete: complete,
-        accumulated_backpressured_time: figures.backpressured_ms,
-        accumulated_idle_time: figures.idle_ms,
-        accumulated_busy_time: figures.busy_ms as f64,
+        accumulated_backpressured_time: stats.backpressured_ms,
+        accumulated_idle_time: stats.idle_ms,
+        accumulated_busy_time: stats.busy_ms as f64,
     }
 }
 
@@ -45,18 +45,18 @@ pub(crate) fn is_complete(vertex: &VertexView) -> bool {
 
 /// Returns statistics over subtasks, and over the time that they spent in each state.
 pub(crate) fn aggregated(subtasks: &[SubtaskView], now: Timestamp) -> VertexFigures {
-    type Figure = (&'static str, fn(&TaskFigures) -> u64);
+    type Figure = (&'static str, fn(&TaskStats) -> u64);
     const FIGURES: [Figure; 7] = [
-        ("read-bytes", |figures| figures.bytes_in),
-        ("write-bytes", |figures| figures.bytes_out),
-        ("read-records", |figures| figures.records_in),
-        ("write-records", |figures| figures.records_out),
-        ("accumulated-backpressured-time", |figures| figures.backpressured_ms),
-        ("accumulated-idle-time", |figures| figures.idle_ms),
-        ("accumulated-busy-time", |figures| figures.busy_ms),
+        ("read-bytes", |stats| stats.bytes_in),
+        ("write-bytes", |stats| stats.bytes_out),
+        ("read-records", |stats| stats.records_in),
+        ("write-records", |stats| stats.records_out),
+        ("accumulated-backpressured-time", |stats| stats.backpressured_ms),
+        ("accumulated-idle-time", |stats| stats.idle_ms),
+        ("accumulated-busy-time", |stats| stats.busy_ms),
     ];
     let metric = |(name, of): &Figure| {
-        let values = subtasks.iter().map(|subtask| of(&subtask.figures)).collect();
+        let values = subtasks.iter().map(|subtask| of(&subtask.stats)).collect();
         (String::from(*name), aggregate(values))
     };
     let mut durations = BTreeMap::<String, Vec<u64>>::new();

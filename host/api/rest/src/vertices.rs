@@ -14,11 +14,11 @@ use millrace_rest_api::{
 use millrace_types::{ExecutionState, TaskManagerId, Timestamp, VertexId};
 
 use crate::error::RestError;
-use crate::figures::{aggregated, duration, endpoint, io_figures, is_complete, millis, time_or_minus_one};
 use crate::jobs::job_of;
 use crate::openapi::get;
 use crate::path::{Path, path_parameter};
 use crate::state::RestState;
+use crate::stats::{aggregated, duration, endpoint, io_stats, is_complete, millis, time_or_minus_one};
 use crate::tenant::{Tenant, VIEWER};
 use millrace_jobmanager::now;
 
@@ -88,7 +88,7 @@ fn subtask_details(subtask: &SubtaskView, index: u32, now: Timestamp) -> Subtask
         start_time: time_or_minus_one(start),
         end_time: time_or_minus_one(end),
         duration: duration(start, end, now),
-        metrics: io_figures(&subtask.figures, complete),
+        metrics: io_stats(&subtask.stats, complete),
         taskmanager_id: endpoint(subtask.task_manager.as_ref()),
         status_duration: durations.collect(),
         start_time_again: time_or_minus_one(start),
@@ -188,7 +188,7 @@ async fn task_managers(
             start_time: time_or_minus_one(start),
             end_time: time_or_minus_one(end),
             duration: duration(start, end, now),
-            metrics: io_figures(&part.figures(), is_complete(&part)),
+            metrics: io_stats(&part.stats(), is_complete(&part)),
             status_counts: part.task_counts(),
             taskmanager_id: endpoint(id.as_ref()),
             aggregated: aggregated(&part.subtasks, now),

@@ -144,7 +144,8 @@ pub struct SubtaskSnapshot {
 
 /// Statistics of a subtask's part of a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct SnapshotFigures {
+#[serde(rename = "SnapshotFigures")]
+pub struct SnapshotStats {
     /// Time from the trigger until the task received the first barrier or the trigger order, in milliseconds.
     pub start_delay_ms: u64,
     /// Time from the first barrier to the last, in milliseconds.
@@ -171,7 +172,8 @@ pub struct CheckpointAck {
     pub attempt: AttemptId,
     pub checkpoint: CheckpointId,
     pub snapshot: SubtaskSnapshot,
-    pub figures: SnapshotFigures,
+    #[serde(rename = "figures")]
+    pub stats: SnapshotStats,
 }
 
 /// Reports that a subtask cannot take part in a checkpoint.

@@ -52,14 +52,16 @@ pub struct TaskManagerHeartbeat {
     /// Granted slots, with their jobs.
     pub allocated: Vec<(SlotId, AllocationId, JobId)>,
     /// Totals of the tasks; most heartbeats have none.
-    pub figures: Vec<(AttemptId, TaskFigures)>,
+    #[serde(rename = "figures")]
+    pub stats: Vec<(AttemptId, TaskStats)>,
     /// Metrics of the process, by their names in the REST API. Ratios, whose names end in `Load`, are in millionths.
     pub metrics: BTreeMap<String, u64>,
 }
 
 /// Counters of a subtask; all of them only grow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct TaskFigures {
+#[serde(rename = "TaskFigures")]
+pub struct TaskStats {
     /// Records read from other tasks.
     pub records_in: u64,
     /// Bytes read from other tasks.
@@ -85,7 +87,8 @@ pub struct TaskReport {
     pub at: Timestamp,
     /// Cause of the failure, if the task failed.
     pub failure: Option<Failure>,
-    pub figures: TaskFigures,
+    #[serde(rename = "figures")]
+    pub stats: TaskStats,
     /// The operators' accumulators, if the task has ended. A running task sends them only on request.
     pub accumulators: TaskAccumulators,
     /// Whether user code has failed, and a careful attempt may find the record that is to blame.

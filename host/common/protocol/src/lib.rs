@@ -11,20 +11,20 @@ mod checkpoint;
 mod data_counters;
 mod deployment;
 mod failed_records;
-mod figures;
 mod files;
 mod job_manager;
 mod leader_calls;
 mod peek;
 mod presence;
 mod samples;
+mod stats;
 mod task_manager;
 mod upgrade;
 mod watermarks;
 
 pub use checkpoint::{
     CheckpointAck, CheckpointDecline, InFlight, OperatorRestore, OperatorSnapshot, ReaderSnapshot, Rerouting,
-    SnapshotFigures, SplitPosition, StateBlob, StateSegment, SubtaskSnapshot, TaskRestore, WatermarkLimit,
+    SnapshotStats, SplitPosition, StateBlob, StateSegment, SubtaskSnapshot, TaskRestore, WatermarkLimit,
 };
 pub use data_counters::{DataCounter, DataCounts};
 pub use deployment::{
@@ -34,19 +34,19 @@ pub use deployment::{
 pub use failed_records::{
     FAILED_COUNT_OPTION, FAILED_PERCENT_OPTION, FailedRecordReport, FailedRecordSettings, too_many_failed,
 };
-pub use figures::{
-    Answer, Counts, FlameKind, FlameRequest, FlameSamples, FlameStack, OperatorCounter, OperatorDetail, PendingRecords,
-    Question, TaskCounter, TaskDetail, TaskGauge, WatermarkStatus,
-};
 pub use files::{SHARED_FOLDER, file_prefix, writer_of};
 pub use job_manager::{
-    CollectedRows, Draining, Lookahead, OperatorNotes, ReadReport, SplitId, SplitRequest, TaskFigures,
-    TaskManagerHeartbeat, TaskManagerRegistration, TaskReport, ToJobManager,
+    CollectedRows, Draining, Lookahead, OperatorNotes, ReadReport, SplitId, SplitRequest, TaskManagerHeartbeat,
+    TaskManagerRegistration, TaskReport, TaskStats, ToJobManager,
 };
 pub use leader_calls::{CallError, LeaderAnswer, LeaderCall, LeaderRequest, StagedPart, StreamRecords, StreamWriter};
 pub use peek::{PEEK_RECORD_BYTES_MAX, PEEK_RECORDS_MAX, PEEK_WAIT_MS_MAX, PeekRequest, PeekedRecord};
 pub use presence::{PRESENCE_TASKS_MAX, Presence, REPORTED_ACKS_MAX, ReaderPresence, TaskPresence, split_digest};
 pub use samples::{InputSample, StateSample, TaskSamples, TimerSample};
+pub use stats::{
+    Answer, Counts, FlameKind, FlameRequest, FlameSamples, FlameStack, OperatorCounter, OperatorDetail, PendingRecords,
+    Question, TaskCounter, TaskDetail, TaskGauge, WatermarkStatus,
+};
 pub use task_manager::{
     LogRequest, LogWanted, LookaheadAnswer, SlotRequest, SplitAssignment, TaskOrder, ToTaskManager,
 };

@@ -10,7 +10,7 @@ use millrace_types::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{SplitId, TaskFigures};
+use crate::{SplitId, TaskStats};
 
 /// Maximum number of acknowledged checkpoints reported per task; the newest ones are reported.
 pub const REPORTED_ACKS_MAX: usize = 64;
@@ -44,7 +44,8 @@ pub struct TaskPresence {
     pub timestamps: BTreeMap<ExecutionState, Timestamp>,
     /// Cause of the failure, if the task failed.
     pub failure: Option<Failure>,
-    pub figures: TaskFigures,
+    #[serde(rename = "figures")]
+    pub stats: TaskStats,
     /// The operators' accumulators, if the task has ended.
     pub accumulators: TaskAccumulators,
     /// Checkpoint that the task started from.

@@ -258,7 +258,8 @@ pub struct FlameSamples {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Question {
     /// Requests the statistics of all its tasks.
-    Figures,
+    #[serde(rename = "Figures")]
+    Stats,
     /// Requests samples of what some tasks are doing.
     Flame(FlameRequest),
     /// Requests the next records that some tasks send.
@@ -269,8 +270,9 @@ pub enum Question {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
-    /// Answer to [`Question::Figures`].
-    Figures(Vec<TaskDetail>),
+    /// Answer to [`Question::Stats`].
+    #[serde(rename = "Figures")]
+    Stats(Vec<TaskDetail>),
     /// Answer to [`Question::Flame`].
     Flame(FlameSamples),
     /// Answer to [`Question::Peek`].

@@ -33,7 +33,7 @@ pub use checkpoint::{
     CheckpointFileWriter, CheckpointStore, CheckpointStoreError, ListedFile, METADATA_FILE, RangedFile, StoredObject,
 };
 pub use digest::digest_of;
-pub use local::{CopyKey, CopyOwner, CopyWriter, LocalCopies, LocalFigures};
+pub use local::{CopyKey, CopyOwner, CopyWriter, LocalCopies, LocalStats};
 pub use location::{LocationError, S3Roots, StorageLocation};
 pub use manifest::{
     Application, Capabilities, ComponentLimits, ComponentSpec, Duration, Manifest, ManifestEdge, ManifestError,

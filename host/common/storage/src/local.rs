@@ -36,7 +36,7 @@ const READ_BYTES: usize = 1024 * 1024;
 
 /// Metrics of the copies and of restored state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct LocalFigures {
+pub struct LocalStats {
     pub copies: u64,
     /// Size of all copies, in bytes.
     pub bytes: u64,
@@ -186,9 +186,9 @@ impl LocalCopies {
     }
 
     /// Returns the metrics of the copies and of restored state.
-    pub fn figures(&self) -> LocalFigures {
+    pub fn stats(&self) -> LocalStats {
         let index = self.0.index();
-        LocalFigures {
+        LocalStats {
             copies: index.count() as u64,
             bytes: index.bytes(),
             restored_local_bytes: self.0.restored_local_bytes.load(Ordering::Relaxed),
@@ -199,7 +199,7 @@ impl LocalCopies {
 
 impl std::fmt::Debug for LocalCopies {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("LocalCopies").field("folders", &self.0.folders).field("figures", &self.figures()).finish()
+        f.debug_struct("LocalCopies").field("folders", &self.0.folders).field("figures", &self.stats()).finish()
     }
 }
 

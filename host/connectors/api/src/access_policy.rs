@@ -10,7 +10,7 @@ use crate::{Endpoints, FileRoots, Secrets};
 
 /// The folders, services and secrets that the connectors of a process may access. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Reach {
+pub struct AccessPolicy {
     /// The folders of file connectors.
     pub files: FileRoots,
     /// Whether sinks have to ask the leader for room before they write files.
@@ -22,7 +22,7 @@ pub struct Reach {
     pub leader: LeaderLink,
 }
 
-impl Reach {
+impl AccessPolicy {
     /// Allows nothing.
     pub fn none() -> Self {
         Self {

@@ -13,7 +13,9 @@ use millrace_graph::Format;
 
 use crate::change_events::{Description, Source};
 use crate::table::Table;
-use crate::{AsyncFunction, AsyncSettings, ConnectorError, Reach, Sink, SinkContext, SourceContext, SourceReader};
+use crate::{
+    AccessPolicy, AsyncFunction, AsyncSettings, ConnectorError, Sink, SinkContext, SourceContext, SourceReader,
+};
 
 /// The order in which the splits of a source are read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,13 +95,13 @@ pub trait SourceConnector: Send + Sync {
     ///
     /// # Errors
     /// If a path or address is not allowed.
-    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError>;
+    async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError>;
 
     /// Asks the service whether the source can be read. Runs during job submission, while the user waits.
     ///
     /// # Errors
     /// If the source cannot be read. The probe must return within seconds.
-    async fn probe(&self, _reach: &Reach) -> Result<(), ConnectorError> {
+    async fn probe(&self, _policy: &AccessPolicy) -> Result<(), ConnectorError> {
         Ok(())
     }
 
@@ -107,7 +109,7 @@ pub trait SourceConnector: Send + Sync {
     ///
     /// # Errors
     /// If it has no schema, or cannot be read.
-    async fn schema(&self, _reach: &Reach) -> Result<InputSchema, ConnectorError> {
+    async fn schema(&self, _policy: &AccessPolicy) -> Result<InputSchema, ConnectorError> {
         Err(ConnectorError::no_schema("this connector cannot infer them from its input"))
     }
 
@@ -127,7 +129,7 @@ pub trait SourceConnector: Send + Sync {
     ///
     /// # Errors
     /// If the source cannot continue from that state. The job is then refused.
-    async fn revise(&self, _saved: &Saved, _reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
+    async fn revise(&self, _saved: &Saved, _policy: &AccessPolicy) -> Result<Option<Revision>, ConnectorError> {
         Ok(None)
     }
 
@@ -136,7 +138,8 @@ pub trait SourceConnector: Send + Sync {
     ///
     /// # Errors
     /// If the input cannot be listed. A running job continues, and retries after the interval.
-    async fn splits(&self, seen: Option<&[u8]>, readers: u32, reach: &Reach) -> Result<Listing, ConnectorError>;
+    async fn splits(&self, seen: Option<&[u8]>, readers: u32, policy: &AccessPolicy)
+    -> Result<Listing, ConnectorError>;
 
     /// As [`splits`](Self::splits). In the first call after a restore, `unfinished` has the restored splits with their
     /// offsets. A source can use them to list anew what readers cannot find any more.
@@ -148,9 +151,9 @@ pub trait SourceConnector: Send + Sync {
         seen: Option<&[u8]>,
         _unfinished: Vec<(Bytes, Bytes)>,
         readers: u32,
-        reach: &Reach,
+        policy: &AccessPolicy,
     ) -> Result<Listing, ConnectorError> {
-        self.splits(seen, readers, reach).await
+        self.splits(seen, readers, policy).await
     }
 
     /// Checks that a new job with this endless source would get all records that an earlier one has read, and would take
@@ -158,7 +161,7 @@ pub trait SourceConnector: Send + Sync {
     ///
     /// # Errors
     /// Why it would not.
-    async fn check_replay(&self, _reach: &Reach) -> Result<(), ConnectorError> {
+    async fn check_replay(&self, _policy: &AccessPolicy) -> Result<(), ConnectorError> {
         Err(ConnectorError::no_replay(
             "only streams and Kafka topics can be replayed from the beginning by a second job",
         ))
@@ -168,7 +171,7 @@ pub trait SourceConnector: Send + Sync {
     ///
     /// # Errors
     /// If the service cannot be asked.
-    async fn input_ids(&self, _reach: &Reach) -> Result<Vec<(String, String)>, ConnectorError> {
+    async fn input_ids(&self, _policy: &AccessPolicy) -> Result<Vec<(String, String)>, ConnectorError> {
         Ok(Vec::new())
     }
 
@@ -176,8 +179,8 @@ pub trait SourceConnector: Send + Sync {
     ///
     /// # Errors
     /// If the service cannot be asked.
-    async fn current_end(&self, reach: &Reach) -> Result<Vec<u8>, ConnectorError> {
-        self.check_replay(reach).await.map(|()| Vec::new())
+    async fn current_end(&self, policy: &AccessPolicy) -> Result<Vec<u8>, ConnectorError> {
+        self.check_replay(policy).await.map(|()| Vec::new())
     }
 
     /// Returns whether a checkpoint covers all records before a [`current_end`](Self::current_end).
@@ -192,7 +195,7 @@ pub trait SourceConnector: Send + Sync {
     ///
     /// # Errors
     /// If something is in use, or cannot be removed.
-    async fn remove(&self, _reach: &Reach) -> Result<Vec<String>, ConnectorError> {
+    async fn remove(&self, _policy: &AccessPolicy) -> Result<Vec<String>, ConnectorError> {
         Ok(Vec::new())
     }
 
@@ -268,7 +271,7 @@ pub trait SinkConnector: Send + Sync {
     ///
     /// # Errors
     /// If a path or address is not allowed.
-    async fn check(&self, _reach: &Reach) -> Result<(), ConnectorError> {
+    async fn check(&self, _policy: &AccessPolicy) -> Result<(), ConnectorError> {
         Ok(())
     }
 
@@ -276,7 +279,7 @@ pub trait SinkConnector: Send + Sync {
     ///
     /// # Errors
     /// If the sink cannot be written to. The probe must return within seconds.
-    async fn probe(&self, _reach: &Reach) -> Result<(), ConnectorError> {
+    async fn probe(&self, _policy: &AccessPolicy) -> Result<(), ConnectorError> {
         Ok(())
     }
 
@@ -284,7 +287,13 @@ pub trait SinkConnector: Send + Sync {
     ///
     /// # Errors
     /// If the table cannot be read.
-    async fn read_back(&self, _: &Source<'_>, _: &Description, _: &Reach, _: EachRow) -> Result<(), ConnectorError> {
+    async fn read_back(
+        &self,
+        _: &Source<'_>,
+        _: &Description,
+        _: &AccessPolicy,
+        _: EachRow,
+    ) -> Result<(), ConnectorError> {
         Err(ConnectorError::Service {
             message: "this sink does not support reading its output back".to_owned(),
             remedy: "compare the rows with another client",
@@ -312,13 +321,13 @@ pub trait OperatorConnector: Send + Sync {
     ///
     /// # Errors
     /// If an address is not allowed.
-    fn check(&self, reach: &Reach) -> Result<(), ConnectorError>;
+    fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError>;
 
     /// As [`SourceConnector::probe`].
     ///
     /// # Errors
     /// If the service cannot be asked. The probe must return within seconds.
-    async fn probe(&self, _reach: &Reach) -> Result<(), ConnectorError> {
+    async fn probe(&self, _policy: &AccessPolicy) -> Result<(), ConnectorError> {
         Ok(())
     }
 
@@ -326,7 +335,7 @@ pub trait OperatorConnector: Send + Sync {
     ///
     /// # Errors
     /// If the service's address is not allowed.
-    fn open(self: Box<Self>, reach: &Reach) -> Result<AsyncOperator, ConnectorError>;
+    fn open(self: Box<Self>, policy: &AccessPolicy) -> Result<AsyncOperator, ConnectorError>;
 }
 
 /// An operator that sends a request for each record. The task runs it with [`AsyncRequests`](crate::AsyncRequests).

@@ -4,13 +4,14 @@
 //! opens its connectors. `entry.rs` explains how to add a connector.
 //!
 //! Invariants:
-//! - Connectors only open what [`Reach`] covers: no path outside the file roots, even through symbolic links or `..`,
+//! - Connectors only open what [`AccessPolicy`] covers: no path outside the file roots, even through symbolic links or `..`,
 //!   and no endpoint that was not granted.
 //! - File IO runs in blocking threads, in big chunks, so that a disk never holds up an async worker.
 //! - Memory is limited to one chunk, or the longest allowed record.
 //! - Reading a split can resume from every offset that a reader returned, and gives the same rows.
 //! - Output becomes visible only when it is complete; with checkpoints, when the checkpoint that covers it is complete.
 
+mod access_policy;
 mod async_io;
 mod backlog;
 mod bad_records;
@@ -26,7 +27,6 @@ mod leader;
 pub mod options;
 mod origins;
 mod pending;
-mod reach;
 mod reserved;
 mod roots;
 pub mod secret_text;
@@ -36,6 +36,7 @@ mod source;
 pub mod table;
 mod used_secrets;
 
+pub use access_policy::AccessPolicy;
 pub use async_io::{AsyncEvent, AsyncFunction, AsyncRequests, AsyncRow, AsyncSettings, ResultOrder};
 pub use backlog::{Backlog, EndWatch, Lag};
 pub use bad_records::{BadRecord, BadRecords};
@@ -52,7 +53,6 @@ pub use event_check::EventCheck;
 pub use leader::{Leader, LeaderLink, unexpected_answer};
 pub use origins::Origin;
 pub use pending::Pending;
-pub use reach::Reach;
 pub use reserved::{Contents, Reserved};
 pub use roots::{FileRoots, OWN_FOLDER_SCHEME};
 pub use secrets::{PLACEHOLDER, SecretName, Secrets};

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use millrace_types::{CheckpointId, CrashPoints, Failure, JobId, NodeId, SnapshotKind, Timestamp};
 use millrace_wire::BatchView;
 
-use crate::{BadRecords, ConnectorError, Reach};
+use crate::{AccessPolicy, BadRecords, ConnectorError};
 
 /// The log of a task.
 pub trait TaskLog: Send + Sync {
@@ -73,7 +73,7 @@ pub struct SinkContext {
     /// What [`Sink::lineage`] returned for the restored checkpoint. Every subtask gets it, also after a rescale.
     pub lineage: Option<String>,
     /// The sink's access rules.
-    pub reach: Reach,
+    pub policy: AccessPolicy,
     /// Points in a commit at which the process crashes on purpose.
     pub crash_points: CrashPoints,
     pub log: Arc<dyn TaskLog>,

@@ -10,7 +10,7 @@ use millrace_types::{JobId, NodeId};
 use millrace_wire::{BatchBuilder, BatchFlags};
 
 use crate::connector::Arrived;
-use crate::{Backlog, BadRecords, ConnectorError, Reach, TaskLog};
+use crate::{AccessPolicy, Backlog, BadRecords, ConnectorError, TaskLog};
 
 /// The context that a task passes to its source.
 #[derive(Clone)]
@@ -27,13 +27,13 @@ pub struct SourceContext {
     /// Whether a sink of the job may have kept rows that an earlier attempt has emitted after its last checkpoint.
     pub has_at_least_once_sink: bool,
     /// The source's access rules.
-    pub reach: Reach,
+    pub policy: AccessPolicy,
     pub log: Arc<dyn TaskLog>,
 }
 
 impl SourceContext {
     /// Returns the context of a source that is read outside a job.
-    pub fn alone(reach: Reach, log: Arc<dyn TaskLog>) -> Self {
+    pub fn alone(policy: AccessPolicy, log: Arc<dyn TaskLog>) -> Self {
         Self {
             job: JobId::from_bytes([0; 16]),
             node: NodeId(0),
@@ -42,7 +42,7 @@ impl SourceContext {
             attempt: 0,
             checkpointed: false,
             has_at_least_once_sink: false,
-            reach,
+            policy,
             log,
         }
     }

@@ -9,7 +9,7 @@ mod reader;
 
 use async_trait::async_trait;
 use millrace_connector_api::options::{first_fault, parse_checked};
-use millrace_connector_api::{ConnectorError, Listing, Reach, SourceConnector, SourceContext, SourceReader};
+use millrace_connector_api::{AccessPolicy, ConnectorError, Listing, SourceConnector, SourceContext, SourceReader};
 use millrace_graph::Format;
 use rate::Rate;
 use reader::DatagenReader;
@@ -120,11 +120,16 @@ impl SourceConnector for Datagen {
         self.rows.is_none()
     }
 
-    async fn check(&self, _reach: &Reach) -> Result<(), ConnectorError> {
+    async fn check(&self, _policy: &AccessPolicy) -> Result<(), ConnectorError> {
         Ok(())
     }
 
-    async fn splits(&self, _seen: Option<&[u8]>, readers: u32, _reach: &Reach) -> Result<Listing, ConnectorError> {
+    async fn splits(
+        &self,
+        _seen: Option<&[u8]>,
+        readers: u32,
+        _policy: &AccessPolicy,
+    ) -> Result<Listing, ConnectorError> {
         self.enumerate(readers).map(Listing::from)
     }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::{Request, StatusCode};
 use millrace_connector_api::options::{ByteSize, Span, first_fault, parse_checked};
 use millrace_connector_api::{
-    ConnectorError, Listing, PollStatus, Polled, Reach, SourceConnector, SourceContext, SourceReader, now_ms,
+    AccessPolicy, ConnectorError, Listing, PollStatus, Polled, SourceConnector, SourceContext, SourceReader, now_ms,
 };
 use millrace_connector_net::http_client::HttpClient;
 use millrace_connector_net::http_headers::Headers;
@@ -70,9 +70,9 @@ impl Options {
         })
     }
 
-    fn client(&self, reach: &Reach) -> HttpClient {
+    fn client(&self, policy: &AccessPolicy) -> HttpClient {
         let headers = self.headers.clone().unwrap_or_default();
-        HttpClient::new(reach, headers, self.tls.clone().unwrap_or_default(), self.body_max.0 as usize)
+        HttpClient::new(policy, headers, self.tls.clone().unwrap_or_default(), self.body_max.0 as usize)
     }
 }
 
@@ -86,21 +86,26 @@ impl SourceConnector for Options {
         true
     }
 
-    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        reach.endpoints.check_url(&self.url)
+    async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        policy.endpoints.check_url(&self.url)
     }
 
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.client(reach).check().await
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        self.client(policy).check().await
     }
 
-    async fn splits(&self, _seen: Option<&[u8]>, _readers: u32, _reach: &Reach) -> Result<Listing, ConnectorError> {
+    async fn splits(
+        &self,
+        _seen: Option<&[u8]>,
+        _readers: u32,
+        _policy: &AccessPolicy,
+    ) -> Result<Listing, ConnectorError> {
         Ok(vec![SPLIT.to_vec()].into())
     }
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        context.reach.endpoints.check_url(&self.url)?;
-        let requests = self.client(&context.reach);
+        context.policy.endpoints.check_url(&self.url)?;
+        let requests = self.client(&context.policy);
         Ok(Box::new(Poller { options: *self, context, requests, due: Instant::now() }))
     }
 }

@@ -27,12 +27,12 @@ async fn each_new_document_is_a_record() {
     let options = format!(r#"{{"url": "{}/x", "interval": "1 ms", "json": true, {headers}}}"#, server.origin);
     let source = || Box::new(Options::parse(&options).unwrap());
     let log = Arc::new(Lines::default());
-    let reach = server.reach();
-    assert!(source().probe(&reach).await.unwrap_err().to_string().contains("no secret \"token\""));
+    let policy = server.policy();
+    assert!(source().probe(&policy).await.unwrap_err().to_string().contains("no secret \"token\""));
     server.set_secret("token", "sesame");
-    source().check(&reach).await.unwrap();
-    assert!(source().check(&Reach::none()).await.is_err());
-    let mut reader = source().reader(SourceContext::alone(reach, log.clone())).unwrap();
+    source().check(&policy).await.unwrap();
+    assert!(source().check(&AccessPolicy::none()).await.is_err());
+    let mut reader = source().reader(SourceContext::alone(policy, log.clone())).unwrap();
     let mut offset = Vec::new();
     let mut found = Vec::new();
     while found.len() < 2 {

@@ -158,7 +158,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use std::sync::Mutex;
 
-    use millrace_connector_api::Reach;
+    use millrace_connector_api::AccessPolicy;
     use millrace_types::{CrashPoints, JobId, NodeId};
     use millrace_wire::{BatchBuilder, BatchFlags};
 
@@ -197,7 +197,7 @@ mod tests {
             lineage: None,
             submitted_at: millrace_types::Timestamp(0),
             other_jobs: Vec::new(),
-            reach: Reach::none(),
+            policy: AccessPolicy::none(),
             crash_points: CrashPoints::default(),
             log: Arc::clone(recorder) as Arc<dyn TaskLog>,
             collect: Arc::clone(recorder) as Arc<dyn CollectSender>,

@@ -8,7 +8,9 @@
 use std::error::Error;
 use std::sync::Arc;
 
-use millrace_connector_api::{CollectSender, ConnectorError, PollStatus, Reach, SinkContext, SourceContext, TaskLog};
+use millrace_connector_api::{
+    AccessPolicy, CollectSender, ConnectorError, PollStatus, SinkContext, SourceContext, TaskLog,
+};
 use millrace_connector_file::CONNECTORS;
 use millrace_types::{BATCH_BYTES, CrashPoints, JobId, NodeId, Timestamp};
 use millrace_wire::{BatchBuilder, BatchView};
@@ -36,9 +38,9 @@ fn processor_seconds() -> f64 {
 }
 
 async fn read(options: &Value, mut take: impl FnMut(BatchView)) -> Result<(), ConnectorError> {
-    let (source, reach) = ((CONNECTORS.sources[0].read)(&options.to_string())?, Reach::unrestricted());
-    let splits = source.splits(None, 1, &reach).await?.splits;
-    let mut reader = source.reader(SourceContext::alone(reach, Arc::new(Quiet)))?;
+    let (source, policy) = ((CONNECTORS.sources[0].read)(&options.to_string())?, AccessPolicy::unrestricted());
+    let splits = source.splits(None, 1, &policy).await?.splits;
+    let mut reader = source.reader(SourceContext::alone(policy, Arc::new(Quiet)))?;
     let mut out = BatchBuilder::new(reader.flags());
     for split in splits {
         let (mut offset, mut status) = (Vec::new(), PollStatus::More);
@@ -64,7 +66,7 @@ async fn write(options: &Value, round: u32, batches: &[BatchView]) -> Result<(),
         checkpointed: false,
         restored: None,
         lineage: None,
-        reach: Reach::unrestricted(),
+        policy: AccessPolicy::unrestricted(),
         crash_points: CrashPoints::default(),
         log: Arc::new(Quiet),
         collect: Arc::new(Quiet),

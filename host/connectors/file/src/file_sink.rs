@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use millrace_connector_api::{ConnectorError, OWN_FOLDER_SCHEME, Reach, Sink, SinkConnector, SinkContext, blocking};
+use millrace_connector_api::{
+    AccessPolicy, ConnectorError, OWN_FOLDER_SCHEME, Sink, SinkConnector, SinkContext, blocking,
+};
 use millrace_formats::typed::{Kind, RowType};
 use millrace_graph::Format;
 
@@ -125,13 +127,13 @@ impl SinkConnector for FileSink {
         true
     }
 
-    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        let (systems, path) = (FileSystems::new(reach, self.0.s3.as_ref()), self.0.path.clone());
+    async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        let (systems, path) = (FileSystems::new(policy, self.0.s3.as_ref()), self.0.path.clone());
         blocking(move || systems.of(&path).folder(&path).map(drop)).await
     }
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
-        let (systems, takes_json) = (FileSystems::new(&context.reach, self.0.s3.as_ref()), context.takes_json);
+        let (systems, takes_json) = (FileSystems::new(&context.policy, self.0.s3.as_ref()), context.takes_json);
         let layout =
             move |systems: &FileSystems| self.layout(systems.of(&self.0.path).folder(&self.0.path)?, takes_json);
         sink::open(systems, context, layout).await

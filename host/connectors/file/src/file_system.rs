@@ -16,7 +16,7 @@ pub mod stamp;
 
 use std::sync::Arc;
 
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 
 use s3_options::{S3_SCHEME, S3Options};
 
@@ -33,9 +33,9 @@ pub struct FileSystems {
 
 impl FileSystems {
     /// Must be called in the runtime. Does no IO.
-    pub fn new(reach: &Reach, s3: Option<&S3Options>) -> Self {
-        let s3 = s3::S3::new(reach, s3.cloned().unwrap_or_default());
-        Self { local: Arc::new(local::Local::new(reach)), s3: Arc::new(s3) }
+    pub fn new(policy: &AccessPolicy, s3: Option<&S3Options>) -> Self {
+        let s3 = s3::S3::new(policy, s3.cloned().unwrap_or_default());
+        Self { local: Arc::new(local::Local::new(policy)), s3: Arc::new(s3) }
     }
 
     pub fn of(&self, path: &str) -> &dyn FileSystem {

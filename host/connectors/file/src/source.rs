@@ -18,7 +18,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{
-    ConnectorError, InputSchema, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader,
+    AccessPolicy, ConnectorError, InputSchema, Listing, Revision, Saved, SourceConnector, SourceContext, SourceReader,
     SplitOrder, blocking, now_ms,
 };
 use millrace_graph::Format;
@@ -49,14 +49,14 @@ impl FileSource {
         Ok(Self { options: Arc::new(FileSourceOptions::parse(options)?) })
     }
 
-    fn reading(&self, reach: &Reach) -> Reading {
-        let (options, systems) = (Arc::clone(&self.options), FileSystems::new(reach, self.options.s3.as_ref()));
-        Reading { options, roots: reach.files.clone(), systems, chunk_bytes: CHUNK_BYTES }
+    fn reading(&self, policy: &AccessPolicy) -> Reading {
+        let (options, systems) = (Arc::clone(&self.options), FileSystems::new(policy, self.options.s3.as_ref()));
+        Reading { options, roots: policy.files.clone(), systems, chunk_bytes: CHUNK_BYTES }
     }
 
-    fn lister(&self, reach: &Reach) -> Lister {
-        let Reading { options, systems, .. } = self.reading(reach);
-        Lister { options, systems, own_folder: reach.files.own_folder().map(|folder| folder.display().to_string()) }
+    fn lister(&self, policy: &AccessPolicy) -> Lister {
+        let Reading { options, systems, .. } = self.reading(policy);
+        Lister { options, systems, own_folder: policy.files.own_folder().map(|folder| folder.display().to_string()) }
     }
 }
 
@@ -76,17 +76,17 @@ impl SourceConnector for FileSource {
         SplitOrder::Whole
     }
 
-    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        let Reading { options, systems, .. } = self.reading(reach);
+    async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        let Reading { options, systems, .. } = self.reading(policy);
         blocking(move || options.paths.iter().try_for_each(|path| systems.of(path).check(path))).await
     }
 
     /// Compares the declared types with those of the first and the last file. Any other fault is left to the job.
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         if self.options.format.is_text() || self.options.schema.is_none() {
             return Ok(());
         }
-        let (lister, reading) = (self.lister(reach), self.reading(reach));
+        let (lister, reading) = (self.lister(policy), self.reading(policy));
         let probed = blocking(move || {
             let files = lister.find(Need::Nothing).unwrap_or_default();
             let mut read = files.iter().filter_map(|file| Some((file, wanted(&reading.options, &file.path).ok()??)));
@@ -103,12 +103,12 @@ impl SourceConnector for FileSource {
     }
 
     /// Asks the last file. Names often sort by time, and later files have more columns.
-    async fn schema(&self, reach: &Reach) -> Result<InputSchema, ConnectorError> {
+    async fn schema(&self, policy: &AccessPolicy) -> Result<InputSchema, ConnectorError> {
         if self.options.format.is_text() {
             return Err(ConnectorError::no_schema("they can be inferred only from Parquet and Avro files"));
         }
-        let lister = self.lister(reach);
-        let reading = self.reading(reach);
+        let lister = self.lister(policy);
+        let reading = self.reading(policy);
         blocking(move || {
             let files = lister.find(Need::Paths)?;
             let last =
@@ -129,8 +129,8 @@ impl SourceConnector for FileSource {
         self.options.monitor_interval.map(|interval| interval.0)
     }
 
-    async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
-        let (lister, saved, roots) = (self.lister(reach), saved.clone(), reach.files.clone());
+    async fn revise(&self, saved: &Saved, policy: &AccessPolicy) -> Result<Option<Revision>, ConnectorError> {
+        let (lister, saved, roots) = (self.lister(policy), saved.clone(), policy.files.clone());
         let options = &self.options;
         // Saved splits are read as they were planned. Only a monitor has to continue the listing.
         let was_followed = !saved.seen.as_deref().is_some_and(stored::is_encoded);
@@ -142,8 +142,13 @@ impl SourceConnector for FileSource {
         .await
     }
 
-    async fn splits(&self, seen: Option<&[u8]>, readers: u32, reach: &Reach) -> Result<Listing, ConnectorError> {
-        self.splits_after_restore(seen, Vec::new(), readers, reach).await
+    async fn splits(
+        &self,
+        seen: Option<&[u8]>,
+        readers: u32,
+        policy: &AccessPolicy,
+    ) -> Result<Listing, ConnectorError> {
+        self.splits_after_restore(seen, Vec::new(), readers, policy).await
     }
 
     async fn splits_after_restore(
@@ -151,9 +156,9 @@ impl SourceConnector for FileSource {
         seen: Option<&[u8]>,
         unfinished: Vec<(Bytes, Bytes)>,
         readers: u32,
-        reach: &Reach,
+        policy: &AccessPolicy,
     ) -> Result<Listing, ConnectorError> {
-        let (lister, seen, roots) = (self.lister(reach), seen.map(<[u8]>::to_vec), reach.files.clone());
+        let (lister, seen, roots) = (self.lister(policy), seen.map(<[u8]>::to_vec), policy.files.clone());
         blocking(move || {
             if !lister.options.follows() {
                 return lister.list(seen.as_deref(), readers);
@@ -168,6 +173,6 @@ impl SourceConnector for FileSource {
     }
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        Ok(Box::new(FileReader::new(self.reading(&context.reach), context.log)))
+        Ok(Box::new(FileReader::new(self.reading(&context.policy), context.log)))
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use millrace_connector_api::{ConnectorError, Reach, TaskLog};
+use millrace_connector_api::{AccessPolicy, ConnectorError, TaskLog};
 use millrace_protocol::{ComponentRef, TenantSettings};
 use millrace_sandbox::{CompiledComponent, ConnectorContext, ConnectorInstance, ConnectorRole, ConnectorSpec, Sandbox};
 use millrace_types::{Digest, Failure, FailureKind, SandboxLimits, TenantId};
@@ -57,7 +57,7 @@ pub(crate) struct Subtask {
     pub parallelism: u32,
     pub attempt: u32,
     pub checkpointed: bool,
-    pub reach: Reach,
+    pub policy: AccessPolicy,
     pub log: Arc<dyn TaskLog>,
 }
 
@@ -109,8 +109,8 @@ pub(crate) async fn open(
 ) -> Result<ConnectorInstance, ConnectorError> {
     let code =
         code.ok_or_else(|| failed(Failure::new(FailureKind::Internal, "a connector was opened without its code")))?;
-    let Subtask { role, index, parallelism, attempt, checkpointed, reach, log } = subtask;
-    let (name, options) = (spec.name.clone(), spec.options_for_guest(&reach).await?);
+    let Subtask { role, index, parallelism, attempt, checkpointed, policy, log } = subtask;
+    let (name, options) = (spec.name.clone(), spec.options_for_guest(&policy).await?);
     let opened = ConnectorSpec {
         args: code.args.clone(),
         default_parallelism: code.default_parallelism,
@@ -119,6 +119,6 @@ pub(crate) async fn open(
         limits: code.limits.clone(),
         wait_max: if role == ConnectorRole::Enumerator { LISTING_WAIT_MAX } else { TASK_WAIT_MAX },
     };
-    let outside = Arc::new(Outside { reach, spec: spec.clone(), log });
+    let outside = Arc::new(Outside { policy, spec: spec.clone(), log });
     Box::pin(code.sandbox.open_connector(&code.component, &opened, outside)).await.map_err(failed)
 }

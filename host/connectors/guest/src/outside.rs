@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use millrace_connector_api::options::parse_options;
-use millrace_connector_api::{ConnectorError, Permit, Reach, SecretName, TaskLog, blocking};
+use millrace_connector_api::{AccessPolicy, ConnectorError, Permit, SecretName, TaskLog, blocking};
 use millrace_connector_net::tls_options::{TlsOptions, unusable};
 use millrace_sandbox::{ConnectorHost, LogLevel, Network, Transport};
 use rustls::pki_types::ServerName;
@@ -30,7 +30,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const KEEPALIVE: Duration = Duration::from_secs(30);
 
 pub(crate) struct Outside {
-    pub reach: Reach,
+    pub policy: AccessPolicy,
     pub spec: Spec,
     pub log: Arc<dyn TaskLog>,
 }
@@ -46,7 +46,7 @@ fn without_brackets(host: &str) -> &str {
 
 impl Outside {
     fn network(&self, scheme: &str, host: &str, port: u16) -> Result<Network, ConnectorError> {
-        Ok(match self.reach.endpoints.check(scheme, host, port)? {
+        Ok(match self.policy.endpoints.check(scheme, host, port)? {
             Permit::Granted { is_private: false } => Network::Public,
             Permit::Granted { is_private: true } | Permit::Trusted => Network::Any,
         })
@@ -62,7 +62,7 @@ impl Outside {
     async fn tls_connector(&self, options: &str) -> Result<TlsConnector, ConnectorError> {
         let options: TlsOptions = parse_options("option", "tls", options)?;
         options.secrets().try_for_each(|name| self.check_listed(name))?;
-        let tls = options.read(&self.reach).await?.decode().await?;
+        let tls = options.read(&self.policy).await?.decode().await?;
         // The first use reads the machine's authorities from disk.
         let config = blocking(move || tls.config().map_err(|error| unusable(&error))).await?;
         Ok(Arc::new(config).into())
@@ -119,12 +119,12 @@ impl ConnectorHost for Outside {
 
     async fn secret(&self, name: &str) -> Result<String, String> {
         if name == CURRENT_OPTIONS && self.spec.place == Place::Included {
-            return self.spec.options_for_guest(&self.reach).await.map_err(|error| explained(&error));
+            return self.spec.options_for_guest(&self.policy).await.map_err(|error| explained(&error));
         }
 
         let name = SecretName::new(name)?;
         self.check_listed(&name).map_err(|error| explained(&error))?;
-        self.reach.secrets.reveal(&name).await.map_err(|error| explained(&error))
+        self.policy.secrets.reveal(&name).await.map_err(|error| explained(&error))
     }
 
     fn log(&self, level: LogLevel, line: &str) {

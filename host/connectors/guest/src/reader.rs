@@ -114,8 +114,9 @@ impl GuestReader {
     }
 
     async fn open(&self) -> Result<Shared<Reading>, ConnectorError> {
-        let SourceContext { subtask: index, parallelism, attempt, checkpointed, reach, log, .. } = self.context.clone();
-        let subtask = Subtask { role: ConnectorRole::Reader, index, parallelism, attempt, checkpointed, reach, log };
+        let SourceContext { subtask: index, parallelism, attempt, checkpointed, policy, log, .. } =
+            self.context.clone();
+        let subtask = Subtask { role: ConnectorRole::Reader, index, parallelism, attempt, checkpointed, policy, log };
         self.progress.get().backlog = None;
         let instance = code::open(self.code.as_ref(), &self.spec, subtask).await?;
         let reading = Reading { instance, progress: Arc::clone(&self.progress), notified: BTreeMap::new() };

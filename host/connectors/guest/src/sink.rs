@@ -7,7 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::Pending;
-use millrace_connector_api::{ConnectorError, Reach, Sink, SinkConnector, SinkContext};
+use millrace_connector_api::{AccessPolicy, ConnectorError, Sink, SinkConnector, SinkContext};
 use millrace_graph::{Format, GUEST_CONNECTOR};
 use millrace_sandbox::{ConnectorInstance, ConnectorRole};
 use millrace_types::{CheckpointId, SnapshotKind};
@@ -45,21 +45,21 @@ impl SinkConnector for GuestSink {
         matches!(format, Format::Raw | Format::Json)
     }
 
-    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.spec.check(reach)
+    async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        self.spec.check(policy)
     }
 
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.spec.probe(reach).await
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        self.spec.probe(policy).await
     }
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
         let SinkContext { job, submitted_at, node, subtask, parallelism, attempt, checkpointed, .. } = context;
-        let (reach, log) = (context.reach.clone(), Arc::clone(&context.log));
+        let (policy, log) = (context.policy.clone(), Arc::clone(&context.log));
         let opened =
-            Subtask { role: ConnectorRole::Writer, index: subtask, parallelism, attempt, checkpointed, reach, log };
+            Subtask { role: ConnectorRole::Writer, index: subtask, parallelism, attempt, checkpointed, policy, log };
         let instance = code::open(self.code.as_ref(), &self.spec, opened).await?;
-        let sink = xxh3_64(format!("{} {job} {} {node}", context.reach.leader.tenant(), submitted_at.0).as_bytes());
+        let sink = xxh3_64(format!("{} {job} {} {node}", context.policy.leader.tenant(), submitted_at.0).as_bytes());
         let after = context.restored.as_ref().map_or(0, |restored| restored.checkpoint.0);
         let open = Transaction { after, sink, subtask, attempt, number: 0 };
         let mut writing = Writing { instance, open, has_rows: false, checkpointed };

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use millrace_connector_api::{
-    ConnectorError, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader, SplitOrder, TaskLog,
+    AccessPolicy, ConnectorError, Listing, Revision, Saved, SourceConnector, SourceContext, SourceReader, SplitOrder,
+    TaskLog,
 };
 use millrace_graph::{Format, GUEST_CONNECTOR};
 use millrace_sandbox::ConnectorRole;
@@ -74,12 +75,12 @@ impl SourceConnector for GuestSource {
         if self.spec.is_bounded { SplitOrder::InTurns } else { SplitOrder::Together }
     }
 
-    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.spec.check(reach)
+    async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        self.spec.check(policy)
     }
 
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.spec.probe(reach).await
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        self.spec.probe(policy).await
     }
 
     fn discovery_interval(&self) -> Option<Duration> {
@@ -90,11 +91,16 @@ impl SourceConnector for GuestSource {
         true
     }
 
-    async fn revise(&self, saved: &Saved, _: &Reach) -> Result<Option<Revision>, ConnectorError> {
+    async fn revise(&self, saved: &Saved, _: &AccessPolicy) -> Result<Option<Revision>, ConnectorError> {
         Seen::decode(Some(saved.seen.as_deref().unwrap_or_default())).map(|_| None)
     }
 
-    async fn splits(&self, seen: Option<&[u8]>, readers: u32, reach: &Reach) -> Result<Listing, ConnectorError> {
+    async fn splits(
+        &self,
+        seen: Option<&[u8]>,
+        readers: u32,
+        policy: &AccessPolicy,
+    ) -> Result<Listing, ConnectorError> {
         let mut seen = Seen::decode(seen)?;
         let subtask = Subtask {
             role: ConnectorRole::Enumerator,
@@ -102,8 +108,8 @@ impl SourceConnector for GuestSource {
             parallelism: readers,
             attempt: 0,
             checkpointed: false,
-            reach: reach.clone(),
-            log: Arc::new(ProcessLog(reach.secrets.used.clone())),
+            policy: policy.clone(),
+            log: Arc::new(ProcessLog(policy.secrets.used.clone())),
         };
         let listed = code::open(self.code.as_ref(), &self.spec, subtask).await?.splits().await.map_err(failed)?;
         let new = listed.iter().filter(|split| seen.hashes.insert(xxh3_128(split.as_bytes())));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use millrace_connector_api::options::parse_checked;
 use millrace_connector_api::secret_text::SecretText;
-use millrace_connector_api::{ConnectorError, Reach, SecretName};
+use millrace_connector_api::{AccessPolicy, ConnectorError, SecretName};
 use millrace_connector_net::http_headers::Headers;
 use millrace_connector_net::tls_options::TlsOptions;
 use millrace_types::TCP_SCHEME;
@@ -72,32 +72,32 @@ impl Spec {
     }
 
     /// Checks the grant of an included connector's broker.
-    pub fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
+    pub fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         let port = self.options.get("port").and_then(Value::as_u64).and_then(|port| u16::try_from(port).ok());
         match (&self.place, self.options.get("host").and_then(Value::as_str).zip(port)) {
-            (Place::Included, Some((host, port))) => reach.endpoints.check(self.scheme, host, port).map(drop),
+            (Place::Included, Some((host, port))) => policy.endpoints.check(self.scheme, host, port).map(drop),
             _ => Ok(()),
         }
     }
 
     /// Checks that all secrets exist, and the grant of a URL, which may be one of them.
-    pub async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+    pub async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         for name in &self.secrets {
-            reach.secrets.get_bytes(name).await?;
+            policy.secrets.get_bytes(name).await?;
         }
-        self.options_for_guest(reach).await.map(drop)
+        self.options_for_guest(policy).await.map(drop)
     }
 
     /// Returns the guest's options, with the current values of their secrets.
-    pub async fn options_for_guest(&self, reach: &Reach) -> Result<String, ConnectorError> {
+    pub async fn options_for_guest(&self, policy: &AccessPolicy) -> Result<String, ConnectorError> {
         let mut options = self.options.clone();
         for (name, text) in &self.secret_options {
             let value =
-                if *name == "url" { granted_url(text, reach).await? } else { text.read(&reach.secrets).await? };
+                if *name == "url" { granted_url(text, policy).await? } else { text.read(&policy.secrets).await? };
             options.insert((*name).to_owned(), value.into());
         }
         if let Some(headers) = &self.headers {
-            let headers = headers.read(&reach.secrets).await?;
+            let headers = headers.read(&policy.secrets).await?;
             let pairs = headers
                 .iter()
                 .map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into()));
@@ -108,18 +108,19 @@ impl Spec {
 }
 
 /// Returns an HTTP URL in its normal form. No error shows more than its origin, since its path may be secret.
-async fn granted_url(text: &SecretText, reach: &Reach) -> Result<String, ConnectorError> {
+async fn granted_url(text: &SecretText, policy: &AccessPolicy) -> Result<String, ConnectorError> {
     // A job could put a secret into the origin, in order to see it in an error.
     for name in text.secrets() {
-        reach.secrets.reveal(name).await?;
+        policy.secrets.reveal(name).await?;
     }
-    let url = Url::parse(&text.read(&reach.secrets).await?).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    let url =
+        Url::parse(&text.read(&policy.secrets).await?).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
     let url = url.filter(|url| url.username().is_empty() && url.password().is_none());
     let url = url.ok_or_else(|| ConnectorError::Service {
         message: "the option \"url\" is not an HTTP URL, or has a user or password".to_owned(),
         remedy: "write https://HOST/PATH, and put credentials into the option \"headers\"",
     })?;
-    reach.endpoints.check(
+    policy.endpoints.check(
         url.scheme(),
         url.host_str().unwrap_or_default(),
         url.port_or_known_default().unwrap_or(0),

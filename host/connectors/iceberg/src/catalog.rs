@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Request, StatusCode};
-use millrace_connector_api::{ConnectorError, Reach, Secrets};
+use millrace_connector_api::{AccessPolicy, ConnectorError, Secrets};
 use millrace_connector_file::file_system::Key;
 use millrace_connector_net::http_client::{HttpClient, NoResponse, escaped};
 use millrace_connector_net::http_headers::Headers;
@@ -34,7 +34,7 @@ const BACKOFF: Backoff = Backoff::from_ms(50, 5_000);
 /// Why a try has failed.
 pub enum Setback {
     /// Another try may succeed. A change may or may not have happened.
-    Passing(String),
+    Retryable(String),
     Final(ConnectorError),
 }
 
@@ -85,15 +85,15 @@ pub fn unusable(table: &str, reason: impl std::fmt::Display) -> ConnectorError {
 
 impl Catalog {
     /// Must be called in the runtime.
-    pub fn new(Options { catalog: options, s3, .. }: &Options, reach: &Reach) -> Result<Self, ConnectorError> {
+    pub fn new(Options { catalog: options, s3, .. }: &Options, policy: &AccessPolicy) -> Result<Self, ConnectorError> {
         let tls = options.tls.clone().unwrap_or_default();
         let signing = options.signing_name.clone().zip(s3.as_ref());
         Ok(Self {
-            signing: signing.map(|(name, s3)| Key::new(s3, &options.url, reach).map(|key| (name, key))).transpose()?,
+            signing: signing.map(|(name, s3)| Key::new(s3, &options.url, policy).map(|key| (name, key))).transpose()?,
             options: options.clone(),
-            http: HttpClient::new(reach, Headers::default(), tls.clone(), RESPONSE_BYTES_MAX),
-            tokens: Tokens::new(reach, tls),
-            secrets: reach.secrets.clone(),
+            http: HttpClient::new(policy, Headers::default(), tls.clone(), RESPONSE_BYTES_MAX),
+            tokens: Tokens::new(policy, tls),
+            secrets: policy.secrets.clone(),
             runtime: Handle::current(),
             root: None,
         })
@@ -110,9 +110,9 @@ impl Catalog {
             match attempt(self) {
                 Ok(result) => return Ok(result),
                 Err(Setback::Final(error)) => return Err(error),
-                Err(Setback::Passing(reason)) if tries == TRIES_MAX => return Err(self.failed(table, &reason)),
+                Err(Setback::Retryable(reason)) if tries == TRIES_MAX => return Err(self.failed(table, &reason)),
                 // Writers that conflict must not try again at the same time.
-                Err(Setback::Passing(_)) => {
+                Err(Setback::Retryable(_)) => {
                     let wait = backoff.pause().mul_f64(0.5 + rand::random::<f64>() / 2.0);
                     self.runtime.block_on(async { tokio::time::sleep(wait).await });
                 }
@@ -172,7 +172,7 @@ impl Catalog {
     pub fn update(&mut self, table: &str, requirements: &Value, updates: &[Value]) -> Result<(), Setback> {
         let body = json!({ "requirements": requirements, "updates": updates });
         let answer = self.ask(table, &path_of(table), Some(&body), StatusCode::CONFLICT)?;
-        answer.map(drop).ok_or_else(|| Setback::Passing("the commit keeps conflicting with other writers".to_owned()))
+        answer.map(drop).ok_or_else(|| Setback::Retryable("the commit keeps conflicting with other writers".to_owned()))
     }
 
     /// Posts a body, or else gets a path. Returns `None` for the status `expected`.
@@ -217,7 +217,7 @@ impl Catalog {
         };
         let response = match self.runtime.block_on(self.http.send_within(request, REQUEST_TIMEOUT)) {
             Ok(response) => response,
-            Err(NoResponse::Unreached(reason)) => return Err(Setback::Passing(reason)),
+            Err(NoResponse::Unreached(reason)) => return Err(Setback::Retryable(reason)),
             Err(NoResponse::NotSent(error)) => return Err(error.into()),
             Err(too_long) => {
                 return Err(self.failed(table, &format!("{too_long}; expire the table's snapshots")).into());
@@ -237,7 +237,7 @@ impl Catalog {
             self.runtime.block_on(self.tokens.discard());
         }
         let may_pass = has_expired || status.is_server_error() || matches!(status.as_u16(), 408 | 429);
-        Err(if may_pass { Setback::Passing(reason) } else { self.failed(table, &reason).into() })
+        Err(if may_pass { Setback::Retryable(reason) } else { self.failed(table, &reason).into() })
     }
 
     async fn token(&self, table: &str) -> Result<Option<String>, Setback> {
@@ -248,7 +248,7 @@ impl Catalog {
         let url = token_url.clone().unwrap_or_else(|| format!("{}/v1/oauth/tokens", url.trim_end_matches('/')));
         match self.tokens.get(&ClientCredentials { url, id, secret, scope: Some(scope.clone()) }).await {
             Ok(token) => Ok(Some(token)),
-            Err(refusal) if refusal.is_transient => Err(Setback::Passing(refusal.message)),
+            Err(refusal) if refusal.is_transient => Err(Setback::Retryable(refusal.message)),
             Err(refusal) => Err(self.failed(table, &refusal.message).into()),
         }
     }

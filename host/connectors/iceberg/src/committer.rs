@@ -38,10 +38,10 @@ impl SinkConnector for CommitterPlan {
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
         let table = self.0.table.clone().unwrap_or_else(|| self.0.catalog.url.clone());
-        let systems = FileSystems::new(&context.reach, self.0.s3.as_ref());
+        let systems = FileSystems::new(&context.policy, self.0.s3.as_ref());
         let committer = Committer {
             tables: Arc::new(Mutex::new(Tables::new(
-                Catalog::new(&self.0, &context.reach)?,
+                Catalog::new(&self.0, &context.policy)?,
                 systems,
                 self.0.compression,
             ))),

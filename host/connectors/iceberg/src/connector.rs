@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use millrace_connector_api::change_events::{Description, Source};
-use millrace_connector_api::{ConnectorError, EachRow, Reach, Sink, SinkConnector, SinkContext, blocking};
+use millrace_connector_api::{AccessPolicy, ConnectorError, EachRow, Sink, SinkConnector, SinkContext, blocking};
 use millrace_connector_file::file_system::FileSystems;
 use millrace_connector_file::sink;
 use millrace_graph::Format;
@@ -52,16 +52,16 @@ impl SinkConnector for Iceberg {
         Some(Box::new(CommitterPlan(Arc::clone(&self.0))))
     }
 
-    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
+    async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         let catalog = &self.0.catalog;
-        catalog.token_url.iter().chain([&catalog.url]).try_for_each(|url| reach.endpoints.check_url(url))?;
-        Catalog::new(&self.0, reach).map(drop)
+        catalog.token_url.iter().chain([&catalog.url]).try_for_each(|url| policy.endpoints.check_url(url))?;
+        Catalog::new(&self.0, policy).map(drop)
     }
 
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         let options = Arc::clone(&self.0);
-        let mut catalog = Catalog::new(&self.0, reach)?;
-        let systems = FileSystems::new(reach, options.s3.as_ref());
+        let mut catalog = Catalog::new(&self.0, policy)?;
+        let systems = FileSystems::new(policy, options.s3.as_ref());
         let probed = blocking(move || {
             // Without a table of its own, the sink asks for any one, which tries the address and the login.
             let any = format!("{}.millrace", options.namespace.as_deref().unwrap_or("public"));
@@ -75,7 +75,7 @@ impl SinkConnector for Iceberg {
                 }
                 Ok(None) if options.schema.is_some() || options.format == RecordFormat::DebeziumJson => Ok(()),
                 Ok(None) => Err(catalog.failed(name, MISSING)),
-                Err(Setback::Passing(reason)) => Err(catalog.failed(name, &reason)),
+                Err(Setback::Retryable(reason)) => Err(catalog.failed(name, &reason)),
                 Err(Setback::Final(error)) => Err(error),
             }
         });
@@ -87,12 +87,12 @@ impl SinkConnector for Iceberg {
         &self,
         source: &Source<'_>,
         description: &Description,
-        reach: &Reach,
+        policy: &AccessPolicy,
         each: EachRow,
     ) -> Result<(), ConnectorError> {
         let name = self.0.table_of(source).map_err(|reason| unusable(&source.table, reason))?;
-        let mut catalog = Catalog::new(&self.0, reach)?;
-        let systems = FileSystems::new(reach, self.0.s3.as_ref());
+        let mut catalog = Catalog::new(&self.0, policy)?;
+        let systems = FileSystems::new(policy, self.0.s3.as_ref());
         let names: Vec<String> = description.columns.iter().map(|column| column.name.clone()).collect();
         blocking(move || reading::read(&mut catalog, &systems, &name, &names, each)).await
     }
@@ -100,8 +100,8 @@ impl SinkConnector for Iceberg {
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
         let options = self.0;
         let creates = context.subtask == 0;
-        let mut catalog = Catalog::new(&options, &context.reach)?;
-        let systems = FileSystems::new(&context.reach, options.s3.as_ref());
+        let mut catalog = Catalog::new(&options, &context.policy)?;
+        let systems = FileSystems::new(&context.policy, options.s3.as_ref());
         let Some(name) = options.table.clone().filter(|_| !options.takes_changes()) else {
             return changes::open(options, catalog, systems, context).await;
         };

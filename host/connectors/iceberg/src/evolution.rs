@@ -46,7 +46,7 @@ pub fn find_table(
                     let (schema, spec) = new_table(schema, &options.partition_by, wanted.key).map_err(wrong)?;
                     catalog.create(name, &schema, &spec)?;
                 }
-                return Err(Setback::Passing(MISSING.to_owned()));
+                return Err(Setback::Retryable(MISSING.to_owned()));
             }
         };
         let current = table.schema(table.current_schema_id).map_err(wrong)?;
@@ -85,7 +85,7 @@ pub fn find_table(
             json!({ "action": "set-current-schema", "schema-id": -1 }),
         ];
         catalog.update(name, &requirements, &updates)?;
-        Err(Setback::Passing("its schema keeps changing".to_owned()))
+        Err(Setback::Retryable("its schema keeps changing".to_owned()))
     })
 }
 

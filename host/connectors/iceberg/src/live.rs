@@ -56,7 +56,7 @@ pub struct Live {
 
 /// Reads a file that a snapshot has named. That may have been replaced and expired just now.
 pub fn read(systems: &FileSystems, path: &str, bytes_max: u64) -> Result<Bytes, Setback> {
-    systems.of(path).read(path, bytes_max)?.ok_or_else(|| Setback::Passing(format!("\"{path}\" does not exist")))
+    systems.of(path).read(path, bytes_max)?.ok_or_else(|| Setback::Retryable(format!("\"{path}\" does not exist")))
 }
 
 /// Returns the entries of the newest snapshot's manifest list that still have files.
@@ -105,7 +105,7 @@ pub fn scan(
         return Err(unusable(name, format!("\"{path}\" is not a Parquet file; rewrite it with another engine")).into());
     }
     let system = systems.of(path);
-    let found = system.look(path)?.ok_or_else(|| Setback::Passing(format!("\"{path}\" does not exist")))?;
+    let found = system.look(path)?.ok_or_else(|| Setback::Retryable(format!("\"{path}\" does not exist")))?;
     let input = Arc::new(Watched::new(system.open(&found)?));
     let piece = Piece { input: input.clone(), path: path.clone(), bytes: found.bytes, range: 0..found.bytes };
     let (mut rows, lacking) = input.explain(ParquetRows::by_ids(piece, fields, mapping))?;

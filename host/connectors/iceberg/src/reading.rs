@@ -51,7 +51,7 @@ pub fn read(
         Ok(())
     };
     read().map_err(|setback| match setback {
-        Setback::Passing(reason) => catalog.failed(name, &reason),
+        Setback::Retryable(reason) => catalog.failed(name, &reason),
         Setback::Final(error) => error,
     })
 }

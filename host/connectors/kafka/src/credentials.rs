@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use millrace_connector_api::secret_text::SecretText;
-use millrace_connector_api::{ConnectorError, Reach, SecretName};
+use millrace_connector_api::{AccessPolicy, ConnectorError, SecretName};
 use millrace_connector_net::oauth::{ClientCredentials, Tokens};
 use millrace_connector_net::tls_options::{TlsOptions, unusable};
 use millrace_kafka::{Credentials, KafkaError, Login, Sasl, ScramHash, Secret};
@@ -35,7 +35,7 @@ pub enum Mechanism {
 
 /// The credentials that a job's properties name.
 pub struct JobCredentials {
-    pub reach: Reach,
+    pub policy: AccessPolicy,
     pub tls: Option<TlsOptions>,
     pub mechanism: Option<Mechanism>,
     /// A secret with a whole `sasl.jaas.config`.
@@ -64,7 +64,7 @@ impl Credentials for JobCredentials {
 impl JobCredentials {
     async fn tls(&self) -> Result<Option<Arc<ClientConfig>>, ConnectorError> {
         let Some(options) = &self.tls else { return Ok(None) };
-        let tls = options.read(&self.reach).await?.decode().await?;
+        let tls = options.read(&self.policy).await?.decode().await?;
         Ok(Some(Arc::new(tls.config().map_err(|error| unusable(&error))?)))
     }
 
@@ -102,7 +102,7 @@ impl JobCredentials {
 
     /// Returns the current values of the properties for SASL.
     async fn values(&self) -> Result<BTreeMap<&'static str, String>, KafkaError> {
-        let secrets = &self.reach.secrets;
+        let secrets = &self.policy.secrets;
         let mut values = BTreeMap::new();
         if let Some(text) = secrets.get_optional(self.jaas.as_ref()).await.map_err(unreadable)? {
             let jaas =

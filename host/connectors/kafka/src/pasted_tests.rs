@@ -1,6 +1,6 @@
 //! Configurations like those that Confluent Cloud, Aiven and Flink's documentation give their users.
 
-use millrace_connector_api::{Endpoints, Reach, Secrets};
+use millrace_connector_api::{AccessPolicy, Endpoints, Secrets};
 use millrace_kafka::{Credentials, Sasl, ScramHash, Secret};
 use serde_json::json;
 
@@ -110,7 +110,8 @@ async fn the_configurations_of_providers_give_the_credentials_that_they_name() {
     set_secret("password", "it's \"sesame\"");
     set_secret("jaas", r#"x.PlainLoginModule required username="KEY" password="it's \"sesame\"";"#);
     let endpoints = Endpoints::none().naming([&origin]).unwrap();
-    let reach = Reach { endpoints, secrets: Secrets::new(Some(secrets.path().to_owned())), ..Reach::none() };
+    let policy =
+        AccessPolicy { endpoints, secrets: Secrets::new(Some(secrets.path().to_owned())), ..AccessPolicy::none() };
     let username = || "KEY".to_owned();
     let password = || Secret("it's \"sesame\"".to_owned());
     let plain = Sasl::Plain { username: username(), password: password() };
@@ -131,12 +132,14 @@ async fn the_configurations_of_providers_give_the_credentials_that_they_name() {
         (flink(), false, Sasl::Scram { hash: ScramHash::Sha256, username: username(), password: password() }),
     ] {
         SinkOptions::parse(&json!({ "topic": "a", "properties": properties }).to_string()).unwrap();
-        let login = source(&properties).unwrap().properties.credentials(&reach).current().await.unwrap();
+        let login = source(&properties).unwrap().properties.credentials(&policy).current().await.unwrap();
         assert!(login.tls.is_some() == is_encrypted && login.sasl == Some(expected), "{properties}");
     }
 
     let ungranted = source(&json!(CONFLUENT_OAUTH_JAVA.replace("ORIGIN", &origin))).unwrap().properties;
-    let error = ungranted.check_reach(&Reach { endpoints: Endpoints::all_but_http(), ..Reach::none() }).unwrap_err();
+    let error = ungranted
+        .check_policy(&AccessPolicy { endpoints: Endpoints::all_but_http(), ..AccessPolicy::none() })
+        .unwrap_err();
     assert!(matches!(error, ConnectorError::NotGranted { .. }), "{error}");
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use millrace_connector_api::options::first_fault;
 use millrace_connector_api::secret_text::SecretText;
-use millrace_connector_api::{ConnectorError, Reach, SecretName, TaskLog};
+use millrace_connector_api::{AccessPolicy, ConnectorError, SecretName, TaskLog};
 use millrace_connector_net::oauth::Tokens;
 use millrace_connector_net::tls_options::{Location, TlsOptions};
 use millrace_kafka::{Client, Settings};
@@ -200,46 +200,46 @@ impl Properties {
     }
 
     /// Checks that connectors may reach the brokers and the identity provider.
-    pub fn check_reach(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        BrokerGuard::for_servers(&reach.endpoints, self.servers())?;
-        self.oauth_endpoint.iter().try_for_each(|url| reach.endpoints.check_url(url))
+    pub fn check_policy(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        BrokerGuard::for_servers(&policy.endpoints, self.servers())?;
+        self.oauth_endpoint.iter().try_for_each(|url| policy.endpoints.check_url(url))
     }
 
     /// Connects to the cluster.
-    pub async fn connect(&self, reach: &Reach) -> Result<Client, ConnectorError> {
-        Client::connect(self.settings(reach)?).await.map_err(explain)
+    pub async fn connect(&self, policy: &AccessPolicy) -> Result<Client, ConnectorError> {
+        Client::connect(self.settings(policy)?).await.map_err(explain)
     }
 
     /// Connects to the cluster while a user waits.
-    pub async fn probe(&self, reach: &Reach) -> Result<Client, ConnectorError> {
-        let mut settings = self.settings(reach)?;
+    pub async fn probe(&self, policy: &AccessPolicy) -> Result<Client, ConnectorError> {
+        let mut settings = self.settings(policy)?;
         settings.patience = settings.patience.min(PROBE_PATIENCE);
         settings.request_timeout = settings.request_timeout.min(PROBE_PATIENCE);
         Client::connect(settings).await.map_err(explain)
     }
 
-    fn settings(&self, reach: &Reach) -> Result<Settings, ConnectorError> {
-        self.check_reach(reach)?;
+    fn settings(&self, policy: &AccessPolicy) -> Result<Settings, ConnectorError> {
+        self.check_policy(policy)?;
         let mut settings = Settings::new(self.servers().collect());
-        settings.guard = BrokerGuard::for_servers(&reach.endpoints, self.servers())?;
+        settings.guard = BrokerGuard::for_servers(&policy.endpoints, self.servers())?;
         if let Some(client_id) = &self.client_id {
             settings.client_id.clone_from(client_id);
         }
         settings.request_timeout = self.request_timeout_ms.map_or(settings.request_timeout, Duration::from_millis);
         settings.patience = self.api_timeout_ms.map_or(settings.patience, Duration::from_millis);
-        settings.credentials = Some(Arc::new(self.credentials(reach)));
+        settings.credentials = Some(Arc::new(self.credentials(policy)));
         Ok(settings)
     }
 
-    pub(super) fn credentials(&self, reach: &Reach) -> JobCredentials {
+    pub(super) fn credentials(&self, policy: &AccessPolicy) -> JobCredentials {
         let of_provider = TlsOptions { authorities: self.oauth_authorities.clone(), ..TlsOptions::default() };
         JobCredentials {
-            reach: reach.clone(),
+            policy: policy.clone(),
             tls: matches!(self.security_protocol, Protocol::Ssl | Protocol::SaslSsl).then(|| self.tls()),
             mechanism: self.sasl_mechanism,
             jaas: self.sasl_jaas.clone(),
             sasl: self.sasl(),
-            tokens: Tokens::new(reach, of_provider),
+            tokens: Tokens::new(policy, of_provider),
         }
     }
 

@@ -89,15 +89,15 @@ impl KafkaReader {
 
     async fn connect(&mut self) -> Result<(), ConnectorError> {
         if self.connected.is_none() {
-            let client = self.options.properties.connect(&self.context.reach).await?;
+            let client = self.options.properties.connect(&self.context.policy).await?;
             let fetcher = Fetcher::new(client.clone(), self.options.isolation.into(), Arrived::clone(&self.arrived));
             let registry = self.options.schema_registry.as_ref();
             let delimiter = delimiter(self.options.delimiter.as_deref()).unwrap_or(DELIMITER);
             let decoder =
-                Decoder::open(self.options.format, self.options.reading(), delimiter, registry, &self.context.reach)
+                Decoder::open(self.options.format, self.options.reading(), delimiter, registry, &self.context.policy)
                     .await?;
             let (format, reading) = (self.options.key_format, self.options.reading_keys());
-            let key_decoder = Decoder::open(format, reading, delimiter, registry, &self.context.reach).await?;
+            let key_decoder = Decoder::open(format, reading, delimiter, registry, &self.context.policy).await?;
             let (asked, isolation) = (client.clone(), self.options.isolation.into());
             let _ends = self.lag.watch(END_INTERVAL, move |partitions| ends(asked.clone(), partitions, isolation));
             self.connected = Some(Connected { client, fetcher, decoder, key_decoder, _ends });

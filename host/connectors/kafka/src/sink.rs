@@ -1,7 +1,7 @@
 //! Checks the options of the `kafka` sink, and opens its writers.
 
 use async_trait::async_trait;
-use millrace_connector_api::{ConnectorError, Reach, Sink, SinkConnector, SinkContext};
+use millrace_connector_api::{AccessPolicy, ConnectorError, Sink, SinkConnector, SinkContext};
 use millrace_connector_net::{RegistryOptions, WrittenFormat};
 use millrace_graph::Format;
 use millrace_kafka::KafkaError;
@@ -41,15 +41,15 @@ impl SinkConnector for KafkaSink {
         brokers.map(|broker| format!("the transactional-id-prefix \"{prefix}\" on the Kafka broker {broker}")).collect()
     }
 
-    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.options.schema_registry.iter().try_for_each(|registry| registry.check_reach(reach))?;
-        self.options.properties.check_reach(reach)
+    async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        self.options.schema_registry.iter().try_for_each(|registry| registry.check_policy(policy))?;
+        self.options.properties.check_policy(policy)
     }
 
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         let schema_registry = self.options.schema_registry.as_ref().map(RegistryOptions::for_probe);
-        SinkOptions { schema_registry, ..self.options.clone() }.encoders(reach, false).await?;
-        let client = self.options.properties.probe(reach).await?;
+        SinkOptions { schema_registry, ..self.options.clone() }.encoders(policy, false).await?;
+        let client = self.options.properties.probe(policy).await?;
         // An old broker is refused now. Any other error may have passed by the time that the job needs the list.
         if self.publishes_with_checkpoints()
             && let Err(error @ KafkaError::Unsupported { .. }) = client.ongoing_transactions("").await

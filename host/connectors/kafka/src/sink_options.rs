@@ -1,7 +1,7 @@
 //! The options of the `kafka` sink.
 
 use millrace_connector_api::options::first_fault;
-use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_api::{AccessPolicy, ConnectorError};
 use millrace_connector_net::{Encoder, RegistryOptions, Subject, WrittenFormat};
 use millrace_formats::schema::WriteOptions;
 use millrace_formats::typed::RowType;
@@ -234,7 +234,11 @@ impl SinkOptions {
     }
 
     /// Returns the encoders for the JSON of keys and of values, if their formats need any.
-    pub async fn encoders(&self, reach: &Reach, registers: bool) -> Result<[Option<Encoder>; 2], ConnectorError> {
+    pub async fn encoders(
+        &self,
+        policy: &AccessPolicy,
+        registers: bool,
+    ) -> Result<[Option<Encoder>; 2], ConnectorError> {
         let mut encoders = [None, None];
         for (encoder, part) in encoders.iter_mut().zip(self.parts()) {
             let first = part.schema.as_deref();
@@ -247,7 +251,7 @@ impl SinkOptions {
             let subject = Subject { name: part.subject.as_deref().unwrap_or(&of_topic), first, registers };
             let message = self.message.as_deref().filter(|_| part.column == Column::Value);
             let options = WriteOptions { message, validate: self.validate.unwrap_or(true) };
-            *encoder = Some(Encoder::open(language, registry, subject, options, reach).await?);
+            *encoder = Some(Encoder::open(language, registry, subject, options, policy).await?);
         }
         let [key, value] = encoders;
         Ok([

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use millrace_connector_api::{
-    ConnectorError, InputSchema, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader,
+    AccessPolicy, ConnectorError, InputSchema, Listing, Revision, Saved, SourceConnector, SourceContext, SourceReader,
     SplitOrder,
 };
 use millrace_connector_net::ValueFormat;
@@ -45,8 +45,12 @@ impl KafkaSource {
     }
 
     /// Returns the offset of each partition at a place.
-    async fn offsets_at(&self, place: Place, reach: &Reach) -> Result<BTreeMap<TopicPartition, i64>, ConnectorError> {
-        let client = self.options.properties.connect(reach).await?;
+    async fn offsets_at(
+        &self,
+        place: Place,
+        policy: &AccessPolicy,
+    ) -> Result<BTreeMap<TopicPartition, i64>, ConnectorError> {
+        let client = self.options.properties.connect(policy).await?;
         let partitions: Vec<_> = partitions_of(self.required_topics(&client).await?).into_keys().collect();
         client.offsets(&partitions, place, self.options.isolation.into()).await.map_err(explain)
     }
@@ -226,13 +230,13 @@ impl SourceConnector for KafkaSource {
         SplitOrder::Together
     }
 
-    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.options.schema_registry.iter().try_for_each(|registry| registry.check_reach(reach))?;
-        self.options.properties.check_reach(reach)
+    async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        self.options.schema_registry.iter().try_for_each(|registry| registry.check_policy(policy))?;
+        self.options.properties.check_policy(policy)
     }
 
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        let client = self.options.properties.probe(reach).await?;
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        let client = self.options.properties.probe(policy).await?;
         self.check_offsets(&partitions_of(self.required_topics(&client).await?))
     }
 
@@ -244,8 +248,13 @@ impl SourceConnector for KafkaSource {
         self.options.start != Start::Earliest || self.options.stop.is_some()
     }
 
-    async fn splits(&self, seen: Option<&[u8]>, _readers: u32, reach: &Reach) -> Result<Listing, ConnectorError> {
-        let client = self.options.properties.connect(reach).await?;
+    async fn splits(
+        &self,
+        seen: Option<&[u8]>,
+        _readers: u32,
+        policy: &AccessPolicy,
+    ) -> Result<Listing, ConnectorError> {
+        let client = self.options.properties.connect(policy).await?;
         // A reader reports a topic that was deleted since. The search for other partitions goes on.
         let topics = if seen.is_some() { self.topics(&client).await } else { self.required_topics(&client).await };
         let existing = partitions_of(topics?);
@@ -257,18 +266,18 @@ impl SourceConnector for KafkaSource {
         Ok(Listing { splits: splits.into_iter().map(|(split, _)| split).collect(), seen })
     }
 
-    async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
+    async fn revise(&self, saved: &Saved, policy: &AccessPolicy) -> Result<Option<Revision>, ConnectorError> {
         // Version 1 stores nothing of a source without discovery that has ended.
         if *saved == Saved::default() {
             return Ok(None);
         }
-        let client = self.options.properties.connect(reach).await?;
+        let client = self.options.properties.connect(policy).await?;
         let existing = partitions_of(self.topics(&client).await?);
         let plan = Plan::revision(&existing, saved, &self.options)?;
         self.carry_out(&client, &existing, plan).await.map(Some)
     }
 
-    async fn schema(&self, reach: &Reach) -> Result<InputSchema, ConnectorError> {
+    async fn schema(&self, policy: &AccessPolicy) -> Result<InputSchema, ConnectorError> {
         let SourceOptions { subject, topics, format, schema_registry, .. } = &self.options;
         let subject = match (subject, topics.as_slice()) {
             (Some(subject), _) => subject.clone(),
@@ -277,14 +286,17 @@ impl SourceConnector for KafkaSource {
                 return Err(ConnectorError::no_schema("they can be inferred only if it reads exactly one topic"));
             }
         };
-        Ok(InputSchema { row_type: format.row_type(schema_registry.as_ref(), &subject, reach).await?, key: Vec::new() })
+        Ok(InputSchema {
+            row_type: format.row_type(schema_registry.as_ref(), &subject, policy).await?,
+            key: Vec::new(),
+        })
     }
 
-    async fn check_replay(&self, reach: &Reach) -> Result<(), ConnectorError> {
+    async fn check_replay(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         if self.options.start != Start::Earliest {
             return Err(ConnectorError::no_replay("the source does not start at the earliest offset"));
         }
-        match self.offsets_at(Place::Earliest, reach).await?.into_iter().find(|(_, first)| *first > 0) {
+        match self.offsets_at(Place::Earliest, policy).await?.into_iter().find(|(_, first)| *first > 0) {
             Some((TopicPartition { topic, partition }, first)) => Err(ConnectorError::no_replay(format!(
                 "the records before offset {first} of partition {partition} of \"{topic}\" are deleted"
             ))),
@@ -292,8 +304,8 @@ impl SourceConnector for KafkaSource {
         }
     }
 
-    async fn input_ids(&self, reach: &Reach) -> Result<Vec<(String, String)>, ConnectorError> {
-        let client = self.options.properties.connect(reach).await?;
+    async fn input_ids(&self, policy: &AccessPolicy) -> Result<Vec<(String, String)>, ConnectorError> {
+        let client = self.options.properties.connect(policy).await?;
         let identified = |Topic { name, log, .. }| {
             let name = format!("the topic \"{name}\" of the cluster {}", log.cluster?);
             Some((name, u128::from_be_bytes(log.topic?).to_string()))
@@ -301,8 +313,8 @@ impl SourceConnector for KafkaSource {
         Ok(self.topics(&client).await?.into_iter().filter_map(identified).collect())
     }
 
-    async fn current_end(&self, reach: &Reach) -> Result<Vec<u8>, ConnectorError> {
-        encode_ends(&self.offsets_at(Place::Latest, reach).await?)
+    async fn current_end(&self, policy: &AccessPolicy) -> Result<Vec<u8>, ConnectorError> {
+        encode_ends(&self.offsets_at(Place::Latest, policy).await?)
     }
 
     fn has_reached(&self, saved: &Saved, end: &[u8]) -> Result<bool, ConnectorError> {

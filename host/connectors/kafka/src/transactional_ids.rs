@@ -80,7 +80,7 @@ impl TransactionalIds {
             earlier_sinks.push(format!("{prefix}-{}", context.node));
             earlier_sinks.extend(restored.filter_map(|id| Some(Parts::of(id)?.earlier_form()?.0.to_owned())));
         }
-        let tenant = context.reach.leader.tenant();
+        let tenant = context.policy.leader.tenant();
         Self {
             prefix,
             mark: if *tenant == TenantId::default_tenant() { String::new() } else { format!("{TENANT_MARK}{tenant}") },
@@ -149,7 +149,7 @@ impl TransactionalIds {
 mod tests {
     use std::sync::Arc;
 
-    use millrace_connector_api::{CollectSender, ConnectorError, Reach, RestoredSink, TaskLog};
+    use millrace_connector_api::{AccessPolicy, CollectSender, ConnectorError, RestoredSink, TaskLog};
     use millrace_types::{CheckpointId, CrashPoints, NodeId, Timestamp};
 
     use super::*;
@@ -180,7 +180,7 @@ mod tests {
             checkpointed: true,
             restored: None,
             lineage: None,
-            reach: Reach::none(),
+            policy: AccessPolicy::none(),
             crash_points: CrashPoints::default(),
             log: Arc::new(Nobody),
             collect: Arc::new(Nobody),
@@ -264,8 +264,8 @@ mod tests {
     fn a_copy_of_a_savepoint_gives_no_power_over_the_transactions_of_another_tenant() {
         let of = |tenant: &str, number| {
             let settings = millrace_protocol::TenantSettings::default();
-            let reach = Reach::none().of_tenant(&TenantId::new(tenant).unwrap(), &settings, None);
-            SinkContext { reach, ..job(number) }
+            let policy = AccessPolicy::none().of_tenant(&TenantId::new(tenant).unwrap(), &settings, None);
+            SinkContext { policy, ..job(number) }
         };
         for (owner, other) in [("acme", "rival"), ("acme", "default"), ("default", "acme"), ("x-acme", "acme")] {
             let first = of(owner, 1);

@@ -53,8 +53,8 @@ pub struct KafkaWriter {
 
 impl KafkaWriter {
     pub async fn open(options: SinkOptions, context: &SinkContext) -> Result<Self, ConnectorError> {
-        let encoders = options.encoders(&context.reach, true).await?;
-        let client = options.properties.connect(&context.reach).await?;
+        let encoders = options.encoders(&context.policy, true).await?;
+        let client = options.properties.connect(&context.policy).await?;
         let producer = Producer::new(client.clone(), options.producer_settings());
         let (transactions, aborted) = match options.guarantee {
             Guarantee::ExactlyOnce => {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_api::{AccessPolicy, ConnectorError};
 use millrace_formats::connect::{change, check_change};
 use millrace_formats::csv::CsvTexts;
 use millrace_formats::form::Form;
@@ -72,14 +72,14 @@ impl ValueFormat {
         self,
         registry: Option<&RegistryOptions>,
         subject: &str,
-        reach: &Reach,
+        policy: &AccessPolicy,
     ) -> Result<RowType, ConnectorError> {
         let Some((options, language)) = registry.zip(self.language()) else {
             return Err(ConnectorError::no_schema(
                 "they cannot be inferred because its format does not use a schema registry",
             ));
         };
-        let (_, schema) = Registry::open(options, language, reach).await?.newest(subject).await?;
+        let (_, schema) = Registry::open(options, language, policy).await?.newest(subject).await?;
         let row_type = schema.and_then(|schema| schema.row_type()).and_then(|row| {
             match (self, row.position("after").map(|at| &row.fields()[at].of.kind)) {
                 (Self::DebeziumAvroConfluent, Some(Kind::Row(after))) => Ok(after.clone()),
@@ -173,10 +173,10 @@ impl Decoder {
         options: ReadOptions,
         delimiter: u8,
         registry: Option<&RegistryOptions>,
-        reach: &Reach,
+        policy: &AccessPolicy,
     ) -> Result<Self, ConnectorError> {
         let registry = match (registry, format.language()) {
-            (Some(options), Some(language)) => Some(Registry::open(options, language, reach).await?),
+            (Some(options), Some(language)) => Some(Registry::open(options, language, policy).await?),
             _ => None,
         };
         let (schemas, csv) = (BTreeMap::new(), CsvTexts::new(delimiter));
@@ -309,7 +309,7 @@ mod tests {
     use super::*;
 
     async fn decoder(format: ValueFormat) -> Decoder {
-        Decoder::open(format, ReadOptions::default(), DELIMITER, None, &Reach::none()).await.unwrap()
+        Decoder::open(format, ReadOptions::default(), DELIMITER, None, &AccessPolicy::none()).await.unwrap()
     }
 
     #[tokio::test]
@@ -342,9 +342,9 @@ mod tests {
         let int = response("200 OK", r#"{"schema": "int"}"#);
         let server = Server::answering([&none, &int, &none, &none, &none, &none, &none, &int].map(String::clone)).await;
         let registry = serde_json::from_value(json!({"url": server.origin})).unwrap();
-        let (format, reach, topic) = (ValueFormat::AvroConfluent, server.reach(), Arc::from("t"));
+        let (format, policy, topic) = (ValueFormat::AvroConfluent, server.policy(), Arc::from("t"));
         let mut decoder =
-            Decoder::open(format, ReadOptions::default(), DELIMITER, Some(&registry), &reach).await.unwrap();
+            Decoder::open(format, ReadOptions::default(), DELIMITER, Some(&registry), &policy).await.unwrap();
         for (id, is_found) in [(1_u32, true), (2, false), (3, false), (u32::MAX, false), (2, true)] {
             let value = [&[0][..], &id.to_be_bytes(), &[6]].concat();
             tokio::time::sleep(if is_found { UNKNOWN_FOR } else { Duration::ZERO }).await;
@@ -362,8 +362,8 @@ mod tests {
         let older = response("200 OK", &json!({ "schema": older.to_string() }).to_string());
         let server = Server::answering([older, newest]).await;
         let registry = serde_json::from_value(json!({"url": server.origin, "retry-timeout": "20 ms"})).unwrap();
-        let (format, reach, topic) = (ValueFormat::AvroConfluent, server.reach(), Arc::from("t"));
-        let mut decoder = Decoder::open(format, options, DELIMITER, Some(&registry), &reach).await.unwrap();
+        let (format, policy, topic) = (ValueFormat::AvroConfluent, server.policy(), Arc::from("t"));
+        let mut decoder = Decoder::open(format, options, DELIMITER, Some(&registry), &policy).await.unwrap();
         decoder.fetch(&topic, 1).await.map_err(|error| error.to_string())?;
         Ok(String::from_utf8(decoder.decode(&topic, b"\0\0\0\0\x01\x02").unwrap().to_vec()).unwrap())
     }

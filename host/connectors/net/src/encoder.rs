@@ -1,6 +1,6 @@
 //! Encodes an application's JSON records by a schema, prefixed with the schema's id.
 
-use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_api::{AccessPolicy, ConnectorError};
 use millrace_formats::schema::{Language, Schema, WriteOptions};
 use millrace_formats::typed::RowType;
 use schemars::JsonSchema;
@@ -65,9 +65,9 @@ impl Encoder {
         registry: &RegistryOptions,
         Subject { name: subject, first, registers }: Subject<'_>,
         options: WriteOptions<'_>,
-        reach: &Reach,
+        policy: &AccessPolicy,
     ) -> Result<Self, ConnectorError> {
-        let registry = Registry::open(registry, language.clone(), reach).await?;
+        let registry = Registry::open(registry, language.clone(), policy).await?;
         let (mut id, mut schema) = registry.newest(subject).await?;
         if let (None, Some(text)) = (id, first) {
             schema = Schema::parse(&language, [("schema", text)]);

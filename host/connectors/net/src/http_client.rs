@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use http::header::RETRY_AFTER;
 use http::{HeaderMap, Request, Response, StatusCode};
-use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_api::{AccessPolicy, ConnectorError};
 use millrace_http::{Proxies, explain};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::sync::Mutex;
@@ -30,7 +30,7 @@ const IDLE_CONNECTION: Duration = Duration::from_secs(30);
 
 /// A client of one service. Its requests share connections.
 pub struct HttpClient {
-    reach: Reach,
+    policy: AccessPolicy,
     headers: Headers,
     tls: TlsOptions,
     /// Maximum length of a response's body, in bytes.
@@ -60,8 +60,8 @@ pub enum NoResponse {
 }
 
 impl HttpClient {
-    pub fn new(reach: &Reach, headers: Headers, tls: TlsOptions, bytes_max: usize) -> Self {
-        Self { reach: reach.clone(), headers, tls, bytes_max, prepared: Mutex::default() }
+    pub fn new(policy: &AccessPolicy, headers: Headers, tls: TlsOptions, bytes_max: usize) -> Self {
+        Self { policy: policy.clone(), headers, tls, bytes_max, prepared: Mutex::default() }
     }
 
     /// Checks that the secrets and certificates can be used.
@@ -83,7 +83,7 @@ impl HttpClient {
     /// Sends a request with the configured headers, and reads the whole response. The caller limits the time.
     pub async fn send(&self, request: &Request<Bytes>) -> Result<Response<Bytes>, NoResponse> {
         let url = request.uri().to_string();
-        self.reach.endpoints.check_url(&url)?;
+        self.policy.endpoints.check_url(&url)?;
         let (client, headers) = self.prepare(SECRETS_CACHED_FOR).await?;
         let response = self.exchange(&client, &url, request, &headers).await?;
         if response.status() != StatusCode::UNAUTHORIZED || headers.is_empty() {
@@ -130,8 +130,8 @@ impl HttpClient {
         if let Some(fresh) = prepared.as_ref().filter(|prepared| prepared.read_at.elapsed() < age_max) {
             return Ok((fresh.client.clone(), fresh.headers.clone()));
         }
-        let headers = self.headers.read(&self.reach.secrets).await?;
-        let files = self.tls.read(&self.reach).await?;
+        let headers = self.headers.read(&self.policy.secrets).await?;
+        let files = self.tls.read(&self.policy).await?;
         let client = match prepared.as_ref().filter(|prepared| prepared.files == files) {
             // This keeps the open connections.
             Some(unchanged) => unchanged.client.clone(),

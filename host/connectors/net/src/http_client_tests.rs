@@ -61,8 +61,8 @@ async fn get(client: &HttpClient, server: &Server) -> Result<Response<Bytes>, St
     client.send_within(request, Duration::from_secs(60)).await.map_err(|error| error.to_string())
 }
 
-fn client(reach: &Reach, headers: Value, tls: Value) -> HttpClient {
-    HttpClient::new(reach, serde_json::from_value(headers).unwrap(), serde_json::from_value(tls).unwrap(), 100)
+fn client(policy: &AccessPolicy, headers: Value, tls: Value) -> HttpClient {
+    HttpClient::new(policy, serde_json::from_value(headers).unwrap(), serde_json::from_value(tls).unwrap(), 100)
 }
 
 #[tokio::test]
@@ -87,7 +87,7 @@ async fn a_server_needs_a_current_certificate_for_its_name_from_a_trusted_author
     ] {
         let server = party.serve(None).await;
         let tls = json!({ "authorities": trusted.map(|party| party.certificate.pem()), "accept-any-name": any_name });
-        match (get(&client(&server.reach(), json!({}), tls), &server).await, refusal) {
+        match (get(&client(&server.policy(), json!({}), tls), &server).await, refusal) {
             (Ok(response), None) => assert_eq!(response.body(), "hello"),
             (Err(error), Some(refusal)) => assert!(error.contains(refusal), "{refusal}: {error}"),
             (found, _) => panic!("expected {refusal:?}, found {found:?}"),
@@ -108,11 +108,11 @@ async fn a_client_certificate_comes_from_secrets_or_allowed_files_and_may_be_ren
     std::fs::write(&path, authority.certificate.pem()).unwrap();
     let tls = json!({ "authorities": path, "certificate": { "secret": "crt" }, "key": "${secret:key}" });
     install(Party::new("client", Some(&authority), 2001));
-    let error = get(&client(&server.reach(), json!({}), tls.clone()), &server).await.unwrap_err();
+    let error = get(&client(&server.policy(), json!({}), tls.clone()), &server).await.unwrap_err();
     assert!(error.contains("outside the directories"), "{error}");
 
-    let reach = Reach { files: FileRoots::only([folder.path()]).unwrap(), ..server.reach() };
-    let client = client(&reach, json!({}), tls);
+    let policy = AccessPolicy { files: FileRoots::only([folder.path()]).unwrap(), ..server.policy() };
+    let client = client(&policy, json!({}), tls);
     get(&client, &server).await.unwrap_err();
     install(Party::new("client", Some(&authority), 3000));
     tokio::time::pause();
@@ -132,7 +132,7 @@ async fn a_refused_secret_is_read_again() {
     };
     let server = Server::start(None, respond).await;
     server.set_secret("token", "old\n");
-    let client = client(&server.reach(), json!({ "Authorization": "Bearer ${secret:token}", "X-A": "b" }), json!({}));
+    let client = client(&server.policy(), json!({ "Authorization": "Bearer ${secret:token}", "X-A": "b" }), json!({}));
     assert_eq!(get(&client, &server).await.unwrap().status(), 401);
     server.set_secret("token", "new\n");
     assert_eq!(get(&client, &server).await.unwrap().status(), 200);

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{Request, Response, StatusCode};
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -73,9 +73,9 @@ struct Token {
 }
 
 impl Tokens {
-    pub fn new(reach: &Reach, tls: TlsOptions) -> Self {
-        let http = HttpClient::new(reach, Headers::default(), tls, RESPONSE_BYTES_MAX);
-        Self { http, used: reach.secrets.used.clone(), state: Mutex::default() }
+    pub fn new(policy: &AccessPolicy, tls: TlsOptions) -> Self {
+        let http = HttpClient::new(policy, Headers::default(), tls, RESPONSE_BYTES_MAX);
+        Self { http, used: policy.secrets.used.clone(), state: Mutex::default() }
     }
 
     /// Returns a valid token. While the provider is down, that is the cached one until it expires.
@@ -181,7 +181,7 @@ mod tests {
     async fn a_token_is_renewed_before_it_expires_and_outlasts_the_providers_outage() {
         let away = response("503 Service Unavailable", "");
         let server = Server::answering([token("one"), away.clone(), away, token("two"), token("three")]).await;
-        let tokens = Tokens::new(&server.reach(), TlsOptions::default());
+        let tokens = Tokens::new(&server.policy(), TlsOptions::default());
         let credentials = credentials(&server, "sesame");
         for (seconds, expected, requests) in
             [(0, Some("one"), 1), (500, Some("one"), 1), (350, Some("one"), 2), (200, None, 3), (3, Some("two"), 4)]
@@ -201,12 +201,12 @@ mod tests {
     async fn a_refusal_has_the_providers_words_but_not_the_secret() {
         let refusal = response("400 Bad Request", r#"{"error": "invalid_client", "error_description": "not a+b"}"#);
         let server = Server::answering([refusal.clone(), refusal]).await;
-        let tokens = Tokens::new(&server.reach(), TlsOptions::default());
+        let tokens = Tokens::new(&server.policy(), TlsOptions::default());
         let failure = tokens.get(&credentials(&server, "a+b")).await.unwrap_err();
         assert!(failure.message.ends_with("(invalid_client: not …)") && !failure.is_transient, "{failure:?}");
         assert!(server.requests()[1].contains(&STANDARD.encode("job:a%2Bb")));
 
-        let tokens = Tokens::new(&Reach::none(), TlsOptions::default());
+        let tokens = Tokens::new(&AccessPolicy::none(), TlsOptions::default());
         let failure = tokens.get(&credentials(&server, "a")).await.unwrap_err();
         assert!(failure.message.contains("is not allowed") && !failure.is_transient, "{failure:?}");
         assert_eq!(server.requests().len(), 2);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_api::{AccessPolicy, ConnectorError};
 use millrace_formats::schema::{Language, Schema};
 use serde::Deserialize;
 use tokio::time::Instant;
@@ -56,8 +56,12 @@ pub struct Registry {
 }
 
 impl Registry {
-    pub async fn open(options: &RegistryOptions, language: Language, reach: &Reach) -> Result<Self, ConnectorError> {
-        Ok(Self { language, client: RegistryClient::open(options, reach).await?, paused_in_vain_at: None })
+    pub async fn open(
+        options: &RegistryOptions,
+        language: Language,
+        policy: &AccessPolicy,
+    ) -> Result<Self, ConnectorError> {
+        Ok(Self { language, client: RegistryClient::open(options, policy).await?, paused_in_vain_at: None })
     }
 
     /// Returns the schema with this id, or `None` if there is none. The inner error says why the schema is unusable.

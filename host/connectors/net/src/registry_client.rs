@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Request, Response, StatusCode};
-use millrace_connector_api::{ConnectorError, Reach, Secrets};
+use millrace_connector_api::{AccessPolicy, ConnectorError, Secrets};
 use millrace_types::Backoff;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -71,14 +71,14 @@ impl From<ConnectorError> for Failed {
 
 impl RegistryClient {
     /// Checks the addresses, secrets and certificates. Sends no request.
-    pub async fn open(options: &RegistryOptions, reach: &Reach) -> Result<Self, ConnectorError> {
-        options.check_reach(reach)?;
+    pub async fn open(options: &RegistryOptions, policy: &AccessPolicy) -> Result<Self, ConnectorError> {
+        options.check_policy(policy)?;
         let headers = options.headers.clone().unwrap_or_default();
-        let http = HttpClient::new(reach, headers, options.tls.clone().unwrap_or_default(), RESPONSE_BYTES_MAX);
+        let http = HttpClient::new(policy, headers, options.tls.clone().unwrap_or_default(), RESPONSE_BYTES_MAX);
         http.check().await?;
         let authorities = options.oauth.as_ref().and_then(|oauth| oauth.authorities.clone());
-        let tokens = Tokens::new(reach, TlsOptions { authorities, ..TlsOptions::default() });
-        Ok(Self { options: options.clone(), secrets: reach.secrets.clone(), http, tokens, failures: 0.into() })
+        let tokens = Tokens::new(policy, TlsOptions { authorities, ..TlsOptions::default() });
+        Ok(Self { options: options.clone(), secrets: policy.secrets.clone(), http, tokens, failures: 0.into() })
     }
 
     /// Requests a document. Returns `None` if the registry says that it does not exist.

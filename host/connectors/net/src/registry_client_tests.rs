@@ -15,10 +15,10 @@ fn found() -> String {
     response("200 OK", r#"{"schema": "long"}"#)
 }
 
-async fn open(reach: &Reach, options: Value) -> RegistryClient {
+async fn open(policy: &AccessPolicy, options: Value) -> RegistryClient {
     let options: RegistryOptions = serde_json::from_value(options).unwrap();
     options.check().unwrap();
-    RegistryClient::open(&options, reach).await.unwrap()
+    RegistryClient::open(&options, policy).await.unwrap()
 }
 
 async fn get(client: &RegistryClient) -> Result<Option<Found>, String> {
@@ -44,9 +44,9 @@ async fn an_outage_is_retried_and_never_means_that_a_schema_is_missing() {
         String::new(),
     ] {
         let server = Server::answering([outage.clone(), found(), outage.clone()]).await;
-        let patient = open(&server.reach(), json!({ "url": server.origin })).await;
+        let patient = open(&server.policy(), json!({ "url": server.origin })).await;
         assert_eq!(get(&patient).await, Ok(Some(Found { schema: "long".to_owned() })), "{outage}");
-        let hasty = open(&server.reach(), json!({ "url": server.origin, "retry-timeout": "20 ms" })).await;
+        let hasty = open(&server.policy(), json!({ "url": server.origin, "retry-timeout": "20 ms" })).await;
         assert!(get(&hasty).await.unwrap_err().contains("was unavailable"), "{outage}");
     }
 }
@@ -58,7 +58,7 @@ async fn the_registrys_own_answers_are_final() {
         response("403 Forbidden", r#"{"error_code": 40301, "message": "User is denied operation Read"}"#),
     ])
     .await;
-    let client = open(&server.reach(), json!({ "url": server.origin })).await;
+    let client = open(&server.policy(), json!({ "url": server.origin })).await;
     assert_eq!(get(&client).await, Ok(None));
     assert!(get(&client).await.unwrap_err().contains("error 40301: User is denied operation Read"));
     assert_eq!(server.requests().len(), 2);
@@ -68,15 +68,17 @@ async fn the_registrys_own_answers_are_final() {
 async fn the_next_address_is_tried_after_the_pause_that_was_asked_for() {
     let busy = Server::answering([response("429 Too Many Requests\r\nretry-after: 1", "")]).await;
     let other = Server::answering([found()]).await;
-    let reach =
-        Reach { endpoints: Endpoints::none().naming([&*busy.origin, &*other.origin]).unwrap(), ..Reach::none() };
+    let policy = AccessPolicy {
+        endpoints: Endpoints::none().naming([&*busy.origin, &*other.origin]).unwrap(),
+        ..AccessPolicy::none()
+    };
     let options = json!({ "url": format!("{}, {}/", busy.origin, other.origin) });
-    let client = open(&reach, options.clone()).await;
+    let client = open(&policy, options.clone()).await;
     let began = Instant::now();
     assert!(get(&client).await.unwrap().is_some() && get(&client).await.unwrap().is_some());
     assert!(began.elapsed() >= Duration::from_secs(1));
     assert_eq!((busy.requests().len(), other.requests().len()), (1, 2));
-    assert!(RegistryClient::open(&serde_json::from_value(options).unwrap(), &busy.reach()).await.is_err());
+    assert!(RegistryClient::open(&serde_json::from_value(options).unwrap(), &busy.policy()).await.is_err());
 }
 
 #[tokio::test]
@@ -94,7 +96,7 @@ async fn credentials_are_read_for_each_request() {
         let server = Server::start(None, respond).await;
         server.set_secret("s", "hunter2");
         options["url"] = json!(server.origin);
-        let client = open(&server.reach(), options).await;
+        let client = open(&server.policy(), options).await;
         let error = get(&client).await.unwrap_err();
         assert!(error.contains("401") && !error.contains("hunter2"), "{error}");
         server.set_secret("s", "open sesame");
@@ -109,7 +111,7 @@ async fn a_revoked_token_is_replaced() {
     server.set_secret("s", "sesame");
     let oauth =
         json!({ "url": format!("{}/token", server.origin), "client-id": "job", "client-secret": { "secret": "s" } });
-    let client = open(&server.reach(), json!({ "url": server.origin, "oauth": oauth })).await;
+    let client = open(&server.policy(), json!({ "url": server.origin, "oauth": oauth })).await;
     assert!(get(&client).await.unwrap().is_some());
     assert!(server.requests()[3].contains("authorization: Bearer two\r\n"));
 }

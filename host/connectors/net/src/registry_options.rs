@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use millrace_connector_api::options::{Span, first_fault};
 use millrace_connector_api::secret_text::SecretText;
-use millrace_connector_api::{ConnectorError, Reach, SecretName};
+use millrace_connector_api::{AccessPolicy, ConnectorError, SecretName};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -81,9 +81,9 @@ impl RegistryOptions {
     }
 
     /// Checks that connectors may reach the registry and its identity provider.
-    pub fn check_reach(&self, reach: &Reach) -> Result<(), ConnectorError> {
+    pub fn check_policy(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         let provider = self.oauth.as_ref().map(|oauth| oauth.url.as_str());
-        self.urls().chain(provider).try_for_each(|url| reach.endpoints.check_url(url))
+        self.urls().chain(provider).try_for_each(|url| policy.endpoints.check_url(url))
     }
 
     /// Returns the options for requests while a user waits.

@@ -19,7 +19,7 @@ async fn serve(answers: &[(&str, &str)]) -> Server {
 
 async fn registry(server: &Server, language: Language) -> Registry {
     let options = serde_json::from_str(&format!(r#"{{"url": "{}/"}}"#, server.origin)).unwrap();
-    Registry::open(&options, language, &server.reach()).await.unwrap()
+    Registry::open(&options, language, &server.policy()).await.unwrap()
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::path::Path;
 
-use millrace_connector_api::{ConnectorError, PLACEHOLDER, Reach, SecretName, blocking};
+use millrace_connector_api::{AccessPolicy, ConnectorError, PLACEHOLDER, SecretName, blocking};
 use millrace_http::{Identity, Tls};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
@@ -69,15 +69,15 @@ impl TlsOptions {
     }
 
     /// Reads the files and secrets.
-    pub async fn read(&self, reach: &Reach) -> Result<TlsFiles, ConnectorError> {
-        let secrets = &reach.secrets;
+    pub async fn read(&self, policy: &AccessPolicy) -> Result<TlsFiles, ConnectorError> {
+        let secrets = &policy.secrets;
         Ok(TlsFiles {
-            authorities: read_location(self.authorities.as_ref(), reach).await?,
+            authorities: read_location(self.authorities.as_ref(), policy).await?,
             authorities_password: secrets.get_optional(self.authorities_password.as_ref()).await?.unwrap_or_default(),
             accepts_any_name: self.accept_any_name,
-            certificate: read_location(self.certificate.as_ref(), reach).await?,
+            certificate: read_location(self.certificate.as_ref(), policy).await?,
             password: secrets.get_optional(self.password.as_ref()).await?.unwrap_or_default(),
-            key: read_location(self.key.as_ref(), reach).await?,
+            key: read_location(self.key.as_ref(), policy).await?,
             key_password: secrets.get_optional(self.key_password.as_ref()).await?,
         })
     }
@@ -125,14 +125,14 @@ pub fn unusable(message: &impl ToString) -> ConnectorError {
     ConnectorError::Service { message: message.to_string(), remedy }
 }
 
-async fn read_location(location: Option<&Location>, reach: &Reach) -> Result<Option<Vec<u8>>, ConnectorError> {
+async fn read_location(location: Option<&Location>, policy: &AccessPolicy) -> Result<Option<Vec<u8>>, ConnectorError> {
     let path = match location {
         None => return Ok(None),
         Some(Location::Inline(pem)) => return Ok(Some(pem.clone().into_bytes())),
-        Some(Location::Secret(name)) => return reach.secrets.get_bytes(name).await.map(Some),
+        Some(Location::Secret(name)) => return policy.secrets.get_bytes(name).await.map(Some),
         Some(Location::File(path)) => path.clone(),
     };
-    let roots = reach.files.clone();
+    let roots = policy.files.clone();
     let read = blocking(move || {
         let path = Path::new(&path);
         let mut bytes = Vec::new();

@@ -10,8 +10,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::options::{ByteSize, Span, parse_options};
 use millrace_connector_api::{
-    AsyncFunction, AsyncOperator, AsyncRow, AsyncSettings, ConnectorError, OperatorConnector, Reach, ResultOrder,
-    SecretName,
+    AccessPolicy, AsyncFunction, AsyncOperator, AsyncRow, AsyncSettings, ConnectorError, OperatorConnector,
+    ResultOrder, SecretName,
 };
 use millrace_connector_net::tls_options::TlsOptions;
 use millrace_formats::typed::RowType;
@@ -101,7 +101,7 @@ impl Options {
         Database::new(&self.url, self.password.as_ref(), self.tls.as_ref(), self.timeout)
     }
 
-    fn batches(&self, reach: &Reach) -> Batches {
+    fn batches(&self, policy: &AccessPolicy) -> Batches {
         let query = Query {
             table: self.table.clone(),
             key: self.key.0.clone(),
@@ -111,7 +111,7 @@ impl Options {
             ignores_invalid_keys: self.ignore_invalid_keys,
         };
         let cache = self.cache_ttl.map(|ttl| Cache::new(ttl.0, self.cache_size.0 as usize));
-        Batches::new(Session::new(self.database(), reach.clone()), query, cache)
+        Batches::new(Session::new(self.database(), policy.clone()), query, cache)
     }
 }
 
@@ -125,24 +125,24 @@ impl OperatorConnector for Options {
         Format::Json
     }
 
-    fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.database().check(reach)
+    fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        self.database().check(policy)
     }
 
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.database().probe(self.batches(reach).probe()).await
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        self.database().probe(self.batches(policy).probe()).await
     }
 
-    fn open(self: Box<Self>, reach: &Reach) -> Result<AsyncOperator, ConnectorError> {
-        self.check(reach)?;
+    fn open(self: Box<Self>, policy: &AccessPolicy) -> Result<AsyncOperator, ConnectorError> {
+        self.check(policy)?;
         let settings = AsyncSettings {
             order: ResultOrder::Ordered,
             capacity: self.capacity.into(),
             timeout: Some(self.timeout.0),
         };
-        let (service, reach) = (self.url.to_string(), reach.clone());
+        let (service, policy) = (self.url.to_string(), policy.clone());
         Ok(AsyncOperator {
-            function: Arc::new(Lookup { options: *self, service, reach, running: OnceLock::new() }),
+            function: Arc::new(Lookup { options: *self, service, policy, running: OnceLock::new() }),
             settings,
         })
     }
@@ -151,7 +151,7 @@ impl OperatorConnector for Options {
 struct Lookup {
     options: Options,
     service: String,
-    reach: Reach,
+    policy: AccessPolicy,
     /// The way to the task that sends the queries, and that task, which ends when this is dropped.
     running: OnceLock<(mpsc::Sender<Request>, JoinSet<()>)>,
 }
@@ -192,7 +192,7 @@ impl AsyncFunction for Lookup {
         let (requests, _) = self.running.get_or_init(|| {
             let (sender, requests) = mpsc::channel(self.options.capacity.get().into());
             let mut task = JoinSet::new();
-            task.spawn(self.options.batches(&self.reach).run(requests));
+            task.spawn(self.options.batches(&self.policy).run(requests));
             (sender, task)
         });
         let (answer, answered) = oneshot::channel();

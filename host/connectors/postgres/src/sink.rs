@@ -21,7 +21,7 @@ mod writer;
 
 use async_trait::async_trait;
 use millrace_connector_api::change_events::{Description, Source};
-use millrace_connector_api::{ConnectorError, EachRow, Reach, Sink, SinkConnector, SinkContext};
+use millrace_connector_api::{AccessPolicy, ConnectorError, EachRow, Sink, SinkConnector, SinkContext};
 use millrace_graph::Format;
 
 use self::options::{Guarantee, RecordFormat};
@@ -55,14 +55,14 @@ impl SinkConnector for PostgresSink {
         self.0.format == RecordFormat::DebeziumJson || !self.0.key.0.is_empty()
     }
 
-    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.0.database().check(reach)
+    async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        self.0.database().check(policy)
     }
 
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         let database = self.0.database();
         let checks = async {
-            let mut connection = database.connect(reach, Mode::Sql).await?;
+            let mut connection = database.connect(policy, Mode::Sql).await?;
             if self.0.table.is_some() {
                 Target::find(&mut connection, &mut Kinds::default(), &TableName::default(), &self.0).await?;
             }
@@ -78,12 +78,12 @@ impl SinkConnector for PostgresSink {
         &self,
         source: &Source<'_>,
         description: &Description,
-        reach: &Reach,
+        policy: &AccessPolicy,
         each: EachRow,
     ) -> Result<(), ConnectorError> {
         let name = TableName { schema: source.schema.to_string(), table: source.table.to_string() };
         let read = async {
-            let mut connection = self.0.database().connect(reach, Mode::Sql).await?;
+            let mut connection = self.0.database().connect(policy, Mode::Sql).await?;
             mirroring::read(&mut connection, &name, description, &self.0, each).await
         };
         read.await.map_err(|error| error.at(&self.0.url))

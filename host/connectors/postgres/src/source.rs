@@ -34,7 +34,7 @@ mod status;
 
 use async_trait::async_trait;
 use millrace_connector_api::{
-    ConnectorError, InputSchema, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader,
+    AccessPolicy, ConnectorError, InputSchema, Listing, Revision, Saved, SourceConnector, SourceContext, SourceReader,
 };
 use millrace_graph::Format;
 
@@ -64,14 +64,14 @@ impl SourceConnector for PostgresSource {
         self.0.snapshot != SnapshotMode::InitialOnly
     }
 
-    async fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        self.0.database().check(reach)
+    async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        self.0.database().check(policy)
     }
 
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         let (options, database) = (&self.0, self.0.database());
         let checks = async {
-            let mut connection = database.connect(reach, Mode::Sql).await?;
+            let mut connection = database.connect(policy, Mode::Sql).await?;
             let names = if options.discovers() {
                 discovery::check(&mut connection, options).await?
             } else {
@@ -80,7 +80,7 @@ impl SourceConnector for PostgresSource {
             let tables = source_table::find(&mut connection, &names, options).await?;
             if self.is_endless() {
                 slot::check_server(&mut connection).await?;
-                database.connect(reach, Mode::Replication).await?;
+                database.connect(policy, Mode::Replication).await?;
                 publication::check(&mut connection, options, &tables).await?;
             }
             Ok(())
@@ -88,17 +88,17 @@ impl SourceConnector for PostgresSource {
         database.probe(checks).await
     }
 
-    async fn schema(&self, reach: &Reach) -> Result<InputSchema, ConnectorError> {
+    async fn schema(&self, policy: &AccessPolicy) -> Result<InputSchema, ConnectorError> {
         let [name] = self.0.tables.as_slice() else {
             return Err(ConnectorError::no_schema(
                 "they can be inferred only if it reads exactly one PostgreSQL table",
             ));
         };
         let database = self.0.database();
-        database.probe(async { describing::schema(&mut database.connect(reach, Mode::Sql).await?, name).await }).await
+        database.probe(async { describing::schema(&mut database.connect(policy, Mode::Sql).await?, name).await }).await
     }
 
-    async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
+    async fn revise(&self, saved: &Saved, policy: &AccessPolicy) -> Result<Option<Revision>, ConnectorError> {
         let Some((split, offset)) = saved.splits.first() else { return Ok(None) };
         if split != SPLIT && split != TRIMMED_SPLIT {
             return Err(ConnectorError::BadSplit { connector: "postgres" });
@@ -107,25 +107,25 @@ impl SourceConnector for PostgresSource {
         let checks = async {
             offset.check_options(&self.0)?;
             if let Some(log) = &offset.log {
-                let mut replication = database.connect(reach, Mode::Replication).await?;
+                let mut replication = database.connect(policy, Mode::Replication).await?;
                 slot::check_history(&mut replication, log, &offset.snapshots).await?;
-                slot::check(&mut database.connect(reach, Mode::Sql).await?, log).await?;
+                slot::check(&mut database.connect(policy, Mode::Sql).await?, log).await?;
             }
             Ok::<_, Error>(())
         };
         database.probe(checks).await.map(|()| None)
     }
 
-    async fn splits(&self, _: Option<&[u8]>, _: u32, _: &Reach) -> Result<Listing, ConnectorError> {
+    async fn splits(&self, _: Option<&[u8]>, _: u32, _: &AccessPolicy) -> Result<Listing, ConnectorError> {
         let split = if self.0.trim_char { TRIMMED_SPLIT } else { SPLIT };
         Ok(vec![split.to_vec()].into())
     }
 
-    async fn remove(&self, reach: &Reach) -> Result<Vec<String>, ConnectorError> {
+    async fn remove(&self, policy: &AccessPolicy) -> Result<Vec<String>, ConnectorError> {
         let Some(slot) = &self.0.slot else { return Ok(Vec::new()) };
         let has_publication = self.0.discovers() && self.0.publication.is_none();
         let removed = async {
-            slot::remove(&mut self.0.database().connect(reach, Mode::Sql).await?, slot, has_publication).await
+            slot::remove(&mut self.0.database().connect(policy, Mode::Sql).await?, slot, has_publication).await
         };
         removed.await.map_err(|error| error.at(&self.0.url))
     }

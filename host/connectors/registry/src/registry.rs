@@ -77,7 +77,7 @@ pub async fn sink_with_code(
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use millrace_connector_api::{Endpoints, FileRoots, Reach};
+    use millrace_connector_api::{AccessPolicy, Endpoints, FileRoots};
     use millrace_graph::Format;
     use millrace_types::{Failure, FailureKind};
 
@@ -90,11 +90,11 @@ mod tests {
         Operator,
     }
 
-    async fn check(kind: Kind, connector: &NativeConnector, reach: &Reach) -> Result<(), ConnectorError> {
+    async fn check(kind: Kind, connector: &NativeConnector, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         match kind {
-            Kind::Source => source(connector)?.check(reach).await,
-            Kind::Sink => sink(connector)?.check(reach).await,
-            Kind::Operator => operator(connector)?.check(reach),
+            Kind::Source => source(connector)?.check(policy).await,
+            Kind::Sink => sink(connector)?.check(policy).await,
+            Kind::Operator => operator(connector)?.check(policy),
         }
     }
 
@@ -104,14 +104,14 @@ mod tests {
 
     #[tokio::test]
     async fn unknown_connectors_are_refused_with_those_that_there_are() {
-        let reach = Reach::none();
+        let policy = AccessPolicy::none();
         for (kind, name, known) in [
             (Kind::Source, "kafak", "datagen, file, "),
             (Kind::Source, "print", "datagen, file, "),
             (Kind::Sink, "datagen", "collect, discard, file, "),
             (Kind::Operator, "file", "http-lookup"),
         ] {
-            let failure = Failure::from(check(kind, &connector(name, "{}"), &reach).await.unwrap_err());
+            let failure = Failure::from(check(kind, &connector(name, "{}"), &policy).await.unwrap_err());
             assert_eq!(failure.kind, FailureKind::InvalidApplication);
             assert!(failure.message.contains(name) && failure.remedy.unwrap().contains(known), "{}", failure.message);
         }
@@ -121,9 +121,10 @@ mod tests {
     async fn options_and_paths_are_checked_at_submission() {
         let temp = tempfile::tempdir().unwrap();
         let origins = Endpoints::none().naming(["http://127.0.0.1:8080"]).unwrap();
-        let reach = Reach { files: FileRoots::only([temp.path()]).unwrap(), endpoints: origins, ..Reach::none() };
+        let policy =
+            AccessPolicy { files: FileRoots::only([temp.path()]).unwrap(), endpoints: origins, ..AccessPolicy::none() };
         let inside = temp.path().join("not/yet").display().to_string();
-        let check = async |kind, name, options: &str| check(kind, &connector(name, options), &reach).await;
+        let check = async |kind, name, options: &str| check(kind, &connector(name, options), &policy).await;
         for name in ["print", "discard", "collect"] {
             check(Kind::Sink, name, "").await.unwrap();
             let error = check(Kind::Sink, name, r#"{"x": 1}"#).await.unwrap_err().to_string();

@@ -91,7 +91,7 @@ impl JobCore {
             }
             Input::DeadlineReached => self.adoption_deadline(),
             // Ignored: tasks report these again after they are adopted.
-            Input::FiguresUpdated(_) | Input::WatermarkReached { .. } => Ok(()),
+            Input::StatsUpdated(_) | Input::WatermarkReached { .. } => Ok(()),
             other => return Some(other),
         };
         let adopted = outcome.and_then(|()| self.adopt_if_complete(out));
@@ -236,7 +236,7 @@ impl JobCore {
             let vertex = &self.job.spec.graph.vertices[*at];
             let has_finished = |uid: &String| newest.operators.get(uid).is_some_and(|state| state.is_finished());
             // A task that takes part in a checkpoint may still have to commit it.
-            !newest.figures.contains_key(&vertex.id) && vertex.nodes.iter().all(|(_, node)| has_finished(&node.uid))
+            !newest.stats.contains_key(&vertex.id) && vertex.nodes.iter().all(|(_, node)| has_finished(&node.uid))
         })
     }
 

@@ -68,10 +68,10 @@ mod view;
 
 pub use completed::{
     CompletedCheckpoint, InFlightState, OperatorState, SourceState, SplitState, StartFrom, StoredCheckpoint,
-    VertexFigures,
+    VertexStats,
 };
 pub(crate) use coordinator::Coordinator;
 pub use options::{CHECKPOINT_OPTIONS, CheckpointMode, CheckpointOptions, Retention};
 pub use restoring::fit_graph;
-pub use summary::Figures;
+pub use summary::Stats;
 pub use view::{CheckpointCounts, CheckpointStatus, CheckpointSummary, CheckpointView, CheckpointsView, RestoredView};

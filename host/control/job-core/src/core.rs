@@ -157,7 +157,7 @@ impl JobCore {
             }
             Input::TaskReported(report) => self.task_reported(report, out),
             Input::SplitRequested(request) => self.sources.request(&mut self.job, &request, out),
-            Input::FiguresUpdated(figures) => self.figures_updated(&figures),
+            Input::StatsUpdated(stats) => self.stats_updated(&stats),
             Input::Pause => self.is_paused = true,
             Input::CancelRequested => self.cancel_requested(out),
             Input::Abandon(failure) => self.abandon(failure, out),

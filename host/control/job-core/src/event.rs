@@ -7,7 +7,7 @@ use bytes::Bytes;
 use millrace_graph::JobGraph;
 use millrace_protocol::{
     CheckpointAck, CheckpointDecline, ComponentRef, DeclaredStates, Draining, Presence, SplitAssignment, SplitRequest,
-    TaskDeployment, TaskFigures, TaskOrder, TaskReport, TaskSamples, UpgradeAnswer,
+    TaskDeployment, TaskOrder, TaskReport, TaskSamples, TaskStats, UpgradeAnswer,
 };
 use millrace_types::{
     AllocationId, AttemptId, CheckpointId, Digest, Failure, JobStatus, NodeId, SlotId, Takeover, TaskManagerId,
@@ -114,7 +114,7 @@ pub enum Input {
     /// A source reader requests work.
     SplitRequested(SplitRequest),
     /// Counters of tasks, from a heartbeat.
-    FiguresUpdated(Vec<(AttemptId, TaskFigures)>),
+    StatsUpdated(Vec<(AttemptId, TaskStats)>),
     /// The user cancels the job.
     CancelRequested,
     /// The job must end although it cannot take a savepoint. It fails, and keeps its checkpoints whatever its options.

@@ -63,8 +63,8 @@ pub use autoscaler::{
 };
 pub use checkpoints::{
     CHECKPOINT_OPTIONS, CheckpointCounts, CheckpointMode, CheckpointOptions, CheckpointStatus, CheckpointSummary,
-    CheckpointView, CheckpointsView, CompletedCheckpoint, Figures, InFlightState, OperatorState, RestoredView,
-    Retention, SourceState, SplitState, StartFrom, StoredCheckpoint, VertexFigures, fit_graph,
+    CheckpointView, CheckpointsView, CompletedCheckpoint, InFlightState, OperatorState, RestoredView, Retention,
+    SourceState, SplitState, StartFrom, Stats, StoredCheckpoint, VertexStats, fit_graph,
 };
 pub use dropped::{DropReason, Dropped};
 pub use event::{Command, Input, JobCode, RequestId, SnapshotLocation, StopMode, UpgradeEnd, WriteId};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use millrace_protocol::{TaskFigures, TaskReport};
+use millrace_protocol::{TaskReport, TaskStats};
 use millrace_types::{AttemptId, ExecutionState, Failure, FailureKind, JobStatus};
 
 use crate::core::JobCore;
@@ -17,7 +17,7 @@ impl JobCore {
             Ok(task) => task,
             Err(reason) => return self.job.drop_message(reason),
         };
-        self.merge_figures(task, &report.figures);
+        self.merge_stats(task, &report.stats);
         if !report.final_notes.is_empty() {
             self.job.subtask_mut(task).final_notes = Arc::new(report.final_notes);
         }
@@ -67,10 +67,10 @@ impl JobCore {
         }
     }
 
-    pub(crate) fn figures_updated(&mut self, figures: &[(AttemptId, TaskFigures)]) {
-        for (attempt, figures) in figures {
+    pub(crate) fn stats_updated(&mut self, stats: &[(AttemptId, TaskStats)]) {
+        for (attempt, stats) in stats {
             match self.job.live_task(attempt) {
-                Ok(task) => self.merge_figures(task, figures),
+                Ok(task) => self.merge_stats(task, stats),
                 // The task ended while the heartbeat was on its way.
                 Err(reason) => self.job.drop_message(reason),
             }
@@ -78,10 +78,10 @@ impl JobCore {
     }
 
     /// Merges counters by taking the maximum. Counters only grow, so the order of messages does not matter.
-    fn merge_figures(&mut self, task: Task, figures: &TaskFigures) {
-        let merged = combine(&self.job.subtask(task).figures, figures, u64::max);
-        if merged != self.job.subtask(task).figures {
-            self.job.subtask_mut(task).figures = merged;
+    fn merge_stats(&mut self, task: Task, stats: &TaskStats) {
+        let merged = combine(&self.job.subtask(task).stats, stats, u64::max);
+        if merged != self.job.subtask(task).stats {
+            self.job.subtask_mut(task).stats = merged;
         }
     }
 }

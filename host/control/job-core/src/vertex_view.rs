@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace_protocol::{OperatorNotes, TaskFigures, TaskPresence};
+use millrace_protocol::{OperatorNotes, TaskPresence, TaskStats};
 use millrace_types::{ExecutionState, Failure, TaskAccumulators, TaskManagerId, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,8 @@ pub struct SubtaskView {
     pub task_manager: Option<TaskManagerId>,
     /// Time at which the attempt entered each of its states.
     pub timestamps: BTreeMap<ExecutionState, Timestamp>,
-    pub figures: TaskFigures,
+    #[serde(rename = "figures")]
+    pub stats: TaskStats,
     /// The operators' accumulators. Set when the attempt ends.
     pub accumulators: Arc<TaskAccumulators>,
     /// What checkpoints store for the attempt after it has finished.
@@ -38,7 +39,7 @@ impl SubtaskView {
             attempt,
             task_manager: None,
             timestamps: [(ExecutionState::Created, now)].into(),
-            figures: TaskFigures::default(),
+            stats: TaskStats::default(),
             accumulators: Arc::default(),
             final_notes: Arc::default(),
             failure: None,
@@ -53,7 +54,7 @@ impl SubtaskView {
             attempt: task.attempt.attempt,
             task_manager: Some(task_manager.clone()),
             timestamps: task.timestamps.clone(),
-            figures: task.figures,
+            stats: task.stats,
             accumulators: Arc::new(task.accumulators.clone()),
             final_notes: Arc::default(),
             failure: None,
@@ -157,16 +158,16 @@ impl VertexView {
     }
 
     /// Returns the sums of all subtasks' counters.
-    pub fn figures(&self) -> TaskFigures {
+    pub fn stats(&self) -> TaskStats {
         self.subtasks
             .iter()
-            .fold(TaskFigures::default(), |sum, subtask| combine(&sum, &subtask.figures, u64::saturating_add))
+            .fold(TaskStats::default(), |sum, subtask| combine(&sum, &subtask.stats, u64::saturating_add))
     }
 }
 
 /// Combines the counters of two subtasks, one by one.
-pub(crate) fn combine(one: &TaskFigures, other: &TaskFigures, with: fn(u64, u64) -> u64) -> TaskFigures {
-    TaskFigures {
+pub(crate) fn combine(one: &TaskStats, other: &TaskStats, with: fn(u64, u64) -> u64) -> TaskStats {
+    TaskStats {
         records_in: with(one.records_in, other.records_in),
         bytes_in: with(one.bytes_in, other.bytes_in),
         records_out: with(one.records_out, other.records_out),

@@ -158,7 +158,7 @@ impl TenantDispatcher {
     pub fn metrics(&self) -> BTreeMap<String, u64> {
         let overview = self.overview();
         let monitoring = &self.services.monitoring;
-        let control = monitoring.control_server.figures();
+        let control = monitoring.control_server.stats();
         let process = process_use();
         let named = [
             ("numRegisteredTaskManagers", u64::from(overview.task_managers)),

@@ -43,7 +43,7 @@ pub enum DispatcherError {
 
 impl DispatcherError {
     /// Returns whether a step may succeed if it is repeated.
-    pub(crate) fn is_passing(&self) -> bool {
+    pub(crate) fn is_retryable(&self) -> bool {
         matches!(self, Self::Unavailable(_) | Self::NotLeading(_))
     }
 

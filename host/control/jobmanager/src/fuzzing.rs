@@ -69,7 +69,7 @@ mod tests {
             folder: None,
             operators: BTreeMap::from([("count".to_owned(), operator)]),
             in_flight: Vec::new(),
-            figures: BTreeMap::new(),
+            stats: BTreeMap::new(),
         };
         Description { tenant: TenantId::default_tenant(), job: JobId::from_bytes([7; 16]), checkpoint }
             .encode()

@@ -72,8 +72,8 @@ pub use millrace_resource_core::{
     SLOTS_PER_TASK_MANAGER_MAX, WORKER_OPTIONS, WorkerId, WorkerOption, WorkerOptionError, WorkerOptions,
 };
 pub use millrace_streams::{Appended, Stream, StreamError};
-pub use monitoring::figures::ClusterFigures;
 pub use monitoring::flame_graphs::{FlameGraph, FlameOptions, FlameSample, SubtaskSamples};
+pub use monitoring::stats::ClusterStats;
 pub use monitoring::traces::TraceOptions;
 pub use options::JobManagerOptions;
 pub use planning::arguments::split_arguments;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use millrace_job_core::{CheckpointOptions, RestartOptions, SchedulerOptions};
 use millrace_metadata_core::JobRetention;
 use millrace_protocol::CheckpointSettings;
@@ -68,7 +68,7 @@ pub struct JobManagerOptions {
     /// Whether restarted tasks are restored from such copies: Flink's `execution.state-recovery.from-local`.
     pub from_local: bool,
     /// The files and services that connectors may access.
-    pub reach: Reach,
+    pub policy: AccessPolicy,
     /// Where in S3 clients may place and read checkpoints and savepoints.
     pub s3_roots: S3Roots,
     pub bundle_limits: BundleLimits,
@@ -286,7 +286,7 @@ impl Default for JobManagerOptions {
             savepoint_dir: None,
             inline_bytes_max: CheckpointSettings::default().inline_bytes_max,
             state_backend: StateBackendKind::default(),
-            reach: Reach::none(),
+            policy: AccessPolicy::none(),
             s3_roots: S3Roots::default(),
             bundle_limits: BundleLimits::default(),
             sandbox_limits: SandboxLimits::default(),

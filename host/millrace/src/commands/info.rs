@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use millrace_client::api::PlanResponse;
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use millrace_graph::{JobGraph, NodeKind, SlotSharing};
 use millrace_jobmanager::{InstanceQuotas, PlanInput, Planner};
 use millrace_protocol::OwnFolder;
@@ -43,9 +43,10 @@ pub(crate) async fn run(options: Info) -> Result<()> {
     let components = bundle.components.iter().map(|(name, component)| (name.clone(), component.digest)).collect();
     // Planning runs locally with the user's own permissions, and the working folder stands in for the tenant's.
     let own = OwnFolder { path: std::env::current_dir()?.to_string_lossy().into_owned(), is_stored: false };
-    let reach = Reach { files: Reach::unrestricted().files.with_own(Some(&own)), ..Reach::unrestricted() };
+    let policy =
+        AccessPolicy { files: AccessPolicy::unrestricted().files.with_own(Some(&own)), ..AccessPolicy::unrestricted() };
     let input = PlanInput {
-        reach: &reach,
+        policy: &policy,
         quotas: InstanceQuotas::default(),
         manifest: &bundle.manifest,
         components: &components,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use millrace_client::Client;
 use millrace_client::api::RunRequest;
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use serde_json::json;
 
 use self::plan::Plan;
@@ -198,7 +198,7 @@ async fn remove(client: &Client, options: &Mirror, plan: &Plan, job: Option<Stri
         await_end(client, &job).await?;
         removed.push(format!("the job {job}"));
     }
-    let dropped = millrace_connector_registry::source(&plan.source())?.remove(&Reach::unrestricted()).await;
+    let dropped = millrace_connector_registry::source(&plan.source())?.remove(&AccessPolicy::unrestricted()).await;
     removed.extend(dropped.context(
         "cannot drop the replication slot (if `millrace apply` manages this mirror, remove it from the jobs file \
          first)",

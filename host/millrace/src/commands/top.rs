@@ -1,8 +1,8 @@
 //! `millrace top`: shows the cluster, its jobs and their tasks in a terminal, and updates them continuously.
 
 mod draw;
-mod look;
 mod rates;
+mod sample;
 mod terminal;
 #[cfg(test)]
 mod tests;
@@ -24,8 +24,8 @@ use crate::cli::Top;
 use crate::commands::{print_json, resolve_job};
 use crate::progress::println_stdout;
 use draw::{Shown, draw, height};
-use look::Look;
-use rates::Looks;
+use rates::Samples;
+use sample::Sample;
 use terminal::Taken;
 
 /// Interval between updates.
@@ -59,33 +59,33 @@ pub(crate) async fn run(options: Top) -> Result<()> {
         None => None,
     };
     let mut shown = Shown { all: options.all || selected.is_some(), selected, ..Shown::default() };
-    let mut looks = Looks::default();
+    let mut samples = Samples::default();
     // Take the first sample before switching screens, so that an error such as a wrong address stays readable.
-    looks.add(Look::take(&client, shown.selected.as_deref()).await?);
+    samples.add(Sample::take(&client, shown.selected.as_deref()).await?);
     if options.cluster.json {
         let jobs: Vec<_> =
-            looks.newest().into_iter().flat_map(|look| look.details.values()).map(|of| &of.job).collect();
-        let look = looks.newest().context("no status was received from the cluster")?;
+            samples.newest().into_iter().flat_map(|sample| sample.details.values()).map(|of| &of.job).collect();
+        let sample = samples.newest().context("no status was received from the cluster")?;
         return print_json(&serde_json::json!({
-            "overview": look.overview, "members": look.group, "taskmanagers": look.task_managers, "jobs": jobs
+            "overview": sample.overview, "members": sample.group, "taskmanagers": sample.task_managers, "jobs": jobs
         }));
     }
     if options.once || !std::io::stdout().is_terminal() {
         tokio::time::sleep(ONCE_INTERVAL).await;
-        looks.add(Look::take(&client, shown.selected.as_deref()).await?);
-        return print(&looks, &shown);
+        samples.add(Sample::take(&client, shown.selected.as_deref()).await?);
+        return print(&samples, &shown);
     }
     shown.keys = true;
-    watch(&client, looks, shown).await
+    watch(&client, samples, shown).await
 }
 
 /// Prints all tables in full, regardless of the terminal's height.
-fn print(looks: &Looks, shown: &Shown) -> Result<()> {
-    let look = looks.newest().context("no status was received from the cluster")?;
+fn print(samples: &Samples, shown: &Shown) -> Result<()> {
+    let sample = samples.newest().context("no status was received from the cluster")?;
     let width = crossterm::terminal::size().map_or(PRINTED_WIDTH, |(width, _)| width.max(80));
     // Each table gets a share of the height. Four times the total height is enough for all of them.
-    let mut terminal = Terminal::new(TestBackend::new(width, height(look, shown).saturating_mul(4)))?;
-    terminal.draw(|frame| draw(frame, looks, shown))?;
+    let mut terminal = Terminal::new(TestBackend::new(width, height(sample, shown).saturating_mul(4)))?;
+    terminal.draw(|frame| draw(frame, samples, shown))?;
     let lines = lines_of(terminal.backend());
     let mut blank = true;
     for line in lines {
@@ -107,7 +107,7 @@ fn lines_of(backend: &TestBackend) -> Vec<String> {
 }
 
 /// Shows the cluster until the user exits.
-async fn watch(client: &Client, mut looks: Looks, mut shown: Shown) -> Result<()> {
+async fn watch(client: &Client, mut samples: Samples, mut shown: Shown) -> Result<()> {
     let mut signals = [SignalKind::terminate(), SignalKind::hangup(), SignalKind::interrupt()]
         .map(signal)
         .into_iter()
@@ -117,16 +117,16 @@ async fn watch(client: &Client, mut looks: Looks, mut shown: Shown) -> Result<()
     let mut keys = read_keys();
     let mut clock = tokio::time::interval(INTERVAL);
     clock.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut looking: Option<JoinHandle<Result<Look, ClientError>>> = None;
+    let mut looking: Option<JoinHandle<Result<Sample, ClientError>>> = None;
     loop {
-        taken.terminal.draw(|frame| draw(frame, &looks, &shown))?;
+        taken.terminal.draw(|frame| draw(frame, &samples, &shown))?;
         let [terminate, hangup, interrupt] = signals.as_mut_slice() else { return Ok(()) };
         tokio::select! {
             _ = terminate.recv() => return Ok(()),
             _ = hangup.recv() => return Ok(()),
             _ = interrupt.recv() => return Ok(()),
             event = keys.recv() => match event {
-                Some(event) => if handle_event(&event, &looks, &mut shown) == Next::End {
+                Some(event) => if handle_event(&event, &samples, &mut shown) == Next::End {
                     return Ok(());
                 },
                 None => return Ok(()),
@@ -134,12 +134,12 @@ async fn watch(client: &Client, mut looks: Looks, mut shown: Shown) -> Result<()
             _ = clock.tick(), if looking.is_none() => {
                 let client = client.clone();
                 let selected = shown.selected.clone();
-                looking = Some(tokio::spawn(async move { Look::take(&client, selected.as_deref()).await }));
+                looking = Some(tokio::spawn(async move { Sample::take(&client, selected.as_deref()).await }));
             }
             seen = seen(&mut looking) => match seen {
-                Ok(look) => {
+                Ok(sample) => {
                     shown.error = None;
-                    looks.add(look);
+                    samples.add(sample);
                 }
                 Err(error) => shown.error = Some(error),
             },
@@ -148,7 +148,7 @@ async fn watch(client: &Client, mut looks: Looks, mut shown: Shown) -> Result<()
 }
 
 /// Waits for the sample in progress. Never completes if there is none.
-async fn seen(looking: &mut Option<JoinHandle<Result<Look, ClientError>>>) -> Result<Look, String> {
+async fn seen(looking: &mut Option<JoinHandle<Result<Sample, ClientError>>>) -> Result<Sample, String> {
     let Some(handle) = looking else { return std::future::pending().await };
     let seen = handle.await;
     *looking = None;
@@ -183,7 +183,7 @@ enum Next {
 }
 
 /// Handles a key press. Other events, such as a new size, only redraw the screen.
-fn handle_event(event: &Event, looks: &Looks, shown: &mut Shown) -> Next {
+fn handle_event(event: &Event, samples: &Samples, shown: &mut Shown) -> Next {
     let Event::Key(KeyEvent { code, modifiers, kind: KeyEventKind::Press | KeyEventKind::Repeat, .. }) = event else {
         return Next::Draw;
     };
@@ -198,8 +198,8 @@ fn handle_event(event: &Event, looks: &Looks, shown: &mut Shown) -> Next {
         KeyCode::Up | KeyCode::Char('k') => -1,
         _ => return Next::Draw,
     };
-    if let Some(look) = looks.newest() {
-        let jobs = shown.jobs(look);
+    if let Some(sample) = samples.newest() {
+        let jobs = shown.jobs(sample);
         let to = shown.position(&jobs).map(|at| at.saturating_add_signed(step).min(jobs.len().saturating_sub(1)));
         shown.selected = to.and_then(|to| jobs.get(to)).map(|job| job.jid.clone());
     }

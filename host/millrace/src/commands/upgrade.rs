@@ -75,7 +75,7 @@ pub(super) async fn ask(client: &Client, job: &str, request: &UpgradeRequest) ->
         )
     };
     let trigger = match client.upgrade(job, request).await {
-        Err(refusal) if !is_passing(&refusal) => {
+        Err(refusal) if !is_retryable(&refusal) => {
             return Err(refusal).context("the new bundle was rejected, and the job is unchanged");
         }
         answer => answer.with_context(unknown)?.request_id,
@@ -85,7 +85,7 @@ pub(super) async fn ask(client: &Client, job: &str, request: &UpgradeRequest) ->
         let deadline = Instant::now() + LEADER_WAIT;
         loop {
             match client.upgrade_status(job, &trigger).await {
-                Err(error) if is_passing(&error) && Instant::now() < deadline => tokio::time::sleep(POLL).await,
+                Err(error) if is_retryable(&error) && Instant::now() < deadline => tokio::time::sleep(POLL).await,
                 answer => return answer,
             }
         }
@@ -99,7 +99,7 @@ pub(super) fn warn_of_unverified_state(outcome: &UpgradeOutcome) {
     }
 }
 
-fn is_passing(error: &ClientError) -> bool {
+fn is_retryable(error: &ClientError) -> bool {
     !matches!(error, ClientError::Refused { status, .. } if *status < 500)
 }
 

@@ -31,7 +31,7 @@ pub(crate) fn run(options: &Application) -> Result<()> {
         let core = Core::start(
             &plan.configuration,
             &plan.data_dir,
-            plan.reach.clone(),
+            plan.policy.clone(),
             Start { adopts: true, driver: plan.driver.clone(), ..Start::default() },
         )
         .await?;

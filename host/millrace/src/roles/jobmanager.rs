@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use millrace_jobmanager::{JobManager, Lead, Services};
 use millrace_metadata::{MetadataHandle, MetadataService};
 use millrace_platforms::processes::{MemberNote, MemberSupervisor};
@@ -29,7 +29,7 @@ pub(crate) fn run(options: &cli::JobManager) -> Result<()> {
         let supervisor = native::supervisor(&plan.configuration, &plan.data_dir)?;
         let driver = plan.driver.clone();
         let start = Start { adopts: true, is_standalone: false, crash_points, driver, supervisor: supervisor.clone() };
-        let core = Core::start(&plan.configuration, &plan.data_dir, plan.reach.clone(), start).await?;
+        let core = Core::start(&plan.configuration, &plan.data_dir, plan.policy.clone(), start).await?;
         let control = plan.listen(&core)?;
         let server = bind_rest(setup::rest_options(&plan.configuration)?, &core.job_manager).await?;
         let note = supervisor.and_then(|supervisor| {
@@ -67,7 +67,7 @@ fn join_group(configuration: &mut Configuration, options: &cli::JobManager) -> R
 pub(crate) struct Plan {
     pub(crate) configuration: Configuration,
     pub(crate) data_dir: PathBuf,
-    pub(crate) reach: Reach,
+    pub(crate) policy: AccessPolicy,
     pub(crate) driver: Option<Arc<native::Driver>>,
 }
 
@@ -86,10 +86,10 @@ impl Plan {
         machine::set_address(&mut configuration, "--rpc", rpc, config::RPC_ADDRESS, config::RPC_PORT)?;
         let data_dir = setup::data_dir(&mut configuration, options.data_dir.as_deref())?;
         // The TaskManagers run elsewhere, so connectors may access nothing by default.
-        let reach = setup::reach(&configuration, &options.reach, Reach::none())?;
+        let policy = setup::policy(&configuration, &options.policy, AccessPolicy::none())?;
         native::set_driver(&mut configuration, options)?;
         let driver = native::driver(&configuration, &data_dir, options)?;
-        Ok(Self { configuration, data_dir, reach, driver })
+        Ok(Self { configuration, data_dir, policy, driver })
     }
 
     /// Listens for TaskManagers and other members. Returns the address.
@@ -136,7 +136,7 @@ impl Core {
     pub(crate) async fn start(
         configuration: &Configuration,
         data_dir: &Path,
-        reach: Reach,
+        policy: AccessPolicy,
         start: Start,
     ) -> Result<Self> {
         folder::create_private(data_dir)?;
@@ -149,7 +149,7 @@ impl Core {
         let (metadata, handle) = MetadataService::open(&of_metadata)?;
         let blobs = setup::blobs(configuration, data_dir, &storage).await?;
         let sandbox = sandbox::of_job_manager(configuration, data_dir)?;
-        let mut options = setup::job_manager_options(configuration, data_dir, storage, reach)?;
+        let mut options = setup::job_manager_options(configuration, data_dir, storage, policy)?;
         options.secret_keys = own_key::secret_keys(configuration, data_dir, start.is_standalone)?;
         options.restore_marker = Some(millrace_metadata::restore_marker(&of_metadata.path));
         options.crash_points = start.crash_points;

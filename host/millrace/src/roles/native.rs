@@ -91,13 +91,13 @@ pub(crate) fn driver(
 ) -> Result<Option<Arc<Driver>>> {
     let Some(workers) = worker_options(configuration)? else { return Ok(None) };
     let mut arguments = Vec::new();
-    for root in &options.reach.file_root {
+    for root in &options.policy.file_root {
         arguments.extend(["--file-root".to_owned(), root.to_string_lossy().into_owned()]);
     }
-    for origin in &options.reach.http_origin {
+    for origin in &options.policy.http_origin {
         arguments.extend(["--http-origin".to_owned(), origin.clone()]);
     }
-    for broker in &options.reach.kafka_broker {
+    for broker in &options.policy.kafka_broker {
         arguments.extend(["--kafka-broker".to_owned(), broker.clone()]);
     }
     let unusable = |folder: &Path| format!("cannot use the directory {}", folder.display());

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Error, Result, bail};
-use millrace_connector_api::{Endpoints, FileRoots, Reach, Secrets};
+use millrace_connector_api::{AccessPolicy, Endpoints, FileRoots, Secrets};
 use millrace_jobmanager::{JobManagerOptions, inline_bytes, state_backend};
 use millrace_rest::RestOptions;
 use millrace_storage::{
@@ -13,7 +13,7 @@ use millrace_storage::{
 use millrace_taskmanager::TaskManagerOptions;
 use millrace_types::{CrashAt, CrashPoint, CrashPoints, TaskManagerId};
 
-use crate::cli::ReachArgs;
+use crate::cli::AccessPolicyArgs;
 use crate::config::{self, Configuration};
 use crate::roles::machine::{address, cores, slots};
 use crate::roles::{PROCESS_LOG, members, native, reserved};
@@ -30,7 +30,11 @@ fn named_roots(configuration: &Configuration, flags: &[PathBuf]) -> Result<Optio
 }
 
 /// Returns the resources that connectors may access, from flags and configuration. `otherwise` has the defaults.
-pub(crate) fn reach(configuration: &Configuration, flags: &ReachArgs, otherwise: Reach) -> Result<Reach> {
+pub(crate) fn policy(
+    configuration: &Configuration,
+    flags: &AccessPolicyArgs,
+    otherwise: AccessPolicy,
+) -> Result<AccessPolicy> {
     let listed = |option: &'static str| {
         let texts = configuration.text(option).split(',').map(str::trim).filter(|text| !text.is_empty());
         texts.map(str::to_owned).collect::<Vec<_>>()
@@ -41,11 +45,11 @@ pub(crate) fn reach(configuration: &Configuration, flags: &ReachArgs, otherwise:
     let files = named_roots(configuration, &flags.file_root)?.unwrap_or(otherwise.files);
     Endpoints::none().naming(&origins).context("--http-origin")?;
     let brokers = brokers.iter().map(|broker| format!("kafka://{broker}"));
-    Ok(Reach {
+    Ok(AccessPolicy {
         files: reserved::exclude(configuration, &files)?,
         endpoints: otherwise.endpoints.naming(origins.into_iter().chain(brokers)).context("--kafka-broker")?,
         secrets: Secrets::new(secrets.map(PathBuf::from)),
-        ..Reach::none()
+        ..AccessPolicy::none()
     })
 }
 
@@ -184,7 +188,7 @@ pub(crate) fn job_manager_options(
     configuration: &Configuration,
     data_dir: &Path,
     storage: StorageAccess,
-    reach: Reach,
+    policy: AccessPolicy,
 ) -> Result<JobManagerOptions> {
     let shared = configuration.location(config::HA_STORAGE_DIR)?;
     let mut options = JobManagerOptions {
@@ -204,8 +208,8 @@ pub(crate) fn job_manager_options(
         savepoint_dir: configuration.location(config::SAVEPOINT_DIR)?,
         inline_bytes_max: inline_bytes(configuration.text(config::INLINE_MAX)).map_err(Error::msg)?,
         state_backend: state_backend(configuration.text(config::STATE_BACKEND)).map_err(Error::msg)?,
-        s3_roots: s3_roots(configuration, &reach.files)?,
-        reach,
+        s3_roots: s3_roots(configuration, &policy.files)?,
+        policy,
         bundle_limits: BundleLimits {
             bundle_bytes_max: configuration.bytes(config::BUNDLE_MAX)?,
             ..BundleLimits::default()
@@ -243,7 +247,7 @@ pub(crate) fn task_manager_options(
     configuration: &Configuration,
     id: TaskManagerId,
     data_dir: PathBuf,
-    reach: Reach,
+    policy: AccessPolicy,
 ) -> Result<TaskManagerOptions> {
     let slots = slots(configuration)?;
     let local_state = local_copies(configuration, &data_dir)?;
@@ -254,7 +258,7 @@ pub(crate) fn task_manager_options(
     options.process_log = PROCESS_LOG.clone();
     options.storage = storage;
     options.cores = cores();
-    options.reach = reach;
+    options.policy = policy;
     let buffers = configuration.bytes(config::NETWORK_MEMORY)?;
     options.buffer_bytes =
         u32::try_from(buffers).with_context(|| format!("{} is too large", config::NETWORK_MEMORY))?;

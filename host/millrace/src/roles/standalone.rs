@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connector_api::{Endpoints, Reach};
+use millrace_connector_api::{AccessPolicy, Endpoints};
 use millrace_jobmanager::{GatewayError, TaskManagerGateway};
 use millrace_protocol::{Answer, LogRequest, LogWanted, Question, ToTaskManager};
 use millrace_storage::BlobStore;
@@ -29,16 +29,16 @@ pub(crate) fn run(options: &Standalone) -> Result<()> {
     let listen = options.listen.as_deref();
     machine::set_address(&mut configuration, "--listen", listen, config::REST_ADDRESS, config::REST_PORT)?;
     let data_dir = setup::data_dir(&mut configuration, options.data_dir.as_deref())?;
-    let otherwise = default_reach(&machine::address(&configuration, config::REST_ADDRESS, config::REST_PORT))?;
-    let reach = setup::reach(&configuration, &options.reach, otherwise)?;
+    let otherwise = default_policy(&machine::address(&configuration, config::REST_ADDRESS, config::REST_PORT))?;
+    let policy = setup::policy(&configuration, &options.policy, otherwise)?;
     // A restarted process is a new TaskManager, so that messages for the old one do not reach it.
     let id = TaskManagerId(format!("standalone-{:08x}", std::process::id()));
-    let mut task_manager = setup::task_manager_options(&configuration, id, data_dir.clone(), reach.clone())?;
+    let mut task_manager = setup::task_manager_options(&configuration, id, data_dir.clone(), policy.clone())?;
     block_on(async move {
         let mut stop = Box::pin(stop_signal()?);
         let start = Start { is_standalone: true, ..Start::default() };
-        let core = Core::start(&configuration, &data_dir, reach, start).await?;
-        task_manager.reach = task_manager.reach.with_leader(core.job_manager.leader());
+        let core = Core::start(&configuration, &data_dir, policy, start).await?;
+        task_manager.policy = task_manager.policy.with_leader(core.job_manager.leader());
         let slots = task_manager.slots;
         // The TaskManager registers only once, so there must be a leader.
         let Some(services) = core.leads(&mut stop).await? else {
@@ -73,11 +73,11 @@ pub(crate) fn run(options: &Standalone) -> Result<()> {
 /// Returns the default access of connectors. A process that listens on loopback allows all files that its user can
 /// read, and all brokers; any other process allows nothing. HTTP origins must always be named, because HTTP services on
 /// loopback often trust every caller.
-fn default_reach(listen: &str) -> Result<Reach> {
+fn default_policy(listen: &str) -> Result<AccessPolicy> {
     Ok(if config::is_loopback(listen)? {
-        Reach { endpoints: Endpoints::all_but_http(), ..Reach::unrestricted() }
+        AccessPolicy { endpoints: Endpoints::all_but_http(), ..AccessPolicy::unrestricted() }
     } else {
-        Reach::none()
+        AccessPolicy::none()
     })
 }
 

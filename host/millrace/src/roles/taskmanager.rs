@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use millrace_taskmanager::{DataPlaneOptions, DrainOptions, RemoteOptions, StopRequest, serve};
 use millrace_types::{CrashPoint, TaskManagerId};
 use tokio::signal::unix::{SignalKind, signal};
@@ -32,9 +32,9 @@ pub(crate) fn run(options: &cli::TaskManager) -> Result<()> {
     let data_dir = setup::data_dir(&mut configuration, options.data_dir.as_deref())?;
     folder::create_private(&data_dir)?;
     let own = OwnFolder::take(&data_dir)?;
-    let reach = setup::reach(&configuration, &options.reach, Reach::none())?;
+    let policy = setup::policy(&configuration, &options.policy, AccessPolicy::none())?;
     let id = TaskManagerId(resource_id(&configuration)?);
-    let mut task_manager = setup::task_manager_options(&configuration, id, own.path.clone(), reach)?;
+    let mut task_manager = setup::task_manager_options(&configuration, id, own.path.clone(), policy)?;
     let data = machine::address(&configuration, config::DATA_ADDRESS, config::DATA_PORT);
     let tls = configuration.peer_tls()?;
     task_manager.data = Some(DataPlaneOptions { tls: tls.clone(), ..DataPlaneOptions::new(data) });

@@ -54,7 +54,7 @@ pub struct Webhook {
     secrets_read_ms: i64,
 }
 
-fn is_passing(status: u16) -> bool {
+fn is_retryable(status: u16) -> bool {
     matches!(status, 408 | 425 | 429 | 500..)
 }
 
@@ -144,7 +144,7 @@ impl Webhook {
                 // To a key whose first request is still being processed, servers answer with a conflict.
                 Ok(response)
                     if is_outdated
-                        || is_passing(response.status)
+                        || is_retryable(response.status)
                         || (response.status == CONFLICT && self.context.now_ms() < unknown_until_ms) =>
                 {
                     if leaves_outcome_unknown(response.status) {

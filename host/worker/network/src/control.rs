@@ -24,7 +24,7 @@ mod session;
 pub use client::{ComponentClient, ControlClient, ControlClientOptions, ControlEvent, LogAnswers};
 pub use error::{ControlError, LinkClosed};
 pub use handler::{
-    ControlHandler, ControlServerFigures, ControlServerOptions, HttpRequest, HttpResponse, LeaderHandler, Mounted,
+    ControlHandler, ControlServerOptions, ControlServerStats, HttpRequest, HttpResponse, LeaderHandler, Mounted,
 };
 pub use link::TaskManagerLink;
 pub use server::ControlServer;

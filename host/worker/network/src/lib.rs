@@ -41,5 +41,5 @@ pub use error::{Cause, ChannelClosed, DataPlaneError, ExchangeError, GateError, 
 pub use exchange::{CONNECT_TIMEOUT, Exchange};
 pub use gate::{Gate, Received};
 pub use item::{BARRIERS_MAX, CHANNEL_ITEMS_MAX, Item};
-pub use plane::{DataPlane, DataPlaneFigures, DataPlaneOptions};
+pub use plane::{DataPlane, DataPlaneOptions, DataPlaneStats};
 pub use writer::{EdgeOptions, OutputEdgeWriter};

@@ -49,7 +49,7 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A data plane's counts of open connections, open channels and refusals.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct DataPlaneFigures {
+pub struct DataPlaneStats {
     /// Connections, in both directions.
     pub connections: usize,
     /// Connections that have not completed the handshake.
@@ -158,9 +158,9 @@ impl DataPlane {
         Ok(senders)
     }
 
-    pub fn figures(&self) -> DataPlaneFigures {
+    pub fn stats(&self) -> DataPlaneStats {
         let Shared { gauges, refusals, .. } = &*self.0.shared;
-        DataPlaneFigures {
+        DataPlaneStats {
             connections: gauges.connections.now(),
             half_open: gauges.half_open.now(),
             channels_out: gauges.channels_out.now(),

@@ -157,7 +157,7 @@ impl Fixture {
     }
 
     fn refused(&self, reason: &str) -> u64 {
-        self.server.figures().refused.get(reason).copied().unwrap_or(0)
+        self.server.stats().refused.get(reason).copied().unwrap_or(0)
     }
 }
 
@@ -234,8 +234,8 @@ async fn logs_are_asked_for_and_components_fetched() {
         }
         match client.recv().await.unwrap() {
             ControlEvent::Ask { request, question } => {
-                assert_eq!(*question, Question::Figures);
-                client.log_answers().answer_question(request, Answer::Figures(Vec::new())).await;
+                assert_eq!(*question, Question::Stats);
+                client.log_answers().answer_question(request, Answer::Stats(Vec::new())).await;
             }
             other => panic!("{other:?}"),
         }
@@ -247,11 +247,11 @@ async fn logs_are_asked_for_and_components_fetched() {
     let log = link.task_log(&wanted).await;
     assert_eq!(log.unwrap(), "99 bytes at most");
     assert_eq!(link.process_log(7).await.unwrap(), "7 bytes of its own");
-    let answer = link.ask(&Question::Figures, Duration::from_secs(10)).await;
-    assert_eq!(answer, Ok(Answer::Figures(Vec::new())));
+    let answer = link.ask(&Question::Stats, Duration::from_secs(10)).await;
+    assert_eq!(answer, Ok(Answer::Stats(Vec::new())));
     let _client = answering.await.unwrap();
     // The TaskManager no longer reads its messages.
-    let error = link.ask(&Question::Figures, Duration::from_millis(20)).await.unwrap_err();
+    let error = link.ask(&Question::Stats, Duration::from_millis(20)).await.unwrap_err();
     assert!(error.contains("20 ms"), "{error}");
 
     let bytes = vec![7u8; 3_000_000];
@@ -281,7 +281,7 @@ async fn a_second_connection_of_an_id_and_a_foreign_name_are_refused() {
         id: TaskManagerId("b".to_owned()),
         memory_free_bytes: 0,
         allocated: Vec::new(),
-        figures: Vec::new(),
+        stats: Vec::new(),
         metrics: Default::default(),
     };
     outbound.send(ToJobManager::Heartbeat(heartbeat)).await.unwrap();

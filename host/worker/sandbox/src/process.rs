@@ -38,12 +38,12 @@ pub fn process_use() -> ProcessUse {
 /// Measures the process's load between samples. Cheap to clone; all clones share one state.
 #[derive(Debug, Clone, Default)]
 pub struct ProcessLoad {
-    last: Arc<Mutex<Look>>,
+    last: Arc<Mutex<CpuSample>>,
 }
 
 /// A sample of the process's load.
 #[derive(Debug, Default)]
-struct Look {
+struct CpuSample {
     at: Option<Instant>,
     cpu_ns: u64,
     millionths: u64,
@@ -65,7 +65,7 @@ impl ProcessLoad {
                 let available_ns = elapsed.unwrap_or_default().as_nanos() * cores;
                 let used_ns = u128::from(cpu_ns.saturating_sub(last.cpu_ns));
                 let share = (used_ns * 1_000_000).checked_div(available_ns).unwrap_or(0).min(1_000_000);
-                *last = Look { at: Some(now), cpu_ns, millionths: u64::try_from(share).unwrap_or(0) };
+                *last = CpuSample { at: Some(now), cpu_ns, millionths: u64::try_from(share).unwrap_or(0) };
             }
         }
         last.millionths

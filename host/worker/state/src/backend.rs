@@ -14,7 +14,7 @@ use millrace_types::{KeyGroupRange, StateKind};
 use crate::address::Space;
 use crate::disk::{DiskStore, DiskTable};
 use crate::error::{Refusal, StateError};
-use crate::fingerprint::{fingerprint_accepts, lasting_fingerprint};
+use crate::fingerprint::{fingerprint_accepts, fingerprint_without_expiry};
 use crate::limits::StateLimits;
 use crate::registry::{SegmentStates, StateDescriptor, StateId};
 use crate::segment::SegmentState;
@@ -231,7 +231,7 @@ fn spilled(disk: &mut Option<DiskStore>) -> &mut DiskStore {
 fn accept(found: &StateDescriptor, requested: &StateDescriptor) -> Result<(), StateError> {
     let uid = requested.uid.clone();
     let name = requested.name.clone();
-    let [old, new] = [found, requested].map(|state| lasting_fingerprint(&state.fingerprint, state.expires));
+    let [old, new] = [found, requested].map(|state| fingerprint_without_expiry(&state.fingerprint, state.expires));
     // Lists cannot be converted: their elements expire one by one, and only the guest knows the element boundaries.
     let converts = found.kind == StateKind::Keyed && !old.ends_with(')');
     if found.kind != requested.kind || (found.expires != requested.expires && !converts) {

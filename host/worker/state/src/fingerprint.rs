@@ -4,7 +4,7 @@
 const EXPIRING: &str = "expiring-";
 
 /// Returns the fingerprint that a state would have if its values did not expire.
-pub(crate) fn lasting_fingerprint(fingerprint: &str, expires: bool) -> &str {
+pub(crate) fn fingerprint_without_expiry(fingerprint: &str, expires: bool) -> &str {
     if expires { fingerprint.strip_prefix(EXPIRING).unwrap_or(fingerprint) } else { fingerprint }
 }
 

@@ -63,9 +63,9 @@ impl PresenceTracker {
                 }
             }
             ToJobManager::Heartbeat(heartbeat) => {
-                for (attempt, figures) in &heartbeat.figures {
+                for (attempt, stats) in &heartbeat.stats {
                     if let Some(task) = self.tasks.get_mut(attempt) {
-                        task.figures = *figures;
+                        task.stats = *stats;
                     }
                 }
             }
@@ -158,7 +158,7 @@ impl PresenceTracker {
         // The time of deployment is already set by the old leader.
         task.timestamps.entry(report.state).or_insert(report.at);
         task.failure.clone_from(&report.failure);
-        task.figures = report.figures;
+        task.stats = report.stats;
         task.accumulators.clone_from(&report.accumulators);
     }
 
@@ -203,7 +203,7 @@ fn presence(task: &TaskDeployment, is_collected: fn(&NativeConnector) -> bool) -
         state: ExecutionState::Deploying,
         timestamps: task.timestamps.clone(),
         failure: None,
-        figures: Default::default(),
+        stats: Default::default(),
         accumulators: BTreeMap::new(),
         restored_from: task.restore.as_ref().map(|restore| restore.checkpoint),
         acknowledged: Vec::new(),

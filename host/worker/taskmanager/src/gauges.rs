@@ -1,10 +1,10 @@
-//! Current figures of a TaskManager, for its heartbeats and for the holders of its handle.
+//! Current statistics of a TaskManager, for its heartbeats and for the holders of its handle.
 
 use std::collections::BTreeMap;
 
 use millrace_network::{DataPlane, Exchange};
 use millrace_sandbox::{ProcessLoad, Sandbox, process_use};
-use millrace_storage::{LocalCopies, LocalFigures};
+use millrace_storage::{LocalCopies, LocalStats};
 use millrace_task_core::StaleCounts;
 use millrace_types::{BATCH_BYTES, LogTail};
 
@@ -13,7 +13,7 @@ use crate::log::TaskLogs;
 
 /// A TaskManager's current resources, and its counts of dropped messages, frames and log lines.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TaskManagerFigures {
+pub struct TaskManagerStats {
     /// Tasks that run or are being cleaned up.
     pub tasks: usize,
     /// Instances of guests in the process's sandbox.
@@ -33,12 +33,12 @@ pub struct TaskManagerFigures {
     /// Messages that were dropped, by reason.
     pub stale: BTreeMap<&'static str, u64>,
     /// Copies of state on the process's own disks.
-    pub local_state: LocalFigures,
+    pub local_state: LocalStats,
     /// Lines of tasks' logs that were dropped because the disk was too slow.
     pub log_lines_dropped: u64,
 }
 
-/// Sources of the figures.
+/// Sources of the statistics.
 #[derive(Clone)]
 pub(crate) struct Gauges {
     pub logs: TaskLogs,
@@ -53,9 +53,9 @@ pub(crate) struct Gauges {
 }
 
 impl Gauges {
-    pub(crate) fn figures(&self) -> TaskManagerFigures {
-        let data = self.data.as_ref().map(DataPlane::figures).unwrap_or_default();
-        TaskManagerFigures {
+    pub(crate) fn stats(&self) -> TaskManagerStats {
+        let data = self.data.as_ref().map(DataPlane::stats).unwrap_or_default();
+        TaskManagerStats {
             tasks: self.tasks.count(),
             instances: self.sandbox.instances_in_use(),
             components: self.sandbox.components_ready(),
@@ -65,7 +65,7 @@ impl Gauges {
             connections: data.connections + data.half_open,
             refused_frames: data.refused,
             stale: self.stale.by_name(),
-            local_state: self.local_state.as_ref().map(LocalCopies::figures).unwrap_or_default(),
+            local_state: self.local_state.as_ref().map(LocalCopies::stats).unwrap_or_default(),
             log_lines_dropped: self.logs.lines_dropped(),
         }
     }
@@ -73,7 +73,7 @@ impl Gauges {
     /// Returns the metrics under their REST names. These are Flink's names where possible, even if they mention the JVM
     /// or Netty.
     pub(crate) fn metrics(&self) -> BTreeMap<String, u64> {
-        let figures = self.figures();
+        let stats = self.stats();
         let budget = self.exchange.budget();
         let total = budget.total_bytes() as u64;
         let free = budget.free_bytes() as u64;
@@ -98,20 +98,20 @@ impl Gauges {
             ("Status.JVM.FileDescriptor.Max", process.open_files_max),
             ("sandbox.traps", faults.traps),
             ("sandbox.deadlinesExceeded", faults.deadlines_exceeded),
-            ("Status.Millrace.Tasks", figures.tasks as u64),
-            ("Status.Millrace.Instances", figures.instances),
-            ("Status.Millrace.Components", figures.components),
-            ("Status.Millrace.Compilations", figures.compilations),
-            ("Status.Millrace.Channels", figures.channels as u64),
-            ("Status.Millrace.WaitingChannels", figures.waiting_channels as u64),
-            ("Status.Millrace.Connections", figures.connections as u64),
-            ("Status.Millrace.RefusedFrames", figures.refused_frames.values().sum()),
-            ("Status.Millrace.StaleMessages", figures.stale.values().sum()),
-            ("Status.Millrace.LocalState.Copies", figures.local_state.copies),
-            ("Status.Millrace.LocalState.Bytes", figures.local_state.bytes),
-            ("Status.Millrace.LocalState.RestoredLocalBytes", figures.local_state.restored_local_bytes),
-            ("Status.Millrace.LocalState.RestoredRemoteBytes", figures.local_state.restored_remote_bytes),
-            ("Status.Millrace.LogLinesDropped", figures.log_lines_dropped),
+            ("Status.Millrace.Tasks", stats.tasks as u64),
+            ("Status.Millrace.Instances", stats.instances),
+            ("Status.Millrace.Components", stats.components),
+            ("Status.Millrace.Compilations", stats.compilations),
+            ("Status.Millrace.Channels", stats.channels as u64),
+            ("Status.Millrace.WaitingChannels", stats.waiting_channels as u64),
+            ("Status.Millrace.Connections", stats.connections as u64),
+            ("Status.Millrace.RefusedFrames", stats.refused_frames.values().sum()),
+            ("Status.Millrace.StaleMessages", stats.stale.values().sum()),
+            ("Status.Millrace.LocalState.Copies", stats.local_state.copies),
+            ("Status.Millrace.LocalState.Bytes", stats.local_state.bytes),
+            ("Status.Millrace.LocalState.RestoredLocalBytes", stats.local_state.restored_local_bytes),
+            ("Status.Millrace.LocalState.RestoredRemoteBytes", stats.local_state.restored_remote_bytes),
+            ("Status.Millrace.LogLinesDropped", stats.log_lines_dropped),
         ];
         named.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
     }

@@ -8,7 +8,7 @@ use millrace_types::TaskManagerId;
 use tokio::sync::{mpsc, watch};
 
 use crate::error::TaskManagerError;
-use crate::gauges::{Gauges, TaskManagerFigures};
+use crate::gauges::{Gauges, TaskManagerStats};
 
 /// Input of the control loop.
 pub(crate) enum Inbound {
@@ -77,9 +77,9 @@ impl TaskManagerHandle {
         self.0.gauges.data.as_ref().map(DataPlane::address)
     }
 
-    /// Returns the current figures.
-    pub fn figures(&self) -> TaskManagerFigures {
-        self.0.gauges.figures()
+    /// Returns the current statistics.
+    pub fn stats(&self) -> TaskManagerStats {
+        self.0.gauges.stats()
     }
 
     pub fn has_stopped(&self) -> bool {

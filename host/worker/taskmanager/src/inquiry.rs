@@ -42,9 +42,9 @@ impl LiveTasks {
     /// Answers a question. Sampling stacks or records takes as long as the request says.
     pub(crate) async fn answer(&self, question: Question) -> Answer {
         match question {
-            Question::Figures => {
+            Question::Stats => {
                 let tasks = self.which(|_| true);
-                Answer::Figures(tasks.into_iter().map(|(attempt, metrics)| metrics.detail(attempt)).collect())
+                Answer::Stats(tasks.into_iter().map(|(attempt, metrics)| metrics.detail(attempt)).collect())
             }
             Question::Flame(request) => {
                 let of = |attempt: &AttemptId| attempt.job == request.job && attempt.vertex == request.vertex;
@@ -53,7 +53,7 @@ impl LiveTasks {
             Question::Peek(request) => {
                 let of = |attempt: &AttemptId| attempt.job == request.job && attempt.vertex == request.vertex;
                 let tasks = self.which(of).into_iter().map(|(attempt, metrics)| (attempt, Arc::clone(&metrics.peeks)));
-                Answer::Records(peek::look(tasks.collect(), &request).await)
+                Answer::Records(peek::peek(tasks.collect(), &request).await)
             }
             Question::Sees(path) => Answer::Sees(tokio::fs::try_exists(path).await.unwrap_or_default()),
         }

@@ -38,7 +38,7 @@ mod usage;
 pub use components::ComponentSource;
 pub use drain::{DrainOptions, DrainSwitch, StopRequest};
 pub use error::TaskManagerError;
-pub use gauges::TaskManagerFigures;
+pub use gauges::TaskManagerStats;
 pub use handle::TaskManagerHandle;
 pub use log::{LOG_FILE_BYTES_MAX, LOG_JOBS_MAX};
 pub use millrace_network::DataPlaneOptions;

@@ -11,7 +11,7 @@ use millrace_connector_api::Backlog;
 use millrace_formats::typed::Chunk;
 use millrace_protocol::{
     Counts, DataCounter, DataCounts, OperatorCounter, OperatorDetail, TaskCounter, TaskDeployment, TaskDetail,
-    TaskFigures, TaskGauge, WatermarkStatus,
+    TaskGauge, TaskStats, WatermarkStatus,
 };
 use millrace_types::{
     Accumulated, AccumulatorError, Accumulators, AttemptId, EventTime, MIN_EVENT_TIME, NodeId, TaskAccumulators, Usage,
@@ -268,8 +268,8 @@ impl TaskMetrics {
             let mut counts = DataCounts::default();
             counts.add_notes(&operator.fingerprints);
             // The restored operator warns again if its watermark is still in the future.
-            let lasting = counts.iter().filter(|(name, _)| *name != DataCounter::FutureWatermarks.name());
-            lasting.for_each(|(name, count)| self.add_count(*id, name, count));
+            let persistent = counts.iter().filter(|(name, _)| *name != DataCounter::FutureWatermarks.name());
+            persistent.for_each(|(name, count)| self.add_count(*id, name, count));
         }
     }
 
@@ -320,10 +320,10 @@ impl TaskMetrics {
         [Activity::Busy, Activity::Idle, Activity::Backpressured].map(total_ms)
     }
 
-    pub(crate) fn figures(&self) -> TaskFigures {
+    pub(crate) fn stats(&self) -> TaskStats {
         let [busy_ms, idle_ms, backpressured_ms] = self.time_ms(self.began.elapsed());
         let of = |counter| self.counters[usize::from(counter)].load(Ordering::Relaxed);
-        TaskFigures {
+        TaskStats {
             records_in: of(TaskCounter::RecordsIn),
             bytes_in: of(TaskCounter::BytesIn),
             records_out: of(TaskCounter::RecordsOut),

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use millrace_network::{BufferBudget, CONNECT_TIMEOUT, DataPlaneOptions};
 use millrace_state::StateLimits;
 use millrace_storage::{LocalCopies, StorageAccess};
@@ -28,7 +28,7 @@ pub struct TaskManagerOptions {
     /// Data folder of the process. Task logs go into its `logs` subfolder.
     pub data_dir: PathBuf,
     /// Files and hosts that native connectors may access.
-    pub reach: Reach,
+    pub policy: AccessPolicy,
     /// Opens the folders of checkpoints and savepoints.
     pub storage: StorageAccess,
     /// Memory for batches between tasks, in bytes.
@@ -100,7 +100,7 @@ impl TaskManagerOptions {
             slots,
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             data_dir,
-            reach: Reach::none(),
+            policy: AccessPolicy::none(),
             storage: StorageAccess::default(),
             buffer_bytes: BufferBudget::DEFAULT_BYTES,
             state_heap_bytes_max: StateLimits::default().total_bytes_max,

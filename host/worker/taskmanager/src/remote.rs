@@ -69,8 +69,8 @@ pub async fn serve(
         };
         let components = Arc::new(RemoteLeader::new(connection.client.components()));
         let (outbound, from_tasks) = mpsc::channel(OUTBOUND_MAX);
-        let reach = options.reach.clone().with_leader(components.clone());
-        let life = TaskManagerOptions { id, reach, ..options.clone() };
+        let policy = options.policy.clone().with_leader(components.clone());
+        let life = TaskManagerOptions { id, policy, ..options.clone() };
         let handle = TaskManager::start(life, sandbox.clone(), components.clone(), outbound)?;
         tracing::info!(id = %handle.id(), jobmanager = %connection.jobmanager, "connected to the JobManager");
         on_registered(&handle);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use millrace_network::{BufferBudget, Exchange};
 use millrace_protocol::{
-    Draining, SlotRequest, TaskDeployment, TaskFigures, TaskManagerHeartbeat, TaskManagerRegistration, TaskReport,
+    Draining, SlotRequest, TaskDeployment, TaskManagerHeartbeat, TaskManagerRegistration, TaskReport, TaskStats,
     ToJobManager, ToTaskManager,
 };
 use millrace_sandbox::{ProcessLoad, Sandbox};
@@ -89,7 +89,7 @@ impl TaskManager {
             components: Components::new(components, sandbox.clone()),
             exchange: exchange.clone(),
             data: data.clone(),
-            reach: options.reach.clone(),
+            policy: options.policy.clone(),
             allowances: Allowances::default(),
             checkpoint_storage: options.storage.clone(),
             outbound: outbound.clone(),
@@ -218,10 +218,10 @@ impl TaskManager {
         // The JobManager keeps the tasks' totals from heartbeats, and requests current numbers when a user looks at
         // them.
         let report_is_due = self.usage.is_due();
-        let figures = if report_is_due { self.tasks.figures() } else { Vec::new() };
+        let stats = if report_is_due { self.tasks.stats() } else { Vec::new() };
         let id = self.options.id.clone();
         let heartbeat =
-            TaskManagerHeartbeat { id, memory_free_bytes, allocated, figures, metrics: self.gauges.metrics() };
+            TaskManagerHeartbeat { id, memory_free_bytes, allocated, stats, metrics: self.gauges.metrics() };
         self.outbox.push_back(ToJobManager::Heartbeat(heartbeat));
         if report_is_due {
             self.charge_slots();
@@ -329,7 +329,7 @@ impl TaskManager {
             let message =
                 format!("the task cannot start because its slot is not granted to its job ({})", reason.as_str());
             let failure = Failure::new(FailureKind::NoResources, message);
-            let report = task_report(attempt, ExecutionState::Failed, Some(failure), TaskFigures::default());
+            let report = task_report(attempt, ExecutionState::Failed, Some(failure), TaskStats::default());
             self.outbox.push_back(ToJobManager::TaskReport(report));
             return Err(reason);
         }
@@ -338,9 +338,9 @@ impl TaskManager {
     }
 
     fn task_ended(&mut self, ended: EndedTask) {
-        let EndedTask { end, allocation, figures, accumulators, used } = ended;
+        let EndedTask { end, allocation, stats, accumulators, used } = ended;
         self.usage.add(end.attempt.job, used);
-        let report = task_report(end.attempt, end.state, end.failure, figures);
+        let report = task_report(end.attempt, end.state, end.failure, stats);
         let report = TaskReport {
             accumulators,
             suspects_record: end.suspects_record,

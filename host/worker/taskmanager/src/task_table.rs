@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use millrace_graph::NodeKind;
-use millrace_protocol::{SplitAssignment, TaskDeployment, TaskFigures, TaskOrder};
+use millrace_protocol::{SplitAssignment, TaskDeployment, TaskOrder, TaskStats};
 use millrace_task_core::StaleReason;
 use millrace_types::{
     AllocationId, AttemptId, ExecutionState, Failure, FailureKind, JobId, NodeId, TaskAccumulators, Usage,
@@ -35,7 +35,7 @@ struct LiveTask {
 pub(crate) struct EndedTask {
     pub end: TaskEnd,
     pub allocation: AllocationId,
-    pub figures: TaskFigures,
+    pub stats: TaskStats,
     pub accumulators: TaskAccumulators,
     /// Usage since the last report.
     pub used: Usage,
@@ -161,8 +161,8 @@ impl TaskTable {
     }
 
     /// Returns the totals of all tasks.
-    pub(crate) fn figures(&self) -> Vec<(AttemptId, TaskFigures)> {
-        self.tasks.iter().map(|(attempt, task)| (*attempt, task.metrics.figures())).collect()
+    pub(crate) fn stats(&self) -> Vec<(AttemptId, TaskStats)> {
+        self.tasks.iter().map(|(attempt, task)| (*attempt, task.metrics.stats())).collect()
     }
 
     /// Returns each task's resource usage since the last call.
@@ -190,10 +190,10 @@ impl TaskTable {
             let Some(end) = end else { continue };
             if let Some(task) = self.tasks.remove(&end.attempt) {
                 self.live.remove(end.attempt);
-                let figures = task.metrics.figures();
+                let stats = task.metrics.stats();
                 let accumulators = task.metrics.accumulators();
                 let used = task.metrics.take_usage();
-                return EndedTask { allocation: task.allocation, figures, accumulators, used, end };
+                return EndedTask { allocation: task.allocation, stats, accumulators, used, end };
             }
         }
     }

@@ -21,7 +21,7 @@ pub struct ListState<T> {
 
 /// Lists with or without a per-element TTL.
 pub(crate) enum Lists<T> {
-    Lasting(Rc<RefCell<ListTable<T>>>),
+    Permanent(Rc<RefCell<ListTable<T>>>),
     Expiring(Rc<RefCell<ValueTable<TimedList<T>>>>, Ttl),
 }
 
@@ -34,7 +34,7 @@ impl<T: Data> ListState<T> {
     /// Adds elements at the end.
     pub fn add_all(&self, elements: impl IntoIterator<Item = T>) {
         match &self.lists {
-            Lists::Lasting(table) => table.borrow_mut().append(self.slot.get(), elements),
+            Lists::Permanent(table) => table.borrow_mut().append(self.slot.get(), elements),
             Lists::Expiring(table, ttl) => {
                 let mut elements = elements.into_iter().map(|element| ttl.stamp(element)).peekable();
                 if elements.peek().is_some() {
@@ -49,7 +49,7 @@ impl<T: Data> ListState<T> {
     /// Returns a copy of the elements, in the order in which they were added.
     pub fn get(&self) -> Result<Vec<T>> {
         match &self.lists {
-            Lists::Lasting(table) => Ok(table.borrow_mut().elements(self.slot.get())?.to_vec()),
+            Lists::Permanent(table) => Ok(table.borrow_mut().elements(self.slot.get())?.to_vec()),
             Lists::Expiring(table, ttl) => {
                 let mut table = table.borrow_mut();
                 let verdict = |at: i64| ttl.judge(at);
@@ -84,7 +84,7 @@ impl<T: Data> ListState<T> {
     /// Replaces the list.
     pub fn update(&self, elements: Vec<T>) {
         match &self.lists {
-            Lists::Lasting(table) => table.borrow_mut().replace(self.slot.get(), elements),
+            Lists::Permanent(table) => table.borrow_mut().replace(self.slot.get(), elements),
             Lists::Expiring(table, ttl) => {
                 let elements: Vec<_> = elements.into_iter().map(|element| ttl.stamp(element)).collect();
                 let list = (!elements.is_empty()).then_some(TimedList(elements));
@@ -102,7 +102,7 @@ impl<T: Data> ListState<T> {
 impl<T> Clone for ListState<T> {
     fn clone(&self) -> Self {
         let lists = match &self.lists {
-            Lists::Lasting(table) => Lists::Lasting(Rc::clone(table)),
+            Lists::Permanent(table) => Lists::Permanent(Rc::clone(table)),
             Lists::Expiring(table, ttl) => Lists::Expiring(Rc::clone(table), ttl.clone()),
         };
         Self { lists, slot: self.slot.clone() }

@@ -20,7 +20,7 @@ pub struct MapState<K, V> {
 
 /// Entries with or without a per-entry TTL.
 pub(crate) enum Entries<K, V> {
-    Lasting(Rc<RefCell<NamespacedTable<K, V>>>),
+    Permanent(Rc<RefCell<NamespacedTable<K, V>>>),
     Expiring(Rc<RefCell<NamespacedTable<K, Timed<V>>>>, Ttl),
 }
 
@@ -53,7 +53,7 @@ impl<K: Data, V: Data> MapState<K, V> {
     /// Calls a function with the value of a map's key, without copying it.
     pub fn with<R>(&self, key: &K, see: impl FnOnce(Option<&V>) -> R) -> Result<R> {
         match &self.entries {
-            Entries::Lasting(table) => {
+            Entries::Permanent(table) => {
                 let mut table = table.borrow_mut();
                 let entry = table.entry(self.slot.get(), key)?;
                 Ok(see(table.value(entry).as_ref()))
@@ -79,7 +79,7 @@ impl<K: Data, V: Data> MapState<K, V> {
     /// Sets the value of a map's key.
     pub fn put(&self, key: &K, value: V) {
         match &self.entries {
-            Entries::Lasting(table) => table.borrow_mut().set(self.slot.get(), key, value),
+            Entries::Permanent(table) => table.borrow_mut().set(self.slot.get(), key, value),
             Entries::Expiring(table, ttl) => table.borrow_mut().set(self.slot.get(), key, ttl.stamp(value)),
         }
     }
@@ -87,7 +87,7 @@ impl<K: Data, V: Data> MapState<K, V> {
     /// Changes the value of a map's key in place; `None` is no value. `change` must not use the same state.
     pub fn modify<R>(&self, key: &K, change: impl FnOnce(&mut Option<V>) -> R) -> Result<R> {
         match &self.entries {
-            Entries::Lasting(table) => {
+            Entries::Permanent(table) => {
                 let mut table = table.borrow_mut();
                 let entry = table.entry(self.slot.get(), key)?;
                 Ok(change(table.value_mut(entry)))
@@ -107,7 +107,7 @@ impl<K: Data, V: Data> MapState<K, V> {
     /// Removes a key from the map.
     pub fn remove(&self, key: &K) {
         match &self.entries {
-            Entries::Lasting(table) => table.borrow_mut().remove(self.slot.get(), key),
+            Entries::Permanent(table) => table.borrow_mut().remove(self.slot.get(), key),
             Entries::Expiring(table, _) => table.borrow_mut().remove(self.slot.get(), key),
         }
     }
@@ -115,7 +115,7 @@ impl<K: Data, V: Data> MapState<K, V> {
     /// Removes all entries of the map.
     pub fn clear(&self) {
         match &self.entries {
-            Entries::Lasting(table) => table.borrow_mut().clear(self.slot.get()),
+            Entries::Permanent(table) => table.borrow_mut().clear(self.slot.get()),
             Entries::Expiring(table, _) => table.borrow_mut().clear(self.slot.get()),
         }
     }
@@ -124,7 +124,7 @@ impl<K: Data, V: Data> MapState<K, V> {
     fn collect<R>(&self, mut see: impl FnMut(K, &V) -> R) -> Result<Vec<R>> {
         let mut seen = Vec::new();
         match &self.entries {
-            Entries::Lasting(table) => {
+            Entries::Permanent(table) => {
                 let mut table = table.borrow_mut();
                 for (key, entry) in table.entries_of(self.slot.get())? {
                     seen.extend(table.value(entry).as_ref().map(|value| see(key, value)));
@@ -158,7 +158,7 @@ impl<K: Data, V: Data> MapState<K, V> {
     /// Returns whether the map has no entries.
     pub fn is_empty(&self) -> Result<bool> {
         match &self.entries {
-            Entries::Lasting(table) => table.borrow_mut().is_empty(self.slot.get()),
+            Entries::Permanent(table) => table.borrow_mut().is_empty(self.slot.get()),
             Entries::Expiring(..) => Ok(self.collect(|_, _| ())?.is_empty()),
         }
     }
@@ -167,7 +167,7 @@ impl<K: Data, V: Data> MapState<K, V> {
 impl<K, V> Clone for MapState<K, V> {
     fn clone(&self) -> Self {
         let entries = match &self.entries {
-            Entries::Lasting(table) => Entries::Lasting(Rc::clone(table)),
+            Entries::Permanent(table) => Entries::Permanent(Rc::clone(table)),
             Entries::Expiring(table, ttl) => Entries::Expiring(Rc::clone(table), ttl.clone()),
         };
         Self { entries, slot: self.slot.clone() }

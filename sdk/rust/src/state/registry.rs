@@ -89,7 +89,7 @@ impl States {
     /// Declares a value state without a TTL, for an operator that works with slots directly.
     pub(crate) fn value_table<V: Data>(&mut self, name: &str) -> Result<Rc<RefCell<ValueTable<V>>>> {
         match self.value(name)?.values {
-            Values::Lasting(table) => Ok(table),
+            Values::Permanent(table) => Ok(table),
             Values::Expiring(..) => Err(Error::msg(format_args!("state '{name}' cannot have a time to live"))),
         }
     }
@@ -104,7 +104,7 @@ impl States {
         let ttl = self.take_ttl();
         let id = self.keyed(name, "list", '(', &[T::describe], ttl.is_some())?;
         let lists = match ttl {
-            None => Lists::Lasting(self.add(ListTable::new(id, name, Rc::clone(&self.backing)))),
+            None => Lists::Permanent(self.add(ListTable::new(id, name, Rc::clone(&self.backing)))),
             Some(ttl) => {
                 let table = self.add(ValueTable::<TimedList<T>>::new(id, name, Rc::clone(&self.backing)));
                 Lists::Expiring(table, ttl)
@@ -118,7 +118,7 @@ impl States {
         let ttl = self.take_ttl();
         let id = self.keyed(name, "map", '<', &[K::describe, V::describe], ttl.is_some())?;
         let entries = match ttl {
-            None => Entries::Lasting(self.add(NamespacedTable::new(id, name, Rc::clone(&self.backing)))),
+            None => Entries::Permanent(self.add(NamespacedTable::new(id, name, Rc::clone(&self.backing)))),
             Some(ttl) => {
                 let table = self.add(NamespacedTable::<K, Timed<V>>::new(id, name, Rc::clone(&self.backing)));
                 Entries::Expiring(table, ttl)
@@ -198,7 +198,7 @@ impl States {
         let ttl = self.take_ttl();
         let id = self.keyed(name, shape, '<', &[V::describe], ttl.is_some())?;
         let values = match ttl {
-            None => Values::Lasting(self.add(ValueTable::new(id, name, Rc::clone(&self.backing)))),
+            None => Values::Permanent(self.add(ValueTable::new(id, name, Rc::clone(&self.backing)))),
             Some(ttl) => {
                 let table = self.add(ValueTable::<Timed<V>>::new(id, name, Rc::clone(&self.backing)));
                 Values::Expiring(table, ttl)

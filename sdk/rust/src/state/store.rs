@@ -338,7 +338,7 @@ mod tests {
     /// Returns a cache of `budget_bytes` after a hundred batches, each of which set the values of ten new keys.
     fn filled(budget_bytes: usize) -> (KeyedStore<u64>, Rc<RefCell<Bytes>>) {
         let mut states = States::new(Backing::new(Rc::new(ToyHost::new(128))), 0, Some(u64::describe));
-        let Values::Lasting(table) = states.value::<Vec<u8>>("bytes").unwrap().values else { unreachable!() };
+        let Values::Permanent(table) = states.value::<Vec<u8>>("bytes").unwrap().values else { unreachable!() };
         let mut store = KeyedStore::<u64>::new(states, budget_bytes);
         for batch in 0..100 {
             let rows = keys(batch * 10..batch * 10 + 10);

@@ -34,7 +34,7 @@ pub struct ValueState<V> {
 
 /// Values with or without a TTL.
 pub(crate) enum Values<V> {
-    Lasting(Rc<RefCell<ValueTable<V>>>),
+    Permanent(Rc<RefCell<ValueTable<V>>>),
     Expiring(Rc<RefCell<ValueTable<Timed<V>>>>, Ttl),
 }
 
@@ -54,7 +54,7 @@ impl<V: Data> ValueState<V> {
     #[inline]
     pub fn with<R>(&self, look: impl FnOnce(Option<&V>) -> R) -> R {
         match &self.values {
-            Values::Lasting(table) => look(table.borrow().value(self.slot.get()).as_ref()),
+            Values::Permanent(table) => look(table.borrow().value(self.slot.get()).as_ref()),
             Values::Expiring(table, ttl) => {
                 let table = &mut *table.borrow_mut();
                 let slot = self.slot.get();
@@ -82,7 +82,7 @@ impl<V: Data> ValueState<V> {
     #[inline]
     pub fn set(&self, value: V) {
         match &self.values {
-            Values::Lasting(table) => *table.borrow_mut().value_mut(self.slot.get()) = Some(value),
+            Values::Permanent(table) => *table.borrow_mut().value_mut(self.slot.get()) = Some(value),
             Values::Expiring(table, ttl) => {
                 *table.borrow_mut().value_mut(self.slot.get()) = Some(ttl.stamp(value));
             }
@@ -101,7 +101,7 @@ impl<V: Data> ValueState<V> {
             if table.value(slot).is_none() { None } else { table.value_mut(slot).take() }
         }
         match &self.values {
-            Values::Lasting(table) => take(table, self.slot.get()),
+            Values::Permanent(table) => take(table, self.slot.get()),
             Values::Expiring(table, ttl) => take(table, self.slot.get()).and_then(|timed| ttl.unwrap(timed)),
         }
     }
@@ -110,7 +110,7 @@ impl<V: Data> ValueState<V> {
     #[inline]
     pub fn modify<R>(&self, change: impl FnOnce(&mut Option<V>) -> R) -> R {
         match &self.values {
-            Values::Lasting(table) => change(table.borrow_mut().value_mut(self.slot.get())),
+            Values::Permanent(table) => change(table.borrow_mut().value_mut(self.slot.get())),
             Values::Expiring(table, ttl) => self.modify_expiring(table, ttl, change),
         }
     }
@@ -134,7 +134,7 @@ impl<V: Data> ValueState<V> {
 impl<V> Clone for ValueState<V> {
     fn clone(&self) -> Self {
         let values = match &self.values {
-            Values::Lasting(table) => Values::Lasting(Rc::clone(table)),
+            Values::Permanent(table) => Values::Permanent(Rc::clone(table)),
             Values::Expiring(table, ttl) => Values::Expiring(Rc::clone(table), ttl.clone()),
         };
         Self { values, slot: self.slot.clone() }

@@ -76,7 +76,7 @@ async fn a_restore_takes_over_what_jobs_did_after_the_backup() -> Result<()> {
             assert_eq!(cluster.client.job(&job.id).await?.state, end);
         }
         assert!(cluster.client.bundles().await?.files.iter().all(|bundle| bundle.id != unused));
-        checkpoints::wait_for(&cluster, &upgraded.id, |figures| figures.completed >= 1).await?;
+        checkpoints::wait_for(&cluster, &upgraded.id, |stats| stats.completed >= 1).await?;
         assert!(cluster.attempts(&upgraded.id).await?.iter().all(|(attempt, _)| Some(*attempt) > used));
     }
     let by_release = upgraded.stop(&cluster).await?;
@@ -191,7 +191,7 @@ async fn a_tenant_that_is_newer_than_the_backup_comes_back_suspended_with_its_da
     let bundle = Pipe::IDLE.write(folder.path())?;
     let options = vec![("execution.checkpointing.interval", "100 ms")];
     let job = late.run(&bundle, Run { options, ..Run::default() }).await?;
-    checkpoints::wait_for(&late, &job, |figures| figures.completed >= 2).await?;
+    checkpoints::wait_for(&late, &job, |stats| stats.completed >= 2).await?;
 
     // The second restore finds what the first has left in the ledger.
     for is_first in [true, false] {

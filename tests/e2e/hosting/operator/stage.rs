@@ -107,11 +107,11 @@ impl Stage {
     async fn until_all_go_on(&self) -> Result<()> {
         for (_, Job { id, .. }) in self.jobs.iter().enumerate().filter(|(job, _)| self.is_granted || *job != POSTING) {
             let before =
-                wait::until("the leader", async || Ok(checkpoints::figures(&self.user.client, id).await.ok())).await?;
+                wait::until("the leader", async || Ok(checkpoints::stats(&self.user.client, id).await.ok())).await?;
             let goes_on = async || {
                 let details = self.user.client.job(id).await?;
                 ensure!(!details.state.is_terminal(), "job {id} is {}", details.state);
-                let is_further = checkpoints::figures(&self.user.client, id).await?.latest > before.latest;
+                let is_further = checkpoints::stats(&self.user.client, id).await?.latest > before.latest;
                 Ok((is_further && details.state == JobStatus::Running && all_tasks_started(&details)).then_some(()))
             };
             if let Err(error) = wait::until("the job to go on", goes_on).await {

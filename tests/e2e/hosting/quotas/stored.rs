@@ -34,7 +34,7 @@ async fn with_state(user: &User) -> Result<String> {
     let options = vec![("execution.checkpointing.interval", "200 ms")];
     let run = Run { args: vec!["--output", "files://rows"], options, ..Run::default() };
     let job = user.run(&repository::bundle("tally")?, run).await?;
-    checkpoints::wait_for(user, &job, |figures| figures.completed >= 2).await?;
+    checkpoints::wait_for(user, &job, |stats| stats.completed >= 2).await?;
     Ok(job)
 }
 

@@ -54,8 +54,8 @@ impl Harm {
                 cluster.speak_to(&addresses.join(","))?;
                 cluster.leader_after(leader).await?;
                 // The old leader wakes up with writes in hand, after the new one has written.
-                let before = checkpoints::wait_for(cluster, job, |figures| figures.latest.is_some()).await?;
-                checkpoints::wait_for(cluster, job, |figures| figures.latest > before.latest).await?;
+                let before = checkpoints::wait_for(cluster, job, |stats| stats.latest.is_some()).await?;
+                checkpoints::wait_for(cluster, job, |stats| stats.latest > before.latest).await?;
                 cluster.job_managers[leader].thaw()?;
                 cluster.speak_to(&all)
             }

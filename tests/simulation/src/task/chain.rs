@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use millrace_graph::Partitioning;
-use millrace_protocol::{OutputEdge, Rerouting, SnapshotFigures, TaskDeployment, UpgradeId};
+use millrace_protocol::{OutputEdge, Rerouting, SnapshotStats, TaskDeployment, UpgradeId};
 use millrace_task_core::{ChainProgress, Command, Input, OperatorParts, OvertakenRecords, Snapshot};
 use millrace_types::{
     Alignment, Barrier, CheckpointId, Digest, Failure, FailureKind, KeyGroupRange, NodeId, SnapshotKind,
@@ -300,7 +300,7 @@ impl Chain {
             operators: parts,
             overtaken,
             refused: None,
-            figures: SnapshotFigures::default(),
+            stats: SnapshotStats::default(),
             taken_at: env.now,
         })
     }

@@ -269,7 +269,7 @@ fn reconciling(spec: &JobSpec, runs_with: impl Fn(VertexId, u32) -> Option<u32>)
 fn vertices_over(graph: &JobGraph, checkpoint: &CompletedCheckpoint) -> BTreeSet<VertexId> {
     let has_ended = |vertex: &JobVertex| {
         let is_finished = |uid| checkpoint.operators.get(uid).is_some_and(OperatorState::is_finished);
-        !checkpoint.figures.contains_key(&vertex.id) && vertex.nodes.iter().all(|(_, node)| is_finished(&node.uid))
+        !checkpoint.stats.contains_key(&vertex.id) && vertex.nodes.iter().all(|(_, node)| is_finished(&node.uid))
     };
     let mut over: Vec<bool> = graph.vertices.iter().map(has_ended).collect();
     while let Some(edge) = graph.edges.iter().find(|edge| over[edge.source_vertex] != over[edge.target_vertex]) {

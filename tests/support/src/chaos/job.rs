@@ -12,7 +12,7 @@ use super::limits::{FINISH_TIME_MAX, POLL, STEP_TIME_MAX, eventually};
 use super::output::Output;
 use super::plan::{EVENTS_PER_SECOND, Harm, JobPlan, Moment, SLOTS, TASK_MANAGERS};
 use crate::access::Access;
-use crate::checkpoints::{self, Figures, Savepoint};
+use crate::checkpoints::{self, Savepoint, Stats};
 use crate::jobs::{Run, all_tasks_started};
 use crate::pace::Pace;
 use crate::processes::Processes;
@@ -164,28 +164,28 @@ impl Job {
     }
 
     /// Returns the job's checkpoint statistics, once a JobManager knows them.
-    pub async fn figures(&mut self) -> Result<Figures> {
+    pub async fn stats(&mut self) -> Result<Stats> {
         if self.plan.interval_ms.is_none() {
-            return Ok(Figures::default());
+            return Ok(Stats::default());
         }
         eventually("the checkpoints' figures", STEP_TIME_MAX, async || {
             self.relieve()?;
-            Ok(Some(checkpoints::figures(&self.cluster.client, &self.id).await?))
+            Ok(Some(checkpoints::stats(&self.cluster.client, &self.id).await?))
         })
         .await
     }
 
     /// Waits until a moment of the plan.
     pub async fn reach(&mut self, when: Moment) -> Result<()> {
-        let before = self.figures().await?.latest.unwrap_or_default();
+        let before = self.stats().await?.latest.unwrap_or_default();
         let began = Instant::now();
         loop {
             let status = self.status().await?;
             ensure!(!status.is_terminal(), "the job is {status}, and its input has no end");
             let reached = match when {
                 Moment::After(ms) => began.elapsed() >= Duration::from_millis(ms),
-                Moment::Completed(more) => self.figures().await?.latest.unwrap_or_default() >= before + more,
-                Moment::InProgress => self.figures().await?.in_progress > 0,
+                Moment::Completed(more) => self.stats().await?.latest.unwrap_or_default() >= before + more,
+                Moment::InProgress => self.stats().await?.in_progress > 0,
                 // No answer means that the JobManager is restarting, which counts too.
                 Moment::Restarting => began.elapsed() >= RESTART_NOTICED_MAX || !self.all_run().await.unwrap_or(false),
             };

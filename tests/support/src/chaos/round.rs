@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 
 use super::job::Job;
 use super::plan::{EVENTS_PER_SECOND, Plan};
-use crate::checkpoints::Figures;
+use crate::checkpoints::Stats;
 use crate::expected::{self, Expected};
 
 /// The result of a round.
@@ -17,15 +17,15 @@ pub struct Outcome {
     /// Number of rows, all equal to the reference.
     pub rows: usize,
     /// Checkpoint statistics of the last run.
-    pub figures: Figures,
+    pub stats: Stats,
     /// Duration of the round in seconds.
     pub seconds: f64,
 }
 
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { rows, seconds, figures } = self;
-        let Figures { completed, failed, restored, .. } = figures;
+        let Self { rows, seconds, stats } = self;
+        let Stats { completed, failed, restored, .. } = stats;
         write!(
             f,
             "{rows} rows are exact after {seconds:.1} s; of the last run's checkpoints {completed} \
@@ -50,5 +50,5 @@ pub async fn run(plan: &Plan, folder: &Path, report: &mut dyn FnMut(&str)) -> Re
     job.check_output()?;
     let expected = Expected::of(plan.job.query, records, EVENTS_PER_SECOND)?;
     let rows = expected.compare(expected::committed_rows(Path::new(&job.output()))?)?;
-    Ok(Outcome { rows, figures: job.figures().await?, seconds: began.elapsed().as_secs_f64() })
+    Ok(Outcome { rows, stats: job.stats().await?, seconds: began.elapsed().as_secs_f64() })
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use millrace_jobmanager::{JobFlow, VertexFlow};
 use serde::Serialize;
 
-use crate::figures::millis;
+use crate::stats::millis;
 
 /// The body of the event.
 #[derive(Debug, Serialize)]

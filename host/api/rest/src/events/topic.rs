@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use millrace_jobmanager::{ClusterFigures, JobInfo, TenantDispatcher};
+use millrace_jobmanager::{ClusterStats, JobInfo, TenantDispatcher};
 use millrace_metadata_core::JobRecord;
 use millrace_rest_api::JobSummary;
 use millrace_types::{JobId, Timestamp};
@@ -73,8 +73,8 @@ struct Entry {
 }
 
 impl Entry {
-    fn new(job: &JobInfo, figures: Option<&ClusterFigures>, now: Timestamp) -> Self {
-        let rate = figures.and_then(|figures| records_read_per_second(job, figures));
+    fn new(job: &JobInfo, stats: Option<&ClusterStats>, now: Timestamp) -> Self {
+        let rate = stats.and_then(|stats| records_read_per_second(job, stats));
         Self { summary: jobs::summary(job, now), records_per_second: rate.map(rounded) }
     }
 }
@@ -97,7 +97,7 @@ async fn cluster_now(
     picture.draw(before, "overview", &cluster::overview(asked(), of()).await.0)?;
     picture.draw(before, "taskmanagers", &cluster::task_managers(asked(), of()).await.0)?;
     picture.draw(before, "members", &group::status(asked()).await.0)?;
-    let figures = state.services.dispatcher.known_figures();
+    let stats = state.services.dispatcher.known_stats();
     let mut entries = BTreeMap::new();
     let mut ended_now = Ended::new();
     let now = now();
@@ -108,7 +108,7 @@ async fn cluster_now(
             Some(known) => known.clone(),
             None => {
                 let found = tenant.job_of(&record);
-                Seen::updated(before.job(job), &Entry::new(&found, figures.as_deref(), now))?
+                Seen::updated(before.job(job), &Entry::new(&found, stats.as_deref(), now))?
             }
         };
         entries.insert(job, entry);

@@ -4,7 +4,7 @@ use millrace_job_core::{CheckpointStatus, CheckpointView, JobView};
 use millrace_types::{ExecutionState, JobStatus, Timestamp};
 
 use super::value::{Metrics, Value};
-use crate::figures::millis;
+use crate::stats::millis;
 
 /// Flink's value for an event that has never happened.
 const NEVER: i64 = -1;
@@ -90,10 +90,10 @@ fn put_checkpoints(metrics: &mut Metrics, view: &JobView) {
     let number = |of: fn(&CheckpointView) -> u64| last.map_or(Value::Whole(NEVER), |last| Value::count(of(last)));
     put("lastCompletedCheckpointId", number(|last| last.id.0));
     put("lastCheckpointDuration", number(|last| last.duration_ms(Timestamp(0))));
-    put("lastCheckpointSize", number(|last| last.figures.checkpointed_bytes));
-    put("lastCheckpointFullSize", number(|last| last.figures.state_bytes));
-    put("lastCheckpointProcessedData", number(|last| last.figures.processed_bytes));
-    put("lastCheckpointPersistedData", number(|last| last.figures.persisted_bytes));
+    put("lastCheckpointSize", number(|last| last.stats.checkpointed_bytes));
+    put("lastCheckpointFullSize", number(|last| last.stats.state_bytes));
+    put("lastCheckpointProcessedData", number(|last| last.stats.processed_bytes));
+    put("lastCheckpointPersistedData", number(|last| last.stats.persisted_bytes));
     let at = last.and_then(|last| last.acknowledged_at);
     put("lastCheckpointCompletedTimestamp", Value::Whole(at.map_or(NEVER, millis)));
     let restored = checkpoints.latest_restored.as_ref();

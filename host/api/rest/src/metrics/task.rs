@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use millrace_graph::{JobGraph, JobVertex, NodeKind, StreamNode};
 use millrace_job_core::{SplitProgress, SubtaskView, pending_records};
 use millrace_jobmanager::input_watermark;
-use millrace_protocol::{Counts, OperatorCounter, OperatorDetail, TaskCounter, TaskDetail, TaskFigures, TaskGauge};
+use millrace_protocol::{Counts, OperatorCounter, OperatorDetail, TaskCounter, TaskDetail, TaskGauge, TaskStats};
 use millrace_types::{Accumulated, Accumulators, AttemptId, Failure, FailureKind, NodeId};
 
 use super::value::{Metrics, Value, scope_name};
@@ -79,8 +79,8 @@ impl Subject<'_> {
         let mut metrics = Metrics::new();
         match self.detail {
             Some(detail) => self.put_task(&mut metrics, detail),
-            None if self.subtask.figures != TaskFigures::default() => {
-                self.put_task(&mut metrics, &ended(self.attempt, &self.subtask.figures));
+            None if self.subtask.stats != TaskStats::default() => {
+                self.put_task(&mut metrics, &ended(self.attempt, &self.subtask.stats));
             }
             None => {}
         }
@@ -323,16 +323,16 @@ fn put_accumulators(metrics: &mut Metrics, accumulators: &Accumulators) {
 }
 
 /// Returns the details of an ended task: its totals.
-fn ended(attempt: AttemptId, figures: &TaskFigures) -> TaskDetail {
+fn ended(attempt: AttemptId, stats: &TaskStats) -> TaskDetail {
     let mut totals = vec![0; TaskCounter::COUNT];
     let known = [
-        (TaskCounter::RecordsIn, figures.records_in),
-        (TaskCounter::RecordsOut, figures.records_out),
-        (TaskCounter::BytesIn, figures.bytes_in),
-        (TaskCounter::BytesOut, figures.bytes_out),
-        (TaskCounter::BusyMs, figures.busy_ms),
-        (TaskCounter::IdleMs, figures.idle_ms),
-        (TaskCounter::BackpressuredMs, figures.backpressured_ms),
+        (TaskCounter::RecordsIn, stats.records_in),
+        (TaskCounter::RecordsOut, stats.records_out),
+        (TaskCounter::BytesIn, stats.bytes_in),
+        (TaskCounter::BytesOut, stats.bytes_out),
+        (TaskCounter::BusyMs, stats.busy_ms),
+        (TaskCounter::IdleMs, stats.idle_ms),
+        (TaskCounter::BackpressuredMs, stats.backpressured_ms),
     ];
     for (counter, value) in known {
         totals[usize::from(counter)] = value;

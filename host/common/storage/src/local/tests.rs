@@ -74,7 +74,7 @@ fn a_file_is_read_from_its_copy_and_no_other() {
     assert_eq!(world.read(&second).unwrap(), b"other state");
     assert_eq!(world.read(&(key("shared/a-1"), first.1, first.2)), None);
     assert_eq!(world.read(&(key("shared/b-0"), first.1, first.2)), None);
-    assert_eq!((world.copies.figures().copies, world.copies.figures().bytes), (2, 21));
+    assert_eq!((world.copies.stats().copies, world.copies.stats().bytes), (2, 21));
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_damaged_copy_is_not_read_and_goes() {
         std::fs::write(&world.files()[0], damage).unwrap();
         assert_eq!(world.read(&written), None);
         assert!(world.files().is_empty());
-        assert_eq!(world.copies.figures(), LocalFigures::default());
+        assert_eq!(world.copies.stats(), LocalStats::default());
     }
     let world = World::new(1_000);
     let written = world.write("shared/a-0", b"some state");
@@ -105,7 +105,7 @@ fn there_are_no_more_bytes_than_there_may_be() {
     let large = world.write("shared/a-3", &[7; 21]);
     assert_eq!(world.read(&large), None);
     assert!(world.read(&first).is_some(), "what is too large puts nothing out");
-    assert_eq!((world.files().len(), world.copies.figures().bytes), (2, 15));
+    assert_eq!((world.files().len(), world.copies.stats().bytes), (2, 15));
 }
 
 #[test]
@@ -116,7 +116,7 @@ fn a_writer_that_is_dropped_leaves_nothing() {
     drop(copy);
     world.settle();
     assert!(world.files().is_empty());
-    assert_eq!(world.copies.figures().copies, 0);
+    assert_eq!(world.copies.stats().copies, 0);
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn copies_for_which_there_is_no_room_are_given_up_and_the_others_end() {
     first.finish(5, xxhash_rust::xxh3::xxh3_64(b"state"));
     drop(open);
     assert!(world.files().is_empty());
-    assert_eq!(world.copies.figures(), LocalFigures::default());
+    assert_eq!(world.copies.stats(), LocalStats::default());
     // An abandoned copy frees its queue entry.
     let written = world.write("shared/a-0", b"some state");
     assert!(world.read(&written).is_some());

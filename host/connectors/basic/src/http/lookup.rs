@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use http::header::{ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE};
 use http::{Method as HttpMethod, Request, Response, StatusCode, Uri};
-use millrace_connector_api::{AsyncFunction, AsyncOperator, AsyncRow, ConnectorError, OperatorConnector, Reach};
+use millrace_connector_api::{AccessPolicy, AsyncFunction, AsyncOperator, AsyncRow, ConnectorError, OperatorConnector};
 use millrace_connector_net::http_client::{HttpClient, NoResponse, retry_after};
 use millrace_graph::Format;
 use millrace_types::Backoff;
@@ -33,14 +33,14 @@ impl OperatorConnector for HttpLookupPlan {
         Format::Json
     }
 
-    fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        reach.endpoints.check_origin(self.url.origin())
+    fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        policy.endpoints.check_origin(self.url.origin())
     }
 
-    fn open(self: Box<Self>, reach: &Reach) -> Result<AsyncOperator, ConnectorError> {
-        self.check(reach)?;
+    fn open(self: Box<Self>, policy: &AccessPolicy) -> Result<AsyncOperator, ConnectorError> {
+        self.check(policy)?;
         let settings = self.settings;
-        Ok(AsyncOperator { function: Arc::new(HttpLookup::new(*self, reach)), settings })
+        Ok(AsyncOperator { function: Arc::new(HttpLookup::new(*self, policy)), settings })
     }
 }
 
@@ -51,8 +51,8 @@ pub struct HttpLookup {
 }
 
 impl HttpLookup {
-    pub fn new(plan: HttpLookupPlan, reach: &Reach) -> Self {
-        let client = HttpClient::new(reach, plan.headers.clone(), plan.tls.clone(), plan.body_bytes_max);
+    pub fn new(plan: HttpLookupPlan, policy: &AccessPolicy) -> Self {
+        let client = HttpClient::new(policy, plan.headers.clone(), plan.tls.clone(), plan.body_bytes_max);
         Self { plan, client }
     }
 

@@ -8,7 +8,7 @@ use super::*;
 /// Looks up one record.
 async fn lookup(server: &Server, options: &str, payload: &str) -> Result<String, ConnectorError> {
     let plan = HttpLookupPlan::parse(&options.replace("ORIGIN", &server.origin)).unwrap();
-    let operator = Box::new(plan).open(&server.reach())?;
+    let operator = Box::new(plan).open(&server.policy())?;
     let row = AsyncRow { timestamp: None, payload: Bytes::copy_from_slice(payload.as_bytes()) };
     let records = operator.function.invoke(row).await?;
     assert_eq!(records.len(), 1);
@@ -112,7 +112,7 @@ async fn compressed_answers_are_decompressed_within_the_limit() {
 #[tokio::test]
 async fn what_nobody_allowed_is_not_asked() {
     let plan = HttpLookupPlan::parse(r#"{"url": "http://127.0.0.1:9/{}"}"#).unwrap();
-    assert!(matches!(Box::new(plan).open(&Reach::none()), Err(ConnectorError::NotGranted { .. })));
+    assert!(matches!(Box::new(plan).open(&AccessPolicy::none()), Err(ConnectorError::NotGranted { .. })));
 }
 
 #[tokio::test]

@@ -87,7 +87,7 @@ impl StreamReader {
 
     fn begin_fetch(&mut self, stream: &StreamId, from: u64) {
         let (mut sender, answer) = oneshot::channel();
-        let (leader, arrived) = (self.context.reach.leader.clone(), self.arrived.clone());
+        let (leader, arrived) = (self.context.policy.leader.clone(), self.arrived.clone());
         let call = LeaderCall::Read { stream: stream.clone(), from };
         tokio::spawn(async move {
             tokio::select! {
@@ -217,7 +217,7 @@ impl SourceReader for StreamReader {
         let split = Split::decode(split)?;
         let mut position = match split.position(offset)? {
             Some(position) => position,
-            None => open(&self.context.reach.leader, &split.stream.name).await?.first,
+            None => open(&self.context.policy.leader, &split.stream.name).await?.first,
         };
         let end = split.end.unwrap_or(u64::MAX);
         let mut bytes = 0;
@@ -239,7 +239,7 @@ impl SourceReader for StreamReader {
         }
         self.lag.polled(&split.stream, position, split.end);
         if self.ends.is_none() {
-            let leader = self.context.reach.leader.clone();
+            let leader = self.context.policy.leader.clone();
             self.ends = Some(self.lag.watch(END_INTERVAL, move |streams| ends(leader.clone(), streams)));
         }
         let status = match bytes {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use millrace_connector_api::Pending;
 use millrace_connector_api::options::parse_options;
 use millrace_connector_api::{
-    BadRecords, ConnectorError, LeaderLink, Reach, Sink, SinkConnector, SinkContext, unexpected_answer,
+    AccessPolicy, BadRecords, ConnectorError, LeaderLink, Sink, SinkConnector, SinkContext, unexpected_answer,
 };
 use millrace_graph::Format;
 use millrace_protocol::{LeaderAnswer, LeaderCall, StagedPart, StreamWriter};
@@ -63,13 +63,13 @@ impl SinkConnector for StreamSink {
         true
     }
 
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        open(&reach.leader, &self.0).await.map(drop)
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        open(&policy.leader, &self.0).await.map(drop)
     }
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
         let SinkContext { job, subtask, attempt, parallelism, checkpointed, takes_json, .. } = context;
-        let leader = context.reach.leader.clone();
+        let leader = context.policy.leader.clone();
         let stream = open(&leader, &self.0).await?.stream;
         let restored = context.restored.as_ref().map_or(&[][..], |restored| &restored.committables);
         for (target, parts) in by_stream(restored)? {

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use millrace_connector_api::options::parse_options;
 use millrace_connector_api::{
-    ConnectorError, Listing, Reach, Revision, Saved, SourceConnector, SourceContext, SourceReader,
+    AccessPolicy, ConnectorError, Listing, Revision, Saved, SourceConnector, SourceContext, SourceReader,
 };
 use millrace_graph::Format;
 use millrace_types::StreamName;
@@ -111,18 +111,18 @@ impl SourceConnector for StreamSource {
         self.bounded || self.start != Start::Earliest
     }
 
-    async fn check(&self, _reach: &Reach) -> Result<(), ConnectorError> {
+    async fn check(&self, _policy: &AccessPolicy) -> Result<(), ConnectorError> {
         Ok(())
     }
 
-    async fn probe(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        open(&reach.leader, &self.name).await.map(drop)
+    async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        open(&policy.leader, &self.name).await.map(drop)
     }
 
-    async fn revise(&self, saved: &Saved, reach: &Reach) -> Result<Option<Revision>, ConnectorError> {
+    async fn revise(&self, saved: &Saved, policy: &AccessPolicy) -> Result<Option<Revision>, ConnectorError> {
         let Some((split, offset)) = saved.splits.first() else { return Ok(None) };
         let split = Split::decode(split)?;
-        let opened = open(&reach.leader, &self.name).await?;
+        let opened = open(&policy.leader, &self.name).await?;
         let position = split.position(offset)?;
         let mut notes = Vec::new();
         let start = if opened.stream != split.stream {
@@ -153,8 +153,13 @@ impl SourceConnector for StreamSource {
         Ok(Some(Revision { saved: Saved { splits: vec![(split.encode()?, Vec::new())], seen: None }, notes }))
     }
 
-    async fn splits(&self, _seen: Option<&[u8]>, _readers: u32, reach: &Reach) -> Result<Listing, ConnectorError> {
-        let opened = open(&reach.leader, &self.name).await?;
+    async fn splits(
+        &self,
+        _seen: Option<&[u8]>,
+        _readers: u32,
+        policy: &AccessPolicy,
+    ) -> Result<Listing, ConnectorError> {
+        let opened = open(&policy.leader, &self.name).await?;
         let start = match self.start {
             Start::Earliest => None,
             Start::Latest => Some(opened.next),
@@ -163,7 +168,7 @@ impl SourceConnector for StreamSource {
         Ok(vec![Split { stream: opened.stream, start, end: self.bounded.then_some(opened.next) }.encode()?].into())
     }
 
-    async fn check_replay(&self, reach: &Reach) -> Result<(), ConnectorError> {
+    async fn check_replay(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
         let name = &self.name;
         let needed = match self.start {
             Start::Earliest => 0,
@@ -174,7 +179,7 @@ impl SourceConnector for StreamSource {
                 )));
             }
         };
-        match open(&reach.leader, name).await?.first {
+        match open(&policy.leader, name).await?.first {
             first if first <= needed => Ok(()),
             first => Err(ConnectorError::no_replay(format!(
                 "the records before {first} of the stream \"{name}\" have expired"
@@ -182,13 +187,13 @@ impl SourceConnector for StreamSource {
         }
     }
 
-    async fn input_ids(&self, reach: &Reach) -> Result<Vec<(String, String)>, ConnectorError> {
-        let stream = open(&reach.leader, &self.name).await?.stream;
+    async fn input_ids(&self, policy: &AccessPolicy) -> Result<Vec<(String, String)>, ConnectorError> {
+        let stream = open(&policy.leader, &self.name).await?.stream;
         Ok(vec![(format!("the stream \"{}\"", stream.name), stream.id.to_string())])
     }
 
-    async fn current_end(&self, reach: &Reach) -> Result<Vec<u8>, ConnectorError> {
-        Ok(open(&reach.leader, &self.name).await?.next.to_le_bytes().into())
+    async fn current_end(&self, policy: &AccessPolicy) -> Result<Vec<u8>, ConnectorError> {
+        Ok(open(&policy.leader, &self.name).await?.next.to_le_bytes().into())
     }
 
     fn has_reached(&self, saved: &Saved, end: &[u8]) -> Result<bool, ConnectorError> {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_connector_api::{ConnectorError, FileRoots, LeaderLink, Reach, now_ms};
+use millrace_connector_api::{AccessPolicy, ConnectorError, FileRoots, LeaderLink, now_ms};
 use millrace_protocol::LeaderCall;
 use millrace_types::stored_bytes;
 use tokio::runtime::Handle;
@@ -32,9 +32,9 @@ pub struct Local {
 }
 
 impl Local {
-    pub fn new(reach: &Reach) -> Self {
-        let quota = reach.has_file_quota.then(|| reach.leader.clone());
-        Self { roots: reach.files.clone(), quota, runtime: Handle::current() }
+    pub fn new(policy: &AccessPolicy) -> Self {
+        let quota = policy.has_file_quota.then(|| policy.leader.clone());
+        Self { roots: policy.files.clone(), quota, runtime: Handle::current() }
     }
 
     /// Creates the folder of a file, and returns the file's canonical path.
@@ -261,7 +261,7 @@ mod tests {
     async fn a_full_disk_is_named_and_its_file_removed() {
         let folder = tempfile::tempdir().unwrap();
         let hidden = folder.path().join(".part");
-        let mut upload = Local::new(&Reach::unrestricted()).upload("part", hidden.to_str().unwrap());
+        let mut upload = Local::new(&AccessPolicy::unrestricted()).upload("part", hidden.to_str().unwrap());
         upload.file().unwrap().1 = File::options().write(true).open("/dev/full").unwrap();
         let error = upload.write(b"a").unwrap_err();
         assert!(error.to_string().contains(".part") && error.remedy().unwrap().contains("free space"), "{error}");

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use http::{Method, Response, StatusCode, header};
-use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_api::{AccessPolicy, ConnectorError};
 use serde::Deserialize;
 use tokio::runtime::Handle;
 
@@ -30,7 +30,7 @@ const PAGES_MAX: usize = 10_000;
 
 pub struct S3 {
     options: S3Options,
-    reach: Reach,
+    policy: AccessPolicy,
     runtime: Handle,
     /// By bucket. Options and checkpoints name a limited number of them.
     clients: Mutex<BTreeMap<String, Arc<Client>>>,
@@ -67,8 +67,8 @@ struct Begun {
 }
 
 impl S3 {
-    pub fn new(reach: &Reach, options: S3Options) -> Self {
-        Self { options, reach: reach.clone(), runtime: Handle::current(), clients: Mutex::default() }
+    pub fn new(policy: &AccessPolicy, options: S3Options) -> Self {
+        Self { options, policy: policy.clone(), runtime: Handle::current(), clients: Mutex::default() }
     }
 
     fn object(&self, path: &str) -> Result<Object, ConnectorError> {
@@ -86,7 +86,7 @@ impl S3 {
             return Err(refuse("the cluster keeps its own files there"));
         }
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        let new = || Client::new(&self.options, bucket, &self.reach, self.runtime.clone()).map(Arc::new);
+        let new = || Client::new(&self.options, bucket, &self.policy, self.runtime.clone()).map(Arc::new);
         let client = clients.get(bucket).cloned().map_or_else(new, Ok)?;
         clients.insert(bucket.to_owned(), Arc::clone(&client));
         Ok(Object { key: key.to_owned(), client })
@@ -103,7 +103,7 @@ impl S3 {
             .map_or("", |(_, host)| host);
         let (host, rest) = (host.to_ascii_lowercase(), path.strip_prefix(S3_SCHEME).unwrap_or_default());
         let mut by_host = host.match_indices('.').map(|(end, _)| format!("{S3_SCHEME}{}/{rest}", &host[..end]));
-        let is_reserved = |path: &str| self.reach.files.is_reserved(Path::new(path));
+        let is_reserved = |path: &str| self.policy.files.is_reserved(Path::new(path));
         is_reserved(path) || by_host.any(|path| is_reserved(&path))
     }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use http::{Method, Response, StatusCode};
-use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_api::{AccessPolicy, ConnectorError};
 use millrace_connector_net::http_client::{HttpClient, NoResponse, escaped};
 use millrace_connector_net::http_headers::Headers;
 use millrace_types::Backoff;
@@ -77,16 +77,21 @@ pub fn escaped_key(key: &str) -> String {
 
 impl Client {
     /// Returns the client of a bucket with a valid name, if its address is allowed. Sends no request.
-    pub fn new(options: &S3Options, bucket: &str, reach: &Reach, runtime: Handle) -> Result<Self, ConnectorError> {
+    pub fn new(
+        options: &S3Options,
+        bucket: &str,
+        policy: &AccessPolicy,
+        runtime: Handle,
+    ) -> Result<Self, ConnectorError> {
         let amazon = format!("https://s3.{}.amazonaws.com", options.region());
         let endpoint = options.endpoint.as_deref().unwrap_or(&amazon).trim_end_matches('/');
         let url = match options.path_style.unwrap_or(options.endpoint.is_some()) {
             true => format!("{endpoint}/{bucket}"),
             false => endpoint.replacen("://", &format!("://{bucket}."), 1),
         };
-        let key = Key::new(options, &url, reach)?;
+        let key = Key::new(options, &url, policy)?;
         let http =
-            HttpClient::new(reach, Headers::default(), options.tls.clone().unwrap_or_default(), RESPONSE_BYTES_MAX);
+            HttpClient::new(policy, Headers::default(), options.tls.clone().unwrap_or_default(), RESPONSE_BYTES_MAX);
         Ok(Self { bucket: bucket.to_owned(), url, key, http, runtime })
     }
 
@@ -110,7 +115,7 @@ impl Client {
             .map_err(|error| self.failed(request, &format!("the response is malformed: {error}")))
     }
 
-    /// Sends a request until it gets a lasting answer. Each may be repeated: at worst that begins an unused upload.
+    /// Sends a request until it gets a final answer. Each may be repeated: at worst that begins an unused upload.
     pub fn send(&self, request: &Request<'_>) -> Result<Result<Response<Bytes>, Box<Refusal>>, ConnectorError> {
         let (began, mut backoff, mut is_first) = (Instant::now(), BACKOFF, true);
         loop {

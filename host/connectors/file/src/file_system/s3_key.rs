@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::Request;
-use millrace_connector_api::{ConnectorError, Origin, Reach, SecretName, Secrets};
+use millrace_connector_api::{AccessPolicy, ConnectorError, Origin, SecretName, Secrets};
 use millrace_types::ROLE_SCHEME;
 use object_store::RetryConfig;
 use object_store::aws::{AmazonS3Builder, AwsAuthorizer, AwsCredential, AwsCredentialProvider};
@@ -61,12 +61,12 @@ fn role() -> Result<&'static AwsCredentialProvider, String> {
 
 impl Key {
     /// Returns the key for requests to a URL, if the job may use it there.
-    pub fn new(options: &S3Options, url: &str, reach: &Reach) -> Result<Self, ConnectorError> {
-        reach.endpoints.check_url(url)?;
+    pub fn new(options: &S3Options, url: &str, policy: &AccessPolicy) -> Result<Self, ConnectorError> {
+        policy.endpoints.check_url(url)?;
         if let (true, Ok((origin, _))) = (options.role, Origin::split(url)) {
-            reach.endpoints.check(ROLE_SCHEME, &origin.host, origin.port)?;
+            policy.endpoints.check(ROLE_SCHEME, &origin.host, origin.port)?;
         }
-        Ok(Self { options: options.clone(), secrets: reach.secrets.clone(), cached: Mutex::default() })
+        Ok(Self { options: options.clone(), secrets: policy.secrets.clone(), cached: Mutex::default() })
     }
 
     async fn secret(&self, name: Option<&SecretName>) -> Result<Option<String>, ConnectorError> {

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use async_trait::async_trait;
-use millrace_connector_api::{CollectSender, ConnectorError, Reach, Sink, SinkContext, TaskLog};
+use millrace_connector_api::{AccessPolicy, CollectSender, ConnectorError, Sink, SinkContext, TaskLog};
 use millrace_types::{CrashPoints, JobId, NodeId};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 
@@ -50,7 +50,7 @@ fn context() -> SinkContext {
         lineage: None,
         submitted_at: millrace_types::Timestamp(0),
         other_jobs: Vec::new(),
-        reach: Reach::unrestricted(),
+        policy: AccessPolicy::unrestricted(),
         crash_points: CrashPoints::default(),
         log: Arc::clone(&lines) as Arc<dyn TaskLog>,
         collect: lines,
@@ -178,7 +178,7 @@ async fn a_wrong_path_is_named() {
     let file = temp.path().join("file");
     fs::write(&file, "").unwrap();
     let plan = parse(&format!(r#"{{"path": "{}"}}"#, file.display())).unwrap();
-    assert!(matches!(plan.check(&Reach::unrestricted()).await, Err(ConnectorError::Path { .. })));
+    assert!(matches!(plan.check(&AccessPolicy::unrestricted()).await, Err(ConnectorError::Path { .. })));
     let error = open(&file, 0, 0, "").await.err().unwrap();
     assert!(error.to_string().contains(&file.display().to_string()), "{error}");
 }

@@ -63,7 +63,7 @@ fn mark_folders(layout: &Layout, published: &[Committable], systems: &FileSystem
 
 fn is_out_of_reach(path: &str, context: &SinkContext) -> bool {
     let is_refused = matches!(
-        context.reach.files.resolve(path),
+        context.policy.files.resolve(path),
         Err(ConnectorError::OutsideRoots { .. } | ConnectorError::Path { .. })
     );
     is_refused && !path.starts_with(S3_SCHEME)
@@ -87,7 +87,7 @@ impl Writer {
             _ => true,
         });
         if layout.is_plain {
-            context.reach.files.create_folder(&layout.folder)?;
+            context.policy.files.create_folder(&layout.folder)?;
         }
         leave_to_original_job(&mut own, &names, &systems, context)?;
         missing.extend(commit(&own, (&names, Committer::Restored), &systems, &context.crash_points)?);

@@ -90,7 +90,7 @@ impl Case {
     fn reader(&self) -> FileReader {
         let _entered = self.runtime.enter();
         let reading = Reading {
-            systems: FileSystems::new(&millrace_connector_api::Reach::unrestricted(), None),
+            systems: FileSystems::new(&millrace_connector_api::AccessPolicy::unrestricted(), None),
             options: Arc::new(FileSourceOptions::parse(&self.options).unwrap()),
             roots: FileRoots::unrestricted(),
             chunk_bytes: self.chunk_bytes,
@@ -309,7 +309,7 @@ fn a_reader_looks_at_its_own_roots() {
         Reading {
             options,
             roots,
-            systems: FileSystems::new(&millrace_connector_api::Reach::none(), None),
+            systems: FileSystems::new(&millrace_connector_api::AccessPolicy::none(), None),
             chunk_bytes: 10,
         },
         Arc::new(Log::default()),

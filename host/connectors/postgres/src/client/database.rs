@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use millrace_connector_api::options::Span;
-use millrace_connector_api::{ConnectorError, Reach, SecretName};
+use millrace_connector_api::{AccessPolicy, ConnectorError, SecretName};
 use millrace_connector_net::tls_options::TlsOptions;
 use postgres_protocol::message::frontend;
 use socket2::{SockRef, TcpKeepalive};
@@ -75,8 +75,8 @@ impl Database {
     }
 
     /// Checks the server against the tenant's grants.
-    pub fn check(&self, reach: &Reach) -> Result<(), ConnectorError> {
-        reach.endpoints.check("postgres", &self.url.host, self.url.port).map(drop)
+    pub fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+        policy.endpoints.check("postgres", &self.url.host, self.url.port).map(drop)
     }
 
     /// Runs checks for which a user waits.
@@ -84,10 +84,10 @@ impl Database {
         within(CONNECT_TIMEOUT, checks).await.map_err(|error| error.at(&self.url))
     }
 
-    pub async fn connect(&self, reach: &Reach, mode: Mode) -> Result<Connection> {
-        self.check(reach)?;
-        let password = reach.secrets.get_optional(self.password.as_ref()).await?;
-        let connection = within(CONNECT_TIMEOUT, Box::pin(self.log_in(reach, mode, password.as_deref()))).await?;
+    pub async fn connect(&self, policy: &AccessPolicy, mode: Mode) -> Result<Connection> {
+        self.check(policy)?;
+        let password = policy.secrets.get_optional(self.password.as_ref()).await?;
+        let connection = within(CONNECT_TIMEOUT, Box::pin(self.log_in(policy, mode, password.as_deref()))).await?;
         if connection.version < VERSION_MIN {
             let message = format!("the server has version {}", connection.version);
             return Err(Error::unusable(message, "use PostgreSQL 15 or newer"));
@@ -95,12 +95,12 @@ impl Database {
         Ok(connection)
     }
 
-    async fn log_in(&self, reach: &Reach, mode: Mode, password: Option<&str>) -> Result<Connection> {
+    async fn log_in(&self, policy: &AccessPolicy, mode: Mode, password: Option<&str>) -> Result<Connection> {
         let url = &self.url;
         let socket = TcpStream::connect((url.bare_host(), url.port)).await?;
         socket.set_nodelay(true)?;
         SockRef::from(&socket).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE))?;
-        let (stream, binding) = negotiate(socket, url, &self.tls, reach).await?;
+        let (stream, binding) = negotiate(socket, url, &self.tls, policy).await?;
         let (mut input, mut output) = split(stream, self.timeout);
 
         let parameters = [
@@ -135,14 +135,14 @@ impl Database {
 /// A connection that is opened when it is needed, and again if it was closed while it rested.
 pub struct Session {
     database: Database,
-    reach: Reach,
+    policy: AccessPolicy,
     /// With the time of its last use.
     open: Option<(Connection, Instant)>,
 }
 
 impl Session {
-    pub fn new(database: Database, reach: Reach) -> Self {
-        Self { database, reach, open: None }
+    pub fn new(database: Database, policy: AccessPolicy) -> Self {
+        Self { database, policy, open: None }
     }
 
     pub fn url(&self) -> &Url {
@@ -160,7 +160,7 @@ impl Session {
         }
         let connection = match open {
             Some((connection, _)) => connection,
-            None => self.database.connect(&self.reach, Mode::Sql).await?,
+            None => self.database.connect(&self.policy, Mode::Sql).await?,
         };
         Ok(&mut self.open.insert((connection, Instant::now())).0)
     }

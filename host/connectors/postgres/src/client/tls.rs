@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use millrace_connector_net::tls_options::{TlsOptions, unusable};
 use postgres_protocol::message::frontend;
 use ring::digest::{SHA256, SHA384, SHA512, digest};
@@ -22,7 +22,7 @@ pub async fn negotiate(
     mut socket: TcpStream,
     url: &Url,
     options: &TlsOptions,
-    reach: &Reach,
+    policy: &AccessPolicy,
 ) -> Result<(Box<dyn Stream>, Option<Vec<u8>>)> {
     let by_default = if options.authorities.is_some() { SslMode::VerifyFull } else { SslMode::Prefer };
     let mode = url.ssl_mode.unwrap_or(by_default);
@@ -46,7 +46,7 @@ pub async fn negotiate(
         _ => return Err(Error::Protocol("unexpected reply to the TLS request")),
     }
     let name = ServerName::try_from(url.bare_host().to_owned()).map_err(|error| unusable(&error))?;
-    let connector = TlsConnector::from(Arc::new(config(mode, options, reach).await?));
+    let connector = TlsConnector::from(Arc::new(config(mode, options, policy).await?));
     let stream = connector.connect(name, socket).await.map_err(|error| {
         let remedy = "set tls.authorities to the CA certificate that signed the server's certificate, and connect \
                       with a host name that the server's certificate lists. An X.509 version 1 certificate must be \
@@ -58,8 +58,8 @@ pub async fn negotiate(
     Ok((Box::new(stream), binding))
 }
 
-async fn config(mode: SslMode, options: &TlsOptions, reach: &Reach) -> Result<ClientConfig> {
-    let mut tls = options.read(reach).await?.decode().await?;
+async fn config(mode: SslMode, options: &TlsOptions, policy: &AccessPolicy) -> Result<ClientConfig> {
+    let mut tls = options.read(policy).await?.decode().await?;
     let verifies = tls.authorities.is_some() || matches!(mode, SslMode::VerifyCa | SslMode::VerifyFull);
     tls.accepts_any_name |= mode != SslMode::VerifyFull;
     let config = if verifies { tls.config() } else { tls.unverified_config() };

@@ -79,7 +79,7 @@ pub struct Writer {
 
 impl Writer {
     pub async fn open(options: Options, context: SinkContext) -> Result<Self> {
-        let session = Session::new(options.database(), context.reach.clone());
+        let session = Session::new(options.database(), context.policy.clone());
         let restored = context.restored.as_ref().map(|restored| restored.committables.clone()).unwrap_or_default();
         let mut writer = Self {
             events: EventCheck::new(options.key.0.clone(), Arc::clone(&context.log)),

@@ -156,7 +156,7 @@ async fn copy_table(
     connection.start(&table.rows_sql(after.is_some()), &parameters, Encoding::Text).await?;
 
     let earlier = progress.ranges.len();
-    let reach = |offset: &mut Offset, last| {
+    let policy = |offset: &mut Offset, last| {
         offset.tables[at].ranges.truncate(earlier);
         offset.tables[at].ranges.push(Range { snapshot, last });
     };
@@ -170,7 +170,7 @@ async fn copy_table(
             // Rows with the same sort key stay together, since no offset could tell them apart.
             if last != sort_key {
                 let text = |value: Option<&[u8]>| String::from_utf8_lossy(value.unwrap_or_default()).into_owned();
-                reach(offset, Some(last.into_iter().map(text).collect()));
+                policy(offset, Some(last.into_iter().map(text).collect()));
                 chunks.send(offset, false).await?;
             }
         }
@@ -184,7 +184,7 @@ async fn copy_table(
         gauges.rows_copied.fetch_add(1, Ordering::Relaxed);
         previous = row.clone();
     }
-    reach(offset, None);
+    policy(offset, None);
     offset.tables[at].is_copied = true;
     chunks.send(offset, false).await
 }

@@ -43,11 +43,11 @@ impl Reading {
     }
 
     fn session(&self) -> Session {
-        Session::new(self.options.database(), self.context.reach.clone())
+        Session::new(self.options.database(), self.context.policy.clone())
     }
 
     async fn connect(&self, mode: Mode) -> Result<Connection> {
-        self.options.database().connect(&self.context.reach, mode).await
+        self.options.database().connect(&self.context.policy, mode).await
     }
 
     /// Returns the offset to go on from, if the tables have to be found or copied again.

@@ -55,7 +55,7 @@ impl Adoption {
             {
                 task.state = report.state;
                 task.timestamps.insert(report.state, report.at);
-                task.figures = report.figures;
+                task.stats = report.stats;
                 task.accumulators.clone_from(&report.accumulators);
             }
             _ => {}

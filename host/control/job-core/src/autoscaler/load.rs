@@ -63,9 +63,9 @@ impl Span<'_> {
     }
 
     fn busy(&self) -> f64 {
-        let lasting = self.0.pending.min(self.1.pending).unwrap_or(0) as f64;
+        let sustained = self.0.pending.min(self.1.pending).unwrap_or(0) as f64;
         let rate = self.per_second(|task| task.read);
-        let ms = if rate > 0.0 && lasting > NEVER_IDLE_S * rate {
+        let ms = if rate > 0.0 && sustained > NEVER_IDLE_S * rate {
             1_000.0 - self.per_second(|task| task.backpressured_ms)
         } else {
             self.per_second(|task| task.busy_ms)

@@ -144,9 +144,9 @@ fn division(seen: &Observation, at: usize, earlier: &[Shape]) -> (Option<u32>, O
         let open = splits.waiting.saturating_add(splits.assigned).saturating_sub(splits.finished);
         let because = format!("its source has {}", counted(open, "split"));
         // Splits that end, such as files, go to whichever subtask is free.
-        let are_lasting = splits.finished == 0 && splits.waiting == 0 && open > 0;
-        let useful = if are_lasting { open } else { open.max(vertex.parallelism) };
-        return (are_lasting.then_some(open), limit(useful, because));
+        let are_unbounded = splits.finished == 0 && splits.waiting == 0 && open > 0;
+        let useful = if are_unbounded { open } else { open.max(vertex.parallelism) };
+        return (are_unbounded.then_some(open), limit(useful, because));
     }
     let inputs = seen.graph.edges.iter().filter(|edge| edge.target_vertex == at);
     let inputs: Vec<_> = inputs.filter(|edge| edge.partitioning != Partitioning::Broadcast).collect();

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use millrace_protocol::{CheckpointAck, CheckpointDecline, DataCounts, SubtaskSnapshot};
 use millrace_types::{CheckpointId, SnapshotKind};
 
-use super::completed::{CompletedCheckpoint, InFlightState, OperatorState, VertexFigures, operator_blobs};
+use super::completed::{CompletedCheckpoint, InFlightState, OperatorState, VertexStats, operator_blobs};
 use super::coordinator::{Acknowledged, Coordinator, Pending, Stage};
 use crate::dropped::DropReason;
 use crate::event::Command;
@@ -51,10 +51,10 @@ impl Coordinator {
         pending.awaited.remove(&task);
         let complete = pending.awaited.is_empty();
         let at = job.now;
-        let figures = ack.figures;
-        pending.acknowledged.insert(task, Acknowledged { at, snapshot: ack.snapshot, figures });
+        let stats = ack.stats;
+        pending.acknowledged.insert(task, Acknowledged { at, snapshot: ack.snapshot, stats });
         let vertex = ack.attempt.vertex;
-        job.checkpoints_view().update(ack.checkpoint, |view| view.acknowledge(vertex, task.subtask, at, &figures));
+        job.checkpoints_view().update(ack.checkpoint, |view| view.acknowledge(vertex, task.subtask, at, &stats));
         if complete {
             self.all_acknowledged(job, sources, ack.checkpoint, out);
         }
@@ -154,7 +154,7 @@ fn check_snapshot(job: &Job, sources: &Sources, task: Task, ack: &CheckpointAck)
 fn assembled(job: &Job, sources: &Sources, pending: &Pending) -> CompletedCheckpoint {
     let mut operators: BTreeMap<String, OperatorState> = BTreeMap::new();
     let mut in_flight = Vec::new();
-    let mut figures: BTreeMap<_, VertexFigures> = BTreeMap::new();
+    let mut stats: BTreeMap<_, VertexStats> = BTreeMap::new();
     for (at, vertex) in job.spec.graph.vertices.iter().enumerate() {
         let of_vertex = |task: &&Task| task.vertex == at;
         let finished = pending.finished.iter().filter(of_vertex).map(|task| task.subtask);
@@ -170,9 +170,9 @@ fn assembled(job: &Job, sources: &Sources, pending: &Pending) -> CompletedCheckp
     let mut readers: BTreeMap<&str, BTreeMap<u32, _>> = BTreeMap::new();
     for (task, taken) in &pending.acknowledged {
         let vertex = &job.spec.graph.vertices[task.vertex];
-        let of_vertex = figures.entry(vertex.id).or_default();
+        let of_vertex = stats.entry(vertex.id).or_default();
         of_vertex.parallelism = vertex.parallelism;
-        of_vertex.subtasks.insert(task.subtask, (taken.at, taken.figures));
+        of_vertex.subtasks.insert(task.subtask, (taken.at, taken.stats));
         if taken.snapshot.finished {
             for (_, node) in &vertex.nodes {
                 operators.entry(node.uid.clone()).or_default().finished.insert(task.subtask);
@@ -212,7 +212,7 @@ fn assembled(job: &Job, sources: &Sources, pending: &Pending) -> CompletedCheckp
         folder: pending.barrier.folder.clone(),
         operators,
         in_flight,
-        figures,
+        stats,
     }
 }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_protocol::{InFlight, OperatorSnapshot, SnapshotFigures, SplitId, StateBlob};
+use millrace_protocol::{InFlight, OperatorSnapshot, SnapshotStats, SplitId, StateBlob};
 use millrace_types::{CheckpointId, SnapshotKind, Timestamp, VertexId};
 use serde::{Deserialize, Serialize};
 
@@ -27,7 +27,8 @@ pub struct CompletedCheckpoint {
     /// Records that unaligned barriers overtook.
     pub in_flight: Vec<InFlightState>,
     /// Statistics of each vertex.
-    pub figures: BTreeMap<VertexId, VertexFigures>,
+    #[serde(rename = "figures")]
+    pub stats: BTreeMap<VertexId, VertexStats>,
 }
 
 /// State of an operator.
@@ -97,11 +98,12 @@ pub struct InFlightState {
 
 /// Statistics of a vertex's subtasks in a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct VertexFigures {
+#[serde(rename = "VertexFigures")]
+pub struct VertexStats {
     /// Number of subtasks.
     pub parallelism: u32,
     /// Acknowledgement time and statistics of each subtask that had not finished.
-    pub subtasks: BTreeMap<u32, (Timestamp, SnapshotFigures)>,
+    pub subtasks: BTreeMap<u32, (Timestamp, SnapshotStats)>,
 }
 
 impl CompletedCheckpoint {

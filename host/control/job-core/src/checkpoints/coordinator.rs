@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use millrace_graph::JobGraph;
-use millrace_protocol::{SnapshotFigures, SubtaskSnapshot};
+use millrace_protocol::{SnapshotStats, SubtaskSnapshot};
 use millrace_types::{AttemptId, Barrier, CheckpointId, Failure, SnapshotKind, Timestamp};
 
 use super::completed::{CompletedCheckpoint, StoredCheckpoint};
@@ -38,7 +38,7 @@ impl Request {
 pub(crate) struct Acknowledged {
     pub at: Timestamp,
     pub snapshot: SubtaskSnapshot,
-    pub figures: SnapshotFigures,
+    pub stats: SnapshotStats,
 }
 
 /// Progress of a checkpoint.

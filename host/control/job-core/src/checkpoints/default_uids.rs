@@ -164,7 +164,7 @@ mod tests {
             folder: None,
             operators,
             in_flight: Vec::new(),
-            figures: BTreeMap::new(),
+            stats: BTreeMap::new(),
         }
     }
 

@@ -9,7 +9,8 @@ const RECENT_MAX: usize = 1_000;
 
 /// Statistics over many values.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Figures {
+#[serde(rename = "Figures")]
+pub struct Stats {
     count: u64,
     sum: u64,
     min: u64,
@@ -17,7 +18,7 @@ pub struct Figures {
     recent: VecDeque<u64>,
 }
 
-impl Figures {
+impl Stats {
     pub fn add(&mut self, value: u64) {
         self.min = if self.count == 0 { value } else { self.min.min(value) };
         self.max = self.max.max(value);
@@ -75,23 +76,23 @@ mod tests {
     #[test]
     fn percentiles_are_flinks() {
         // Durations of a recorded job, for which Flink shows these percentiles.
-        let mut figures = Figures::default();
-        assert_eq!((figures.percentile(50.0), figures.average(), figures.min()), (None, 0, 0));
+        let mut stats = Stats::default();
+        assert_eq!((stats.percentile(50.0), stats.average(), stats.min()), (None, 0, 0));
         for value in [0, 0, 0, 18_862, 47_490, 61_606] {
-            figures.add(value);
+            stats.add(value);
         }
-        assert_eq!(figures.percentile(50.0), Some(9_431.0));
-        assert_eq!(figures.percentile(90.0), Some(61_606.0));
-        assert_eq!(figures.percentile(1.0), Some(0.0));
-        assert_eq!((figures.min(), figures.max(), figures.average(), figures.count()), (0, 61_606, 21_326, 6));
+        assert_eq!(stats.percentile(50.0), Some(9_431.0));
+        assert_eq!(stats.percentile(90.0), Some(61_606.0));
+        assert_eq!(stats.percentile(1.0), Some(0.0));
+        assert_eq!((stats.min(), stats.max(), stats.average(), stats.count()), (0, 61_606, 21_326, 6));
     }
 
     #[test]
     fn old_values_leave_the_percentiles_and_stay_in_the_extremes() {
-        let mut figures = Figures::default();
-        figures.add(1_000_000);
-        (0..RECENT_MAX).for_each(|_| figures.add(7));
-        assert_eq!(figures.percentile(99.9), Some(7.0));
-        assert_eq!((figures.max(), figures.recent.len()), (1_000_000, RECENT_MAX));
+        let mut stats = Stats::default();
+        stats.add(1_000_000);
+        (0..RECENT_MAX).for_each(|_| stats.add(7));
+        assert_eq!(stats.percentile(99.9), Some(7.0));
+        assert_eq!((stats.max(), stats.recent.len()), (1_000_000, RECENT_MAX));
     }
 }

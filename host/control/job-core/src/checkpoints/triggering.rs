@@ -228,7 +228,7 @@ fn show_begun(job: &mut Job, barrier: &Barrier, awaited: &BTreeSet<Task>) {
         vertices: Default::default(),
         subtasks: awaited.len() as u32,
         acknowledged: 0,
-        figures: Default::default(),
+        stats: Default::default(),
     };
     for task in awaited {
         let vertex = &job.spec.graph.vertices[task.vertex];

@@ -6,13 +6,13 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use millrace_protocol::SnapshotFigures;
+use millrace_protocol::SnapshotStats;
 use millrace_types::{CheckpointId, SnapshotKind, Timestamp, VertexId};
 use serde::{Deserialize, Serialize};
 
-use super::completed::{CompletedCheckpoint, VertexFigures};
+use super::completed::{CompletedCheckpoint, VertexStats};
 use super::options::CheckpointOptions;
-use super::summary::Figures;
+use super::summary::Stats;
 
 /// Status of a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,13 +45,14 @@ pub struct CheckpointView {
     pub discarded: bool,
     /// Participating subtasks by vertex, with the statistics of those that have acknowledged. Empty if left out to save
     /// space.
-    pub vertices: BTreeMap<VertexId, Arc<VertexFigures>>,
+    pub vertices: BTreeMap<VertexId, Arc<VertexStats>>,
     /// Number of participating subtasks.
     pub subtasks: u32,
     /// Number of subtasks that have acknowledged.
     pub acknowledged: u32,
     /// Sums of the subtasks' bytes, and their longest durations.
-    pub figures: SnapshotFigures,
+    #[serde(rename = "figures")]
+    pub stats: SnapshotStats,
 }
 
 impl CheckpointView {
@@ -66,19 +67,19 @@ impl CheckpointView {
         end.since_ms(self.triggered_at)
     }
 
-    pub(crate) fn acknowledge(&mut self, vertex: VertexId, subtask: u32, at: Timestamp, figures: &SnapshotFigures) {
+    pub(crate) fn acknowledge(&mut self, vertex: VertexId, subtask: u32, at: Timestamp, stats: &SnapshotStats) {
         let taken = Arc::make_mut(self.vertices.entry(vertex).or_default());
-        if taken.subtasks.insert(subtask, (at, *figures)).is_none() {
+        if taken.subtasks.insert(subtask, (at, *stats)).is_none() {
             self.acknowledged += 1;
-            self.figures = total(&self.figures, figures);
+            self.stats = total(&self.stats, stats);
         }
         self.acknowledged_at = self.acknowledged_at.max(Some(at));
     }
 }
 
 /// Sums the byte counts and takes the maximum of each duration.
-pub(crate) fn total(one: &SnapshotFigures, other: &SnapshotFigures) -> SnapshotFigures {
-    SnapshotFigures {
+pub(crate) fn total(one: &SnapshotStats, other: &SnapshotStats) -> SnapshotStats {
+    SnapshotStats {
         start_delay_ms: one.start_delay_ms.max(other.start_delay_ms),
         alignment_ms: one.alignment_ms.max(other.alignment_ms),
         sync_ms: one.sync_ms.max(other.sync_ms),
@@ -106,17 +107,17 @@ pub struct CheckpointCounts {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CheckpointSummary {
     /// Data written for a checkpoint, in bytes.
-    pub checkpointed_bytes: Figures,
+    pub checkpointed_bytes: Stats,
     /// Data that a checkpoint refers to, in bytes.
-    pub state_bytes: Figures,
+    pub state_bytes: Stats,
     /// Time from the trigger to the last acknowledgement, in milliseconds.
-    pub duration_ms: Figures,
+    pub duration_ms: Stats,
     /// Bytes of records that arrived during alignment.
-    pub processed_bytes: Figures,
+    pub processed_bytes: Stats,
     /// Bytes of in-flight records stored in the checkpoint.
-    pub persisted_bytes: Figures,
+    pub persisted_bytes: Stats,
     /// The longest alignment of a subtask, in milliseconds.
-    pub alignment_ms: Figures,
+    pub alignment_ms: Stats,
 }
 
 /// The checkpoint that tasks were last restored from.
@@ -194,12 +195,12 @@ impl CheckpointsView {
         });
         let Some(view) = self.checkpoint(checkpoint.id).cloned() else { return };
         let summary = Arc::make_mut(&mut self.summary);
-        summary.checkpointed_bytes.add(view.figures.checkpointed_bytes);
-        summary.state_bytes.add(view.figures.state_bytes);
+        summary.checkpointed_bytes.add(view.stats.checkpointed_bytes);
+        summary.state_bytes.add(view.stats.state_bytes);
         summary.duration_ms.add(checkpoint.completed_at.since_ms(checkpoint.triggered_at));
-        summary.processed_bytes.add(view.figures.processed_bytes);
-        summary.persisted_bytes.add(view.figures.persisted_bytes);
-        summary.alignment_ms.add(view.figures.alignment_ms);
+        summary.processed_bytes.add(view.stats.processed_bytes);
+        summary.persisted_bytes.add(view.stats.persisted_bytes);
+        summary.alignment_ms.add(view.stats.alignment_ms);
         match checkpoint.kind {
             SnapshotKind::Checkpoint | SnapshotKind::Upgrade | SnapshotKind::Move => self.latest_completed = Some(view),
             SnapshotKind::Savepoint { .. } => self.latest_savepoint = Some(view),

@@ -7,7 +7,7 @@ use millrace_job_core::{
     SourceState, SplitState, StoredCheckpoint,
 };
 use millrace_protocol::{
-    Presence, ReaderPresence, SplitId, SplitRequest, TaskFigures, TaskOrder, TaskPresence, split_digest,
+    Presence, ReaderPresence, SplitId, SplitRequest, TaskOrder, TaskPresence, TaskStats, split_digest,
 };
 use millrace_types::{
     AttemptId, CheckpointId, ExecutionState, JobStatus, LeaderEpoch, NodeId, SnapshotKind, Timestamp,
@@ -50,7 +50,7 @@ fn checkpoint(id: u64) -> StoredCheckpoint {
         folder: None,
         operators: operators.collect(),
         in_flight: vec![],
-        figures: Default::default(),
+        stats: Default::default(),
     };
     StoredCheckpoint { checkpoint: Arc::new(checkpoint), location: "/checkpoints/chk".into() }
 }
@@ -80,7 +80,7 @@ pub fn task(vertex: usize, subtask: u32) -> TaskPresence {
         state: ExecutionState::Running,
         timestamps: started.into_iter().map(|(state, at)| (state, Timestamp(at))).collect(),
         failure: None,
-        figures: TaskFigures { records_in: 9, ..TaskFigures::default() },
+        stats: TaskStats { records_in: 9, ..TaskStats::default() },
         accumulators: Default::default(),
         restored_from: None,
         acknowledged: (1..=5).map(CheckpointId).collect(),
@@ -137,7 +137,7 @@ fn all_tasks_are_adopted_as_they_are() {
     assert_eq!(view.status, JobStatus::Running);
     let subtask = &view.vertices[1].subtasks[1];
     assert_eq!((subtask.attempt, subtask.started_at()), (2, Some(Timestamp(110))));
-    assert_eq!((subtask.figures.records_in, subtask.task_manager.clone()), (9, Some(tm("b"))));
+    assert_eq!((subtask.stats.records_in, subtask.task_manager.clone()), (9, Some(tm("b"))));
     assert!(view.takeovers[0].adopted && view.takeovers[0].epoch == LeaderEpoch(7));
     assert_eq!(view.restarts, 0);
     // Reports of the adopted tasks are handled as usual.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use millrace_job_core::{CheckpointOptions, Input, RestartStrategy, Retention, StopMode};
-use millrace_protocol::{TaskFigures, TaskReport};
+use millrace_protocol::{TaskReport, TaskStats};
 use millrace_types::{AttemptId, ExecutionState, Failure, FailureKind};
 use proptest::prelude::*;
 
@@ -93,7 +93,7 @@ fn options() -> impl Strategy<Value = CheckpointOptions> {
 }
 
 fn report(attempt: AttemptId, state: ExecutionState, failure: Option<Failure>) -> Input {
-    let figures = TaskFigures::default();
+    let stats = TaskStats::default();
     Input::TaskReported(TaskReport {
         suspects_record: false,
         has_uncommitted: false,
@@ -102,7 +102,7 @@ fn report(attempt: AttemptId, state: ExecutionState, failure: Option<Failure>) -
         state,
         at: millrace_types::Timestamp(0),
         failure,
-        figures,
+        stats,
         accumulators: Default::default(),
     })
 }

@@ -7,7 +7,7 @@ use millrace_job_core::{
     CheckpointOptions, CheckpointStatus, Command, DropReason, Input, JobSpec, RestartStrategy, WriteId,
 };
 use millrace_protocol::{
-    CheckpointAck, CheckpointDecline, OperatorSnapshot, ReaderSnapshot, SnapshotFigures, SplitPosition, SplitRequest,
+    CheckpointAck, CheckpointDecline, OperatorSnapshot, ReaderSnapshot, SnapshotStats, SplitPosition, SplitRequest,
     StateBlob, StateSegment, SubtaskSnapshot, TaskOrder, file_prefix,
 };
 use millrace_types::{
@@ -48,8 +48,8 @@ pub fn snapshot(uid: &str, operator: OperatorSnapshot) -> SubtaskSnapshot {
 }
 
 pub fn ack(attempt: AttemptId, checkpoint: CheckpointId, snapshot: SubtaskSnapshot) -> Input {
-    let figures = SnapshotFigures { state_bytes: 10, checkpointed_bytes: 5, ..SnapshotFigures::default() };
-    Input::CheckpointAcknowledged(Box::new(CheckpointAck { attempt, checkpoint, snapshot, figures }))
+    let stats = SnapshotStats { state_bytes: 10, checkpointed_bytes: 5, ..SnapshotStats::default() };
+    Input::CheckpointAcknowledged(Box::new(CheckpointAck { attempt, checkpoint, snapshot, stats }))
 }
 
 impl Harness {
@@ -119,7 +119,7 @@ fn a_checkpoint_goes_from_the_sources_to_the_pointer_and_then_to_all_tasks() {
     assert_eq!((view.counts.completed, view.counts.total, view.counts.in_progress), (1, 1, 0));
     let latest = view.latest_completed.as_ref().unwrap();
     assert_eq!((latest.status, latest.acknowledged, latest.subtasks), (CheckpointStatus::Completed, 4, 4));
-    assert_eq!((latest.figures.state_bytes, view.summary.state_bytes.max()), (40, 40));
+    assert_eq!((latest.stats.state_bytes, view.summary.state_bytes.max()), (40, 40));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use millrace_graph::JobGraph;
 use millrace_job_core::{AdaptiveOptions, Command, Input, JobCore, JobSpec, RestartStrategy};
-use millrace_protocol::{Draining, TaskFigures, TaskManagerRegistration, TaskOrder, TaskReport};
+use millrace_protocol::{Draining, TaskManagerRegistration, TaskOrder, TaskReport, TaskStats};
 use millrace_resource_core as resources;
 use millrace_resource_core::{ResourceCore, ResourceOptions};
 use millrace_types::{
@@ -150,7 +150,7 @@ impl Cluster {
             self.running.remove(&attempt);
         }
         let failure = None;
-        let figures = TaskFigures::default();
+        let stats = TaskStats::default();
         self.send_to_job(Input::TaskReported(TaskReport {
             suspects_record: false,
             has_uncommitted: false,
@@ -159,7 +159,7 @@ impl Cluster {
             state,
             at: self.now,
             failure,
-            figures,
+            stats,
             accumulators: Default::default(),
         }));
     }
@@ -167,7 +167,7 @@ impl Cluster {
     pub fn fail(&mut self, attempt: AttemptId, failure: Failure) {
         self.running.remove(&attempt);
         let state = ExecutionState::Failed;
-        let figures = TaskFigures::default();
+        let stats = TaskStats::default();
         let report = TaskReport {
             suspects_record: false,
             has_uncommitted: false,
@@ -176,7 +176,7 @@ impl Cluster {
             state,
             at: self.now,
             failure: Some(failure),
-            figures,
+            stats,
             accumulators: Default::default(),
         };
         self.send_to_job(Input::TaskReported(report));
@@ -285,7 +285,7 @@ impl Cluster {
                 if self.running.remove(&attempt).is_some() =>
             {
                 let state = ExecutionState::Canceled;
-                let figures = TaskFigures::default();
+                let stats = TaskStats::default();
                 let report = TaskReport {
                     suspects_record: false,
                     has_uncommitted: false,
@@ -294,7 +294,7 @@ impl Cluster {
                     state,
                     at: self.now,
                     failure: None,
-                    figures,
+                    stats,
                     accumulators: Default::default(),
                 };
                 self.queue_for_job(Input::TaskReported(report));

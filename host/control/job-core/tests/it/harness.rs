@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use millrace_graph::JobGraph;
 use millrace_job_core::{Command, DropReason, EnumerationId, Input, JobCore, JobSpec, RestartStrategy, WriteId};
-use millrace_protocol::{TaskFigures, TaskOrder, TaskReport, UpgradeOrder};
+use millrace_protocol::{TaskOrder, TaskReport, TaskStats, UpgradeOrder};
 use millrace_types::{
     AllocationId, AttemptId, ExecutionState, Failure, FailureKind, JobStatus, NodeId, SlotId, TaskManagerId, Timestamp,
 };
@@ -128,7 +128,7 @@ impl Harness {
     }
 
     pub fn report_with(&mut self, attempt: AttemptId, state: ExecutionState, failure: Option<Failure>) -> Vec<Command> {
-        let figures = TaskFigures::default();
+        let stats = TaskStats::default();
         self.step(Input::TaskReported(TaskReport {
             suspects_record: false,
             has_uncommitted: false,
@@ -137,7 +137,7 @@ impl Harness {
             state,
             at: self.now,
             failure,
-            figures,
+            stats,
             accumulators: Default::default(),
         }))
     }

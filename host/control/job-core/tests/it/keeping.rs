@@ -27,7 +27,7 @@ fn is_kept_by_cancel(mut harness: Harness, change: impl Fn(&mut TaskReport)) -> 
             state: ExecutionState::Canceled,
             at: harness.now,
             failure: None,
-            figures: Default::default(),
+            stats: Default::default(),
             accumulators: Default::default(),
             suspects_record: false,
             has_uncommitted: false,

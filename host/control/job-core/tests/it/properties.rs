@@ -5,7 +5,7 @@ use millrace_job_core::{
     AdaptiveOptions, CheckpointOptions, Decimal, EnumerationId, ExponentialDelay, Input, ParallelismBounds,
     RestartStrategy, WriteId,
 };
-use millrace_protocol::{SplitId, SplitRequest, TaskFigures, TaskReport};
+use millrace_protocol::{SplitId, SplitRequest, TaskReport, TaskStats};
 use millrace_types::{AttemptId, ExecutionState, Failure, FailureKind, JobStatus, NodeId, Timestamp};
 use proptest::prelude::*;
 
@@ -30,7 +30,7 @@ enum Event {
     /// A task fails because the application is wrong.
     Permanent(usize),
     AskForSplits(usize, i32),
-    Figures(usize, u64),
+    Stats(usize, u64),
     DeployFailed(usize),
     /// All tasks that are being cancelled confirm it.
     Confirm,
@@ -60,7 +60,7 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
         6 => task.clone().prop_map(|task| Event::Report(task, 0, ExecutionState::Finished)),
         1 => task.clone().prop_map(Event::Permanent),
         3 => (task.clone(), -1..2i32).prop_map(|(task, off)| Event::AskForSplits(task, off)),
-        2 => (task.clone(), 0..9u64).prop_map(|(task, number)| Event::Figures(task, number)),
+        2 => (task.clone(), 0..9u64).prop_map(|(task, number)| Event::Stats(task, number)),
         1 => task.prop_map(Event::DeployFailed),
         8 => Just(Event::Confirm),
         1 => Just(Event::Cancel),
@@ -144,7 +144,7 @@ fn input(world: &World, event: &Event) -> Input {
     };
     let report = |attempt, state, failure| {
         let at = Timestamp(0);
-        let figures = TaskFigures::default();
+        let stats = TaskStats::default();
         Input::TaskReported(TaskReport {
             suspects_record: false,
             has_uncommitted: false,
@@ -153,7 +153,7 @@ fn input(world: &World, event: &Event) -> Input {
             state,
             at,
             failure,
-            figures,
+            stats,
             accumulators: Default::default(),
         })
     };
@@ -191,9 +191,9 @@ fn input(world: &World, event: &Event) -> Input {
             report: None,
             lookahead: None,
         }),
-        Event::Figures(task, number) => {
-            let figures = TaskFigures { records_in: *number, ..TaskFigures::default() };
-            Input::FiguresUpdated(vec![(attempt(*task, 0), figures)])
+        Event::Stats(task, number) => {
+            let stats = TaskStats { records_in: *number, ..TaskStats::default() };
+            Input::StatsUpdated(vec![(attempt(*task, 0), stats)])
         }
         Event::DeployFailed(task) => Input::DeployFailed { attempt: attempt(*task, 0), failure: failure("refused") },
         Event::Cancel => Input::CancelRequested,

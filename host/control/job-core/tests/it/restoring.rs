@@ -192,7 +192,7 @@ fn saved(operators: Vec<(&str, OperatorState)>) -> CompletedCheckpoint {
         folder: Some("/save".into()),
         operators: operators.into_iter().map(|(uid, state)| (uid.to_owned(), state)).collect(),
         in_flight: vec![],
-        figures: BTreeMap::new(),
+        stats: BTreeMap::new(),
     }
 }
 

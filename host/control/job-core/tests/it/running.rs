@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use millrace_job_core::{Command, DropReason, Input};
-use millrace_protocol::{TaskFigures, TaskReport};
+use millrace_protocol::{TaskReport, TaskStats};
 use millrace_types::{Accumulated, Accumulators, AttemptId, ExecutionState, JobId, JobStatus, NodeId, VertexId};
 
 use crate::graphs::{spec, word_count};
@@ -87,18 +87,18 @@ fn messages_of_other_attempts_and_other_jobs_are_dropped_by_name() {
 }
 
 #[test]
-fn figures_only_grow() {
+fn stats_only_grow() {
     let mut harness = Harness::running();
     let attempt = harness.attempt(0, 1);
-    let figures = |records_in, busy_ms| TaskFigures { records_in, busy_ms, ..TaskFigures::default() };
-    let shown = |harness: &Harness| harness.core.view().vertices[0].subtasks[1].figures;
-    harness.step(Input::FiguresUpdated(vec![(attempt, figures(10, 5))]));
-    harness.step(Input::FiguresUpdated(vec![(attempt, figures(7, 6))]));
-    assert_eq!(shown(&harness), figures(10, 6));
-    assert_eq!(harness.core.view().vertices[0].figures(), figures(10, 6));
+    let stats = |records_in, busy_ms| TaskStats { records_in, busy_ms, ..TaskStats::default() };
+    let shown = |harness: &Harness| harness.core.view().vertices[0].subtasks[1].stats;
+    harness.step(Input::StatsUpdated(vec![(attempt, stats(10, 5))]));
+    harness.step(Input::StatsUpdated(vec![(attempt, stats(7, 6))]));
+    assert_eq!(shown(&harness), stats(10, 6));
+    assert_eq!(harness.core.view().vertices[0].stats(), stats(10, 6));
     harness.report(attempt, ExecutionState::Finished);
-    harness.step(Input::FiguresUpdated(vec![(attempt, figures(99, 99))]));
-    assert_eq!(shown(&harness), figures(10, 6));
+    harness.step(Input::StatsUpdated(vec![(attempt, stats(99, 99))]));
+    assert_eq!(shown(&harness), stats(10, 6));
     assert_eq!(harness.dropped(DropReason::TaskEnded), 1);
 }
 
@@ -116,7 +116,7 @@ fn what_operators_have_counted_stays_with_the_attempt_that_has_ended() {
         state: ExecutionState::Finished,
         at: harness.now,
         failure: None,
-        figures: TaskFigures::default(),
+        stats: TaskStats::default(),
         accumulators: accumulators.clone(),
     }));
     let shown = |subtask: usize| harness.core.view().vertices[0].subtasks[subtask].accumulators.clone();

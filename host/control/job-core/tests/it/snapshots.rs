@@ -6,7 +6,7 @@ use std::sync::Arc;
 use millrace_graph::JobGraph;
 use millrace_job_core::{Command, CompletedCheckpoint, Input, JobCore, RequestId, WriteId};
 use millrace_protocol::{
-    CheckpointAck, CheckpointDecline, OperatorSnapshot, ReaderSnapshot, SHARED_FOLDER, SnapshotFigures, StateBlob,
+    CheckpointAck, CheckpointDecline, OperatorSnapshot, ReaderSnapshot, SHARED_FOLDER, SnapshotStats, StateBlob,
     StateSegment, SubtaskSnapshot, TaskDeployment, TaskOrder, file_prefix,
 };
 use millrace_types::{AttemptId, CheckpointId, ExecutionState, KeyGroupRange, SnapshotKind};
@@ -185,8 +185,8 @@ impl Snapshots {
     pub fn acknowledgement(&self, which: usize) -> Option<Input> {
         let (checkpoint, attempt) = *self.sealed.keys().nth(which % self.sealed.len().max(1))?;
         let snapshot = self.sealed[&(checkpoint, attempt)].clone();
-        let figures = SnapshotFigures { state_bytes: 3, ..SnapshotFigures::default() };
-        Some(Input::CheckpointAcknowledged(Box::new(CheckpointAck { attempt, checkpoint, snapshot, figures })))
+        let stats = SnapshotStats { state_bytes: 3, ..SnapshotStats::default() };
+        Some(Input::CheckpointAcknowledged(Box::new(CheckpointAck { attempt, checkpoint, snapshot, stats })))
     }
 
     pub fn decline(&self, which: usize) -> Option<Input> {

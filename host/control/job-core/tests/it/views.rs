@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use millrace_job_core::{Input, JobView, SubtaskView, VertexView};
-use millrace_protocol::TaskFigures;
+use millrace_protocol::TaskStats;
 use millrace_types::{ExecutionState, JobStatus, Timestamp};
 
 use crate::harness::{Harness, failure, tm};
@@ -40,7 +40,7 @@ fn durations_add_up_to_the_life_of_a_task() {
         attempt: 0,
         task_manager: None,
         timestamps: times.map(|(state, at)| (state, Timestamp(at))).into(),
-        figures: TaskFigures::default(),
+        stats: TaskStats::default(),
         final_notes: Arc::default(),
         accumulators: Arc::default(),
         failure: None,
@@ -71,7 +71,7 @@ fn the_state_of_a_vertex_is_flinks() {
             attempt: 0,
             task_manager: None,
             timestamps: [(*state, Timestamp(1))].into(),
-            figures: TaskFigures::default(),
+            stats: TaskStats::default(),
             final_notes: Arc::default(),
             accumulators: Arc::default(),
             failure: None,

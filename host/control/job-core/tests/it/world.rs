@@ -8,7 +8,7 @@ use millrace_job_core::{
     AdaptiveOptions, CheckpointOptions, Command, EnumerationId, Input, JobCore, JobView, RequestId, RestartStrategy,
     WriteId,
 };
-use millrace_protocol::{TaskFigures, TaskOrder, TaskReport};
+use millrace_protocol::{TaskOrder, TaskReport, TaskStats};
 use millrace_types::{
     AllocationId, AttemptId, ExecutionState, JobStatus, NodeId, SlotId, TaskManagerId, Timestamp, VertexId,
 };
@@ -89,7 +89,7 @@ impl World {
 
     pub fn report(&mut self, attempt: AttemptId, state: ExecutionState) {
         let failure = None;
-        let figures = TaskFigures::default();
+        let stats = TaskStats::default();
         self.step(Input::TaskReported(TaskReport {
             suspects_record: false,
             has_uncommitted: false,
@@ -98,7 +98,7 @@ impl World {
             state,
             at: Timestamp(0),
             failure,
-            figures,
+            stats,
             accumulators: Default::default(),
         }));
     }

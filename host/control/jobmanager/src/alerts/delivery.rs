@@ -68,7 +68,7 @@ async fn send_pending(calls: Calls, tenant: TenantId) {
 
 async fn attempt(calls: &Calls, tenant: &TenantId, webhook: Option<&Webhook>, alert: &Alert) {
     let posted = async {
-        let target = webhook::target(webhook.ok_or("the webhook was removed")?, &calls.reach_of(tenant)).await?;
+        let target = webhook::target(webhook.ok_or("the webhook was removed")?, &calls.policy_of(tenant)).await?;
         target.post(tenant, alert, clock::now()).await
     };
     let error = posted.await.err();

@@ -105,7 +105,7 @@ impl TenantAlerts {
 
     pub async fn set_webhook(&self, webhook: Option<Webhook>) -> Result<(), DispatcherError> {
         if let Some(webhook) = &webhook {
-            webhook::target(webhook, &self.service.calls.reach_of(&self.tenant))
+            webhook::target(webhook, &self.service.calls.policy_of(&self.tenant))
                 .await
                 .map_err(DispatcherError::Invalid)?;
         }

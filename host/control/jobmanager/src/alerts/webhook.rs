@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
-use millrace_connector_api::{ConnectorError, Permit, Reach, SecretName};
+use millrace_connector_api::{AccessPolicy, ConnectorError, Permit, SecretName};
 use millrace_http::{Proxies, PublicNames, Tls};
 use millrace_metadata_core::{Alert, Webhook};
 use millrace_types::{TenantId, Timestamp};
@@ -27,7 +27,7 @@ pub(crate) struct Target {
 }
 
 /// Checks a webhook against the tenant's grants and secrets as they are now.
-pub(crate) async fn target(webhook: &Webhook, reach: &Reach) -> Result<Target, String> {
+pub(crate) async fn target(webhook: &Webhook, policy: &AccessPolicy) -> Result<Target, String> {
     let explain = |error: ConnectorError| match error.remedy().filter(|remedy| !remedy.is_empty()) {
         Some(remedy) => format!("{error}: {remedy}"),
         None => error.to_string(),
@@ -36,8 +36,8 @@ pub(crate) async fn target(webhook: &Webhook, reach: &Reach) -> Result<Target, S
     let url = url.filter(|url| url.username().is_empty() && url.password().is_none());
     let url = url.ok_or("the webhook's URL is not valid: write https://HOST/PATH, without a user name")?;
     let (host, port) = (url.host_str().unwrap_or_default(), url.port_or_known_default().unwrap_or(0));
-    let permit = reach.endpoints.check(url.scheme(), host, port).map_err(explain)?;
-    let secret = reach.secrets.get(&SecretName::new(&webhook.secret)?).await.map_err(explain)?;
+    let permit = policy.endpoints.check(url.scheme(), host, port).map_err(explain)?;
+    let secret = policy.secrets.get(&SecretName::new(&webhook.secret)?).await.map_err(explain)?;
     let key = match secret.strip_prefix("whsec_") {
         Some(encoded) => STANDARD_NO_PAD
             .decode(encoded.trim().trim_end_matches('='))

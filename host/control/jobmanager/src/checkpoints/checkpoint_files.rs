@@ -305,7 +305,7 @@ mod tests {
             folder: folder.map(|folder| folder.to_string_lossy().into()),
             operators: BTreeMap::from([("count".to_owned(), operator)]),
             in_flight: Vec::new(),
-            figures: BTreeMap::new(),
+            stats: BTreeMap::new(),
         };
         Description { tenant: TenantId::default_tenant(), job: JOB, checkpoint }
     }

@@ -174,13 +174,16 @@ fn check_length(location: StorageLocation) -> Result<StorageLocation, Dispatcher
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use millrace_connector_api::{Reach, Reserved};
+    use millrace_connector_api::{AccessPolicy, Reserved};
     use millrace_storage::S3Roots;
 
     use super::*;
 
     fn options(roots: FileRoots) -> JobManagerOptions {
-        JobManagerOptions { reach: Reach { files: roots, ..Reach::none() }, ..JobManagerOptions::default() }
+        JobManagerOptions {
+            policy: AccessPolicy { files: roots, ..AccessPolicy::none() },
+            ..JobManagerOptions::default()
+        }
     }
 
     fn tenant() -> TenantId {

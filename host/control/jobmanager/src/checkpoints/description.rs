@@ -92,9 +92,9 @@ impl Description {
             state.ok_or("it lists input of an operator that is not a source")?.seen = Some(seen);
         }
         // A job takes these numbers over, and allocates by them.
-        let CompletedCheckpoint { operators, figures, .. } = &description.checkpoint;
+        let CompletedCheckpoint { operators, stats, .. } = &description.checkpoint;
         let of_operators = operators.values().flat_map(|state| [state.parallelism, state.max_parallelism]);
-        match of_operators.chain(figures.values().map(|vertex| vertex.parallelism)).max() {
+        match of_operators.chain(stats.values().map(|vertex| vertex.parallelism)).max() {
             Some(highest) if highest > MAX_PARALLELISM_LIMIT => {
                 Err(format!("it has {highest} subtasks or key groups, but the limit is {MAX_PARALLELISM_LIMIT}"))
             }
@@ -127,7 +127,7 @@ mod tests {
                     OperatorState { subtasks, ..OperatorState::default() },
                 )]),
                 in_flight: Vec::new(),
-                figures: BTreeMap::new(),
+                stats: BTreeMap::new(),
             };
             let description =
                 Description { tenant: TenantId::default_tenant(), job: JobId::from_bytes([1; 16]), checkpoint };

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_connector_api::{ConnectorError, Reach, Revision, Saved, SourceConnector};
+use millrace_connector_api::{AccessPolicy, ConnectorError, Revision, Saved, SourceConnector};
 use millrace_connector_registry::JobComponents;
 use millrace_graph::{JobGraph, NativeConnector, NodeKind, Partitioning, StreamNode};
 use millrace_job_core::{CompletedCheckpoint, SourceState, SplitListing, SplitState, StartFrom, counted};
@@ -55,7 +55,7 @@ impl SourceStarts {
         job: JobId,
         graph: &JobGraph,
         from: Option<&CompletedCheckpoint>,
-        reach: &Reach,
+        policy: &AccessPolicy,
         code: &JobComponents<'_>,
     ) -> Result<Self, Failure> {
         let (mut by_uid, mut notes) = (BTreeMap::new(), Vec::new());
@@ -64,11 +64,11 @@ impl SourceStarts {
             let source = source.map_err(|error| Failure::from(error).in_operator(&node.name))?;
             let operator = from.and_then(|checkpoint| checkpoint.operators.get(&node.uid));
             let saved = match operator.and_then(|operator| Some((operator.source.as_ref()?, operator.is_finished()))) {
-                Some((state, is_finished)) => revise(node, &*source, state, is_finished, reach, &mut notes).await,
-                None => list(&*source, graph.vertices[vertex].parallelism, reach).await,
+                Some((state, is_finished)) => revise(node, &*source, state, is_finished, policy, &mut notes).await,
+                None => list(&*source, graph.vertices[vertex].parallelism, policy).await,
             };
             if let Some(Saved { splits, seen }) =
-                saved.map_err(|failure| reach.secrets.used.hide_in(failure).in_operator(&node.name))?
+                saved.map_err(|failure| policy.secrets.used.hide_in(failure).in_operator(&node.name))?
             {
                 by_uid.insert(node.uid.clone(), Start::V1 { splits, seen });
             }
@@ -177,11 +177,11 @@ fn native_sources(graph: &JobGraph) -> Vec<(usize, &StreamNode, &NativeConnector
     sources.collect()
 }
 
-async fn list(source: &dyn SourceConnector, readers: u32, reach: &Reach) -> Result<Option<Saved>, Failure> {
+async fn list(source: &dyn SourceConnector, readers: u32, policy: &AccessPolicy) -> Result<Option<Saved>, Failure> {
     if !source.lists_once() {
         return Ok(None);
     }
-    let listing = source.splits(None, readers, reach).await?;
+    let listing = source.splits(None, readers, policy).await?;
     let splits = listing.splits.into_iter().map(|split| (split, Vec::new())).collect();
     Ok(Some(Saved { splits, seen: listing.seen }))
 }
@@ -211,7 +211,7 @@ async fn revise(
     source: &dyn SourceConnector,
     state: &SourceState,
     is_finished: bool,
-    reach: &Reach,
+    policy: &AccessPolicy,
     all_notes: &mut Vec<String>,
 ) -> Result<Option<Saved>, Failure> {
     if is_finished && source.is_endless() {
@@ -225,7 +225,7 @@ async fn revise(
     let refused = |message: String| Failure::new(FailureKind::InvalidApplication, message).with_remedy(START_ANEW);
     let splits = state.splits.iter().map(|split| (split.split.to_vec(), split.offset.to_vec())).collect();
     let saved = Saved { splits, seen: state.seen.as_ref().map(|seen| seen.to_vec()) };
-    let Revision { saved, notes } = match source.revise(&saved, reach).await {
+    let Revision { saved, notes } = match source.revise(&saved, policy).await {
         Ok(Some(revision)) => revision,
         Ok(None) => return Ok(None),
         Err(ConnectorError::BadSplit { connector }) => {

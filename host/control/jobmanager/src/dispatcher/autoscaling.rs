@@ -59,9 +59,9 @@ impl TenantDispatcher {
                 () = sleep(Duration::from_millis(autoscaler.next_deadline().since_ms(clock::now()))) => {}
                 () = entry.master.closed() => return,
             }
-            let figures = self.services.monitoring.figures.latest().await;
+            let stats = self.services.monitoring.stats.latest().await;
             let view = entry.view.borrow().clone();
-            let seen = Observation::of(&view, self.scaling_quota(job), |attempt| figures.task(attempt));
+            let seen = Observation::of(&view, self.scaling_quota(job), |attempt| stats.task(attempt));
             let decision = autoscaler.step(clock::now(), seen);
             entry.autoscaling.send_modify(|report| report.view.clone_from(autoscaler.view()));
             if let Some(decision) = decision {

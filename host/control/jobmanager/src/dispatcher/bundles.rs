@@ -150,9 +150,9 @@ impl TenantDispatcher {
             None => None,
         };
         let quotas = InstanceQuotas::of(&services.records.state(), &self.tenant, request.replaces);
-        let reach = &services.calls.reach_of(&self.tenant);
+        let policy = &services.calls.policy_of(&self.tenant);
         let programs = &services.bundles.programs(&self.tenant, components).await?;
-        let input = PlanInput { reach, quotas, manifest: &manifest, components, builder: builder.as_ref(), programs };
+        let input = PlanInput { policy, quotas, manifest: &manifest, components, builder: builder.as_ref(), programs };
         let plan = services.planner.plan(input, &request.args, parallelism).await?;
         let others =
             offers::used(&plan.stream_graph).into_iter().filter_map(|name| Some((name, components.get(name)?)));
@@ -167,7 +167,11 @@ impl TenantDispatcher {
         if let Some(sink) =
             settings.failed_records.sink(&job_graph, is_checkpointed).map_err(DispatcherError::Invalid)?
         {
-            services.planner.check_sink(reach, &sink).await.map_err(|failure| failure.in_operator("failed records"))?;
+            services
+                .planner
+                .check_sink(policy, &sink)
+                .await
+                .map_err(|failure| failure.in_operator("failed records"))?;
             job_graph.add_dead_letter_sink(sink).map_err(DispatcherError::Invalid)?;
         }
         let job_graph = settings.resize(job_graph)?;

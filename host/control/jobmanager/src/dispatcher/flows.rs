@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use millrace_graph::JobGraph;
-use millrace_protocol::{TaskCounter, TaskDetail, TaskFigures};
+use millrace_protocol::{TaskCounter, TaskDetail, TaskStats};
 use millrace_types::{AttemptId, EventTime, JobId, MIN_EVENT_TIME, Timestamp, VertexId};
 
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
-use crate::monitoring::figures::ClusterFigures;
+use crate::monitoring::stats::ClusterStats;
 
 /// The throughput of a vertex, and how its subtasks spend their time.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -52,14 +52,14 @@ pub struct JobFlow {
 
 impl Dispatcher {
     /// Returns the metrics of all tasks of all tenants. A tenant may see only those of its own jobs.
-    pub async fn cluster_figures(&self) -> Arc<ClusterFigures> {
-        self.services.monitoring.figures.latest().await
+    pub async fn cluster_stats(&self) -> Arc<ClusterStats> {
+        self.services.monitoring.stats.latest().await
     }
 
     /// Returns the cached metrics without waiting, and starts a refresh if they are stale. `None` if the cache has
     /// expired.
-    pub fn known_figures(&self) -> Option<Arc<ClusterFigures>> {
-        self.services.monitoring.figures.known()
+    pub fn known_stats(&self) -> Option<Arc<ClusterStats>> {
+        self.services.monitoring.stats.known()
     }
 }
 
@@ -71,9 +71,9 @@ impl TenantDispatcher {
     pub async fn job_flow(&self, job: JobId) -> Result<JobFlow, DispatcherError> {
         // Checked first: a request for an unknown job must not query TaskManagers.
         self.job(job)?;
-        let figures = self.services.monitoring.figures.latest().await;
+        let stats = self.services.monitoring.stats.latest().await;
         let view = self.job(job)?.view;
-        let mut flow = JobFlow { at: figures.at, vertices: BTreeMap::new() };
+        let mut flow = JobFlow { at: stats.at, vertices: BTreeMap::new() };
         for (at, (vertex, tasks)) in view.graph.vertices.iter().zip(&view.vertices).enumerate() {
             let inputs = view.graph.edges.iter().filter(|edge| edge.target_vertex == at);
             // The producer of each input gate, in gate order.
@@ -84,8 +84,8 @@ impl TenantDispatcher {
             for (subtask, index) in tasks.subtasks.iter().zip(0..) {
                 let attempt = AttemptId { job, vertex: vertex.id, subtask: index, attempt: subtask.attempt };
                 // Metrics from just before the task's end are out of date.
-                let detail = figures.task(attempt).filter(|_| !subtask.state.is_terminal());
-                of_vertex.add_totals(&subtask.figures, detail);
+                let detail = stats.task(attempt).filter(|_| !subtask.state.is_terminal());
+                of_vertex.add_totals(&subtask.stats, detail);
                 if let Some(detail) = detail {
                     running += 1;
                     of_vertex.add_rates(detail, &producers);
@@ -105,7 +105,7 @@ impl TenantDispatcher {
 impl VertexFlow {
     /// Adds the reported total or the live total, whichever is higher. A report may lag the live metrics, and a task
     /// that has ended has no live metrics.
-    fn add_totals(&mut self, reported: &TaskFigures, detail: Option<&TaskDetail>) {
+    fn add_totals(&mut self, reported: &TaskStats, detail: Option<&TaskDetail>) {
         let newer = |reported: u64, counter| detail.map_or(reported, |now| now.counts.total(counter).max(reported));
         self.records_in += newer(reported.records_in, TaskCounter::RecordsIn);
         self.records_out += newer(reported.records_out, TaskCounter::RecordsOut);

@@ -227,7 +227,7 @@ impl TenantDispatcher {
         is_checkpointed: bool,
     ) -> Result<SourceStarts, Failure> {
         let services = &self.services;
-        let reach = services.calls.reach_of(&self.tenant);
+        let policy = services.calls.policy_of(&self.tenant);
         let code = JobComponents {
             loader: &services.bundles,
             tenant: &self.tenant,
@@ -237,7 +237,7 @@ impl TenantDispatcher {
             default_parallelism,
             graph_digest: plan.graph_digest,
         };
-        let starts = SourceStarts::decide(job, &plan.job_graph, from, &reach, &code).await?;
+        let starts = SourceStarts::decide(job, &plan.job_graph, from, &policy, &code).await?;
         starts.write(&services.options.storage, folder, is_checkpointed).await?;
         Ok(starts)
     }

@@ -62,7 +62,7 @@ impl TenantDispatcher {
             let (mut tries, mut claim) = (1, None);
             while let Err(error) = Box::pin(tenant.try_to_settle(&name, &mut claim)).await {
                 tracing::warn!(tenant = %tenant.tenant, %name, %error, "a job replacement could not continue");
-                if tries == TRIES_MAX || !error.is_passing() {
+                if tries == TRIES_MAX || !error.is_retryable() {
                     return;
                 }
                 tries += 1;
@@ -119,7 +119,7 @@ impl TenantDispatcher {
             };
             refusal = match outcome {
                 Ok(()) => None,
-                Err(error) if error.is_passing() => return Err(error),
+                Err(error) if error.is_retryable() => return Err(error),
                 Err(DispatcherError::Application(failure)) => {
                     Some(Refusal { why: failure.to_string(), failure: Some(*failure) })
                 }

@@ -11,9 +11,9 @@ use crate::job::registry::JobRegistry;
 use crate::job::unready_jobs::UnreadyJobs;
 use crate::job_master::launcher::Launcher;
 use crate::leadership::control_server::ControlServerSlot;
-use crate::monitoring::figures::FigureStore;
 use crate::monitoring::flame_graphs::FlameGraphs;
 use crate::monitoring::metering::Meters;
+use crate::monitoring::stats::StatsStore;
 use crate::options::JobManagerOptions;
 use crate::planning::bundle_store::BundleStore;
 use crate::planning::planner::Planner;
@@ -55,7 +55,7 @@ millrace_types::prove_once!(JobServices {
 
 /// The sources of metrics, flame graphs and usage.
 pub(crate) struct Monitoring {
-    pub(crate) figures: FigureStore,
+    pub(crate) stats: StatsStore,
     pub(crate) flame_graphs: FlameGraphs,
     pub(crate) meters: Meters,
     pub(crate) load: ProcessLoad,

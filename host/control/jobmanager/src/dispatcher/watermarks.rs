@@ -7,7 +7,7 @@ use millrace_types::{AttemptId, EventTime, JobStatus, MAX_EVENT_TIME, MIN_EVENT_
 
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
-use crate::monitoring::figures::ClusterFigures;
+use crate::monitoring::stats::ClusterStats;
 
 /// A watermark counts as stuck when it has not advanced for this long.
 const STUCK_AFTER_MS: u64 = 10_000;
@@ -20,15 +20,15 @@ impl TenantDispatcher {
             return None;
         }
 
-        let figures = self.services.monitoring.figures.recent().await;
-        let job = RunningJob { view, figures: &figures };
+        let stats = self.services.monitoring.stats.recent().await;
+        let job = RunningJob { view, stats: &stats };
         job.explain(job.first_stuck()?)
     }
 }
 
 struct RunningJob<'a> {
     view: &'a JobView,
-    figures: &'a ClusterFigures,
+    stats: &'a ClusterStats,
 }
 
 impl RunningJob<'_> {
@@ -41,7 +41,7 @@ impl RunningJob<'_> {
 
         let vertex = self.view.graph.vertices.get(of.vertex)?.id;
         let attempt = AttemptId { job: self.view.job, vertex, subtask: of.subtask, attempt: task.attempt };
-        self.figures.task(attempt)?.operator(of.node)
+        self.stats.task(attempt)?.operator(of.node)
     }
 
     fn watermarks(&self, of: OperatorSubtask) -> Option<Watermarks> {

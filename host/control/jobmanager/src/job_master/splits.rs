@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_connector_api::{Listing, Reach};
+use millrace_connector_api::{AccessPolicy, Listing};
 use millrace_graph::NodeKind;
 use millrace_job_core::{Input, JobSpec, SplitListing};
 use millrace_types::{Failure, FailureKind, NodeId};
@@ -39,7 +39,7 @@ pub(super) fn schedule_discovery(spec: &JobSpec, inbox: &MasterInbox) {
 /// Asks native connectors and guests for the splits of their sources.
 pub(crate) struct SplitLister {
     pub(crate) bundles: BundleStore,
-    pub(crate) reach: Reach,
+    pub(crate) policy: AccessPolicy,
 }
 
 impl SplitLister {
@@ -59,14 +59,14 @@ impl SplitLister {
         }
         match found.map(|source| (&source.name, &source.kind)) {
             Some((name, NodeKind::NativeSource(connector))) => {
-                let reach = self.reach.of_tenant(&spec.tenant, &spec.settings.tenant, None);
+                let policy = self.policy.of_tenant(&spec.tenant, &spec.settings.tenant, None);
                 let listed = match millrace_connector_registry::source_with_code(connector, &self.bundles.code_of(spec))
                     .await
                 {
-                    Ok(source) => source.splits_after_restore(seen.as_deref(), unfinished, parallelism, &reach).await,
+                    Ok(source) => source.splits_after_restore(seen.as_deref(), unfinished, parallelism, &policy).await,
                     Err(error) => Err(error),
                 };
-                let listed = listed.map_err(|error| reach.secrets.used.hide_in(error.into()));
+                let listed = listed.map_err(|error| policy.secrets.used.hide_in(error.into()));
                 if let (Err(error), Some(_)) = (&listed, &seen) {
                     tracing::warn!(job = %spec.job, source = %name, %error, "input discovery failed; retrying");
                 }

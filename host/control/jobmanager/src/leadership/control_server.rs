@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use millrace_network::control::{ControlServer, ControlServerFigures};
+use millrace_network::control::{ControlServer, ControlServerStats};
 
 /// Holds the server while it runs; cheap to clone.
 #[derive(Clone, Default)]
@@ -26,7 +26,7 @@ impl ControlServerSlot {
         self.lock().is_some()
     }
 
-    pub(crate) fn figures(&self) -> ControlServerFigures {
-        self.lock().as_ref().map(ControlServer::figures).unwrap_or_default()
+    pub(crate) fn stats(&self) -> ControlServerStats {
+        self.lock().as_ref().map(ControlServer::stats).unwrap_or_default()
     }
 }

@@ -33,9 +33,9 @@ use crate::job_master::splits::SplitLister;
 use crate::leadership::lead::{Lead, Member};
 use crate::leadership::recovery::{self, Resumer};
 use crate::leadership::{ledger, token_rule};
-use crate::monitoring::figures::FigureStore;
 use crate::monitoring::flame_graphs::FlameGraphs;
 use crate::monitoring::metering::Meters;
+use crate::monitoring::stats::StatsStore;
 use crate::monitoring::traces::Traces;
 use crate::planning::bundle_store::BundleStore;
 use crate::planning::planner::Planner;
@@ -191,7 +191,7 @@ async fn services(
     token_rule::decide(options, &records).await?;
     let meters = Meters::new(records.clone(), registry.clone());
     let monitoring = Monitoring {
-        figures: FigureStore::new(gateways.clone()),
+        stats: StatsStore::new(gateways.clone()),
         flame_graphs: FlameGraphs::default(),
         meters: meters.clone(),
         load: ProcessLoad::default(),
@@ -211,7 +211,7 @@ async fn services(
     let launcher = Arc::new(Launcher {
         deployer: Deployer { epoch, gateways: gateways.clone(), resources: resources.clone(), crash_points },
         checkpoints: CheckpointStore { options: options.clone(), folders: folders.clone(), readers: readers.clone() },
-        splits: Arc::new(SplitLister { bundles: bundles.clone(), reach: calls.reach() }),
+        splits: Arc::new(SplitLister { bundles: bundles.clone(), policy: calls.policy() }),
         records: records.clone(),
         operations: operations.clone(),
         warming,

@@ -89,7 +89,7 @@ impl Meters {
         let views = self.jobs.views();
         self.add(views.iter().filter(|view| !view.status.is_terminal()).filter_map(|view| {
             let newest = view.checkpoints.latest_completed.as_ref()?;
-            let state_kib_ms = Usage::kib_ms(newest.figures.state_bytes, since_ms);
+            let state_kib_ms = Usage::kib_ms(newest.stats.state_bytes, since_ms);
             Some((view.job, Usage { state_kib_ms, ..Usage::default() }))
         }));
     }

@@ -33,13 +33,13 @@ const KEPT: Duration = Duration::from_secs(10);
 
 /// The metrics of all tasks at a moment.
 #[derive(Debug, Clone, Default)]
-pub struct ClusterFigures {
+pub struct ClusterStats {
     pub at: Timestamp,
     asked: Option<Instant>,
     tasks: BTreeMap<AttemptId, Arc<TaskDetail>>,
 }
 
-impl ClusterFigures {
+impl ClusterStats {
     /// Returns the metrics of a running task.
     pub fn task(&self, attempt: AttemptId) -> Option<&TaskDetail> {
         self.tasks.get(&attempt).map(Arc::as_ref)
@@ -57,14 +57,14 @@ struct Shared {
     answers: Mutex<BTreeMap<TaskManagerId, LastAnswer>>,
     /// Whether a request to the TaskManagers is under way.
     is_asking: AtomicBool,
-    current: watch::Sender<Arc<ClusterFigures>>,
+    current: watch::Sender<Arc<ClusterStats>>,
 }
 
 /// The metrics of all tasks; cheap to clone.
 #[derive(Clone)]
-pub(crate) struct FigureStore(Arc<Shared>);
+pub(crate) struct StatsStore(Arc<Shared>);
 
-impl FigureStore {
+impl StatsStore {
     pub(crate) fn new(gateways: Gateways) -> Self {
         let shared = Shared {
             gateways,
@@ -76,7 +76,7 @@ impl FigureStore {
     }
 
     /// Returns fresh metrics. Waits for a refresh if the cached metrics are stale.
-    pub(crate) async fn latest(&self) -> Arc<ClusterFigures> {
+    pub(crate) async fn latest(&self) -> Arc<ClusterStats> {
         let mut current = self.0.current.subscribe();
         if self.refresh() {
             // This timeout is only a safeguard: each request to a TaskManager has its own shorter timeout.
@@ -86,7 +86,7 @@ impl FigureStore {
     }
 
     /// Like [`Self::latest`], but accepts metrics that are up to [`RECENT`] old.
-    pub(crate) async fn recent(&self) -> Arc<ClusterFigures> {
+    pub(crate) async fn recent(&self) -> Arc<ClusterStats> {
         let current = self.0.current.borrow().clone();
         if current.asked.is_some_and(|asked| asked.elapsed() < RECENT) {
             return current;
@@ -96,7 +96,7 @@ impl FigureStore {
 
     /// Returns the last metrics without waiting, and requests fresh ones if these are stale. `None` if they are older
     /// than [`KEPT`].
-    pub(crate) fn known(&self) -> Option<Arc<ClusterFigures>> {
+    pub(crate) fn known(&self) -> Option<Arc<ClusterStats>> {
         self.refresh();
         let known = self.0.current.borrow().clone();
         known.asked.is_some_and(|asked| asked.elapsed() < KEPT).then_some(known)
@@ -111,28 +111,28 @@ impl FigureStore {
             let store = self.clone();
             let asking = Asking(self.clone());
             tokio::spawn(async move {
-                let figures = Arc::new(store.ask().await);
+                let stats = Arc::new(store.ask().await);
                 // Clears the flag before publishing. Otherwise a caller could see a request under way and wait for an
                 // update that was already published.
                 drop(asking);
-                store.0.current.send_replace(figures);
+                store.0.current.send_replace(stats);
             });
         }
         true
     }
 
-    async fn ask(&self) -> ClusterFigures {
+    async fn ask(&self) -> ClusterStats {
         let asked = Some(Instant::now());
         let present = self.0.gateways.by_id();
         let asking: FuturesUnordered<_> = present
             .iter()
-            .map(|(id, gateway)| async move { (id, gateway.ask(&Question::Figures, ANSWER_TIMEOUT).await) })
+            .map(|(id, gateway)| async move { (id, gateway.ask(&Question::Stats, ANSWER_TIMEOUT).await) })
             .collect();
         let answers: Vec<_> = asking.collect().await;
         let mut last = self.0.answers.lock().unwrap_or_else(PoisonError::into_inner);
         for (id, answer) in answers {
             match answer {
-                Ok(Answer::Figures(tasks)) => {
+                Ok(Answer::Stats(tasks)) => {
                     let tasks = tasks.into_iter().map(Arc::new).collect();
                     last.insert(id.clone(), LastAnswer { at: Instant::now(), tasks });
                 }
@@ -143,12 +143,12 @@ impl FigureStore {
         last.retain(|id, answer| present.contains_key(id) && answer.at.elapsed() < KEPT);
         let tasks = last.values().flat_map(|answer| &answer.tasks);
         let tasks = tasks.map(|task| (task.attempt, Arc::clone(task))).collect();
-        ClusterFigures { at: clock::now(), asked, tasks }
+        ClusterStats { at: clock::now(), asked, tasks }
     }
 }
 
 /// Clears `is_asking` on drop, so that the next request can start even if this one fails or is cancelled.
-struct Asking(FigureStore);
+struct Asking(StatsStore);
 
 impl Drop for Asking {
     fn drop(&mut self) {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_api::{AccessPolicy, ConnectorError};
 use millrace_connector_registry::{operator, sink, source};
 use millrace_graph::{
     GraphContext, GraphLimits, JobGraph, NativeConnector, NodeKind, SinkStage, StreamEdge, StreamGraph, StreamNode,
@@ -34,7 +34,7 @@ pub struct Plan {
 #[derive(Clone)]
 pub struct PlanInput<'a> {
     /// What the tenant's connectors may access.
-    pub reach: &'a Reach,
+    pub policy: &'a AccessPolicy,
     /// The quotas of the tenant's instances.
     pub quotas: InstanceQuotas,
     pub manifest: &'a Manifest,
@@ -106,9 +106,9 @@ impl Planner {
         };
         let job_graph = JobGraph::build_with_sink_stages(&stream_graph, &context, stage_of);
         let job_graph = job_graph.map_err(|error| invalid(error.to_string()))?;
-        self.check_connectors(of.reach, &stream_graph)
+        self.check_connectors(of.policy, &stream_graph)
             .await
-            .map_err(|failure| of.reach.secrets.used.hide_in(failure))?;
+            .map_err(|failure| of.policy.secrets.used.hide_in(failure))?;
         let manifest = Arc::new(of.manifest.clone());
         Ok(Plan { graph_digest, stream_graph, job_graph, components, manifest })
     }
@@ -169,21 +169,21 @@ impl Planner {
     }
 
     /// Checks a sink that is not part of the application.
-    pub(crate) async fn check_sink(&self, reach: &Reach, connector: &NativeConnector) -> Result<(), Failure> {
+    pub(crate) async fn check_sink(&self, policy: &AccessPolicy, connector: &NativeConnector) -> Result<(), Failure> {
         let sink = sink(connector)?;
-        sink.check(reach).await?;
-        sink.probe(reach).await.map_err(|error| reach.secrets.used.hide_in(error.into()))
+        sink.check(policy).await?;
+        sink.probe(policy).await.map_err(|error| policy.secrets.used.hide_in(error.into()))
     }
 
     /// Checks the options and stream formats of native connectors.
-    async fn check_connectors(&self, reach: &Reach, graph: &StreamGraph) -> Result<(), Failure> {
+    async fn check_connectors(&self, policy: &AccessPolicy, graph: &StreamGraph) -> Result<(), Failure> {
         for node in &graph.nodes {
-            of_node(node, check_connector(&node.kind, reach).await)?;
+            of_node(node, check_connector(&node.kind, policy).await)?;
         }
         graph.edges.iter().try_for_each(|edge| check_formats(graph, edge))?;
         if self.probes {
             for node in &graph.nodes {
-                of_node(node, probe_connector(&node.kind, reach).await)?;
+                of_node(node, probe_connector(&node.kind, policy).await)?;
             }
         }
         Ok(())
@@ -195,20 +195,20 @@ fn stage_of(connector: &NativeConnector) -> Option<SinkStage> {
     sink.committer().map(|_| SinkStage::Committer).or_else(|| sink.table().map(|_| SinkStage::Store))
 }
 
-async fn check_connector(kind: &NodeKind, reach: &Reach) -> Result<(), ConnectorError> {
+async fn check_connector(kind: &NodeKind, policy: &AccessPolicy) -> Result<(), ConnectorError> {
     match kind {
-        NodeKind::NativeSource(connector) => source(connector)?.check(reach).await,
-        NodeKind::NativeSink(connector) => sink(connector)?.check(reach).await,
-        NodeKind::NativeOperator(connector) => operator(connector)?.check(reach),
+        NodeKind::NativeSource(connector) => source(connector)?.check(policy).await,
+        NodeKind::NativeSink(connector) => sink(connector)?.check(policy).await,
+        NodeKind::NativeOperator(connector) => operator(connector)?.check(policy),
         NodeKind::Source(_) | NodeKind::Operator(_) => Ok(()),
     }
 }
 
-async fn probe_connector(kind: &NodeKind, reach: &Reach) -> Result<(), ConnectorError> {
+async fn probe_connector(kind: &NodeKind, policy: &AccessPolicy) -> Result<(), ConnectorError> {
     match kind {
-        NodeKind::NativeSource(connector) => source(connector)?.probe(reach).await,
-        NodeKind::NativeSink(connector) => sink(connector)?.probe(reach).await,
-        NodeKind::NativeOperator(connector) => operator(connector)?.probe(reach).await,
+        NodeKind::NativeSource(connector) => source(connector)?.probe(policy).await,
+        NodeKind::NativeSink(connector) => sink(connector)?.probe(policy).await,
+        NodeKind::NativeOperator(connector) => operator(connector)?.probe(policy).await,
         NodeKind::Source(_) | NodeKind::Operator(_) => Ok(()),
     }
 }

@@ -30,7 +30,7 @@ pub(crate) async fn route(message: ToJobManager, resources: &ResourceManager, jo
             }
         }
         ToJobManager::Heartbeat(heartbeat) => {
-            deliver_figures(&heartbeat, jobs).await;
+            deliver_stats(&heartbeat, jobs).await;
             resources.send(ResourceInput::Heartbeat(heartbeat)).await;
         }
         ToJobManager::Draining { id, draining } => {
@@ -80,14 +80,14 @@ async fn send_to_job(jobs: &JobRegistry, from: AttemptId, input: JobInput) {
 }
 
 /// Delivers the metrics of tasks to the JobMasters of their jobs.
-async fn deliver_figures(heartbeat: &TaskManagerHeartbeat, jobs: &JobRegistry) {
+async fn deliver_stats(heartbeat: &TaskManagerHeartbeat, jobs: &JobRegistry) {
     let mut by_job = BTreeMap::<_, Vec<_>>::new();
-    for (attempt, figures) in &heartbeat.figures {
-        by_job.entry(attempt.job).or_default().push((*attempt, *figures));
+    for (attempt, stats) in &heartbeat.stats {
+        by_job.entry(attempt.job).or_default().push((*attempt, *stats));
     }
-    for (job, figures) in by_job {
+    for (job, stats) in by_job {
         if let Some(master) = jobs.master(job) {
-            master.send(JobInput::FiguresUpdated(figures)).await;
+            master.send(JobInput::StatsUpdated(stats)).await;
         }
     }
 }

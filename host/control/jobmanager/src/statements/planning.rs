@@ -77,15 +77,15 @@ impl TenantStatements {
             ))
             .into());
         }
-        let reach = self.service.calls.reach_of(&self.tenant);
+        let policy = self.service.calls.policy_of(&self.tenant);
         let ask = async {
             let source = millrace_connector_registry::source(connector)?;
-            source.check(&reach).await?;
-            source.schema(&reach).await
+            source.check(&policy).await?;
+            source.schema(&policy).await
         };
         let answer = tokio::time::timeout(SCHEMA_TIMEOUT, ask).await;
         let answer =
             answer.unwrap_or_else(|_| Err(ConnectorError::no_schema("the request for the input's schema timed out")));
-        answer.map_err(|error| reach.secrets.used.hide_in(error.into()))
+        answer.map_err(|error| policy.secrets.used.hide_in(error.into()))
     }
 }

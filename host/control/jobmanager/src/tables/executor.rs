@@ -121,7 +121,7 @@ impl<'a> Executor<'a> {
         let graph = self.graph(next).await?;
         match self.tables.check_replay(&graph, current).await {
             Ok(()) => Ok(Input::Replayable),
-            Err(error) if error.is_passing() => Err(error),
+            Err(error) if error.is_retryable() => Err(error),
             Err(error) => Ok(Input::Refused(error.to_string())),
         }
     }
@@ -192,7 +192,7 @@ impl<'a> Executor<'a> {
 
         let Err(error) = self.dispatcher.delete_savepoint(&checkpoint.folder).await else { return Input::Deleted };
         let obstacle = match &error {
-            error if error.is_passing() => Obstacle::Temporary,
+            error if error.is_retryable() => Obstacle::Temporary,
             DispatcherError::Conflict(_) => Obstacle::InUse,
             _ => Obstacle::Permanent,
         };
@@ -201,7 +201,7 @@ impl<'a> Executor<'a> {
 }
 
 fn not_accepted(error: &DispatcherError) -> Input {
-    if error.is_passing() { Input::RetryLater } else { Input::Refused(error.to_string()) }
+    if error.is_retryable() { Input::RetryLater } else { Input::Refused(error.to_string()) }
 }
 
 fn graph_of(job: &JobRecord) -> Result<StreamGraph, DispatcherError> {

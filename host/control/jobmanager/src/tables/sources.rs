@@ -25,11 +25,11 @@ fn of_source(node: &StreamNode) -> impl Fn(ConnectorError) -> Failure {
 
 impl TenantTables {
     pub(super) async fn input_ids(&self, graph: &StreamGraph) -> Result<BTreeMap<String, String>, DispatcherError> {
-        let reach = self.service.calls.reach_of(&self.tenant);
+        let policy = self.service.calls.policy_of(&self.tenant);
         let mut ids = BTreeMap::new();
         for (node, source) in unbounded_sources(graph) {
-            let found = source.input_ids(&reach).await.map_err(of_source(node));
-            ids.extend(found.map_err(|failure| reach.secrets.used.hide_in(failure))?);
+            let found = source.input_ids(&policy).await.map_err(of_source(node));
+            ids.extend(found.map_err(|failure| policy.secrets.used.hide_in(failure))?);
         }
         Ok(ids)
     }
@@ -46,20 +46,20 @@ impl TenantTables {
                 return Err(Failure::from(refusal).into());
             }
         }
-        let reach = self.service.calls.reach_of(&self.tenant);
+        let policy = self.service.calls.policy_of(&self.tenant);
         for (node, source) in unbounded_sources(graph) {
-            let checked = source.check_replay(&reach).await.map_err(of_source(node));
-            checked.map_err(|failure| reach.secrets.used.hide_in(failure))?;
+            let checked = source.check_replay(&policy).await.map_err(of_source(node));
+            checked.map_err(|failure| policy.secrets.used.hide_in(failure))?;
         }
         Ok(())
     }
 
     pub(super) async fn current_ends(&self, graph: &StreamGraph) -> Result<SourceEnds, DispatcherError> {
-        let reach = self.service.calls.reach_of(&self.tenant);
+        let policy = self.service.calls.policy_of(&self.tenant);
         let mut ends = SourceEnds::new();
         for (node, source) in unbounded_sources(graph) {
-            let end = source.current_end(&reach).await.map_err(of_source(node));
-            ends.insert(node.uid.clone(), end.map_err(|failure| reach.secrets.used.hide_in(failure))?);
+            let end = source.current_end(&policy).await.map_err(of_source(node));
+            ends.insert(node.uid.clone(), end.map_err(|failure| policy.secrets.used.hide_in(failure))?);
         }
         Ok(ends)
     }

@@ -12,8 +12,8 @@ use tokio::time::Instant;
 
 use crate::dispatcher::Dispatcher;
 use crate::job::views::live_tasks;
-use crate::monitoring::figures::ClusterFigures;
 use crate::monitoring::metering::{Meters, Stored};
+use crate::monitoring::stats::ClusterStats;
 use crate::records::Records;
 use crate::scoped::Scoped;
 use crate::streams::Streams;
@@ -82,7 +82,7 @@ impl TenantAccounting {
     pub async fn quota_use(&self) -> BTreeMap<Quota, u64> {
         self.measure_storage().await;
         self.service.streams.open_all(&self.tenant).await;
-        self.quota_use_of(&*self.service.dispatcher.cluster_figures().await)
+        self.quota_use_of(&*self.service.dispatcher.cluster_stats().await)
     }
 
     /// Measures the tenant's files and savepoints. It is billed for them until the next measurement.
@@ -99,7 +99,7 @@ impl TenantAccounting {
     }
 
     /// As [`Self::quota_use`], without looking at the storage: files and savepoints count as they were last measured.
-    pub fn quota_use_of(&self, metrics: &ClusterFigures) -> BTreeMap<Quota, u64> {
+    pub fn quota_use_of(&self, metrics: &ClusterStats) -> BTreeMap<Quota, u64> {
         let service = &self.service;
         let dispatcher = service.dispatcher.as_tenant(self.tenant.clone());
         let jobs = dispatcher.job_records().into_iter().filter(|record| !record.status.is_terminal());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connector_api::{Leader, Reach, SecretName};
+use millrace_connector_api::{AccessPolicy, Leader, SecretName};
 use millrace_graph::{JobGraph, NodeKind};
 use millrace_protocol::{CallError, LeaderAnswer, LeaderCall, LeaderRequest};
 use millrace_streams::Stream;
@@ -64,8 +64,8 @@ impl Calls {
     }
 
     /// Returns what a tenant's connectors may access now, when this process runs them.
-    pub(crate) fn reach_of(&self, tenant: &TenantId) -> Reach {
-        self.reach().of_tenant(tenant, &self.settings_of(tenant, None), None)
+    pub(crate) fn policy_of(&self, tenant: &TenantId) -> AccessPolicy {
+        self.policy().of_tenant(tenant, &self.settings_of(tenant, None), None)
     }
 
     /// Returns a tenant's grants, and the quotas of one of its jobs or else of a new one.
@@ -73,8 +73,8 @@ impl Calls {
         folders::settings(&self.options, &self.records.state(), tenant, job)
     }
 
-    pub(crate) fn reach(&self) -> Reach {
-        self.options.reach.clone().with_leader(Arc::new(self.clone()))
+    pub(crate) fn policy(&self) -> AccessPolicy {
+        self.options.policy.clone().with_leader(Arc::new(self.clone()))
     }
 
     async fn answer(self, request: LeaderRequest) -> Result<LeaderAnswer, DispatcherError> {

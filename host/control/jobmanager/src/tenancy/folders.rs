@@ -40,7 +40,7 @@ pub(crate) fn declarations(options: &JobManagerOptions, tenant: &TenantId) -> St
 /// Returns what `files://` stands for.
 pub(crate) fn own_folder(options: &JobManagerOptions, tenant: &TenantId) -> Option<OwnFolder> {
     // The root `/` allows everything, but is no place for new folders.
-    let roots = options.reach.files.folders();
+    let roots = options.policy.files.folders();
     let has_root = |root: &&PathBuf| roots.iter().any(|other| other.starts_with(root.join(tenant.as_str())));
     let root = roots.iter().find(|root| !has_root(root)).filter(|root| root.parent().is_some());
     let (path, is_stored) = match (root, stored(options, tenant)) {
@@ -53,7 +53,7 @@ pub(crate) fn own_folder(options: &JobManagerOptions, tenant: &TenantId) -> Opti
 
 /// Returns the process's roots, with the tenant's own folder.
 pub(crate) fn roots_with_own(options: &JobManagerOptions, tenant: &TenantId) -> FileRoots {
-    options.reach.files.with_own(own_folder(options, tenant).as_ref())
+    options.policy.files.with_own(own_folder(options, tenant).as_ref())
 }
 
 /// Returns the local folders whose files are the tenant's. The default tenant may use more, but those are the operator's.

@@ -63,10 +63,10 @@ impl Note {
 fn expiring_since(options: &JobManagerOptions, record: &JobRecord, settings: &RunSettings) -> Option<Timestamp> {
     let retention = settings.checkpoint_options(options).map_or(Retention::RetainOnCancellation, |it| it.retention);
     // After these, the owner has asked to keep the checkpoints, or has to repair something before the job can go on.
-    let lasting = [FailureKind::Checkpoint, FailureKind::StateUnreadable, FailureKind::FailedRecords];
-    let is_lasting =
-        record.status == JobStatus::Failed && record.failure.as_ref().is_some_and(|it| lasting.contains(&it.kind));
-    record.ended_at().filter(|_| !is_lasting && !retention.keeps(record.status))
+    let permanent = [FailureKind::Checkpoint, FailureKind::StateUnreadable, FailureKind::FailedRecords];
+    let is_permanent =
+        record.status == JobStatus::Failed && record.failure.as_ref().is_some_and(|it| permanent.contains(&it.kind));
+    record.ended_at().filter(|_| !is_permanent && !retention.keeps(record.status))
 }
 
 /// The notes of a tenant.

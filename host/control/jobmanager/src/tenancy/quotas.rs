@@ -116,7 +116,7 @@ impl TenantQuotas {
             let entry = self.service.registry.of_tenant(&self.tenant, record.submission.id)?;
             entry.view.borrow().checkpoints.latest_completed.clone()
         });
-        newest.map(|newest| newest.figures.state_bytes).sum()
+        newest.map(|newest| newest.stats.state_bytes).sum()
     }
 
     pub(crate) async fn savepoint_bytes(&self) -> Result<u64, DispatcherError> {

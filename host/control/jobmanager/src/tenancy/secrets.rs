@@ -38,7 +38,7 @@ impl TenantSecrets {
 
     pub async fn set_secret(&self, name: &str, value: &[u8]) -> Result<(), DispatcherError> {
         let checked = SecretName::new(name).map_err(DispatcherError::Invalid)?;
-        if self.service.calls.reach_of(&self.tenant).secrets.is_provided(&checked).await {
+        if self.service.calls.policy_of(&self.tenant).secrets.is_provided(&checked).await {
             let text = format!("the cluster's operator provides a secret \"{name}\" already: choose another name");
             return Err(DispatcherError::Conflict(text));
         }

@@ -220,7 +220,7 @@ fn state_folders(options: &JobManagerOptions, tenant: &TenantId) -> impl Iterato
 
 /// A tenant may have the name of a folder that the cluster or a file root lies in.
 fn overlaps(options: &JobManagerOptions, folder: &StorageLocation) -> bool {
-    options.reach.files.overlaps(std::path::Path::new(&folder.to_string()))
+    options.policy.files.overlaps(std::path::Path::new(&folder.to_string()))
 }
 
 /// Returns the folders of the cluster's storage and of S3 that have a tenant's data.
@@ -229,7 +229,7 @@ fn stored_folders(options: &JobManagerOptions, tenant: &TenantId) -> Vec<Storage
         S3Roots::Only(roots) => roots,
         S3Roots::None | S3Roots::Unrestricted => Vec::new(),
     };
-    let of_secrets = options.reach.secrets.folder_of(tenant).and_then(|folder| std::path::absolute(folder).ok());
+    let of_secrets = options.policy.secrets.folder_of(tenant).and_then(|folder| std::path::absolute(folder).ok());
     let of_secrets = of_secrets.filter(|folder| folder.is_dir()).map(StorageLocation::Local);
     let shared =
         state_folders(options, tenant).chain(in_s3).chain(of_secrets).filter(|folder| !overlaps(options, folder));

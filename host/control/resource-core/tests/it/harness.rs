@@ -74,7 +74,7 @@ impl Harness {
             id,
             memory_free_bytes: 9,
             allocated,
-            figures: vec![],
+            stats: vec![],
             metrics: [("tasks".to_owned(), 3)].into(),
         }))
     }

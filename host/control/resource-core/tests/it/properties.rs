@@ -172,7 +172,7 @@ impl World {
         let allocated = machine.granted.iter().map(|(index, (id, owner))| (slot(*index), *id, *owner)).collect();
         let id = tm(&machine.id);
         let heartbeat =
-            TaskManagerHeartbeat { id, memory_free_bytes: 0, allocated, figures: Vec::new(), metrics: BTreeMap::new() };
+            TaskManagerHeartbeat { id, memory_free_bytes: 0, allocated, stats: Vec::new(), metrics: BTreeMap::new() };
         machine.outgoing.push_back(Input::Heartbeat(heartbeat));
     }
 

@@ -271,7 +271,7 @@ impl World {
                 id: tm(&id),
                 memory_free_bytes: 0,
                 allocated,
-                figures: Vec::new(),
+                stats: Vec::new(),
                 metrics: BTreeMap::new(),
             }));
         }

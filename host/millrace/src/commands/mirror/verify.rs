@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use millrace_connector_api::change_events::{Change, Description, Event, Source};
-use millrace_connector_api::{PollStatus, Reach, SinkConnector, SourceContext, TaskLog};
+use millrace_connector_api::{AccessPolicy, PollStatus, SinkConnector, SourceContext, TaskLog};
 use millrace_graph::NativeConnector;
 use millrace_wire::{BatchBuilder, BatchFlags};
 use serde_json::value::RawValue;
@@ -87,8 +87,8 @@ async fn read_source(options: &Value, mut each: impl FnMut(Event<'_>) -> bool) -
         connector: "postgres".to_owned(),
         options: options.to_string(),
     })?;
-    source.probe(&Reach::unrestricted()).await?;
-    let mut reader = source.reader(SourceContext::alone(Reach::unrestricted(), Arc::new(Silent)))?;
+    source.probe(&AccessPolicy::unrestricted()).await?;
+    let mut reader = source.reader(SourceContext::alone(AccessPolicy::unrestricted(), Arc::new(Silent)))?;
     let arrived = reader.arrived().context("the source cannot wake its reader")?;
     let mut offset = Vec::new();
     loop {
@@ -150,7 +150,7 @@ impl Sides {
         .await?;
         let shared = Arc::clone(&copy);
         let add = move |json: &[u8]| shared.lock().unwrap_or_else(PoisonError::into_inner).add(json);
-        self.sink.read_back(source, description, &Reach::unrestricted(), Box::new(add)).await?;
+        self.sink.read_back(source, description, &AccessPolicy::unrestricted(), Box::new(add)).await?;
         let copy = std::mem::take(&mut copy.lock().unwrap_or_else(PoisonError::into_inner).rows);
         Ok([original.rows, copy])
     }

@@ -8,8 +8,8 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, Borders, Cell, Paragraph, Row, Table, TableState, Wrap};
 
-use super::look::{Details, Look};
-use super::rates::{Looks, Rates};
+use super::rates::{Rates, Samples};
+use super::sample::{Details, Sample};
 use crate::progress::{grouped, span};
 
 const BAR_CELLS: usize = 10;
@@ -41,8 +41,8 @@ pub(super) struct Shown {
 
 impl Shown {
     /// Returns the jobs to show.
-    pub(super) fn jobs<'a>(&self, look: &'a Look) -> Vec<&'a JobSummary> {
-        look.jobs.iter().filter(|job| self.all || !job.state.is_terminal()).collect()
+    pub(super) fn jobs<'a>(&self, sample: &'a Sample) -> Vec<&'a JobSummary> {
+        sample.jobs.iter().filter(|job| self.all || !job.state.is_terminal()).collect()
     }
 
     /// Returns the index of the selected job in `jobs`. Falls back to the first job.
@@ -53,11 +53,11 @@ impl Shown {
 }
 
 /// Returns the number of lines needed to show everything.
-pub(super) fn height(look: &Look, shown: &Shown) -> u16 {
-    let jobs = shown.jobs(look);
-    let selected = shown.position(&jobs).and_then(|at| look.details.get(&jobs[at].jid));
+pub(super) fn height(sample: &Sample, shown: &Shown) -> u16 {
+    let jobs = shown.jobs(sample);
+    let selected = shown.position(&jobs).and_then(|at| sample.details.get(&jobs[at].jid));
     let vertices = selected.map_or(1, |details| details.job.vertices.len());
-    let rows = jobs.len().max(1) + vertices + look.task_managers.len().max(1);
+    let rows = jobs.len().max(1) + vertices + sample.task_managers.len().max(1);
     u16::try_from(rows).unwrap_or(u16::MAX).saturating_add(3 * TABLE_HEAD + HEAD_LINES + u16::from(shown.keys))
 }
 
@@ -65,9 +65,9 @@ pub(super) fn height(look: &Look, shown: &Shown) -> u16 {
 const HEAD_LINES: u16 = 2;
 
 /// Draws the screen.
-pub(super) fn draw(frame: &mut Frame<'_>, looks: &Looks, shown: &Shown) {
-    let Some(look) = looks.newest() else { return };
-    let jobs = shown.jobs(look);
+pub(super) fn draw(frame: &mut Frame<'_>, samples: &Samples, shown: &Shown) {
+    let Some(sample) = samples.newest() else { return };
+    let jobs = shown.jobs(sample);
     let at = shown.position(&jobs);
     let rows = |rows: usize| u16::try_from(rows.max(1)).unwrap_or(u16::MAX).saturating_add(TABLE_HEAD);
     let area = frame.area();
@@ -77,15 +77,15 @@ pub(super) fn draw(frame: &mut Frame<'_>, looks: &Looks, shown: &Shown) {
         Constraint::Length(HEAD_LINES),
         Constraint::Length(rows(jobs.len()).min(jobs_max.max(5))),
         Constraint::Min(TABLE_HEAD + 1),
-        Constraint::Length(rows(look.task_managers.len()).min(others_max.max(4))),
+        Constraint::Length(rows(sample.task_managers.len()).min(others_max.max(4))),
         Constraint::Length(u16::from(shown.keys)),
     ])
     .areas(area);
-    frame.render_widget(Paragraph::new(head_lines(look, shown)), head);
-    draw_jobs(frame, of_jobs, look, &jobs, at);
+    frame.render_widget(Paragraph::new(head_lines(sample, shown)), head);
+    draw_jobs(frame, of_jobs, sample, &jobs, at);
     let selected = at.and_then(|at| jobs.get(at)).copied();
-    draw_tasks(frame, of_tasks, looks, look, selected);
-    draw_task_managers(frame, of_task_managers, &look.task_managers);
+    draw_tasks(frame, of_tasks, samples, sample, selected);
+    draw_task_managers(frame, of_task_managers, &sample.task_managers);
     if shown.keys {
         let text = if shown.all { "hides" } else { "shows" };
         let text = format!("up/down selects a job   a {text} ended jobs   q quits");
@@ -93,10 +93,10 @@ pub(super) fn draw(frame: &mut Frame<'_>, looks: &Looks, shown: &Shown) {
     }
 }
 
-fn head_lines(look: &Look, shown: &Shown) -> Vec<Line<'static>> {
-    let overview = &look.overview;
-    let group = &look.group;
-    let from = look.from.trim_start_matches("http://").to_owned();
+fn head_lines(sample: &Sample, shown: &Shown) -> Vec<Line<'static>> {
+    let overview = &sample.overview;
+    let group = &sample.group;
+    let from = sample.from.trim_start_matches("http://").to_owned();
     let leader = group.leader.map_or_else(|| "nobody leads".to_owned(), |leader| format!("member {leader} leads"));
     let members =
         if group.members.len() > 1 { format!("   {leader}, of {}", group.members.len()) } else { String::new() };
@@ -134,14 +134,14 @@ fn right(text: impl Into<String>) -> Cell<'static> {
     Cell::from(Line::raw(text.into()).right_aligned())
 }
 
-fn draw_jobs(frame: &mut Frame<'_>, area: Rect, look: &Look, jobs: &[&JobSummary], at: Option<usize>) {
+fn draw_jobs(frame: &mut Frame<'_>, area: Rect, sample: &Sample, jobs: &[&JobSummary], at: Option<usize>) {
     if jobs.is_empty() {
         let text = "No running jobs: `millrace run BUNDLE` starts one.";
         frame.render_widget(Paragraph::new(text).block(block(" Jobs ".to_owned())), area);
         return;
     }
     let row = |job: &&JobSummary| {
-        let details = look.details.get(&job.jid);
+        let details = sample.details.get(&job.jid);
         Row::new(vec![
             Cell::from(job.jid.chars().take(ID_CHARS).collect::<String>()),
             Cell::from(job.name.clone()),
@@ -182,10 +182,10 @@ fn style_of(status: JobStatus) -> Style {
     }
 }
 
-fn draw_tasks(frame: &mut Frame<'_>, area: Rect, looks: &Looks, look: &Look, job: Option<&JobSummary>) {
+fn draw_tasks(frame: &mut Frame<'_>, area: Rect, samples: &Samples, sample: &Sample, job: Option<&JobSummary>) {
     let Some(job) = job else { return frame.render_widget(block(" Tasks ".to_owned()), area) };
     let title = format!(" Tasks of {} ", job.name);
-    let Some(details) = look.details.get(&job.jid) else { return frame.render_widget(block(title), area) };
+    let Some(details) = sample.details.get(&job.jid) else { return frame.render_widget(block(title), area) };
 
     let waiting = details.job.waiting_for.as_ref();
     let note_lines = if waiting.is_some() { WAITING_LINES } else { 0 };
@@ -196,7 +196,7 @@ fn draw_tasks(frame: &mut Frame<'_>, area: Rect, looks: &Looks, look: &Look, job
     }
 
     let wide = area.width >= WIDE;
-    let row = |vertex: &VertexSummary| task_row(vertex, looks.rates(&job.jid, vertex), wide);
+    let row = |vertex: &VertexSummary| task_row(vertex, samples.rates(&job.jid, vertex), wide);
     let rows = details.job.vertices.iter().map(row);
     let (names, widths): (Vec<_>, Vec<_>) = columns(wide).into_iter().unzip();
     frame.render_widget(Table::new(rows, widths).header(header(&names)).block(block(title)), area);

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use millrace_client::api::{IoFigures, VertexSummary};
 
-use super::look::Look;
+use super::sample::Sample;
 
 /// Number of samples that a rate is computed over. TaskManagers report twice a second, so rates over a single interval
 /// would fluctuate.
@@ -29,28 +29,28 @@ pub(super) struct Rates {
 
 /// The newest samples, oldest first.
 #[derive(Debug, Default)]
-pub(super) struct Looks(VecDeque<Look>);
+pub(super) struct Samples(VecDeque<Sample>);
 
-impl Looks {
-    pub(super) fn add(&mut self, look: Look) {
+impl Samples {
+    pub(super) fn add(&mut self, sample: Sample) {
         if self.0.len() >= LOOKS_MAX {
             self.0.pop_front();
         }
-        self.0.push_back(look);
+        self.0.push_back(sample);
     }
 
-    pub(super) fn newest(&self) -> Option<&Look> {
+    pub(super) fn newest(&self) -> Option<&Sample> {
         self.0.back()
     }
 
     /// Returns the rates of a vertex, if two samples contain it.
     pub(super) fn rates(&self, job: &str, vertex: &VertexSummary) -> Option<Rates> {
         let newest = self.newest()?;
-        let figures = |look: &Look| {
-            let details = look.details.get(job)?;
+        let stats = |sample: &Sample| {
+            let details = sample.details.get(job)?;
             details.job.vertices.iter().find(|found| found.id == vertex.id).map(|found| found.metrics)
         };
-        let (first, before) = self.0.iter().find_map(|look| Some((look, figures(look)?)))?;
+        let (first, before) = self.0.iter().find_map(|sample| Some((sample, stats(sample)?)))?;
         let between = newest.at.saturating_duration_since(first.at);
         (!between.is_zero()).then(|| rates(&before, &vertex.metrics, vertex.parallelism, between))
     }

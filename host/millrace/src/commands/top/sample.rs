@@ -15,7 +15,7 @@ const RATE: &str = "numRecordsInPerSecond";
 
 /// A sample: the state of a cluster at one time.
 #[derive(Debug, Clone)]
-pub(super) struct Look {
+pub(super) struct Sample {
     /// When the sample was requested, by the local clock.
     pub(super) at: Instant,
     /// The server that answered, `http://HOST:PORT`.
@@ -38,7 +38,7 @@ pub(super) struct Details {
     pub(super) records_per_second: Option<f64>,
 }
 
-impl Look {
+impl Sample {
     /// Requests the state of the cluster, with details of running jobs and of the selected one.
     pub(super) async fn take(client: &Client, selected: Option<&str>) -> Result<Self, ClientError> {
         let at = Instant::now();

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use millrace_client::api::CheckpointCounts;
 use serde_json::{Value, json};
 
-use super::look::Details;
+use super::sample::Details;
 use super::*;
 
 const JOBS: [(&str, &str, &str); 3] = [
@@ -47,7 +47,7 @@ fn vertex(name: &str, records: u64, busy_ms: u64, backpressured_ms: u64) -> Valu
 }
 
 /// Returns a sample of a cluster that has run for this many seconds.
-fn look(start: Instant, seconds: u64) -> Look {
+fn sample(start: Instant, seconds: u64) -> Sample {
     let overview = json!({
         "taskmanagers": 1, "slots-total": 4, "slots-available": 0, "jobs-running": 2, "jobs-finished": 1,
         "jobs-cancelled": 0, "jobs-failed": 0, "flink-version": "", "flink-commit": ""
@@ -71,7 +71,7 @@ fn look(start: Instant, seconds: u64) -> Look {
     let checkpoints = CheckpointCounts { completed: 7, failed: 2, ..CheckpointCounts::default() };
     let job = serde_json::from_value(details).unwrap();
     let details = Details { job, checkpoints, records_per_second: Some(123_456.0) };
-    Look {
+    Sample {
         at: start + Duration::from_secs(seconds),
         from: "http://127.0.0.1:8081".to_owned(),
         overview: serde_json::from_value(overview).unwrap(),
@@ -82,17 +82,17 @@ fn look(start: Instant, seconds: u64) -> Look {
     }
 }
 
-fn looks() -> Looks {
+fn samples() -> Samples {
     let start = Instant::now();
-    let mut looks = Looks::default();
-    looks.add(look(start, 10));
-    looks.add(look(start, 12));
-    looks
+    let mut samples = Samples::default();
+    samples.add(sample(start, 10));
+    samples.add(sample(start, 12));
+    samples
 }
 
-fn screen(looks: &Looks, shown: &Shown, width: u16, height: u16) -> Vec<String> {
+fn screen(samples: &Samples, shown: &Shown, width: u16, height: u16) -> Vec<String> {
     let mut terminal = Terminal::new(TestBackend::new(width, height)).unwrap();
-    terminal.draw(|frame| draw(frame, looks, shown)).unwrap();
+    terminal.draw(|frame| draw(frame, samples, shown)).unwrap();
     lines_of(terminal.backend())
 }
 
@@ -102,7 +102,7 @@ fn key(code: KeyCode) -> Event {
 
 #[test]
 fn the_screen_has_the_cluster_the_jobs_and_the_tasks_of_the_selected_one() {
-    let lines = screen(&looks(), &Shown { keys: true, ..Shown::default() }, 120, 30);
+    let lines = screen(&samples(), &Shown { keys: true, ..Shown::default() }, 120, 30);
     let text = lines.join("\n");
     let has = |words: &[&str]| lines.iter().any(|line| words.iter().all(|word| line.contains(word)));
     assert!(has(&["Millrace 127.0.0.1:8081", "member 2 leads, of 3", "0 of 4 slots free"]), "{text}");
@@ -117,52 +117,52 @@ fn the_screen_has_the_cluster_the_jobs_and_the_tasks_of_the_selected_one() {
 
 #[test]
 fn a_long_reason_for_waiting_is_shown_in_full() {
-    let mut sample = look(Instant::now(), 10);
+    let mut sample = sample(Instant::now(), 10);
     let reason = format!("{}refunds", "the watermark is stuck ".repeat(10));
     sample.details.get_mut(JOBS[0].0).unwrap().job.waiting_for = Some(reason);
-    let mut looks = Looks::default();
-    looks.add(sample);
+    let mut samples = Samples::default();
+    samples.add(sample);
 
-    let text = screen(&looks, &Shown::default(), 80, 24).join("\n");
+    let text = screen(&samples, &Shown::default(), 80, 24).join("\n");
     assert!(text.contains("Waiting: the watermark") && text.contains("refunds"), "{text}");
 }
 
 #[test]
 fn any_size_of_a_terminal_will_do() {
     for (width, height) in [(80, 24), (40, 10), (20, 3), (1, 1), (300, 100)] {
-        let lines = screen(&looks(), &Shown { keys: true, ..Shown::default() }, width, height);
+        let lines = screen(&samples(), &Shown { keys: true, ..Shown::default() }, width, height);
         assert_eq!(lines.len(), usize::from(height));
     }
-    let narrow = screen(&looks(), &Shown::default(), 80, 24).join("\n");
+    let narrow = screen(&samples(), &Shown::default(), 80, 24).join("\n");
     assert!(narrow.contains("BACKPRESSURED") && !narrow.contains("RECORDS IN/S"), "{narrow}");
 }
 
 #[test]
 fn keys_select_a_job_show_the_ended_ones_and_end() {
-    let looks = looks();
+    let samples = samples();
     let mut shown = Shown::default();
     let selected = |shown: &Shown| shown.selected.as_deref().and_then(|id| id.get(..1).map(str::to_owned));
     for (code, expected) in [(KeyCode::Down, "b"), (KeyCode::Down, "b"), (KeyCode::Char('k'), "a"), (KeyCode::Up, "a")]
     {
-        assert_eq!(handle_event(&key(code), &looks, &mut shown), Next::Draw);
+        assert_eq!(handle_event(&key(code), &samples, &mut shown), Next::Draw);
         assert_eq!(selected(&shown).as_deref(), Some(expected));
     }
-    handle_event(&key(KeyCode::Char('a')), &looks, &mut shown);
-    handle_event(&key(KeyCode::Down), &looks, &mut shown);
-    handle_event(&key(KeyCode::Down), &looks, &mut shown);
+    handle_event(&key(KeyCode::Char('a')), &samples, &mut shown);
+    handle_event(&key(KeyCode::Down), &samples, &mut shown);
+    handle_event(&key(KeyCode::Down), &samples, &mut shown);
     assert_eq!(selected(&shown).as_deref(), Some("c"));
-    assert!(screen(&looks, &shown, 80, 24).iter().any(|line| line.contains("cccccccc")));
-    assert_eq!(handle_event(&Event::Resize(10, 10), &looks, &mut shown), Next::Draw);
+    assert!(screen(&samples, &shown, 80, 24).iter().any(|line| line.contains("cccccccc")));
+    assert_eq!(handle_event(&Event::Resize(10, 10), &samples, &mut shown), Next::Draw);
     let interrupt = Event::Key(KeyEvent::new(KeyCode::Char('c'), KeyModifiers::CONTROL));
     for end in [key(KeyCode::Char('q')), key(KeyCode::Esc), interrupt] {
-        assert_eq!(handle_event(&end, &looks, &mut shown), Next::End);
+        assert_eq!(handle_event(&end, &samples, &mut shown), Next::End);
     }
 }
 
 #[test]
 fn trouble_is_told_and_what_was_seen_stays() {
     let shown = Shown { error: Some("no answer from the cluster\nIs it running?".to_owned()), ..Shown::default() };
-    let lines = screen(&looks(), &shown, 120, 30);
+    let lines = screen(&samples(), &shown, 120, 30);
     assert!(lines[1].starts_with("no answer from the cluster (retrying"), "{}", lines[1]);
     assert!(lines.iter().any(|line| line.contains("clicks")));
 }

@@ -165,7 +165,7 @@ struct Keyed {
     progress: PagedState,
     is_restored: bool,
     /// The last watermark that was not the final one: a drained job can be started again.
-    lasting_watermark: i64,
+    persistent_watermark: i64,
     watermark_delay_ms: Option<i64>,
     records_per_call: usize,
     /// The limits of the caches' objects, and of the whole caches.
@@ -205,7 +205,7 @@ pub fn open(raw: &mut RawContext<'_>, head: &Head, steps: &StepTree) -> Result<B
             processing_timers: BatchWriter::new(true, true),
         },
         is_restored: false,
-        lasting_watermark: i64::MIN,
+        persistent_watermark: i64::MIN,
         watermark_delay_ms: head.watermark_delay_ms,
         records_per_call: if head.is_unbatched { 1 } else { RECORDS_MAX },
         object_bytes_max: object_bytes_max.min(cache_bytes_max / OBJECT_DIVISOR),
@@ -362,7 +362,7 @@ impl RawOperator for Keyed {
     fn set_watermark(&mut self, timestamp: i64) {
         self.context.watermark = self.context.watermark.max(timestamp);
         if timestamp < i64::MAX {
-            self.lasting_watermark = self.lasting_watermark.max(timestamp);
+            self.persistent_watermark = self.persistent_watermark.max(timestamp);
         }
     }
 
@@ -372,7 +372,7 @@ impl RawOperator for Keyed {
         if self.restore().is_ok() {
             let mut own = Vec::new();
             let Context { now_ms, progress, .. } = &self.context;
-            codec::encode(&[self.lasting_watermark, *now_ms, progress.sequence.get()].map(Value::Int), &mut own);
+            codec::encode(&[self.persistent_watermark, *now_ms, progress.sequence.get()].map(Value::Int), &mut own);
             codec::encode(
                 &[if self.context.expires { Value::Null } else { Value::Int(progress.ttl_end_ms.get()) }],
                 &mut own,

@@ -85,7 +85,7 @@ pub(crate) struct Catalog {
     /// The entries that are temporary, each with the definition that it hides.
     pub temporary: BTreeMap<String, Definition>,
     /// The tenant's catalog, while the script uses it. The script's own objects hide those of the same name.
-    pub lasting: Option<Box<Self>>,
+    pub persistent: Option<Box<Self>>,
     /// The entries that were looked up.
     pub named: RefCell<BTreeSet<String>>,
 }
@@ -96,9 +96,9 @@ pub(crate) fn entry_name(kind: ObjectKind, name: &str) -> String {
 }
 
 impl Catalog {
-    /// Returns this catalog, and then the lasting one if it is in use.
+    /// Returns this catalog, and then the persistent one if it is in use.
     pub fn layers(&self) -> impl Iterator<Item = &Self> {
-        std::iter::once(self).chain(self.lasting.as_deref())
+        std::iter::once(self).chain(self.persistent.as_deref())
     }
 
     /// Returns whether this catalog itself has an object.

@@ -5,11 +5,11 @@ mod answers;
 mod declarations;
 mod inference;
 mod job;
-mod lasting;
-mod lasting_statements;
 mod materialized;
 mod outcome;
 mod passwords;
+mod persistent;
+mod persistent_statements;
 mod printing;
 mod shadowing;
 
@@ -26,9 +26,9 @@ use crate::lower::Graph;
 use crate::session::Session;
 use inference::Inference;
 use job::Job;
-use lasting::Lasting;
-use lasting_statements::{LastingStatement, subject};
 pub use outcome::Outcome;
+use persistent::Persistent;
+use persistent_statements::{PersistentStatement, subject};
 
 /// Maximum size of all files together.
 const TEXT_BYTES_MAX: usize = 1024 * 1024;
@@ -77,18 +77,18 @@ impl Script {
 }
 
 pub fn plan(files: &[File], options: &Options) -> std::result::Result<Script, SqlError> {
-    let mut lasting = Lasting::new(files, options.catalog.as_deref());
+    let mut persistent = Persistent::new(files, options.catalog.as_deref());
     let mut inference = Inference { schemas: &options.schemas, unknown: None };
-    plan_statements(files, options, &mut lasting, &mut inference).map_err(|error| SqlError {
+    plan_statements(files, options, &mut persistent, &mut inference).map_err(|error| SqlError {
         unknown_schema: inference.unknown.map(Box::new),
-        ..SqlError::new(&lasting.files, error)
+        ..SqlError::new(&persistent.files, error)
     })
 }
 
 fn plan_statements(
     files: &[File],
     options: &Options,
-    lasting: &mut Lasting,
+    persistent: &mut Persistent,
     inference: &mut Inference<'_>,
 ) -> Result<Script> {
     if files.iter().map(|file| file.text.len()).sum::<usize>() > TEXT_BYTES_MAX {
@@ -104,15 +104,15 @@ fn plan_statements(
         for Located { at, end, mut statement, is_temporary } in parse(number, &file.text, &options.variables)? {
             catalog.keeps_conditions = session.keeps_conditions;
             answer = answers::answer(at, &statement, &catalog, &session)?;
-            let is_lasting = is_lasting(at, &statement, is_temporary, &catalog)?;
+            let is_persistent = is_persistent(at, &statement, is_temporary, &catalog)?;
             // A session keeps the columns that it has got, and does not ask again.
-            let completed = inference.complete(&mut statement, &catalog, is_lasting, is_temporary)?;
+            let completed = inference.complete(&mut statement, &catalog, is_persistent, is_temporary)?;
             let temporary = if is_temporary { "TEMPORARY " } else { "" };
             let completed = completed.map(|table| format!("CREATE OR REPLACE {temporary}{}", printing::table(table)));
             let text = completed.as_deref().unwrap_or(file.text[at.offset..end].trim_end());
             // The text may end in a comment.
             let ending = match statement {
-                _ if is_lasting => None,
+                _ if is_persistent => None,
                 Statement::CreateTable { has_data: true, .. } => Some("\nWITH NO DATA;\n"),
                 Statement::Inserts(_) | Statement::Query(_) | Statement::NoEffect => None,
                 _ => answer.is_none().then_some("\n;\n"),
@@ -120,13 +120,13 @@ fn plan_statements(
             declarations.extend(ending.iter().flat_map(|ending| [text, ending]));
             let subject = subject(&statement).map(|(kind, name)| (kind, name.clone()));
             let insert = match (statement, subject) {
-                (statement, Some((kind, name))) if is_lasting => catalog.on_permanent(kind, &name, |catalog| {
-                    LastingStatement { lasting, catalog, session: &session, kind, name: name.clone() }
+                (statement, Some((kind, name))) if is_persistent => catalog.on_permanent(kind, &name, |catalog| {
+                    PersistentStatement { persistent, catalog, session: &session, kind, name: name.clone() }
                         .execute(statement)
                 })?,
                 (statement, Some((kind, name))) => match catalog.declare(statement, kind, &name, is_temporary) {
                     // Others may have dropped what it uses. That must not end the session.
-                    Err(error) if options.continues && number == 0 && lasting.usage.is_some() => {
+                    Err(error) if options.continues && number == 0 && persistent.usage.is_some() => {
                         catalog.forget(kind, &name.text);
                         catalog.broken.insert(entry_name(kind, &name.text), error.message);
                         None
@@ -138,8 +138,8 @@ fn plan_statements(
                         Statement::Set(key, value) => session.set(&key, Some(&value))?,
                         Statement::Reset(Some(key)) => session.set(&key, None)?,
                         Statement::Reset(None) => session = Session::default(),
-                        Statement::UseCatalog { is_lasting: true } => lasting.open(at, &mut catalog)?,
-                        Statement::UseCatalog { is_lasting: false } => catalog.lasting = None,
+                        Statement::UseCatalog { is_persistent: true } => persistent.open(at, &mut catalog)?,
+                        Statement::UseCatalog { is_persistent: false } => catalog.persistent = None,
                         other => job.add(at, &other, &catalog, &session)?,
                     }
                     None
@@ -148,7 +148,7 @@ fn plan_statements(
             if let Some(insert) = insert {
                 job.add(at, &Statement::Inserts(vec![insert]), &catalog, &session)?;
             }
-            lasting.note_lookups(&catalog);
+            persistent.note_lookups(&catalog);
         }
     }
     let (graph, outcome) = job.finish(&catalog);
@@ -160,20 +160,20 @@ fn plan_statements(
         paths: graph.paths.clone(),
         declarations,
         warnings: graph.warnings.clone(),
-        catalog: lasting.usage.take(),
+        catalog: persistent.usage.take(),
         reads_stored: graph.stored_input.is_some(),
         graph,
     })
 }
 
 /// Returns whether a statement changes the tenant's catalog. `ALTER` and `DROP` are about what their name means now.
-fn is_lasting(at: Position, statement: &Statement, is_temporary: bool, catalog: &Catalog) -> Result<bool> {
+fn is_persistent(at: Position, statement: &Statement, is_temporary: bool, catalog: &Catalog) -> Result<bool> {
     let Some((kind, name)) = subject(statement) else { return Ok(false) };
     let is_change = matches!(statement, Statement::AlterTable { .. } | Statement::Drop { .. });
-    match (&catalog.lasting, kind) {
+    match (&catalog.persistent, kind) {
         (None, ObjectKind::MaterializedTable) => {
             at.fail("a materialized table needs the persistent catalog; run USE CATALOG millrace first")
         }
-        (lasting, _) => Ok(lasting.is_some() && !is_temporary && !(is_change && catalog.has(kind, &name.text))),
+        (persistent, _) => Ok(persistent.is_some() && !is_temporary && !(is_change && catalog.has(kind, &name.text))),
     }
 }

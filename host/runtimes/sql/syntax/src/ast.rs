@@ -48,7 +48,7 @@ pub enum Statement {
         change: MaterializedChange,
     },
     UseCatalog {
-        is_lasting: bool,
+        is_persistent: bool,
     },
     Drop {
         kind: ObjectKind,

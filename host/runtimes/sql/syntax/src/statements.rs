@@ -55,8 +55,8 @@ impl Parser {
                 ("USE", false) => name
                     .at
                     .fail("the only database is default_database; to persist definitions, run USE CATALOG millrace"),
-                (_, true) => Ok(Statement::UseCatalog { is_lasting: false }),
-                _ if name.text == "millrace" => Ok(Statement::UseCatalog { is_lasting: true }),
+                (_, true) => Ok(Statement::UseCatalog { is_persistent: false }),
+                _ if name.text == "millrace" => Ok(Statement::UseCatalog { is_persistent: true }),
                 _ => name.at.fail("unknown catalog; use default_catalog (temporary) or millrace (persistent)"),
             };
         }

@@ -70,7 +70,7 @@ pub trait LeaderHandler: Send + Sync + 'static {
 
 /// A server's counts of open connections and of refusals.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ControlServerFigures {
+pub struct ControlServerStats {
     /// Open streams of messages.
     pub connections: usize,
     /// Connections and messages that were refused, by reason.
@@ -109,9 +109,9 @@ impl Shared {
         Self { handler, mounted, options, connections: AtomicUsize::new(0), refused: Mutex::default() }
     }
 
-    pub(crate) fn figures(&self) -> ControlServerFigures {
+    pub(crate) fn stats(&self) -> ControlServerStats {
         let refused = self.refused.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        ControlServerFigures { connections: self.connections.load(Ordering::Acquire), refused }
+        ControlServerStats { connections: self.connections.load(Ordering::Acquire), refused }
     }
 
     pub(crate) fn refuse(&self, reason: &'static str) {

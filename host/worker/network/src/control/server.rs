@@ -15,7 +15,7 @@ use tonic::{Response, Status};
 use crate::control::codec::Named;
 use crate::control::error::ControlError;
 use crate::control::handler::{
-    ControlHandler, ControlServerFigures, ControlServerOptions, HttpRequest, HttpResponse, Mounted, Shared,
+    ControlHandler, ControlServerOptions, ControlServerStats, HttpRequest, HttpResponse, Mounted, Shared,
 };
 use crate::control::messages::{
     CALL_PATH, CHUNK_BYTES, COMPONENT_PATH, CONNECT_PATH, ComponentChunk, ComponentRequest, EARLIER_CONNECT_PATH,
@@ -82,8 +82,8 @@ impl ControlServer {
         self.address
     }
 
-    pub fn figures(&self) -> ControlServerFigures {
-        self.shared.figures()
+    pub fn stats(&self) -> ControlServerStats {
+        self.shared.stats()
     }
 }
 

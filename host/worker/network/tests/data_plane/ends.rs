@@ -66,12 +66,12 @@ async fn a_channel_that_ended_may_lose_its_gate() {
     let (a, b, mut senders, gate) = pair().await;
     senders[0].end().unwrap();
     drop(gate);
-    eventually("the gate is missed", || a.plane.figures().channels_out == 1).await;
+    eventually("the gate is missed", || a.plane.stats().channels_out == 1).await;
     assert!(senders[1].end().is_err());
     drop(senders);
     a.is_clean().await;
     b.is_clean().await;
-    assert!(a.plane.figures().refused.is_empty() && b.plane.figures().refused.is_empty());
+    assert!(a.plane.stats().refused.is_empty() && b.plane.stats().refused.is_empty());
 }
 
 #[tokio::test]
@@ -211,7 +211,7 @@ async fn a_connection_is_opened_again_when_it_is_needed_again() {
     }
     a.is_clean().await;
     b.is_clean().await;
-    assert!(a.plane.figures().refused.is_empty() && b.plane.figures().refused.is_empty());
+    assert!(a.plane.stats().refused.is_empty() && b.plane.stats().refused.is_empty());
 }
 
 #[tokio::test]

@@ -62,13 +62,13 @@ async fn both_ways(budget_bytes: u32, items: u64, bytes_max: usize) {
             running.push(tokio::spawn(consume(gate, items)));
         }
     }
-    assert_eq!(a.plane.figures().connections, 2, "one in each direction, whatever the number of channels");
+    assert_eq!(a.plane.stats().connections, 2, "one in each direction, whatever the number of channels");
     for task in running {
         with_timeout(task).await.unwrap();
     }
     a.is_clean().await;
     b.is_clean().await;
-    assert!(a.plane.figures().refused.is_empty() && b.plane.figures().refused.is_empty());
+    assert!(a.plane.stats().refused.is_empty() && b.plane.stats().refused.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -145,7 +145,7 @@ async fn no_bytes_harm_a_data_plane() {
         // Without the handshake, if there was one.
         sent_before = bytes.get(rng.random_range(0..30)..).unwrap_or_default().to_vec();
     }
-    println!("refused: {:?}", b.plane.figures().refused);
+    println!("refused: {:?}", b.plane.stats().refused);
     b.is_clean().await;
 
     let (mut senders, mut gate) = channels(&a, &b, "b", &[channel(0, 0)]).await;

@@ -83,10 +83,10 @@ async fn few_strangers_are_listened_to_at_a_time() {
     for _ in 0..6 {
         silent.push(Raw::connect(b.plane.address()).await);
     }
-    eventually("two are listened to", || b.plane.figures().half_open == 2).await;
+    eventually("two are listened to", || b.plane.stats().half_open == 2).await;
     // A valid client still gets its turn.
     let (senders, gate) = channels(&a, &b, "b", &[channel(0, 0)]).await;
-    assert!(b.plane.figures().half_open <= 2);
+    assert!(b.plane.stats().half_open <= 2);
     drop((senders, gate));
     for mut raw in silent {
         raw.closed().await;
@@ -104,7 +104,7 @@ async fn connections_are_limited() {
     assert!(error.to_string().contains("which is the limit"), "{error}");
     b.wait_refused("too-many-connections", 1).await;
     drop(raw);
-    eventually("the place is free", || b.plane.figures().connections == 0).await;
+    eventually("the place is free", || b.plane.stats().connections == 0).await;
     drop(channels(&a, &b, "b", &[channel(0, 0)]).await);
     a.is_clean().await;
     b.is_clean().await;

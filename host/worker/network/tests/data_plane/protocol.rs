@@ -126,7 +126,7 @@ async fn what_was_on_its_way_to_a_gate_that_is_gone_is_passed_over() {
     raw.send_frames(&[batch_frame(0, true, 100_000), Frame::Watermark { handle: 0, timestamp: 1 }]).await;
     raw.send_frames(&[Frame::End { handle: 0 }, open(1, 1)]).await;
     assert_eq!(raw.frame().await, Frame::Opened { handle: 1 });
-    assert!(b.plane.figures().refused.is_empty());
+    assert!(b.plane.stats().refused.is_empty());
     drop((raw, second));
     b.is_clean().await;
 }

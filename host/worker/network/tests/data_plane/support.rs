@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use millrace_network::{
-    BufferBudget, ChannelSender, DataPlane, DataPlaneFigures, DataPlaneOptions, Exchange, Gate, Item,
+    BufferBudget, ChannelSender, DataPlane, DataPlaneOptions, DataPlaneStats, Exchange, Gate, Item,
 };
 use millrace_protocol::ChannelId;
 use millrace_types::{Alignment, Barrier, CheckpointId, JobId, SnapshotKind, TaskManagerId, Timestamp};
@@ -88,10 +88,10 @@ impl Node {
     /// Waits until nothing is left except the counts of refusals.
     pub async fn is_clean(&self) {
         eventually("nothing is left", || {
-            let figures = self.plane.figures();
-            let clean = DataPlaneFigures { refused: figures.refused.clone(), ..DataPlaneFigures::default() };
+            let stats = self.plane.stats();
+            let clean = DataPlaneStats { refused: stats.refused.clone(), ..DataPlaneStats::default() };
             let budget = self.exchange.budget();
-            figures == clean
+            stats == clean
                 && (budget.live_channels(), self.exchange.waiting_channels()) == (0, 0)
                 && budget.free_bytes() == self.budget_bytes
         })
@@ -99,12 +99,12 @@ impl Node {
     }
 
     pub fn refused(&self, reason: &str) -> u64 {
-        self.plane.figures().refused.get(reason).copied().unwrap_or(0)
+        self.plane.stats().refused.get(reason).copied().unwrap_or(0)
     }
 
     pub async fn wait_refused(&self, reason: &str, times: u64) {
         eventually(reason, || self.refused(reason) >= times).await;
-        assert_eq!(self.refused(reason), times, "{:?}", self.plane.figures());
+        assert_eq!(self.refused(reason), times, "{:?}", self.plane.stats());
     }
 }
 

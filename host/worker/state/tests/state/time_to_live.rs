@@ -58,10 +58,11 @@ fn filled(storage: &Storage, shape: &StateDescriptor) -> Vec<Bytes> {
 #[test]
 fn values_are_kept_when_a_state_gains_or_loses_its_time_to_live() {
     let without_end = [&i64::MAX.to_le_bytes(), &b"value"[..]].concat();
-    let lasting = declared("value<u64,string>", false);
+    let permanent = declared("value<u64,string>", false);
     let expiring = declared("value<u64,string>", true);
     for storage in storages() {
-        for (old, new, expected) in [(&lasting, &expiring, &without_end), (&expiring, &lasting, &b"value".to_vec())] {
+        for (old, new, expected) in [(&permanent, &expiring, &without_end), (&expiring, &permanent, &b"value".to_vec())]
+        {
             let (mut backend, id) = restored(&storage, old, &filled(&storage, old), new).unwrap();
             assert_eq!(values(&mut backend, id), vec![expected.clone(); KEYS as usize]);
             // The next checkpoint has all state in the new form, and changes follow.
@@ -82,9 +83,9 @@ fn values_are_kept_when_a_state_gains_or_loses_its_time_to_live() {
 #[test]
 fn lists_whose_elements_expire_one_by_one_stay_as_they_are() {
     let storage = Storage::Hashmap;
-    let lasting = declared("list(u64,string)", false);
+    let permanent = declared("list(u64,string)", false);
     let expiring = declared("list(u64,string)", true);
-    for (old, new) in [(&lasting, &expiring), (&expiring, &lasting)] {
+    for (old, new) in [(&permanent, &expiring), (&expiring, &permanent)] {
         let refused = restored(&storage, old, &filled(&storage, old), new).map(|_| ()).unwrap_err();
         assert!(matches!(&refused, StateError::OtherKind { .. }), "{refused}");
         assert!(refused.to_string().contains("time to live"), "{refused}");

@@ -3,9 +3,7 @@
 use super::*;
 use bytes::Bytes;
 use millrace_graph::{GuestCode, JobVertex, NativeConnector, StreamNode};
-use millrace_protocol::{
-    CheckpointAck, SnapshotFigures, SplitId, SubtaskSnapshot, TaskFigures, TaskRestore, TaskSettings,
-};
+use millrace_protocol::{CheckpointAck, SnapshotStats, SplitId, SubtaskSnapshot, TaskRestore, TaskSettings, TaskStats};
 use millrace_types::{
     Barrier, Digest, Failure, FailureKind, LeaderEpoch, NodeId, TaskManagerId, TenantId, Timestamp, VertexId,
 };
@@ -112,7 +110,7 @@ fn reports(tracker: &mut PresenceTracker, state: ExecutionState, at: u64) {
 
 fn reports_of(tracker: &mut PresenceTracker, attempt: AttemptId, state: ExecutionState, at: u64) {
     let failure = (state == ExecutionState::Failed).then(|| Failure::new(FailureKind::Trap, "boom"));
-    let figures = TaskFigures { records_in: at, ..TaskFigures::default() };
+    let stats = TaskStats { records_in: at, ..TaskStats::default() };
     let report = TaskReport {
         suspects_record: false,
         has_uncommitted: false,
@@ -121,7 +119,7 @@ fn reports_of(tracker: &mut PresenceTracker, attempt: AttemptId, state: Executio
         state,
         at: Timestamp(at),
         failure,
-        figures,
+        stats,
         accumulators: Default::default(),
     };
     tracker.record_sent(&ToJobManager::TaskReport(report));
@@ -173,7 +171,7 @@ fn states_follow_the_reports_and_the_orders_to_stop() {
     reports(&mut tracker, ExecutionState::Deploying, 11);
     reports(&mut tracker, ExecutionState::Running, 12);
     let running = task(&tracker);
-    assert_eq!((running.state, running.figures.records_in), (ExecutionState::Running, 12));
+    assert_eq!((running.state, running.stats.records_in), (ExecutionState::Running, 12));
     assert_eq!(running.timestamps[&ExecutionState::Deploying], Timestamp(10), "as the leader stated it");
     tracker.record_received(&ToTaskManager::Cancel { epoch: EPOCH, attempt: attempt(1, 0) });
     assert_eq!(task(&tracker).state, ExecutionState::Canceling);
@@ -258,8 +256,8 @@ fn the_newest_acknowledgements_are_told() {
     assert_eq!(task(&tracker).acknowledged, [], "what is begun is not acknowledged");
     for id in 1..=100 {
         let snapshot = SubtaskSnapshot::default();
-        let figures = SnapshotFigures::default();
-        let ack = CheckpointAck { attempt: attempt(1, 0), checkpoint: CheckpointId(id), snapshot, figures };
+        let stats = SnapshotStats::default();
+        let ack = CheckpointAck { attempt: attempt(1, 0), checkpoint: CheckpointId(id), snapshot, stats };
         tracker.record_sent(&ToJobManager::CheckpointAcknowledged(Box::new(ack)));
     }
     let reported = task(&tracker).acknowledged;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use millrace_protocol::{ReaderSnapshot, Rerouting, SnapshotFigures};
+use millrace_protocol::{ReaderSnapshot, Rerouting, SnapshotStats};
 use millrace_types::{Barrier, Failure, Timestamp};
 
 /// An operator's part of a snapshot.
@@ -65,7 +65,7 @@ pub struct Snapshot<S> {
     /// builds on them.
     pub refused: Option<Failure>,
     /// Figures known so far.
-    pub figures: SnapshotFigures,
+    pub stats: SnapshotStats,
     /// When the operators resumed.
     pub taken_at: Timestamp,
 }

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use millrace_protocol::{
-    CheckpointAck, InFlight, OperatorSnapshot, SnapshotFigures, StateBlob, StateSegment, SubtaskSnapshot,
+    CheckpointAck, InFlight, OperatorSnapshot, SnapshotStats, StateBlob, StateSegment, SubtaskSnapshot,
 };
 use millrace_types::{AttemptId, CheckpointId, Failure, SnapshotKind, Timestamp};
 
@@ -39,14 +39,14 @@ pub(super) struct Upload<S> {
     /// The first step is the one whose write is under way.
     steps: VecDeque<Step<S>>,
     written: SubtaskSnapshot,
-    figures: SnapshotFigures,
+    stats: SnapshotStats,
     taken_at: Timestamp,
 }
 
 impl<S> Upload<S> {
     /// Plans the upload of a snapshot. `periodic`: the job takes periodic checkpoints.
     pub(super) fn new(snapshot: Snapshot<S>, periodic: bool, files: &mut Files<S>) -> Self {
-        let Snapshot { barrier, mut operators, finished, overtaken, refused, figures, taken_at } = snapshot;
+        let Snapshot { barrier, mut operators, finished, overtaken, refused, stats, taken_at } = snapshot;
         let is_savepoint = matches!(barrier.kind, SnapshotKind::Savepoint { .. });
         let target = match &barrier.folder {
             Some(folder) if is_savepoint => Folder::Savepoint(folder.as_ref().into()),
@@ -78,7 +78,7 @@ impl<S> Upload<S> {
         }
         steps.extend(refused.map(Step::Refuse));
         steps.extend(overtaken.into_iter().map(Step::Records));
-        Self { checkpoint: barrier.checkpoint, is_savepoint, target, steps, written, figures, taken_at }
+        Self { checkpoint: barrier.checkpoint, is_savepoint, target, steps, written, stats, taken_at }
     }
 
     /// Returns the next write; `None` once all parts are durable. An error ends the upload.
@@ -124,7 +124,7 @@ impl<S> Upload<S> {
         match self.steps.pop_front() {
             Some(Step::Changes(uid)) => {
                 for (blob, base) in written {
-                    self.figures.checkpointed_bytes += blob.byte_len();
+                    self.stats.checkpointed_bytes += blob.byte_len();
                     files.push(&uid, blob, base);
                 }
                 files.keep(&uid, left);
@@ -142,7 +142,7 @@ impl<S> Upload<S> {
         let Some(Step::OnDisk(uid, _)) = self.steps.pop_front() else {
             unreachable!("the shell has written files that nobody asked for")
         };
-        self.figures.checkpointed_bytes += new_bytes;
+        self.stats.checkpointed_bytes += new_bytes;
         operator(&mut self.written, &uid).keyed = keyed;
     }
 
@@ -155,12 +155,12 @@ impl<S> Upload<S> {
             }
             Some(Step::CopyOfChain(uid)) => operator(&mut self.written, &uid).keyed = vec![files.segment(blob)],
             Some(Step::OperatorState(uid, _)) => {
-                self.figures.checkpointed_bytes += blob.byte_len();
+                self.stats.checkpointed_bytes += blob.byte_len();
                 operator(&mut self.written, &uid).operator_state = Some(blob);
             }
             Some(Step::Records(OvertakenRecords { target_uid, target_port, target_subtask, rerouting, .. })) => {
-                self.figures.persisted_bytes += blob.byte_len();
-                self.figures.checkpointed_bytes += blob.byte_len();
+                self.stats.persisted_bytes += blob.byte_len();
+                self.stats.checkpointed_bytes += blob.byte_len();
                 self.written.in_flight.push(InFlight {
                     target_uid,
                     target_port,
@@ -176,17 +176,17 @@ impl<S> Upload<S> {
     /// Returns the acknowledgement, once all parts are durable.
     pub(super) fn acknowledgement(self, attempt: AttemptId, now: Timestamp) -> CheckpointAck {
         debug_assert!(self.steps.is_empty(), "checkpoint {} is acknowledged before it is written", self.checkpoint);
-        let Self { checkpoint, is_savepoint, written, mut figures, taken_at, .. } = self;
+        let Self { checkpoint, is_savepoint, written, mut stats, taken_at, .. } = self;
         let bytes_of = |operator: &OperatorSnapshot| {
             let keyed: u64 = operator.keyed.iter().map(|segment| segment.blob.byte_len()).sum();
             keyed + operator.operator_state.as_ref().map_or(0, StateBlob::byte_len)
         };
-        figures.state_bytes = written.operators.values().map(bytes_of).sum::<u64>() + figures.persisted_bytes;
+        stats.state_bytes = written.operators.values().map(bytes_of).sum::<u64>() + stats.persisted_bytes;
         if is_savepoint {
-            figures.checkpointed_bytes = figures.state_bytes;
+            stats.checkpointed_bytes = stats.state_bytes;
         }
-        figures.async_ms = now.since_ms(taken_at);
-        CheckpointAck { attempt, checkpoint, snapshot: written, figures }
+        stats.async_ms = now.since_ms(taken_at);
+        CheckpointAck { attempt, checkpoint, snapshot: written, stats }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use millrace_protocol::{Rerouting, SnapshotFigures, StateBlob};
+use millrace_protocol::{Rerouting, SnapshotStats, StateBlob};
 use millrace_task_core::{
     BlobContent, ChainSegment, Chains, Folder, Merge, MergePolicy, OperatorParts, OvertakenRecords, SegmentChain,
     SegmentHandle, SegmentsWritten, Snapshot, UNWRITTEN_MAX, UploadCommand, UploadCore, UploadInput, UploadSpec,
@@ -39,7 +39,7 @@ fn checkpoint(id: u64, operators: &[(Name, &[Name])]) -> Snapshot<Name> {
         operators: operators.iter().map(|(uid, sealed)| ((*uid).to_owned(), parts(sealed))).collect(),
         overtaken: Vec::new(),
         refused: None,
-        figures: SnapshotFigures::default(),
+        stats: SnapshotStats::default(),
         taken_at: Timestamp(100),
     }
 }
@@ -231,6 +231,6 @@ fn the_figures_count_what_was_written_and_what_is_referred_to() {
     let [UploadCommand::Acknowledge(ack)] = commands.as_slice() else { panic!("{commands:?}") };
     assert_eq!(ack.snapshot.operators["a"].operator_state, Some(file("lists")));
     assert_eq!(ack.snapshot.in_flight[0].batches, file("records"));
-    let SnapshotFigures { checkpointed_bytes, state_bytes, persisted_bytes, async_ms, .. } = ack.figures;
+    let SnapshotStats { checkpointed_bytes, state_bytes, persisted_bytes, async_ms, .. } = ack.stats;
     assert_eq!((checkpointed_bytes, state_bytes, persisted_bytes, async_ms), (30, 40, 10, 30));
 }

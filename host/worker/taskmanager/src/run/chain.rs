@@ -16,7 +16,7 @@ mod splits;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace_protocol::{SnapshotFigures, SplitId, TaskCounter, TaskGauge};
+use millrace_protocol::{SnapshotStats, SplitId, TaskCounter, TaskGauge};
 use millrace_task_core::{ChainProgress, Command, Input};
 use millrace_types::{
     Barrier, CheckpointId, CrashPoints, EventTime, Failure, FailureKind, MIN_EVENT_TIME, NodeId, SnapshotKind,
@@ -323,9 +323,9 @@ impl Chain {
     }
 
     /// Updates the metrics of the task's last checkpoint.
-    pub(crate) fn note_checkpoint(&self, figures: &SnapshotFigures) {
-        self.metrics.set(TaskGauge::AlignmentNs, figures.alignment_ms.saturating_mul(1_000_000));
-        self.metrics.set(TaskGauge::StartDelayNs, figures.start_delay_ms.saturating_mul(1_000_000));
+    pub(crate) fn note_checkpoint(&self, stats: &SnapshotStats) {
+        self.metrics.set(TaskGauge::AlignmentNs, stats.alignment_ms.saturating_mul(1_000_000));
+        self.metrics.set(TaskGauge::StartDelayNs, stats.start_delay_ms.saturating_mul(1_000_000));
     }
 
     /// Sets whether the task is reading input from other tasks. Idle timeouts are paused while the task is not reading.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_protocol::{CheckpointDecline, DataCounts, ReaderSnapshot, SnapshotFigures, ToJobManager, UpgradeOrder};
+use millrace_protocol::{CheckpointDecline, DataCounts, ReaderSnapshot, SnapshotStats, ToJobManager, UpgradeOrder};
 use millrace_task_core::{Orders, TaskBody, TaskProtocol};
 use millrace_types::{Alignment, Barrier, CheckpointId, CrashPoints, Failure, FailureKind, NodeId, SnapshotKind};
 use tokio::sync::mpsc;
@@ -88,13 +88,13 @@ impl Operators<'_> {
         };
         let waited_ms = steady_clock().since_ms(barrier.triggered_at);
         let time_left = Duration::from_millis(timeout_ms.saturating_sub(waited_ms));
-        let sent = if snapshot.figures.unaligned { None } else { timeout(time_left, self.chain.drained()).await.ok() };
+        let sent = if snapshot.stats.unaligned { None } else { timeout(time_left, self.chain.drained()).await.ok() };
         match sent {
             Some(sent) => sent?,
             None => {
                 self.shared.metrics.switch(Activity::Busy);
                 snapshot.overtaken.append(&mut self.chain.overtake(barrier)?);
-                snapshot.figures.unaligned |= !snapshot.overtaken.is_empty();
+                snapshot.stats.unaligned |= !snapshot.overtaken.is_empty();
             }
         }
         Ok(snapshot)
@@ -124,22 +124,22 @@ impl Operators<'_> {
         }
         let first_barrier = extras.begun.map_or(began, |begun| begun.at);
         let since_trigger = steady_clock().since_ms(barrier.triggered_at);
-        let figures = SnapshotFigures {
+        let stats = SnapshotStats {
             start_delay_ms: since_trigger.saturating_sub(millis(first_barrier.elapsed())),
             alignment_ms: millis(began - first_barrier),
             sync_ms: millis(began.elapsed()),
             processed_bytes: extras.begun.map_or(0, |begun| begun.processed_bytes),
             unaligned: extras.unaligned,
-            ..SnapshotFigures::default()
+            ..SnapshotStats::default()
         };
-        self.chain.note_checkpoint(&figures);
+        self.chain.note_checkpoint(&stats);
         Ok(Snapshot {
             barrier: (**barrier).clone(),
             operators,
             finished: self.chain.has_ended(),
             overtaken: Vec::new(),
             refused: None,
-            figures,
+            stats,
             taken_at: steady_clock(),
         })
     }

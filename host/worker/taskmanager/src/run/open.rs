@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_connector_api::{
-    AsyncRequests, Reach, RestoredSink, SinkContext, SourceContext, SourceReader, SplitOrder, TaskLog,
+    AccessPolicy, AsyncRequests, RestoredSink, SinkContext, SourceContext, SourceReader, SplitOrder, TaskLog,
 };
 use millrace_connector_registry::{JobComponents, operator, sink_with_code, source_with_code};
 use millrace_graph::{Format, NativeConnector, NodeKind, Segment as SegmentPlan, StreamNode};
@@ -49,7 +49,7 @@ pub(crate) struct TaskEnvironment {
     /// Connections to other TaskManagers; `None` if this TaskManager has no data plane.
     pub data: Option<DataPlane>,
     /// Files and hosts that connectors may access.
-    pub reach: Reach,
+    pub policy: AccessPolicy,
     pub allowances: Allowances,
     /// Opens the folders of checkpoints and savepoints.
     pub checkpoint_storage: StorageAccess,
@@ -205,7 +205,7 @@ impl Opener<'_> {
             chain.push(self.open_segment(segment, outlet, &mut restored).await?);
         }
         if self.task.settings.failed_records.skips {
-            let reporter = Reporter::open(self.task, self.reach().leader).await?;
+            let reporter = Reporter::open(self.task, self.policy().leader).await?;
             chain.skip_bad_records(&self.task.vertex.nodes, &reporter, Arc::clone(self.shared));
         }
         Ok(restored)
@@ -297,7 +297,7 @@ impl Opener<'_> {
                     attempt: self.task.attempt.attempt,
                     checkpointed,
                     has_at_least_once_sink: self.task.settings.has_at_least_once_sink,
-                    reach: self.reach(),
+                    policy: self.policy(),
                     log,
                 };
                 let previewer = self.previewer(connector, &context);
@@ -347,11 +347,12 @@ impl Opener<'_> {
     }
 
     /// Returns what the task's connectors may access.
-    fn reach(&self) -> Reach {
+    fn policy(&self) -> AccessPolicy {
         let TaskDeployment { tenant, settings, attempt, .. } = self.task;
-        let mut reach = self.environment.reach.of_tenant(tenant, &settings.tenant, Some((attempt.job, attempt.vertex)));
-        reach.secrets.used = self.shared.secrets.clone();
-        reach
+        let mut policy =
+            self.environment.policy.of_tenant(tenant, &settings.tenant, Some((attempt.job, attempt.vertex)));
+        policy.secrets.used = self.shared.secrets.clone();
+        policy
     }
 
     /// Returns the code from which connectors that run as guests are loaded.
@@ -371,9 +372,9 @@ impl Opener<'_> {
     ) -> Result<Segment, TaskError> {
         let StreamNode { uid, name, .. } = described;
         let rows = restored_rows(self.task, &self.environment.checkpoint_storage, uid).await?;
-        let reach = self.reach();
+        let policy = self.policy();
         let opened = operator(connector)
-            .and_then(|operator| operator.open(&reach))
+            .and_then(|operator| operator.open(&policy))
             .and_then(|operator| AsyncRequests::new(operator.function, operator.settings, &rows));
         let requests = opened.map_err(|error| Failure::from(error).in_operator(name))?;
         let uid = uid.clone();
@@ -410,7 +411,7 @@ impl Opener<'_> {
                 is_fallback: restore.is_fallback,
             }),
             lineage: self.task.restore.as_ref().and_then(|restore| restore::lineage(restore, &node.uid)),
-            reach: self.reach(),
+            policy: self.policy(),
             crash_points: self.environment.crash_points.clone(),
             log: Arc::new(ConnectorLog { shared: Arc::clone(&shared), name: node.name.clone() }),
             collect: Arc::new(CollectLink::new(id, outbound, acknowledged, shared)),

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use millrace_connector_api::{BLOCKING_NS, thread_processor_ns};
 use millrace_protocol::{
-    ChannelId, OperatorNotes, SplitAssignment, TaskDeployment, TaskFigures, TaskReport, ToJobManager,
+    ChannelId, OperatorNotes, SplitAssignment, TaskDeployment, TaskReport, TaskStats, ToJobManager,
 };
 use millrace_task_core::{ChainProgress, TaskProtocol};
 use millrace_types::{Alignment, AttemptId, CheckpointId, ExecutionState, Failure, FailureKind, NodeId, TaskManagerId};
@@ -332,7 +332,7 @@ fn check_peers(task: &TaskDeployment, environment: &TaskEnvironment) -> Result<(
 
 /// Reports the task's state to the JobMaster.
 async fn report(environment: &TaskEnvironment, shared: &TaskShared, state: ExecutionState) -> Result<(), TaskError> {
-    let report = task_report(shared.attempt, state, None, shared.metrics.figures());
+    let report = task_report(shared.attempt, state, None, shared.metrics.stats());
     let sent = environment.outbound.send(ToJobManager::TaskReport(report)).await;
     sent.map_err(|_| Failure::new(FailureKind::Internal, "the JobManager is gone").into())
 }
@@ -342,14 +342,14 @@ pub(crate) fn task_report(
     attempt: AttemptId,
     state: ExecutionState,
     failure: Option<Failure>,
-    figures: TaskFigures,
+    stats: TaskStats,
 ) -> TaskReport {
     TaskReport {
         attempt,
         state,
         at: steady_clock(),
         failure,
-        figures,
+        stats,
         accumulators: BTreeMap::new(),
         suspects_record: false,
         has_uncommitted: false,

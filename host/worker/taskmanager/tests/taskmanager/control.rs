@@ -86,7 +86,7 @@ async fn a_task_without_a_slot_is_refused_aloud_and_stale_messages_are_counted()
     cluster.wait_for(tasks[0].attempt, ExecutionState::Canceled).await;
     cluster.assert_clean();
 
-    let stale = cluster.handle.figures().stale;
+    let stale = cluster.handle.stats().stale;
     let expected = [("duplicate-attempt", 1), ("stale-epoch", 1), ("unknown-allocation", 2), ("unknown-attempt", 1)];
     assert_eq!(stale.into_iter().collect::<Vec<_>>(), expected);
 }

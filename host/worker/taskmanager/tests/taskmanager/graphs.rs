@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use millrace_connector_api::{ConnectorError, Reach};
+use millrace_connector_api::{AccessPolicy, ConnectorError};
 use millrace_connector_registry::source;
 use millrace_graph::{
     Format, GraphContext, GraphLimits, GuestCode, JobGraph, NativeConnector, NodeKind, Partitioning, StreamEdge,
@@ -45,7 +45,7 @@ impl Pipeline {
     }
 
     pub async fn splits(&self, readers: u32) -> Result<Vec<Vec<u8>>, ConnectorError> {
-        Ok(source(&self.source_connector())?.splits(None, readers, &Reach::unrestricted()).await?.splits)
+        Ok(source(&self.source_connector())?.splits(None, readers, &AccessPolicy::unrestricted()).await?.splits)
     }
 
     pub fn graph(&self) -> JobGraph {

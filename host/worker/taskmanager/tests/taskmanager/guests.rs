@@ -91,14 +91,14 @@ async fn a_component_is_compiled_before_its_first_task_and_not_again() {
     let tenant = TenantId::default_tenant();
     let components = vec![unknown, digest, digest];
     cluster.send(ToTaskManager::Prefetch { epoch: EPOCH, tenant, components }).await;
-    while cluster.handle.figures().components == 0 {
+    while cluster.handle.stats().components == 0 {
         // Heartbeats arrive continually.
         cluster.next_of_any_kind().await;
     }
-    assert_eq!(cluster.handle.figures().compilations, 1, "what has other bytes than its digest says is left out");
+    assert_eq!(cluster.handle.stats().compilations, 1, "what has other bytes than its digest says is left out");
     let (_, outcome) = cluster.run(&pipeline).await;
     assert!(outcome.last.values().all(|report| report.state == ExecutionState::Finished));
-    assert_eq!(cluster.handle.figures().compilations, 1);
+    assert_eq!(cluster.handle.stats().compilations, 1);
 }
 
 async fn failure_of(relay: relay::Relay) -> Failure {

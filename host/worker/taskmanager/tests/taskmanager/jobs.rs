@@ -42,8 +42,8 @@ async fn a_bounded_job_finishes_and_loses_nothing() {
         for (attempt, states) in &outcome.states {
             assert_eq!(*states, [Deploying, Initializing, Running, Finished], "{attempt}");
         }
-        let source = outcome.figures(&tasks, "numbers");
-        let sink = outcome.figures(&tasks, "rows");
+        let source = outcome.stats(&tasks, "numbers");
+        let sink = outcome.stats(&tasks, "rows");
         assert_eq!(source.records_in, 0, "what a source reads is not counted, as in Flink");
         assert_eq!(sink.records_out, 0);
         if partitioning == Partitioning::Forward {
@@ -64,7 +64,7 @@ async fn broadcast_reaches_every_subtask() {
     let rows = as_numbers(&outcome.rows);
     assert_eq!(rows.len(), 3_000);
     assert_eq!(rows.into_iter().collect::<BTreeSet<_>>().len(), 1_000);
-    assert_eq!(outcome.figures(&tasks, "numbers").records_out, 1_000, "a record counts once, however many copies");
+    assert_eq!(outcome.stats(&tasks, "numbers").records_out, 1_000, "a record counts once, however many copies");
     cluster.assert_clean();
 }
 
@@ -127,22 +127,22 @@ async fn an_unbounded_job_is_held_back_by_its_sink_and_cancelled_at_once() {
     cluster.answer_split_request(&pipeline).await;
     // No row is acknowledged, so that the source eventually waits for buffers.
     let mut collected = 0;
-    let figures = loop {
+    let stats = loop {
         match cluster.next_of_any_kind().await {
             ToJobManager::Collected(_) => collected += 1,
             ToJobManager::Heartbeat(heartbeat) => {
-                let source = heartbeat.figures.iter().find(|(attempt, _)| *attempt == tasks[0].attempt);
-                if let Some((_, figures)) = source
-                    && figures.backpressured_ms > 0
+                let source = heartbeat.stats.iter().find(|(attempt, _)| *attempt == tasks[0].attempt);
+                if let Some((_, stats)) = source
+                    && stats.backpressured_ms > 0
                     && collected >= 16
                 {
-                    break *figures;
+                    break *stats;
                 }
             }
             _ => {}
         }
     };
-    assert!(figures.records_out > 0 && collected <= 16, "{figures:?}, {collected} messages");
+    assert!(stats.records_out > 0 && collected <= 16, "{stats:?}, {collected} messages");
     for task in &tasks {
         cluster.cancel(task.attempt).await;
     }

@@ -130,11 +130,11 @@ impl Two {
     async fn wait_until_clean(&self) {
         let clean = async {
             for cluster in &self.clusters {
-                while cluster.handle.figures().connections + cluster.handle.figures().channels > 0 {
+                while cluster.handle.stats().connections + cluster.handle.stats().channels > 0 {
                     tokio::time::sleep(Duration::from_millis(1)).await;
                 }
                 cluster.assert_clean();
-                assert!(cluster.handle.figures().refused_frames.is_empty());
+                assert!(cluster.handle.stats().refused_frames.is_empty());
             }
         };
         tokio::time::timeout(TEST_TIMEOUT, clean).await.expect("nothing is left");
@@ -174,7 +174,7 @@ async fn tasks_whose_peers_are_stopped_fail_with_the_connection_as_their_reason(
     let pipeline = pipeline("{}", Partitioning::Rebalance, 2, 2);
     let mut two = Two::deploy(&pipeline).await;
     two.run_until(|state| state == ExecutionState::Running).await;
-    let connections = two.clusters.each_ref().map(|cluster| cluster.handle.figures().connections);
+    let connections = two.clusters.each_ref().map(|cluster| cluster.handle.stats().connections);
     assert_eq!(connections, [2, 2], "one in each direction");
     tokio::time::timeout(TEST_TIMEOUT, two.clusters[1].handle.shutdown()).await.unwrap();
     two.run_until(ExecutionState::is_terminal).await;

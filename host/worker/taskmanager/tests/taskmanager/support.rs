@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use millrace_protocol::{
-    SlotRequest, SplitAssignment, SplitId, TaskDeployment, TaskFigures, TaskReport, ToJobManager, ToTaskManager,
+    SlotRequest, SplitAssignment, SplitId, TaskDeployment, TaskReport, TaskStats, ToJobManager, ToTaskManager,
 };
 use millrace_sandbox::{CompilerCommand, Sandbox, SandboxOptions};
 use millrace_taskmanager::{ComponentSource, TaskManager, TaskManagerHandle, TaskManagerOptions};
@@ -63,16 +63,16 @@ pub struct Outcome {
 
 impl Outcome {
     /// Returns the sum of the metrics of a vertex's subtasks.
-    pub fn figures(&self, tasks: &[TaskDeployment], vertex_name: &str) -> TaskFigures {
-        let mut sum = TaskFigures::default();
+    pub fn stats(&self, tasks: &[TaskDeployment], vertex_name: &str) -> TaskStats {
+        let mut sum = TaskStats::default();
         for task in tasks.iter().filter(|task| task.vertex.name.contains(vertex_name)) {
-            let figures = self.last[&task.attempt].figures;
-            sum.records_in += figures.records_in;
-            sum.bytes_in += figures.bytes_in;
-            sum.records_out += figures.records_out;
-            sum.bytes_out += figures.bytes_out;
-            sum.idle_ms += figures.idle_ms;
-            sum.backpressured_ms += figures.backpressured_ms;
+            let stats = self.last[&task.attempt].stats;
+            sum.records_in += stats.records_in;
+            sum.bytes_in += stats.bytes_in;
+            sum.records_out += stats.records_out;
+            sum.bytes_out += stats.bytes_out;
+            sum.idle_ms += stats.idle_ms;
+            sum.backpressured_ms += stats.backpressured_ms;
         }
         sum
     }
@@ -94,7 +94,7 @@ impl Cluster {
         let sandbox = Sandbox::new(sandbox).unwrap();
         let (outbound, messages) = mpsc::channel(64);
         let mut options = TaskManagerOptions::new(TaskManagerId("tm".to_owned()), 2, folder.path().to_owned());
-        options.reach = Reach::unrestricted();
+        options.policy = AccessPolicy::unrestricted();
         options.cores = 2;
         change(&mut options);
         let handle = TaskManager::start(options, sandbox, Arc::new(Store(component)), outbound).unwrap();
@@ -238,7 +238,7 @@ impl Cluster {
     pub async fn wait_until_busy(&mut self, attempt: AttemptId) {
         loop {
             if let ToJobManager::Heartbeat(heartbeat) = self.next_of_any_kind().await
-                && heartbeat.figures.iter().any(|(of, figures)| *of == attempt && figures.busy_ms > 600)
+                && heartbeat.stats.iter().any(|(of, stats)| *of == attempt && stats.busy_ms > 600)
             {
                 return;
             }
@@ -247,8 +247,8 @@ impl Cluster {
 
     /// Asserts that nothing is left of any task.
     pub fn assert_clean(&self) {
-        let figures = self.handle.figures();
-        let left = (figures.tasks, figures.instances, figures.channels, figures.waiting_channels, figures.connections);
-        assert_eq!(left, (0, 0, 0, 0, 0), "{figures:?}");
+        let stats = self.handle.stats();
+        let left = (stats.tasks, stats.instances, stats.channels, stats.waiting_channels, stats.connections);
+        assert_eq!(left, (0, 0, 0, 0, 0), "{stats:?}");
     }
 }

@@ -289,14 +289,14 @@ async fn committed_parts_may_be_moved_away_and_lost_ones_are_named() {
 #[tokio::test]
 async fn what_is_to_be_committed_reaches_no_other_files() {
     let temp = tempfile::tempdir().unwrap();
-    let restore = async |committable: Bytes, reach| {
+    let restore = async |committable: Bytes, policy| {
         let restored =
             Some(RestoredSink { is_fallback: false, checkpoint: CheckpointId(1), committables: vec![committable] });
-        open_with(temp.path(), "", SinkContext { reach, checkpointed: true, restored, ..context() }).await.map(drop)
+        open_with(temp.path(), "", SinkContext { policy, checkpointed: true, restored, ..context() }).await.map(drop)
     };
     let forged = |folder: &str, complete: &str| Bytes::from(postcard::to_stdvec(&(0u8, folder, complete)).unwrap());
     let folder = temp.path().canonicalize().unwrap().display().to_string();
-    restore(forged(&folder, "never-there"), Reach::unrestricted()).await.unwrap();
+    restore(forged(&folder, "never-there"), AccessPolicy::unrestricted()).await.unwrap();
     for bytes in [
         Bytes::new(),
         Bytes::from_static(b"\xff"),
@@ -305,10 +305,10 @@ async fn what_is_to_be_committed_reaches_no_other_files() {
         forged(&folder, "/etc/passwd"),
         forged(&folder, ".hidden"),
     ] {
-        let error = restore(bytes.clone(), Reach::unrestricted()).await.unwrap_err();
+        let error = restore(bytes.clone(), AccessPolicy::unrestricted()).await.unwrap_err();
         assert!(matches!(error, ConnectorError::BadCommittable { .. }), "{bytes:?}: {error}");
     }
-    let reach = Reach { files: FileRoots::only([temp.path()]).unwrap(), ..Reach::none() };
-    let error = restore(forged("/", "x"), reach).await.unwrap_err();
+    let policy = AccessPolicy { files: FileRoots::only([temp.path()]).unwrap(), ..AccessPolicy::none() };
+    let error = restore(forged("/", "x"), policy).await.unwrap_err();
     assert!(matches!(error, ConnectorError::OutsideRoots { .. }), "{error}");
 }

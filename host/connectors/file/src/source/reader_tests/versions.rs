@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::time::UNIX_EPOCH;
 
-use millrace_connector_api::{Reach, SourceConnector};
+use millrace_connector_api::{AccessPolicy, SourceConnector};
 
 use super::{Case, gzip, texts};
 use crate::source::FileSource;
@@ -16,8 +16,10 @@ fn publish(case: &Case, content: &[u8], seen: &mut Option<Vec<u8>>) -> Vec<Vec<u
     File::open(&case.file).unwrap().set_modified(UNIX_EPOCH).unwrap();
 
     let source = FileSource::parse(&case.options).unwrap();
-    let listing =
-        case.runtime.block_on(async { source.splits(seen.as_deref(), 1, &Reach::unrestricted()).await }).unwrap();
+    let listing = case
+        .runtime
+        .block_on(async { source.splits(seen.as_deref(), 1, &AccessPolicy::unrestricted()).await })
+        .unwrap();
     *seen = listing.seen;
     listing.splits
 }

@@ -1,7 +1,7 @@
 //! Passwords, TLS and grants.
 
 use anyhow::Result;
-use millrace_connector_api::{Endpoints, Reach, Secrets};
+use millrace_connector_api::{AccessPolicy, Endpoints, Secrets};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::{Value, json};
 
@@ -50,7 +50,8 @@ async fn users_log_in_as_with_libpq() -> Result<()> {
     server.shut_down()?;
     server.start_again()?;
 
-    let reach = Reach { secrets: Secrets::new(Some(secrets.path().to_owned())), ..Reach::unrestricted() };
+    let policy =
+        AccessPolicy { secrets: Secrets::new(Some(secrets.path().to_owned())), ..AccessPolicy::unrestricted() };
     let (trusts, distrusts) = (json!({ "authorities": trusted.pem() }), json!({ "authorities": other.pem() }));
     let identity = json!({ "certificate": client_chain, "key": { "secret": "key" } });
     let none = &Value::Null;
@@ -71,10 +72,10 @@ async fn users_log_in_as_with_libpq() -> Result<()> {
     ] {
         let url = format!("postgres://{user}@{host}:{}/postgres?{query}", server.port());
         let options = json!({ "url": url, "tables": ["t"], "password": password.map(|name| json!({ "secret": name })), "tls": tls });
-        let outcome = source(&options)?.probe(&reach).await.err().map(|error| error.to_string()).unwrap_or_default();
+        let outcome = source(&options)?.probe(&policy).await.err().map(|error| error.to_string()).unwrap_or_default();
         assert!(outcome.contains(expected) && outcome.is_empty() == expected.is_empty(), "{url}: {outcome}");
     }
-    let ungranted = Reach { endpoints: Endpoints::none().naming(["postgres://127.0.0.1:1"])?, ..reach };
+    let ungranted = AccessPolicy { endpoints: Endpoints::none().naming(["postgres://127.0.0.1:1"])?, ..policy };
     let probed = source(&json!({ "url": server.url("postgres"), "tables": ["t"] }))?.probe(&ungranted).await;
     assert!(error(probed).contains("is not allowed"));
     Ok(())

@@ -1,7 +1,7 @@
 //! What the source makes of each kind of change. It runs on a thread of its own, since `psql` blocks that of the test.
 
 use anyhow::Result;
-use millrace_connector_api::Reach;
+use millrace_connector_api::AccessPolicy;
 use serde_json::json;
 
 use super::drivers::{Reading, Writing, error, on, server, source, until};
@@ -156,7 +156,7 @@ async fn tables_whose_changes_would_be_wrong_or_harmful_are_refused_before_anyth
         (on(&server, json!({ "tables": ["t; DROP TABLE t"] })), "there is no table"),
         (json!({ "url": ann, "tables": ["t"] }), "row-level security"),
     ] {
-        let probed = error(source(&options)?.probe(&Reach::unrestricted()).await);
+        let probed = error(source(&options)?.probe(&AccessPolicy::unrestricted()).await);
         let read = error(Reading::start(options)?.events(1).await);
         assert!(probed.contains(expected) && read.contains(expected), "{probed}\n{read}");
     }

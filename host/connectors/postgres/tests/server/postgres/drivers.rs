@@ -9,8 +9,8 @@ use anyhow::{Result, anyhow, bail};
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{
-    CollectSender, ConnectorError, PollStatus, Reach, RestoredSink, Sink, SinkContext, SourceConnector, SourceContext,
-    SourceReader, TaskLog,
+    AccessPolicy, CollectSender, ConnectorError, PollStatus, RestoredSink, Sink, SinkContext, SourceConnector,
+    SourceContext, SourceReader, TaskLog,
 };
 use millrace_connector_postgres::CONNECTORS;
 use millrace_test_servers::{PostgresServer, Psql};
@@ -90,8 +90,11 @@ impl Reading {
     pub fn start(options: Value) -> Result<Self> {
         static JOBS: AtomicU8 = AtomicU8::new(0);
         let (job, log) = (JobId::from_bytes([JOBS.fetch_add(1, Ordering::Relaxed); 16]), Arc::new(Log::default()));
-        let context =
-            SourceContext { job, checkpointed: true, ..SourceContext::alone(Reach::unrestricted(), log.clone()) };
+        let context = SourceContext {
+            job,
+            checkpointed: true,
+            ..SourceContext::alone(AccessPolicy::unrestricted(), log.clone())
+        };
         let reader = source(&options)?.reader(context.clone())?;
         Ok(Self { options, reader, offset: Vec::new(), log, context, bytes: 64 * 1024, is_finished: false })
     }
@@ -186,13 +189,13 @@ impl Writing {
                 committables: restored.to_vec(),
             }),
             lineage: None,
-            reach: Reach::unrestricted(),
+            policy: AccessPolicy::unrestricted(),
             crash_points: CrashPoints::default(),
             log: log.clone(),
             collect: log.clone(),
         };
         let connector = (CONNECTORS.sinks[0].read)(&options.to_string())?;
-        connector.probe(&context.reach).await?;
+        connector.probe(&context.policy).await?;
         Ok(Self { sink: connector.open(context).await?, log })
     }
 

@@ -1,7 +1,7 @@
 //! Look-ups.
 
 use anyhow::Result;
-use millrace_connector_api::{AsyncRow, Reach};
+use millrace_connector_api::{AccessPolicy, AsyncRow};
 use millrace_connector_postgres::CONNECTORS;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -16,7 +16,7 @@ async fn waiting_keys_share_a_query_and_the_cache_answers_later_ones() -> Result
     let options =
         json!({ "table": "t", "key": ["code", "n"], "fields": ["c", "n"], "columns": "price", "cache-ttl": "1 h" });
     let operator = |options: &Value| (CONNECTORS.operators[0].read)(&on(&server, options.clone()).to_string());
-    let function = operator(&options)?.open(&Reach::unrestricted())?.function;
+    let function = operator(&options)?.open(&AccessPolicy::unrestricted())?.function;
     let ask = |record: Value| {
         let function = function.clone();
         async move {
@@ -43,20 +43,20 @@ async fn waiting_keys_share_a_query_and_the_cache_answers_later_ones() -> Result
     assert!(error(ask(json!({ "n": 1 })).await).contains("has no field \"c\""));
     assert!(error(ask(json!({ "c": "b", "n": "one" })).await).contains("invalid input syntax"));
     let function = operator(&json!({ "table": "t", "key": "n", "fields": "after.n", "columns": "other" }))?
-        .open(&Reach::unrestricted())?
+        .open(&AccessPolicy::unrestricted())?
         .function;
     let row = AsyncRow { timestamp: None, payload: r#"{"after": {"n": 1}}"#.into() };
     function.invoke(row.clone()).await?;
     psql.run("ALTER TABLE t ALTER other TYPE text")?;
     assert!(error(function.invoke(row).await).contains("has changed its type"));
     let lenient = json!({ "table": "t", "key": "n", "columns": "n", "ignore-invalid-keys": true });
-    let function = operator(&lenient)?.open(&Reach::unrestricted())?.function;
+    let function = operator(&lenient)?.open(&AccessPolicy::unrestricted())?.function;
     let found = async |record: &'static str| {
         let results = function.invoke(AsyncRow { timestamp: None, payload: record.into() }).await.unwrap();
         serde_json::from_slice::<Value>(&results[0]).unwrap()["rows"].as_array().unwrap().len()
     };
     assert_eq!(tokio::join!(found("{}"), found(r#"{"n": "one"}"#), found(r#"{"n": 1}"#)), (0, 0, 2));
     let misspelt = operator(&json!({ "table": "t", "key": "Code" }))?;
-    assert!(error(misspelt.probe(&Reach::unrestricted()).await).contains("its columns are code, n"));
+    assert!(error(misspelt.probe(&AccessPolicy::unrestricted()).await).contains("its columns are code, n"));
     Ok(())
 }

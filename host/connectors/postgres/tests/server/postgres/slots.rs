@@ -1,7 +1,7 @@
 //! What the source does with its slot, and when the slot no longer has its changes.
 
 use anyhow::Result;
-use millrace_connector_api::{Reach, Saved};
+use millrace_connector_api::{AccessPolicy, Saved};
 use millrace_wire::{BatchBuilder, BatchFlags};
 use serde_json::json;
 
@@ -14,9 +14,9 @@ const IS_RELEASED: &str = "SELECT count(*) FILTER (WHERE active) = 0 FROM pg_rep
 /// Returns the errors of a submission with this offset, and of a task.
 async fn errors(reading: &mut Reading, offset: &[u8]) -> Result<String> {
     let connector = source(&reading.options)?;
-    let split = connector.splits(None, 1, &Reach::none()).await?.splits.remove(0);
+    let split = connector.splits(None, 1, &AccessPolicy::none()).await?.splits.remove(0);
     let saved = Saved { splits: vec![(split, offset.to_vec())], seen: None };
-    let submitted = error(connector.revise(&saved, &Reach::unrestricted()).await);
+    let submitted = error(connector.revise(&saved, &AccessPolicy::unrestricted()).await);
     reading.restore(offset)?;
     assert_eq!(error(reading.events(1).await), submitted);
     Ok(submitted)

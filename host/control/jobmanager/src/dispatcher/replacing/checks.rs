@@ -148,7 +148,7 @@ impl TenantDispatcher {
         let Ok(newest) = checkpoint_files::read_pointer(&services.options.storage, job, pointer).await else {
             return Ok(());
         };
-        let reach = services.calls.reach_of(&self.tenant);
+        let policy = services.calls.policy_of(&self.tenant);
         let code = millrace_connector_registry::JobComponents {
             loader: &services.bundles,
             tenant: &self.tenant,
@@ -158,7 +158,7 @@ impl TenantDispatcher {
             default_parallelism: new.default_parallelism,
             graph_digest: new.graph_digest,
         };
-        SourceStarts::decide(job, &new.graph, Some(&newest.checkpoint), &reach, &code).await?;
+        SourceStarts::decide(job, &new.graph, Some(&newest.checkpoint), &policy, &code).await?;
         Ok(())
     }
 }

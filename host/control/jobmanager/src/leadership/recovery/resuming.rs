@@ -177,9 +177,9 @@ async fn starts_of(resumer: &Resumer, spec: &JobSpec, folder: &StorageLocation) 
         return Ok(stored.unwrap_or_default());
     }
     let from = spec.start_from.as_ref().map(|start| &*start.from.checkpoint);
-    let reach = resumer.launcher.splits.reach.of_tenant(&spec.tenant, &spec.settings.tenant, None);
+    let policy = resumer.launcher.splits.policy.of_tenant(&spec.tenant, &spec.settings.tenant, None);
     let code = resumer.bundles.code_of(spec);
-    let starts = SourceStarts::decide(spec.job, &spec.graph, from, &reach, &code).await.map_err(|mut failure| {
+    let starts = SourceStarts::decide(spec.job, &spec.graph, from, &policy, &code).await.map_err(|mut failure| {
         // The job waits for a service that is away.
         if matches!(failure.kind, FailureKind::Connector | FailureKind::GuestError) {
             failure.kind = FailureKind::Storage;

@@ -137,10 +137,10 @@ impl Observer {
             ("jobId", Attribute::Text(self.job.to_string())),
             ("checkpointId", Attribute::Number(checkpoint.id.0)),
             ("checkpointStatus", Attribute::Text(status.to_owned())),
-            ("checkpointedSize", Attribute::Number(checkpoint.figures.checkpointed_bytes)),
-            ("fullSize", Attribute::Number(checkpoint.figures.state_bytes)),
+            ("checkpointedSize", Attribute::Number(checkpoint.stats.checkpointed_bytes)),
+            ("fullSize", Attribute::Number(checkpoint.stats.state_bytes)),
             ("subtasks", Attribute::Number(u64::from(checkpoint.subtasks))),
-            ("alignmentMs", Attribute::Number(checkpoint.figures.alignment_ms)),
+            ("alignmentMs", Attribute::Number(checkpoint.stats.alignment_ms)),
         ];
         Span {
             job: self.job,

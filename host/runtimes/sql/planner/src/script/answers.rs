@@ -31,7 +31,8 @@ pub(super) fn answer(
         Statement::ShowCreate(kind, name) => (&["result"], vec![vec![statement_of(catalog, *kind, name)?]]),
         Statement::ShowCatalogs { only_current } => {
             let all = [("default_catalog", false), ("millrace", true)].into_iter();
-            let shown = all.filter(|(_, is_lasting)| !only_current || *is_lasting == catalog.lasting.is_some());
+            let shown =
+                all.filter(|(_, is_persistent)| !only_current || *is_persistent == catalog.persistent.is_some());
             (&["catalog name"], one_column(shown.map(|(name, _)| name.to_owned())))
         }
         Statement::ShowSettings => {
@@ -76,7 +77,7 @@ fn names(catalog: &Catalog, kind: ObjectKind) -> Vec<Vec<String>> {
 }
 
 fn statement_of(catalog: &Catalog, kind: ObjectKind, name: &Name) -> Result<String> {
-    let layer = catalog.layers().find(|layer| layer.has(kind, &name.text)).or(catalog.lasting.as_deref());
+    let layer = catalog.layers().find(|layer| layer.has(kind, &name.text)).or(catalog.persistent.as_deref());
     let layer = layer.unwrap_or(catalog);
     let key = entry_name(kind, &name.text);
     layer.named.borrow_mut().insert(key.clone());

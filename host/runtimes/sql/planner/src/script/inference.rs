@@ -11,7 +11,7 @@ use sql_syntax::ast::{Name, OnConflict, Statement, TableDefinition};
 use sql_syntax::{Result, quoted_name};
 
 use super::declarations::NO_COLUMNS;
-use super::lasting::only_statement;
+use super::persistent::only_statement;
 use crate::catalog::Catalog;
 use crate::plan::ResolvedTable;
 
@@ -63,11 +63,11 @@ impl Inference<'_> {
         &mut self,
         statement: &'s mut Statement,
         catalog: &Catalog,
-        is_lasting: bool,
+        is_persistent: bool,
         is_temporary: bool,
     ) -> Result<Option<&'s TableDefinition>> {
         let Statement::CreateTable { table, on_conflict, query: None, .. } = statement else { return Ok(None) };
-        let layer = catalog.lasting.as_deref().filter(|_| is_lasting).unwrap_or(catalog);
+        let layer = catalog.persistent.as_deref().filter(|_| is_persistent).unwrap_or(catalog);
         let exists = *on_conflict != OnConflict::Replace && layer.has_table(&table.name.text, is_temporary);
         if exists || !table.columns.is_empty() || table.like.is_some() {
             return Ok(None);

@@ -8,7 +8,7 @@ use sql_syntax::ast::{ColumnKind, MaterializedTable, Name, ObjectKind, OnConflic
 use sql_syntax::{Result, quoted_name, quoted_text};
 
 use super::job::Job;
-use super::lasting::Lasting;
+use super::persistent::Persistent;
 use super::printing;
 use crate::bind::{Binder, unique};
 use crate::catalog::Catalog;
@@ -79,15 +79,15 @@ fn plan(table: &MaterializedTable, catalog: &mut Catalog, session: &Session) -> 
 
 pub(super) fn define(
     table: &MaterializedTable,
-    lasting: &mut Lasting,
+    persistent: &mut Persistent,
     catalog: &mut Catalog,
     session: &Session,
 ) -> Result<()> {
     let name = &table.name;
     check_name(name)?;
     let columns = plan(table, catalog, session)?;
-    lasting.note_lookups(catalog);
-    let shared = catalog.lasting.as_deref().unwrap_or(catalog);
+    persistent.note_lookups(catalog);
+    let shared = catalog.persistent.as_deref().unwrap_or(catalog);
     Binder::new(shared).outermost_query(&table.query.query).map_err(|error| {
         error.at.error(format!(
             "a materialized table can only use what is in the catalog, not temporary objects: {}",
@@ -98,13 +98,13 @@ pub(super) fn define(
     let quoted = quoted_name(&name.text);
     let head = if table.head.is_empty() { String::new() } else { format!(" {}", table.head) };
     let statement = format!("CREATE MATERIALIZED TABLE {quoted}{head} AS\n{}", table.query.text);
-    let earlier = lasting.entry(&name.text).and_then(|entry| entry.stored.clone());
+    let earlier = persistent.entry(&name.text).and_then(|entry| entry.stored.clone());
     let key = printing::primary_key(&columns.key).map(|key| format!("({key}) ")).unwrap_or_default();
     let entry = Entry { name: name.text.clone(), statement, uses, stored: Some(columns) };
-    let entry = lasting.define(ObjectKind::MaterializedTable, name, entry, catalog)?;
+    let entry = persistent.define(ObjectKind::MaterializedTable, name, entry, catalog)?;
     if earlier.is_some() {
         // Readers get the earlier columns until the swap.
-        lasting.restore(Entry { stored: earlier, ..entry.clone() }, catalog);
+        persistent.restore(Entry { stored: earlier, ..entry.clone() }, catalog);
     }
     let set = |(key, value): (&String, &String)| {
         (key.clone(), format!("SET {} = {};\n", quoted_text(key), quoted_text(value)))
@@ -117,6 +117,6 @@ pub(super) fn define(
     options.remove("pipeline.name");
     let freshness_ms = table.freshness_ms.unwrap_or(FRESHNESS_MS_DEFAULT);
     options.insert(CHECKPOINT_INTERVAL.to_owned(), format!("{freshness_ms} ms"));
-    lasting.note(CatalogChange::Materialize { entry, script, settings, options, is_held: table.is_held });
+    persistent.note(CatalogChange::Materialize { entry, script, settings, options, is_held: table.is_held });
     Ok(())
 }

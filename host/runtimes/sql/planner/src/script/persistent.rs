@@ -14,7 +14,7 @@ use crate::bind::Binder;
 use crate::catalog::{Catalog, entry_name};
 use crate::error::File;
 
-pub(super) struct Lasting {
+pub(super) struct Persistent {
     /// Each with the number of the file that declares it. The place of a declaration tells one table from another.
     entries: BTreeMap<String, (Entry, usize)>,
     /// The script's files, and then those of the entries.
@@ -42,13 +42,13 @@ pub(super) fn only_statement(file: usize, text: &str) -> Result<Statement> {
     }
 }
 
-impl Lasting {
+impl Persistent {
     /// Without entries, the script has no such catalog.
     pub fn new(files: &[File], entries: Option<&[Entry]>) -> Self {
-        let mut lasting =
+        let mut persistent =
             Self { entries: BTreeMap::new(), files: files.to_vec(), is_offered: entries.is_some(), usage: None };
-        entries.into_iter().flatten().for_each(|entry| lasting.insert(entry.clone()));
-        lasting
+        entries.into_iter().flatten().for_each(|entry| persistent.insert(entry.clone()));
+        persistent
     }
 
     fn insert(&mut self, entry: Entry) {
@@ -73,8 +73,8 @@ impl Lasting {
 
     /// Notes what the script has looked up in the catalog since the last call.
     pub fn note_lookups(&mut self, session: &Catalog) {
-        if let Some((usage, lasting)) = self.usage.as_mut().zip(session.lasting.as_ref()) {
-            usage.used.extend(lasting.named.take());
+        if let Some((usage, persistent)) = self.usage.as_mut().zip(session.persistent.as_ref()) {
+            usage.used.extend(persistent.named.take());
         }
     }
 
@@ -83,7 +83,7 @@ impl Lasting {
             return at.fail("a bundle has no catalog; run the script with `millrace sql`, or declare its tables in it");
         }
         self.usage.get_or_insert_default();
-        session.lasting = Some(self.load_all(session).into());
+        session.persistent = Some(self.load_all(session).into());
         Ok(())
     }
 
@@ -147,7 +147,7 @@ impl Lasting {
         }
         passwords::check(name.at, &entry.statement)?;
         self.note_lookups(session);
-        let mut catalog = session.lasting.take().unwrap_or_default();
+        let mut catalog = session.persistent.take().unwrap_or_default();
         let key = entry.name.clone();
         let earlier = self.entry(&key).is_some().then(|| self.faults(&catalog));
         catalog.forget(kind, &name.text);
@@ -177,14 +177,14 @@ impl Lasting {
                 return name.at.fail(format!("this would break '{broken}', so DROP that first: {why}"));
             }
         }
-        session.lasting = Some(catalog);
+        session.persistent = Some(catalog);
         Ok(entry)
     }
 
     /// Replaces an entry without a check.
     pub fn restore(&mut self, entry: Entry, session: &mut Catalog) {
         self.insert(entry);
-        session.lasting = Some(self.load_all(session).into());
+        session.persistent = Some(self.load_all(session).into());
     }
 
     pub fn remove(&mut self, kind: ObjectKind, name: &Name, session: &mut Catalog) -> Result<()> {
@@ -199,7 +199,7 @@ impl Lasting {
             ));
         }
         self.entries.remove(&key);
-        session.lasting.iter_mut().for_each(|catalog| catalog.forget(kind, &name.text));
+        session.persistent.iter_mut().for_each(|catalog| catalog.forget(kind, &name.text));
         self.note(CatalogChange::Drop(key));
         Ok(())
     }

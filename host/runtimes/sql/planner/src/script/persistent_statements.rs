@@ -7,7 +7,7 @@ use sql_syntax::ast::{
 };
 
 use super::declarations::takes_effect;
-use super::lasting::{Lasting, only_statement};
+use super::persistent::{Persistent, only_statement};
 use super::{materialized, printing};
 use crate::bind::Binder;
 use crate::catalog::{Catalog, Object, entry_name};
@@ -29,15 +29,15 @@ pub(super) fn subject(statement: &Statement) -> Option<(ObjectKind, &Name)> {
 }
 
 /// One statement about one object.
-pub(super) struct LastingStatement<'a> {
-    pub lasting: &'a mut Lasting,
+pub(super) struct PersistentStatement<'a> {
+    pub persistent: &'a mut Persistent,
     pub catalog: &'a mut Catalog,
     pub session: &'a Session,
     pub kind: ObjectKind,
     pub name: Name,
 }
 
-impl LastingStatement<'_> {
+impl PersistentStatement<'_> {
     /// Returns the `INSERT` that fills a table with `AS`.
     pub fn execute(&mut self, statement: Statement) -> Result<Option<Insert>> {
         let name = self.name.clone();
@@ -66,17 +66,17 @@ impl LastingStatement<'_> {
                 self.put(scratch.statements.remove(&key).unwrap_or_default())?;
             }
             Statement::CreateMaterialized { table, on_conflict } if self.takes_effect(on_conflict)? => {
-                materialized::define(&table, self.lasting, self.catalog, self.session)?;
+                materialized::define(&table, self.persistent, self.catalog, self.session)?;
             }
             Statement::AlterTable { if_exists, change, .. } if self.exists("ALTER", if_exists)? => {
                 self.alter_table(change)?
             }
             Statement::AlterMaterialized { change, .. } if self.exists("ALTER", false)? => match change {
-                MaterializedChange::Suspend => self.lasting.note(CatalogChange::Suspend(key)),
-                MaterializedChange::Resume => self.lasting.note(CatalogChange::Resume(key)),
-                MaterializedChange::Swap => self.lasting.note(CatalogChange::Swap(key)),
+                MaterializedChange::Suspend => self.persistent.note(CatalogChange::Suspend(key)),
+                MaterializedChange::Resume => self.persistent.note(CatalogChange::Resume(key)),
+                MaterializedChange::Swap => self.persistent.note(CatalogChange::Swap(key)),
                 MaterializedChange::Query(query) => {
-                    let old = self.lasting.entry(&key).map(|entry| only_statement(name.at.file, &entry.statement));
+                    let old = self.persistent.entry(&key).map(|entry| only_statement(name.at.file, &entry.statement));
                     let Some(Ok(Statement::CreateMaterialized { mut table, .. })) = old else {
                         return name.at.fail(
                             "the materialized table's saved definition cannot be read; replace it with CREATE OR \
@@ -86,11 +86,11 @@ impl LastingStatement<'_> {
                     table.primary_key.iter_mut().for_each(|column| column.at = name.at);
                     table.name = name;
                     table.query = *query;
-                    materialized::define(&table, self.lasting, self.catalog, self.session)?;
+                    materialized::define(&table, self.persistent, self.catalog, self.session)?;
                 }
             },
             Statement::Drop { if_exists, .. } if self.exists("DROP", if_exists)? => {
-                self.lasting.remove(self.kind, &name, self.catalog)?;
+                self.persistent.remove(self.kind, &name, self.catalog)?;
             }
             _ => {}
         }
@@ -98,13 +98,14 @@ impl LastingStatement<'_> {
     }
 
     fn exists(&mut self, verb: &str, if_exists: bool) -> Result<bool> {
-        self.lasting.entry(&entry_name(self.kind, &self.name.text));
-        let lasting = self.catalog.lasting.as_deref().unwrap_or(self.catalog);
-        lasting.check_kind(verb, self.kind, &self.name, if_exists)
+        self.persistent.entry(&entry_name(self.kind, &self.name.text));
+        let persistent = self.catalog.persistent.as_deref().unwrap_or(self.catalog);
+        persistent.check_kind(verb, self.kind, &self.name, if_exists)
     }
 
     fn takes_effect(&mut self, on_conflict: OnConflict) -> Result<bool> {
-        let is_stored = self.lasting.entry(&entry_name(self.kind, &self.name.text)).map(|entry| entry.stored.is_some());
+        let is_stored =
+            self.persistent.entry(&entry_name(self.kind, &self.name.text)).map(|entry| entry.stored.is_some());
         if !takes_effect(&self.name, is_stored.is_some(), on_conflict)? {
             return Ok(false);
         }
@@ -122,8 +123,8 @@ impl LastingStatement<'_> {
 
     fn put(&mut self, statement: String) -> Result<()> {
         let entry = Entry { name: entry_name(self.kind, &self.name.text), statement, uses: Vec::new(), stored: None };
-        let entry = self.lasting.define(self.kind, &self.name, entry, self.catalog)?;
-        self.lasting.note(CatalogChange::Put(self.kind, entry));
+        let entry = self.persistent.define(self.kind, &self.name, entry, self.catalog)?;
+        self.persistent.note(CatalogChange::Put(self.kind, entry));
         Ok(())
     }
 
@@ -134,19 +135,22 @@ impl LastingStatement<'_> {
 
     fn alter_table(&mut self, change: Alteration) -> Result<()> {
         let name = self.name.clone();
-        if self.lasting.entry(&name.text).is_some_and(|entry| entry.stored.is_some()) {
+        if self.persistent.entry(&name.text).is_some_and(|entry| entry.stored.is_some()) {
             return name
                 .at
                 .fail("a stored table cannot be altered; change the job that writes it, which defines its columns");
         }
         let new_name = if let Alteration::Rename(new) = &change { new.clone() } else { name.clone() };
-        let lasting = self.catalog.lasting.as_deref().unwrap_or(self.catalog);
-        let mut scratch =
-            Catalog { numbered: lasting.numbered.clone(), functions: lasting.functions.clone(), ..Catalog::default() };
+        let persistent = self.catalog.persistent.as_deref().unwrap_or(self.catalog);
+        let mut scratch = Catalog {
+            numbered: persistent.numbered.clone(),
+            functions: persistent.functions.clone(),
+            ..Catalog::default()
+        };
         scratch.objects.insert(name.text.clone(), Object::Table(self.catalog.table(&name)?.clone().into()));
         scratch.alter_table(&name, false, change)?;
         if new_name.text != name.text {
-            self.lasting.remove(self.kind, &name, self.catalog)?;
+            self.persistent.remove(self.kind, &name, self.catalog)?;
             self.name = new_name;
             self.takes_effect(OnConflict::Fail)?;
         }

@@ -87,7 +87,7 @@ impl Opener<'_> {
             is_checkpointed: self.task.settings.checkpoints.periodic,
             discard,
         };
-        let reporter = Reporter::open(self.task, self.reach().leader).await?;
+        let reporter = Reporter::open(self.task, self.policy().leader).await?;
         let (state, mut chains) = self.restored_state(&names, false).await?;
         restored.append(&mut chains);
         let uids: BTreeSet<_> = state.backend.states().map(|(_, state)| state.uid.clone()).collect();
