@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use millrace_job_core::{CheckpointStatus, CheckpointView, VertexFigures};
+use millrace_job_core::{CheckpointStatus, CheckpointView, VertexStats};
 use millrace_protocol::SnapshotStats;
 use millrace_rest_api::{
     AlignmentSpread, CheckpointEntry, DurationSpread, Quantile, Spread, SubtaskAlignment, SubtaskCheckpoint,
@@ -59,7 +59,7 @@ fn names(status: CheckpointStatus) -> (&'static str, &'static str) {
 }
 
 /// Returns a vertex's part of a checkpoint.
-pub(crate) fn part_of(view: &CheckpointView, part: &VertexFigures) -> VertexCheckpoint {
+pub(crate) fn part_of(view: &CheckpointView, part: &VertexStats) -> VertexCheckpoint {
     let sum = |of: fn(&SnapshotStats) -> u64| part.subtasks.values().map(|(_, stats)| of(stats)).sum();
     let latest = part.subtasks.values().map(|(at, _)| *at).max();
     let acknowledged = u32::try_from(part.subtasks.len()).unwrap_or(u32::MAX);
@@ -83,7 +83,7 @@ pub(crate) fn part_of(view: &CheckpointView, part: &VertexFigures) -> VertexChec
 }
 
 /// Returns a subtask's part of a checkpoint.
-pub(crate) fn subtask_of(view: &CheckpointView, part: &VertexFigures, index: u32) -> SubtaskCheckpoint {
+pub(crate) fn subtask_of(view: &CheckpointView, part: &VertexStats, index: u32) -> SubtaskCheckpoint {
     let Some((at, stats)) = part.subtasks.get(&index) else {
         return SubtaskCheckpoint::Pending { index, status: "pending_or_failed".to_owned() };
     };
@@ -108,7 +108,7 @@ pub(crate) fn subtask_of(view: &CheckpointView, part: &VertexFigures, index: u32
 }
 
 /// Returns statistics over the subtasks of a vertex.
-pub(crate) fn subtasks_summary(view: &CheckpointView, part: &VertexFigures) -> SubtasksSummary {
+pub(crate) fn subtasks_summary(view: &CheckpointView, part: &VertexStats) -> SubtasksSummary {
     let over = |of: fn(&SnapshotStats) -> u64| spread(part.subtasks.values().map(|(_, stats)| of(stats)));
     SubtasksSummary {
         checkpointed_size: over(|stats| stats.checkpointed_bytes),
@@ -169,11 +169,11 @@ mod tests {
 
     use super::*;
 
-    fn view(acknowledged: &[u32]) -> (CheckpointView, VertexFigures) {
+    fn view(acknowledged: &[u32]) -> (CheckpointView, VertexStats) {
         let stats =
             |index: u32| SnapshotStats { checkpointed_bytes: 10 + u64::from(index), ..SnapshotStats::default() };
         let subtasks = acknowledged.iter().map(|index| (*index, (Timestamp(1_010 + u64::from(*index)), stats(*index))));
-        let part = VertexFigures { parallelism: 2, subtasks: subtasks.collect() };
+        let part = VertexStats { parallelism: 2, subtasks: subtasks.collect() };
         let view = CheckpointView {
             id: CheckpointId(6),
             kind: SnapshotKind::Checkpoint,

@@ -2,7 +2,7 @@
 
 use aide::axum::ApiRouter;
 use axum::Json;
-use millrace_job_core::{CheckpointMode, CheckpointView, Retention, Stats, VertexFigures};
+use millrace_job_core::{CheckpointMode, CheckpointView, Retention, Stats, VertexStats};
 use millrace_rest_api::{
     CheckpointConfig, CheckpointCounts, CheckpointEntry, CheckpointStatistics, CheckpointsSummary, Externalization,
     LatestCheckpoints, Quantile, RestoredCheckpoint, Spread, VertexCheckpointDetails,
@@ -126,7 +126,7 @@ async fn subtasks(
     let missing = || {
         RestError::not_found(format!("There is no checkpoint statistics for task {vertex} in checkpoint {}.", view.id))
     };
-    let part: &VertexFigures = view.vertices.get(&vertex).ok_or_else(missing)?;
+    let part: &VertexStats = view.vertices.get(&vertex).ok_or_else(missing)?;
     Ok(Json(VertexCheckpointDetails {
         vertex: part_of(view, part),
         summary: subtasks_summary(view, part),

@@ -16,6 +16,7 @@ use crate::split_assigner::{EnumerationId, SplitAssigner, SplitListing};
 
 /// The splits of one source.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a source is in the large state for nearly all of its life")]
 enum Splits {
     /// The splits are not known yet. Holds the id of the request, if one was sent.
     Listing(Option<EnumerationId>),

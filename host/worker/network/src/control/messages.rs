@@ -25,6 +25,7 @@ pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
 
 /// A message from a TaskManager.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "nearly every message is of the largest variant")]
 pub(crate) enum FromTaskManager {
     /// The first message.
     Hello {
