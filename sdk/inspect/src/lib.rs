@@ -10,6 +10,7 @@ mod hex;
 mod keys;
 mod records;
 mod sql;
+pub mod sql_tags;
 mod states;
 mod structure;
 pub mod tags;

@@ -4,26 +4,12 @@
 use serde_json::{Value, json};
 
 use crate::hex::opaque;
+use crate::sql_tags::{BYTES, FALSE, FLOAT, INT_32, INT_64, LIST, LONG, MILLIS, NANOS, NULL, STR, TRUE, WIDE};
 
 /// What the fingerprints of this version of that state begin with.
 pub(crate) const FINGERPRINT: &str = "sql-1";
 
 const DEPTH_MAX: usize = 70;
-
-const NULL: u8 = 0;
-const FALSE: u8 = 1;
-const TRUE: u8 = 2;
-const INT_32: u8 = 3;
-const INT_64: u8 = 4;
-const WIDE: u8 = 5;
-const FLOAT: u8 = 6;
-const MILLIS: u8 = 7;
-const NANOS: u8 = 8;
-const STR: u8 = 9;
-const BYTES: u8 = 10;
-const LIST: u8 = 11;
-/// A length that follows in four bytes.
-const LONG: u8 = 255;
 
 fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     bytes.split_off(..N)?.try_into().ok()

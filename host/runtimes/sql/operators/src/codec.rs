@@ -1,22 +1,10 @@
 //! The bytes of rows and changes, in keys, in state and between nodes. Equal rows have equal bytes.
 
 use millrace::{Error, Result};
+use millrace_inspect::sql_tags::{
+    BYTES, FALSE, FLOAT, INT_32, INT_64, LIST, LONG, MILLIS, NANOS, NULL, STR, TRUE, WIDE,
+};
 use sql_scalar::{Builder, Change, Column, Span, Tag, Value};
-
-const NULL: u8 = 0;
-const FALSE: u8 = 1;
-const TRUE: u8 = 2;
-const INT_32: u8 = 3;
-const INT_64: u8 = 4;
-const WIDE: u8 = 5;
-const FLOAT: u8 = 6;
-const MILLIS: u8 = 7;
-const NANOS: u8 = 8;
-const STR: u8 = 9;
-const BYTES: u8 = 10;
-const LIST: u8 = 11;
-/// A length that follows in four bytes.
-const LONG: u8 = 255;
 
 const INSERT: u8 = 0;
 const DELETE: u8 = 1;
