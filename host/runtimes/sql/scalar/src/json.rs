@@ -9,6 +9,7 @@ use crate::numerals::Numeral;
 use millrace_formats::json::json_escape;
 
 const DEPTH_MAX: usize = 256;
+const WHITE_SPACE: [char; 4] = [' ', '\t', '\r', '\n'];
 
 pub enum Json<'a> {
     Null,
@@ -23,13 +24,14 @@ pub enum Json<'a> {
 impl<'a> Json<'a> {
     /// Returns nothing for text that is not JSON, and fails for a document above the limits.
     pub fn parse(text: &'a str) -> Result<Option<Self>, String> {
-        Ok(Self::parse_start(text)?.and_then(|(document, rest)| rest.trim_ascii().is_empty().then_some(document)))
+        Ok(Self::parse_start(text)?
+            .and_then(|(document, rest)| rest.trim_matches(WHITE_SPACE).is_empty().then_some(document)))
     }
 
     /// Returns the first value, and the text after it.
     pub fn parse_start(text: &'a str) -> Result<Option<(Self, &'a str)>, String> {
         let mut reader = Reader { rest: text, values: 0, excess: None };
-        let is_delimited = |rest: &str| rest.bytes().next().is_none_or(|byte| byte.is_ascii_whitespace());
+        let is_delimited = |rest: &str| rest.is_empty() || rest.starts_with(WHITE_SPACE);
         let document = reader.value(0).filter(|document| !document.is_scalar() || is_delimited(reader.rest));
         reader.excess.map_or(Ok(document.map(|document| (document, reader.rest))), Err)
     }
@@ -105,7 +107,7 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     #[inline]
     fn eat(&mut self, text: &str) -> Option<()> {
-        self.rest = self.rest.trim_ascii_start().strip_prefix(text)?;
+        self.rest = self.rest.trim_start_matches(WHITE_SPACE).strip_prefix(text)?;
         Some(())
     }
 
@@ -115,7 +117,7 @@ impl<'a> Reader<'a> {
             self.excess = Some(format!("the JSON has more than {DEPTH_MAX} levels or {ELEMENTS_MAX} values"));
             return None;
         }
-        self.rest = self.rest.trim_ascii_start();
+        self.rest = self.rest.trim_start_matches(WHITE_SPACE);
         match self.rest.bytes().next()? {
             b'n' => self.eat("null").map(|()| Json::Null),
             b't' => self.eat("true").map(|()| Json::Bool(true)),
@@ -146,7 +148,7 @@ impl<'a> Reader<'a> {
     }
 
     fn string(&mut self) -> Option<Cow<'a, str>> {
-        let text = Some(self.rest.trim_ascii_start()).filter(|text| text.starts_with('"'))?;
+        let text = Some(self.rest.trim_start_matches(WHITE_SPACE)).filter(|text| text.starts_with('"'))?;
         let mut end = 1;
         let mut has_escapes = false;
         loop {
@@ -184,4 +186,16 @@ fn unescape(mut text: &str) -> Option<String> {
         text = &rest[length..];
     }
     Some(out + text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_form_feed_is_not_white_space() {
+        for text in ["\x0c1", "1\x0c", "[\x0c]", "{}\x0c"] {
+            assert!(Json::parse(text).unwrap().is_none(), "{text:?}");
+        }
+    }
 }
