@@ -1,59 +1,62 @@
-//! JSON documents that borrow from their text. Numbers keep all their digits, and keys are written in order, as in Flink.
+//! Reads and writes the documents of SQL's JSON functions.
+//!
+//! The syntax and the tree are those of `millrace_formats`. This file adds SQL's limits and Flink's rules: numbers keep
+//! all their digits, keys are written in sorted order, and the last of several equal keys counts.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt::Write;
 
+pub use millrace_formats::json::Json;
+use millrace_formats::json::Reader;
+
 use crate::limits::ELEMENTS_MAX;
 use crate::numerals::Numeral;
-use millrace_formats::json::json_escape;
 
 const DEPTH_MAX: usize = 256;
 const WHITE_SPACE: [char; 4] = [' ', '\t', '\r', '\n'];
 
-pub enum Json<'a> {
-    Null,
-    Bool(bool),
-    Number(&'a str),
-    String(Cow<'a, str>),
-    Array(Vec<Json<'a>>),
-    /// Of equal keys, the last one counts.
-    Object(Vec<(Cow<'a, str>, Json<'a>)>),
+/// Returns `None` for text that is not JSON, and fails for a document above the limits.
+pub fn parse(text: &str) -> Result<Option<Json<'_>>, String> {
+    match parse_start(text)? {
+        Some((document, rest)) if rest.trim_start_matches(WHITE_SPACE).is_empty() => Ok(Some(document)),
+        _ => Ok(None),
+    }
 }
 
-impl<'a> Json<'a> {
-    /// Returns nothing for text that is not JSON, and fails for a document above the limits.
-    pub fn parse(text: &'a str) -> Result<Option<Self>, String> {
-        Ok(Self::parse_start(text)?
-            .and_then(|(document, rest)| rest.trim_matches(WHITE_SPACE).is_empty().then_some(document)))
-    }
+/// Like [`parse`], but reads only the first value, and also returns the text after it.
+pub fn parse_start(text: &str) -> Result<Option<(Json<'_>, &str)>, String> {
+    let mut reader = Reader::new(text, ());
+    let mut size = Size::default();
+    let result = read_value(&mut reader, 0, &mut size);
+    size.check()?;
+    let Ok(document) = result else { return Ok(None) };
 
-    /// Returns the first value, and the text after it.
-    pub fn parse_start(text: &'a str) -> Result<Option<(Self, &'a str)>, String> {
-        let mut reader = Reader { rest: text, values: 0, excess: None };
-        let is_delimited = |rest: &str| rest.is_empty() || rest.starts_with(WHITE_SPACE);
-        let document = reader.value(0).filter(|document| !document.is_scalar() || is_delimited(reader.rest));
-        reader.excess.map_or(Ok(document.map(|document| (document, reader.rest))), Err)
-    }
+    // A scalar must not run into other text, as in `12abc`.
+    let rest = &text[reader.position..];
+    let is_delimited = !is_scalar(&document) || rest.is_empty() || rest.starts_with(WHITE_SPACE);
+    Ok(is_delimited.then_some((document, rest)))
+}
 
-    pub fn is_scalar(&self) -> bool {
-        !matches!(self, Self::Array(_) | Self::Object(_))
-    }
+/// Returns whether a value is neither an array nor an object.
+pub fn is_scalar(value: &Json<'_>) -> bool {
+    !matches!(value, Json::List(_) | Json::Object(_))
+}
 
-    /// Returns a string without its quotes, and anything else as JSON.
-    pub fn to_text(&self) -> Cow<'_, str> {
-        if let Self::String(text) = self { Cow::Borrowed(text) } else { Cow::Owned(self.to_json()) }
-    }
+/// Returns a string without its quotes, and anything else as JSON.
+pub fn to_text<'a>(value: &'a Json<'_>) -> Cow<'a, str> {
+    if let Json::String(text) = value { Cow::Borrowed(text) } else { Cow::Owned(serialize(value)) }
+}
 
-    pub fn to_json(&self) -> String {
-        match self {
-            Self::Null => "null".into(),
-            Self::Bool(truth) => truth.to_string(),
-            Self::Number(text) => number(text),
-            Self::String(text) => quote(text),
-            Self::Array(items) => array(&items.iter().map(Self::to_json).collect::<Vec<_>>()),
-            Self::Object(members) => object(members.iter().map(|(key, value)| (&**key, value.to_json())).collect()),
-        }
+/// Returns a value as JSON, in Flink's spelling.
+pub fn serialize(value: &Json<'_>) -> String {
+    match value {
+        Json::Null => "null".into(),
+        Json::Bool(truth) => truth.to_string(),
+        Json::Number(text) => number(text),
+        Json::String(text) => quote(text),
+        Json::List(items) => array(&items.iter().map(serialize).collect::<Vec<_>>()),
+        Json::Object(members) => object(members.iter().map(|(key, value)| (&**key, serialize(value))).collect()),
     }
 }
 
@@ -98,94 +101,77 @@ pub fn quote(text: &str) -> String {
     out + "\""
 }
 
-struct Reader<'a> {
-    rest: &'a str,
+/// The size of the part of a document that has been read.
+#[derive(Default)]
+struct Size {
+    depth: usize,
     values: usize,
-    excess: Option<String>,
 }
 
-impl<'a> Reader<'a> {
+impl Size {
     #[inline]
-    fn eat(&mut self, text: &str) -> Option<()> {
-        self.rest = self.rest.trim_start_matches(WHITE_SPACE).strip_prefix(text)?;
-        Some(())
-    }
-
-    fn value(&mut self, depth: usize) -> Option<Json<'a>> {
-        self.values += 1;
-        if depth > DEPTH_MAX || self.values > ELEMENTS_MAX {
-            self.excess = Some(format!("the JSON has more than {DEPTH_MAX} levels or {ELEMENTS_MAX} values"));
-            return None;
+    fn check(&self) -> Result<(), String> {
+        if self.depth > DEPTH_MAX || self.values > ELEMENTS_MAX {
+            return Err(format!("the JSON has more than {DEPTH_MAX} levels or {ELEMENTS_MAX} values"));
         }
-        self.rest = self.rest.trim_start_matches(WHITE_SPACE);
-        match self.rest.bytes().next()? {
-            b'n' => self.eat("null").map(|()| Json::Null),
-            b't' => self.eat("true").map(|()| Json::Bool(true)),
-            b'f' => self.eat("false").map(|()| Json::Bool(false)),
-            b'"' => self.string().map(Json::String),
-            b'[' => self.items("]", |reader| reader.value(depth + 1)).map(Json::Array),
-            b'{' => self.items("}", |reader| reader.member(depth + 1)).map(Json::Object),
-            _ => self.number().map(Json::Number),
-        }
-    }
-
-    fn items<T>(&mut self, end: &str, item: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
-        self.rest = &self.rest[1..];
-        let mut items = Vec::new();
-        while self.eat(end).is_none() {
-            if !items.is_empty() {
-                self.eat(",")?;
-            }
-            items.push(item(self)?);
-        }
-        Some(items)
-    }
-
-    fn member(&mut self, depth: usize) -> Option<(Cow<'a, str>, Json<'a>)> {
-        let key = self.string()?;
-        self.eat(":")?;
-        Some((key, self.value(depth)?))
-    }
-
-    fn string(&mut self) -> Option<Cow<'a, str>> {
-        let text = Some(self.rest.trim_start_matches(WHITE_SPACE)).filter(|text| text.starts_with('"'))?;
-        let mut end = 1;
-        let mut has_escapes = false;
-        loop {
-            match text.as_bytes().get(end)? {
-                b'"' => break,
-                b'\\' => {
-                    has_escapes = true;
-                    end += 2;
-                }
-                ..b' ' => return None,
-                _ => end += 1,
-            }
-        }
-        self.rest = &text[end + 1..];
-        if has_escapes { unescape(&text[1..end]).map(Cow::Owned) } else { Some(Cow::Borrowed(&text[1..end])) }
-    }
-
-    fn number(&mut self) -> Option<&'a str> {
-        let length =
-            self.rest.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'+' | b'-' | b'.' | b'e' | b'E')).count();
-        let (text, rest) = self.rest.split_at(length);
-        self.rest = rest;
-        let Numeral { whole, fraction, .. } = Numeral::parse(text)?;
-        let has_whole = matches!(whole.as_bytes(), [_] | [b'1'..=b'9', ..]);
-        (has_whole && !text.starts_with('+') && text.contains('.') != fraction.is_empty()).then_some(text)
+        Ok(())
     }
 }
 
-fn unescape(mut text: &str) -> Option<String> {
-    let mut out = String::with_capacity(text.len());
-    while let Some((plain, rest)) = text.split_once('\\') {
-        let (letter, length) = json_escape(rest.as_bytes())?;
-        out.push_str(plain);
-        out.push(letter);
-        text = &rest[length..];
+fn read_value<'a>(reader: &mut Reader<'a>, depth: usize, size: &mut Size) -> Result<Json<'a>, String> {
+    size.depth = size.depth.max(depth);
+    size.values += 1;
+    size.check()?;
+
+    match reader.peek() {
+        Some(b'"') => read_string(reader).map(Json::String),
+        Some(b'[') => {
+            let mut items = Vec::new();
+            reader.elements(&mut |reader| {
+                items.push(read_value(reader, depth + 1, size)?);
+                Ok(())
+            })?;
+            Ok(Json::List(items))
+        }
+        Some(b'{') => {
+            let mut members = Vec::new();
+            reader.sequence(*b"{}", &mut |reader| {
+                let key = read_string(reader)?;
+                reader.expect(b':')?;
+                members.push((key, read_value(reader, depth + 1, size)?));
+                Ok(())
+            })?;
+            Ok(Json::Object(members))
+        }
+        _ => match reader.word()? {
+            "null" => Ok(Json::Null),
+            "true" => Ok(Json::Bool(true)),
+            "false" => Ok(Json::Bool(false)),
+            number if is_valid_number(number) => Ok(Json::Number(number.into())),
+            _ => Err(reader.expected("a valid number")),
+        },
     }
-    Some(out + text)
+}
+
+/// Rejects unescaped control characters. A strict reader would also reject half a surrogate pair, which Flink accepts.
+fn read_string<'a>(reader: &mut Reader<'a>) -> Result<Cow<'a, str>, String> {
+    // This skips the white space before the string, which may contain line breaks.
+    reader.peek();
+    let before = reader.rest();
+    let text = reader.string()?;
+
+    let literal = &before[..before.len() - reader.rest().len()];
+    if literal.iter().any(|byte| *byte < b' ') {
+        return Err(reader.expected("a string without control characters"));
+    }
+    Ok(text)
+}
+
+/// The reader tolerates leading zeros and exponents of any size. The JSON functions accept neither.
+fn is_valid_number(text: &str) -> bool {
+    let has_leading_zero = matches!(text.trim_start_matches('-').as_bytes(), [b'0', b'0'..=b'9', ..]);
+    let exponent_fits = text.split_once(['e', 'E']).is_none_or(|(_, exponent)| exponent.parse::<i32>().is_ok());
+    !has_leading_zero && exponent_fits
 }
 
 #[cfg(test)]
@@ -195,7 +181,21 @@ mod tests {
     #[test]
     fn a_form_feed_is_not_white_space() {
         for text in ["\x0c1", "1\x0c", "[\x0c]", "{}\x0c"] {
-            assert!(Json::parse(text).unwrap().is_none(), "{text:?}");
+            assert_eq!(parse(text), Ok(None), "{text:?}");
         }
+    }
+
+    #[test]
+    fn the_functions_are_stricter_than_the_json_format() {
+        for text in ["01", "[-00.5]", "1e9999999999", "\"a\tb\"", "{\"\n\":1}"] {
+            assert_eq!(parse(text), Ok(None), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn a_document_that_is_too_deep_is_an_error() {
+        let nested = |depth| "[".repeat(depth) + "1" + &"]".repeat(depth);
+        assert!(parse(&nested(DEPTH_MAX)).unwrap().is_some());
+        assert!(parse(&nested(DEPTH_MAX + 1)).is_err());
     }
 }

@@ -75,17 +75,17 @@ impl Step {
         let place = |index: i32, length: usize| i64::from(index) + if index < 0 { length as i64 } else { 0 };
         match (self, value) {
             (Self::Member(name), Json::Object(members)) => out.push(&members.iter().rfind(|(key, _)| key == name)?.1),
-            (Self::Indices(indices), Json::Array(items)) => {
+            (Self::Indices(indices), Json::List(items)) => {
                 out.extend(
                     indices.iter().filter_map(|index| items.get(usize::try_from(place(*index, items.len())).ok()?)),
                 );
             }
-            (Self::Slice(from, to), Json::Array(items)) => {
+            (Self::Slice(from, to), Json::List(items)) => {
                 let [from, to] =
                     [from, to].map(|index| place(*index, items.len()).clamp(0, items.len() as i64) as usize);
                 out.extend(items.get(from..to).unwrap_or_default());
             }
-            (Self::Children, Json::Array(items)) => out.extend(items),
+            (Self::Children, Json::List(items)) => out.extend(items),
             (Self::Children, Json::Object(members)) => out.extend(members.iter().map(|(_, value)| value)),
             (Self::Children, _) => {}
             (Self::Descendants, _) => {

@@ -6,7 +6,7 @@ use crate::coercion::coerce;
 use crate::count_tree;
 use crate::expr::Expr;
 use crate::function::{Function, strict, string};
-use crate::json::Json;
+use crate::json::{self, Json};
 use crate::limits::{check_size, excerpt};
 use crate::site::{Args, Outcome};
 use crate::types::Type;
@@ -66,8 +66,8 @@ fn merge_json(a: &Args<'_>) -> Outcome {
     check_size(a[0].items().iter().map(|part| part.bytes().len() as u64).sum())?;
     let mut merged = None;
     for part in a[0].items() {
-        match (&mut merged, Json::parse(part.str())?) {
-            (Some(Json::Array(all)), Some(Json::Array(items))) => all.extend(items),
+        match (&mut merged, json::parse(part.str())?) {
+            (Some(Json::List(all)), Some(Json::List(items))) => all.extend(items),
             (Some(Json::Object(all)), Some(Json::Object(members))) => all.extend(members),
             (_, first) => merged = first,
         }
@@ -81,5 +81,5 @@ fn merge_json(a: &Args<'_>) -> Outcome {
             ));
         }
     }
-    merged.map_or(Ok(Value::Null), |merged| string(&merged.to_json()))
+    merged.map_or(Ok(Value::Null), |merged| string(&json::serialize(&merged)))
 }

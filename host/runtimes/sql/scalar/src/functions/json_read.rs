@@ -17,9 +17,9 @@ const NOTHING: &str = "the JSON path matches nothing";
 
 pub const FUNCTIONS: &[Function] = &[
     with_nulls("IS JSON", "STRING, KEYWORD", BOOLEAN, |a| {
-        Ok(Value::Bool(Json::parse(a[0].str())?.is_some_and(|document| match a[1].str() {
-            "SCALAR" => document.is_scalar(),
-            "ARRAY" => matches!(document, Json::Array(_)),
+        Ok(Value::Bool(json::parse(a[0].str())?.is_some_and(|document| match a[1].str() {
+            "SCALAR" => json::is_scalar(&document),
+            "ARRAY" => matches!(document, Json::List(_)),
             "OBJECT" => matches!(document, Json::Object(_)),
             _ => true,
         })))
@@ -32,7 +32,7 @@ pub const FUNCTIONS: &[Function] = &[
     }),
     // Then: a null of the result's type; the wrapper; ON EMPTY; ON ERROR.
     compiled("JSON_QUERY", "STRING, STRING, ANY, KEYWORD, KEYWORD, KEYWORD", query_type, |site| with_path(site, query)),
-    strict("JSON_UNQUOTE", "STRING", STRING, |a| match Json::parse(a[0].str()) {
+    strict("JSON_UNQUOTE", "STRING", STRING, |a| match json::parse(a[0].str()) {
         Ok(Some(Json::String(text))) if a[0].str().trim_ascii() == a[0].str() => string(&text),
         _ => Ok(a[0].clone()),
     }),
@@ -58,12 +58,14 @@ fn search(
     let read = |found: Found<'_>| {
         Ok(read(found)?.ok_or(miss("use JSON_VALUE for scalars, and JSON_QUERY for arrays and objects")))
     };
-    match Json::parse_start(a[0].str())? {
+    match json::parse_start(a[0].str())? {
         None => Ok(Err(miss(INVALID))),
         Some((Json::Null, _)) => Ok(Err(Miss { reason: NOTHING, is_empty: false })),
         Some((document, _)) => match (path.find(&document)?, path.is_length) {
-            (Found::One(Json::Array(items)), true) => read(Found::One(&Json::Number(&items.len().to_string()))),
-            (Found::One(Json::Object(members)), true) => read(Found::One(&Json::Number(&members.len().to_string()))),
+            (Found::One(Json::List(items)), true) => read(Found::One(&Json::Number(items.len().to_string().into()))),
+            (Found::One(Json::Object(members)), true) => {
+                read(Found::One(&Json::Number(members.len().to_string().into())))
+            }
             (Found::Nothing, _) | (_, true) => Ok(Err(miss(NOTHING))),
             (found, false) => read(found),
         },
@@ -101,7 +103,7 @@ fn value(path: &mut JsonPath, a: &Args<'_>) -> Outcome {
         if a[clause].str() == "ERROR" { Err(reason.into()) } else { Ok(a[clause + 1].clone()) }
     };
     let read = |found: Found<'_>| match found {
-        Found::One(json) if json.is_scalar() => parse_text(&json.to_text(), &a.context.result, a.settings())
+        Found::One(json) if json::is_scalar(json) => parse_text(&json::to_text(json), &a.context.result, a.settings())
             .or_else(|reason| otherwise(5, &reason))
             .map(Some),
         _ => Ok(None),
@@ -133,11 +135,11 @@ fn query(path: &mut JsonPath, a: &Args<'_>) -> Outcome {
             }))
         }
         Found::Many(items) => array(&items, as_text).map(Some),
-        Found::One(Json::Array(items)) if wrapper != "UNCONDITIONAL" => {
+        Found::One(Json::List(items)) if wrapper != "UNCONDITIONAL" => {
             array(&items.iter().collect::<Vec<_>>(), as_text).map(Some)
         }
         Found::One(json) if wrapper != "WITHOUT" => array(&[json], as_text).map(Some),
-        Found::One(json @ Json::Object(_)) if as_text => string(&json.to_json()).map(Some),
+        Found::One(json @ Json::Object(_)) if as_text => string(&json::serialize(json)).map(Some),
         _ => Ok(None),
     };
     search(path, a, &read)?.or_else(|miss| match a[if miss.is_empty { 4 } else { 5 }].str() {
@@ -152,7 +154,7 @@ fn array(items: &[&Json<'_>], as_text: bool) -> Outcome {
     let mut texts = Vec::new();
     let mut size = 0;
     for item in items {
-        let text = if as_text { item.to_json() } else { item.to_text().into() };
+        let text = if as_text { json::serialize(item) } else { json::to_text(item).into() };
         size += text.len() as u64;
         check_size(size)?;
         texts.push(text);

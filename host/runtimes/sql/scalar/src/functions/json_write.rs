@@ -7,7 +7,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use crate::coercion::take;
 use crate::expr::Expr;
 use crate::function::{Function, STRING, strict, string, with_nulls};
-use crate::json::{self, Json};
+use crate::json;
 use crate::limits::check_size;
 use crate::settings::Settings;
 use crate::site::{Args, Outcome};
@@ -36,8 +36,8 @@ pub const FUNCTIONS: &[Function] = &[
         }
         bounded(&json::object(members))
     }),
-    strict("JSON", "STRING", STRING, |a| match Json::parse(a[0].str())? {
-        Some(document) => string(&document.to_json()),
+    strict("JSON", "STRING", STRING, |a| match json::parse(a[0].str())? {
+        Some(document) => string(&json::serialize(&document)),
         None if a[0].str().trim().is_empty() => Ok(Value::Null),
         None => Err("the text is not JSON; test it with IS JSON".into()),
     }),
