@@ -11,7 +11,7 @@ use sql_scalar::calendar::DAY_SECONDS;
 use sql_scalar::{Builder, Change, ChunkBuilder, Field, Span, Tag, Type, Value};
 
 use crate::payload::Payload;
-use crate::schema::schema;
+use crate::schema::to_row_type;
 use crate::table::{Decoder, Source, Table, TableError};
 use crate::{maps, text, times};
 
@@ -23,7 +23,7 @@ pub const DAYS_MAX: i64 = 365_000_000;
 
 pub fn row_type(fields: &[Field]) -> Result<Arc<RowType>, TableError> {
     let refuse = |reason| TableError::at("connector", format!("the columns cannot be stored: {reason}"));
-    schema(fields).parse().map(Arc::new).map_err(refuse)
+    to_row_type(fields).map(Arc::new).map_err(refuse)
 }
 
 /// Makes a source of typed JSON take chunks too. The host sends JSON if the job skips records that fail.

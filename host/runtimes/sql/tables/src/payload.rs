@@ -1,7 +1,7 @@
 //! Says which columns a record, a key or a value has, and in which format.
 
-use crate::schema::schema;
 use millrace::graph::Format;
+use millrace_formats::typed::RowType;
 use sql_scalar::{Field, Type};
 
 use crate::csv::Csv;
@@ -9,6 +9,7 @@ use crate::dialect::{Decimals, Dialect, Times};
 use crate::notation::Notation;
 use crate::options::Options;
 use crate::raw::Raw;
+use crate::schema::{schema, to_row_type};
 use crate::table::{ChangelogMode, Table, TableError};
 use crate::{maps, text};
 
@@ -189,10 +190,26 @@ impl Payload {
         Self::new(table, codec, (0..table.columns.len()).filter(is_included).collect())
     }
 
-    /// Returns the host's schema of the fields that are needed, if any is. Columns beyond the list are needed.
-    pub fn schema(&self, needed: &[bool]) -> Option<String> {
+    /// Returns the needed fields, unless there are none or they are read as text. Columns beyond the list are needed.
+    fn typed_fields(&self, needed: &[bool]) -> Option<Vec<Field>> {
         let fields = self.fields.iter().zip(&self.positions).filter(|(_, at)| needed.get(**at) != Some(&false));
-        Some(schema(fields.map(|(field, _)| field))).filter(|schema| !schema.is_empty() && !self.is_via_text)
+        let fields: Vec<_> = fields.map(|(field, _)| field.clone()).collect();
+        if fields.is_empty() || self.is_via_text { None } else { Some(fields) }
+    }
+
+    /// Returns the host's schema of the fields that are needed, if any is.
+    pub fn schema(&self, needed: &[bool]) -> Option<String> {
+        self.typed_fields(needed).map(|fields| schema(&fields))
+    }
+
+    /// Returns the type of a Debezium event whose rows have the needed fields.
+    pub fn event_type(&self, needed: &[bool]) -> Result<RowType, String> {
+        let field = |name: &str, ty| Field { name: name.to_owned(), ty };
+        let operation = field("op", Type::STRING);
+        let Some(fields) = self.typed_fields(needed) else { return to_row_type([&operation]) };
+
+        let row = Type::Row(fields.into());
+        to_row_type(&[field("before", row.clone()), field("after", row), operation])
     }
 
     /// As `schema`, for whole records, which may be Debezium's events.
