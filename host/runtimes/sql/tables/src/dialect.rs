@@ -28,7 +28,7 @@ pub struct Dialect {
     pub quotes_big_integers: bool,
     /// Whether, as in Flink's text formats, 1.9 is the integer 1, and too large a decimal is null; and whether `yes` is true.
     pub coerces: bool,
-    /// Whether a value that does not fit its type is null.
+    /// Whether a value that does not fit its type is null. A reader clears this at an error that must not be ignored.
     pub ignores_errors: bool,
     pub requires_fields: bool,
     pub omits_nulls: bool,

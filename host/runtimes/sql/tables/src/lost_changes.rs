@@ -8,8 +8,3 @@ pub const TRUNCATED: &str = "the table was truncated in the source database, and
     the WITH options";
 pub const UNSENT_VALUE: &str = "the database has not sent this large value, because it is a TOAST value that the \
     update did not change; run ALTER TABLE … REPLICA IDENTITY FULL in PostgreSQL, and restart from a new snapshot";
-
-/// A reason may begin with the names of fields.
-pub fn is_one(reason: &str) -> bool {
-    [NO_OLD_ROW, TRUNCATED, UNSENT_VALUE].iter().any(|known| reason.ends_with(known))
-}

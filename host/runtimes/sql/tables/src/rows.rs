@@ -18,8 +18,25 @@ use crate::text::{shown, utf8};
 /// Maximum number of values in the rows of one JSON array.
 const ARRAY_VALUES_MAX: usize = 4_000_000;
 
+const NOT_AN_EVENT: &str =
+    "it has no \"op\" field, so it is not a Debezium change event; for plain rows, use 'format' = 'json'";
+
 const NOT_DATA_HINT: &str = "; if the line is not data, leave it out with 'csv.skip-lines' (a title), \
                              'csv.skip-lines-after-header' (units) or 'csv.skip-prefix' (totals)";
+
+/// Why a payload cannot be read.
+enum ReadError {
+    /// The record is skipped if the table has `ignore-parse-errors`.
+    Malformed(String),
+    /// The record must not be skipped. See [`lost_changes`].
+    Fatal(String),
+}
+
+impl From<String> for ReadError {
+    fn from(reason: String) -> Self {
+        Self::Malformed(reason)
+    }
+}
 
 /// The rows of one record.
 #[derive(Default)]
@@ -70,23 +87,29 @@ impl Rows {
 
     /// Reads a payload into cleared rows.
     pub fn read(&mut self, payload: &Payload, bytes: &[u8]) -> Result<(), String> {
-        let result = match &payload.codec {
-            Codec::Json(dialect) => self.read_json(payload, *dialect, &quote_non_finite(bytes)),
-            Codec::Debezium(debezium) => utf8(bytes).and_then(|text| self.read_event(payload, *debezium, text, true)),
-            Codec::Csv(csv) => self.read_line(payload, csv, bytes),
-            Codec::Fields(csv) => Fields::parse(bytes).and_then(|fields| {
-                self.read_csv(payload, csv, fields.count().saturating_sub(csv.partitions), |index| fields.get(index))
-            }),
-            Codec::Raw(raw) => raw.parse(bytes, &payload.fields[0].ty).map(|value| {
-                self.after[payload.positions[0]] = value;
-                self.has_after = true;
-            }),
-        };
-        if result.as_ref().is_err_and(|reason| !lost_changes::is_one(reason)) && payload.codec.ignores_errors() {
-            self.skip();
-            return Ok(());
+        match self.read_payload(payload, bytes) {
+            Ok(()) => {}
+            Err(ReadError::Malformed(_)) if payload.codec.ignores_errors() => self.skip(),
+            Err(ReadError::Malformed(reason) | ReadError::Fatal(reason)) => return Err(reason),
         }
-        result
+        Ok(())
+    }
+
+    fn read_payload(&mut self, payload: &Payload, bytes: &[u8]) -> Result<(), ReadError> {
+        match &payload.codec {
+            Codec::Json(dialect) => self.read_json(payload, *dialect, &quote_non_finite(bytes))?,
+            Codec::Debezium(debezium) => self.read_event(payload, *debezium, utf8(bytes)?, true)?,
+            Codec::Csv(csv) => self.read_line(payload, csv, bytes)?,
+            Codec::Fields(csv) => {
+                let fields = Fields::parse(bytes)?;
+                self.read_csv(payload, csv, fields.count().saturating_sub(csv.partitions), |index| fields.get(index))?;
+            }
+            Codec::Raw(raw) => {
+                self.after[payload.positions[0]] = raw.parse(bytes, &payload.fields[0].ty)?;
+                self.has_after = true;
+            }
+        }
+        Ok(())
     }
 
     fn read_json(&mut self, payload: &Payload, dialect: Dialect, bytes: &[u8]) -> Result<(), String> {
@@ -115,15 +138,21 @@ impl Rows {
         reader.end()
     }
 
-    fn read_event(&mut self, payload: &Payload, debezium: Debezium, text: &str, is_outer: bool) -> Result<(), String> {
+    fn read_event(
+        &mut self,
+        payload: &Payload,
+        debezium: Debezium,
+        text: &str,
+        is_outer: bool,
+    ) -> Result<(), ReadError> {
         let mut reader = Reader::new(text, debezium.dialect);
         if reader.peek().is_none() || reader.eat_null() {
-            return reader.end();
+            return Ok(reader.end()?);
         }
         let mut operation = None;
         let (mut schema, mut inner) = (None, None);
         self.before.fill(Value::Null);
-        reader.members(|reader, name| match name {
+        let result = reader.members(|reader, name| match name {
             "payload" if is_outer => reader.skip().map(|json| inner = Some(json)),
             _ if reader.eat_null() => Ok(()),
             "schema" => reader.skip().map(|json| schema = Some(json)),
@@ -136,8 +165,14 @@ impl Rows {
             }
             "before" => read_object(reader, payload, &self.needed, &mut self.before).map(|()| self.has_before = true),
             _ => reader.skip().map(drop),
-        })?;
-        reader.end()?;
+        });
+        match result {
+            Ok(()) => reader.end()?,
+            // The reader stops ignoring errors when it meets a value that the database has not sent.
+            Err(reason) if !reader.dialect.ignores_errors => return Err(ReadError::Fatal(reason)),
+            Err(reason) => return Err(ReadError::Malformed(reason)),
+        }
+
         match (operation, inner, schema) {
             (Some(operation), ..) => self.apply_operation(&operation, debezium),
             (None, Some(inner), Some(schema)) if inner != "null" => {
@@ -145,11 +180,7 @@ impl Rows {
                 self.read_event(payload, debezium, utf8(&event)?, false)
             }
             (None, Some(inner), _) => self.read_event(payload, debezium, inner, false),
-            (None, None, _) => {
-                Err("it has no \"op\" field, so it is not a Debezium change event; for plain rows, use 'format' = \
-                     'json'"
-                    .to_owned())
-            }
+            (None, None, _) => Err(ReadError::Malformed(NOT_AN_EVENT.to_owned())),
         }
     }
 
@@ -158,28 +189,29 @@ impl Rows {
         let (_, parsed, declared) = match &mut self.event_types {
             Some(known) if known.0 == schema => known,
             other => {
-                let declared = payload.row_type(&self.needed).unwrap_or_else(|| "op STRING".to_owned());
-                let declared = Kind::Row(declared.parse()?);
+                let declared = Kind::Row(payload.event_type(&self.needed)?);
                 other.insert((schema.to_owned(), Json::parse(schema.as_bytes())?.to_static(), declared))
             }
         };
         to_declared(parsed, declared, event, payload.codec.ignores_errors())
     }
 
-    fn apply_operation(&mut self, operation: &str, debezium: Debezium) -> Result<(), String> {
+    fn apply_operation(&mut self, operation: &str, debezium: Debezium) -> Result<(), ReadError> {
         match operation {
-            "c" | "r" | "u" if !self.has_after => return Err("the event has no new row in \"after\"".to_owned()),
+            "c" | "r" | "u" if !self.has_after => {
+                return Err(ReadError::Malformed("the event has no new row in \"after\"".to_owned()));
+            }
             "c" | "r" => self.has_before = false,
             "u" if self.has_before || debezium.is_upsert => {}
             "d" if self.has_before => self.has_after = false,
             "u" | "d" => {
-                return Err(lost_changes::NO_OLD_ROW.to_owned());
+                return Err(ReadError::Fatal(lost_changes::NO_OLD_ROW.to_owned()));
             }
             "t" if !debezium.skips_truncates => {
-                return Err(lost_changes::TRUNCATED.to_owned());
+                return Err(ReadError::Fatal(lost_changes::TRUNCATED.to_owned()));
             }
             "t" | "m" => self.clear(),
-            _ => return Err(format!("the event has the unknown \"op\" {}", shown(operation))),
+            _ => return Err(ReadError::Malformed(format!("the event has the unknown \"op\" {}", shown(operation)))),
         }
         Ok(())
     }

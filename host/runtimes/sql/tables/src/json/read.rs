@@ -49,6 +49,8 @@ impl ReadValues for Reader<'_> {
             return Ok(Value::Null);
         }
         if self.dialect.refuses_placeholders && PLACEHOLDERS.iter().any(|text| self.rest().starts_with(text)) {
+            // Neither the enclosing values nor the event may be ignored: that would lose a change.
+            self.dialect.ignores_errors = false;
             return Err(lost_changes::UNSENT_VALUE.to_owned());
         }
         if self.dialect.has_errors && self.rest().starts_with(b"{\"@error\":") {
@@ -57,7 +59,7 @@ impl ReadValues for Reader<'_> {
         }
         let start = self.position;
         match present(self, ty) {
-            Err(reason) if self.dialect.ignores_errors && !lost_changes::is_one(&reason) => {
+            Err(_) if self.dialect.ignores_errors => {
                 self.position = start;
                 self.skip().map(|_| nulled::null())
             }

@@ -54,6 +54,14 @@ fn events_that_would_give_wrong_results_are_refused() {
 }
 
 #[test]
+fn ignoring_parse_errors_does_not_hide_an_unsent_value_in_an_array() {
+    let table = stream(&[("v", Type::Array(Type::STRING.into()))], &format!("format=debezium-json {LENIENT}"));
+    let event = r#"{"payload":{"after":{"v":["a","__debezium_unavailable_value"]},"op":"c"}}"#;
+    assert!(select(&table, event).unwrap_err().contains("has not sent"));
+    assert!(select(&table, r#"{"after":{"v":["a","#).is_ok());
+}
+
+#[test]
 fn one_subtask_reads_and_writes_files_of_changes() {
     for (format, is_single) in [("debezium-json", true), ("json", false)] {
         let table = table(&COLUMNS, &format!("connector=filesystem path=/a format={format}"));
