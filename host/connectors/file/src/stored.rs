@@ -4,8 +4,8 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Begins all that is stored, and ends with the version. No number of postcard is this long, so the connector for local
-/// text never takes these bytes for its own.
+/// Begins every value that [`encode`] writes, and ends with the format's version. The source also stores splits, offsets
+/// and listings in other encodings, and tells them apart by this prefix. It is too long to be a `u64` in postcard.
 const MAGIC: &[u8] = b"\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01";
 
 pub fn encode(value: &impl Serialize) -> Bytes {
@@ -13,7 +13,7 @@ pub fn encode(value: &impl Serialize) -> Bytes {
     postcard::to_extend(value, MAGIC.to_vec()).unwrap_or_default().into()
 }
 
-/// Returns whether this crate has encoded the bytes.
+/// Returns whether [`encode`] has written the bytes.
 pub fn is_encoded(bytes: &[u8]) -> bool {
     bytes.starts_with(MAGIC)
 }
