@@ -27,6 +27,7 @@ mod oracle_tests;
 mod protobuf;
 #[cfg(feature = "registry")]
 pub mod schema;
+pub mod stable_text;
 pub mod text;
 pub mod time;
 pub mod typed;

@@ -7,6 +7,7 @@
 mod aggregates;
 mod calc;
 mod changes;
+mod encoding;
 mod flow;
 mod graph;
 mod joins;
@@ -17,6 +18,7 @@ mod relations;
 mod show;
 mod sinks;
 mod sources;
+mod timed_rows;
 
 pub(crate) use graph::Graph;
 pub(crate) use lowering::Lowering;

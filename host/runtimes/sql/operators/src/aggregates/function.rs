@@ -1,19 +1,18 @@
 //! The aggregate functions that the others are made of. Their state is a few values, which begin as nulls.
 
-use std::fmt;
-
 use millrace::{Error, Result};
 use sql_scalar::{Type, Value, count_tree};
 
 use super::exact::ExactSum;
 use super::lists::{self, ELEMENTS_MAX, kept};
+use super::variance_limits::VarianceLimits;
 use crate::codec::{float, int, list};
 
 /// A result shares the values of a distribution, so each costs only this part of a value that is copied.
 const SHARED_DIVISOR: usize = 8;
 const DECIMAL_BOUND: u128 = 10u128.pow(38);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Function {
     Count,
     Sum,
@@ -24,7 +23,7 @@ pub enum Function {
     First,
     Last,
     /// The sum of the squared distances from the mean, of doubles.
-    Deviation,
+    Deviation(VarianceLimits),
     Multiset,
     /// A count tree of rows with a value and its frequency. Only `PERCENTILE OF` can read it.
     Distribution,
@@ -41,31 +40,6 @@ pub enum Function {
     /// The value this many rows ahead. It and the next function need all rows of a partition.
     Lead(usize),
     PartitionSize,
-}
-
-/// Uids are made of this text. A distribution reads the state of the array that release 0.4 used, and so has its name.
-impl fmt::Debug for Function {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = match self {
-            Self::Count => "Count",
-            Self::Sum => "Sum",
-            Self::Mean => "Mean",
-            Self::Min => "Min",
-            Self::Max => "Max",
-            Self::First => "First",
-            Self::Last => "Last",
-            Self::Deviation => "Deviation",
-            Self::Multiset => "Multiset",
-            Self::Distribution | Self::Array => "Array",
-            Self::Rank => "Rank",
-            Self::DenseRank => "DenseRank",
-            Self::PartitionSize => "PartitionSize",
-            Self::Nth(offset) => return write!(out, "Nth({offset})"),
-            Self::Lag(offset) => return write!(out, "Lag({offset})"),
-            Self::Lead(offset) => return write!(out, "Lead({offset})"),
-        };
-        out.write_str(name)
-    }
 }
 
 impl Function {
@@ -114,20 +88,20 @@ impl Accumulator {
     /// `ty` is the type of the result.
     pub fn new(function: Function, ty: &Type, takes_deletes: bool) -> Self {
         let keeps_values = match function {
-            Function::Count | Function::Sum | Function::Mean | Function::Deviation | Function::Lag(0) => false,
+            Function::Count | Function::Sum | Function::Mean | Function::Deviation(_) | Function::Lag(0) => false,
             Function::Rank | Function::DenseRank | Function::Lead(_) | Function::PartitionSize => false,
             Function::Min | Function::Max | Function::First | Function::Last => takes_deletes,
             Function::Multiset | Function::Distribution | Function::Array | Function::Nth(_) | Function::Lag(_) => true,
         };
         let is_exact = takes_deletes
-            && matches!((function, ty), (Function::Sum | Function::Deviation, Type::Float | Type::Double));
+            && matches!((function, ty), (Function::Sum | Function::Deviation(_), Type::Float | Type::Double));
         Self { function, ty: ty.clone(), keeps_values, is_exact }
     }
 
     /// Returns the number of values in the state.
     pub fn width(&self) -> usize {
         match self.function {
-            Function::Deviation | Function::Rank | Function::DenseRank => 3,
+            Function::Deviation(_) | Function::Rank | Function::DenseRank => 3,
             Function::Sum | Function::Mean => 2,
             _ => 1 + usize::from(self.keeps_values),
         }
@@ -176,7 +150,7 @@ impl Accumulator {
             _ if self.keeps_values => self.add_kept(state, value, weight)?,
             _ if self.is_exact => self.add_exact(state, float(value), weight)?,
             Function::Sum | Function::Mean => self.add_sum(state, value, weight)?,
-            Function::Deviation => add_deviation(state, weight, float(value), 0.0),
+            Function::Deviation(_) => add_deviation(state, weight, float(value), 0.0),
             Function::Rank | Function::DenseRank => {
                 increase(&mut state[0], 1);
                 if state[1] != *value {
@@ -294,7 +268,7 @@ impl Accumulator {
             }
             _ if self.keeps_values => kept(other).iter().try_for_each(|value| self.add(state, value, 1)),
             Function::Sum | Function::Mean => self.add_sum(state, &other[1], int(&other[0])),
-            Function::Deviation => {
+            Function::Deviation(_) => {
                 add_deviation(state, int(&other[0]), float(&other[1]), float(&other[2]));
                 Ok(())
             }
@@ -302,15 +276,22 @@ impl Accumulator {
         }
     }
 
-    pub(super) fn is_integer_sum(&self) -> bool {
+    pub(super) fn may_overflow(&self) -> bool {
+        self.is_integer_sum() || matches!(self.function, Function::Deviation(limits) if !limits.is_unlimited())
+    }
+
+    fn is_integer_sum(&self) -> bool {
         self.function == Function::Sum && self.ty.is_integer()
     }
 
-    /// Returns `false` if [`Self::result`] is a sum of integers that has wrapped around.
+    /// Returns `false` if [`Self::result`] is a sum of integers that has wrapped around, or gives a variance that is out of range.
     #[inline(always)]
     pub fn fits(&self, state: &[Value]) -> bool {
         match state {
             [_, Value::Int(sum), ..] if self.function == Function::Sum => self.wrapped(*sum) == *sum,
+            [count, ..] if let Function::Deviation(limits) = self.function => {
+                limits.is_unlimited() || limits.allow(float(&self.any_result(state)), int(count))
+            }
             [_, Value::Wide(_), ..] => !self.is_integer_sum(),
             _ => true,
         }
@@ -345,12 +326,12 @@ impl Accumulator {
                 Value::List(entries.flat_map(|(value, count)| [value.clone(), Value::Int(count)]).collect())
             }
             _ if self.keeps_values => self.result_of_list(state).unwrap_or_default(),
-            (Function::Sum | Function::Mean | Function::Deviation, _) if int(&state[0]) == 0 => Value::Null,
+            (Function::Sum | Function::Mean | Function::Deviation(_), _) if int(&state[0]) == 0 => Value::Null,
             (Function::Mean, _) if let [Value::Int(count @ 1..), Value::Int(sum), ..] = state => {
                 Value::Int(sum / count)
             }
             (Function::Mean, _) => Value::decimal(state[1].unscaled().unwrap_or(0) / i128::from(int(&state[0]))),
-            (Function::Deviation, _) if self.is_exact => {
+            (Function::Deviation(_), _) if self.is_exact => {
                 Value::Float(ExactSum::read(&state[1]).deviation(&ExactSum::read(&state[2]), int(&state[0]) as f64))
             }
             (_, Type::Float) if self.is_exact => Value::Float((ExactSum::read(&state[1]).total() as f32).into()),

@@ -12,7 +12,8 @@ use sql_scalar::{Expr, Type};
 use sql_syntax::Result;
 
 use super::changes::{Replay, Sender};
-use super::flow::{Field, Flow, Partial, digest, new_field};
+use super::encoding::{digest, encoded};
+use super::flow::{Field, Flow, Partial, new_field};
 use super::lowering::{Lowering, Stateful};
 use super::relations::{passed, unnested_fields};
 use crate::exprs::{intern, row, truth};
@@ -31,7 +32,7 @@ pub(super) fn physical_call(call: &AggregateCall, exprs: &mut Vec<Expr>) -> Call
 }
 
 pub(super) fn call_field(call: &Call, input: &Flow) -> Field {
-    let function = format!("{:?}", call.function).to_uppercase();
+    let function = encoded(&call.function).to_uppercase();
     let distinct = if call.is_distinct { "DISTINCT " } else { "" };
     let argument = call.argument.map_or("*", |column| &input.fields[column].name);
     let filter = call.filter.map(|column| format!(" FILTER ({})", input.fields[column].name));
@@ -96,6 +97,7 @@ impl Lowering<'_> {
                 .map(|(window, end)| (Window { assigner: Assigner::Attached, ..window }, Time::WindowEnd(end))),
         };
         let flow = self.lower_with(input, &[], &exprs, true)?;
+        let flow = self.timed_rows(flow, input, timed.map(|(_, time)| time));
         let changing = changing(&flow);
         let key: Vec<usize> = (0..keys.len()).collect();
         let results: Vec<Field> = calls.iter().map(|call| call_field(call, &flow)).collect();
@@ -161,6 +163,7 @@ impl Lowering<'_> {
         if let Assigner::Aligned(windows) = window.assigner {
             exprs.push(input.column(time));
             let flow = self.lower(input, &[], &exprs)?;
+            let flow = self.timed_rows(flow, input, Some(Time::Event(exprs.len() - 1)));
             let flow = self.explode(flow, Explode::Windows(windows, self.zone_of(window)), window_fields(window), None);
             return Ok(Partial { flow, columns: columns.into_iter().chain(bounds).collect() });
         }

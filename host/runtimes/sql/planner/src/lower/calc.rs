@@ -12,7 +12,8 @@ use sql_scalar::{Expr, is_volatile};
 use sql_syntax::{Position, Result};
 
 use super::changes::{Changes, Replay};
-use super::flow::{Field, Flow, digest, on_columns};
+use super::encoding::digest;
+use super::flow::{Field, Flow, on_columns};
 use super::lowering::{Lowering, Stateful};
 use super::show::show;
 use crate::exprs::{

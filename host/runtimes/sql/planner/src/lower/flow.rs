@@ -1,20 +1,12 @@
 //! The rows of a relation, at their places in the graph.
 
 use std::collections::BTreeSet;
-use std::fmt::Debug;
 
 use sql_scalar::{Expr, Type};
 use sql_syntax::Position;
-use xxhash_rust::xxh3::xxh3_128;
 
 use super::changes::{Changes, Sender};
-
-pub(super) type Digest = u128;
-
-/// Uids are made of these, so the text of `content` is part of the format of savepoints. A test pins it.
-pub(super) fn digest(content: &dyn Debug) -> Digest {
-    xxh3_128(format!("{content:?}").as_bytes())
-}
+use super::encoding::{Digest, digest};
 
 /// A step of a node, or its head.
 #[derive(Clone, Copy)]

@@ -16,7 +16,8 @@ use sql_syntax::{Position, Result};
 use sql_tables::Projection;
 use sql_tables::{DecoderFactory, RemoteCodec, Sharing};
 
-use super::flow::{Digest, Flow, Tail};
+use super::encoding::Digest;
+use super::flow::{Flow, Tail};
 use super::show::shorten;
 use crate::plan::ResolvedTable;
 
@@ -62,6 +63,17 @@ pub(super) struct Planned {
     lines: Vec<(Option<usize>, String)>,
 }
 
+/// Parts of a script share a node if they have equal keys. Only `content` is part of the uid, because the other fields
+/// may change in an upgrade.
+#[derive(Default, PartialEq)]
+pub(super) struct SharingKey {
+    pub content: Digest,
+    pub ttl_ms: Option<i64>,
+    pub wraps_sums: bool,
+    /// The function or lookup connector that the node calls, with all its options.
+    pub remote: Option<NodeKind>,
+}
+
 pub(super) struct SlotReader {
     pub sharing: Sharing,
     /// The source of this table alone.
@@ -83,7 +95,7 @@ pub(crate) struct Graph {
     /// The tables that name a replication slot.
     pub(super) slot_readers: Vec<SlotReader>,
     /// The nodes that equal parts of the script share.
-    pub(super) shared: Vec<(Digest, usize)>,
+    pub(super) shared: Vec<(SharingKey, usize)>,
     pub has_endless_source: bool,
     /// The first table that is read from the cluster's own storage, and the first one that is not.
     pub stored_input: Option<String>,

@@ -11,8 +11,8 @@ use sql_syntax::Result;
 
 use super::aggregates::time_of;
 use super::changes::Sender;
-use super::flow::{Digest, Flow, Partial, digest, new_field, on_columns};
-
+use super::encoding::{Digest, digest};
+use super::flow::{Flow, Partial, new_field, on_columns};
 use super::lowering::{Lowering, Stateful};
 use super::relations::{check_pure, passed};
 use super::show::show;
@@ -101,6 +101,7 @@ impl Lowering<'_> {
             }
             _ => self.lower(input, &conditions, &exprs)?,
         };
+        let flow = self.timed_rows(flow, input, Some(time));
         let mut columns: Vec<usize> = own.into_iter().map(|column| column + first).collect();
         columns.resize(exprs.len(), Partial::NONE);
         Ok(Side { flow, columns, key, time })

@@ -1,6 +1,5 @@
 //! Adds the nodes of one statement to the graph.
 
-use std::fmt::Debug;
 use std::rc::Rc;
 
 use millrace::graph::{Format, NodeKind};
@@ -13,8 +12,9 @@ use sql_syntax::Position;
 use sql_tables::Remote;
 
 use super::changes::{Changes, Replay, Sender};
-use super::flow::{Digest, Field, Flow, Tail, digest};
-use super::graph::{Code, Graph, own_kind};
+use super::encoding::{Digest, Encode, digest};
+use super::flow::{Field, Flow, Tail};
+use super::graph::{Code, Graph, SharingKey, own_kind};
 use crate::catalog::Catalog;
 use crate::plan::Window;
 use crate::session::Session;
@@ -34,7 +34,7 @@ pub(super) struct Stateful<'a> {
     pub name: &'a str,
     pub details: String,
     /// All that its state and its output depend on, besides its inputs.
-    pub parameters: &'a dyn Debug,
+    pub parameters: &'a dyn Encode,
     pub inputs: Vec<(&'a Flow, Step)>,
     pub factory: Factory,
     /// Whether the time to live applies. It does not where time itself removes the state.
@@ -65,7 +65,7 @@ impl<'a> Lowering<'a> {
         let ttl_ms = self.session.ttl_ms.filter(|_| expires);
         let cache_bytes = self.session.cache_bytes;
         let sum_overflow = self.sum_overflow();
-        let node = self.find_or_add(self.identity(&content), &|graph| {
+        let node = self.find_or_add(self.sharing_key(content), &|graph| {
             let fingerprint = format!("sql-{STATE_VERSION}-{content:032x}");
             // If idleness passed through here, the first subtask to wake up would make the results of the others late. An
             // operator with a watermark of its own is never idle.
@@ -110,7 +110,7 @@ impl<'a> Lowering<'a> {
         let content = digest(&(name, flow.digest(), key));
         let ttl_ms = self.session.ttl_ms;
         let cache_bytes = self.session.cache_bytes;
-        let node = self.find_or_add(self.identity(&content), &|graph| {
+        let node = self.find_or_add(self.sharing_key(content), &|graph| {
             let fingerprint = format!("sql-{STATE_VERSION}-{content:032x}");
             let head = Head {
                 factory: factory.clone(),
@@ -162,18 +162,19 @@ impl<'a> Lowering<'a> {
         }
     }
 
-    /// These options may change in an upgrade, so they are no part of a uid. But statements that differ in them share nothing.
-    fn identity(&self, content: &dyn Debug) -> Digest {
-        digest(&(content, self.session.ttl_ms, self.session.wraps_sums))
+    fn sharing_key(&self, content: Digest) -> SharingKey {
+        SharingKey { content, ttl_ms: self.session.ttl_ms, wraps_sums: self.session.wraps_sums, remote: None }
     }
 
-    pub(super) fn find_or_add(&mut self, identity: Digest, add: &dyn Fn(&mut Graph) -> usize) -> usize {
-        let known = self.graph.shared.iter().find(|(known, _)| *known == identity).map(|(_, node)| *node);
-        known.unwrap_or_else(|| {
-            let node = add(self.graph);
-            self.graph.shared.push((identity, node));
-            node
-        })
+    /// Returns the node with this key. Calls `add` to create it if no other part of the script has done so.
+    pub(super) fn find_or_add(&mut self, key: SharingKey, add: &dyn Fn(&mut Graph) -> usize) -> usize {
+        if let Some((_, node)) = self.graph.shared.iter().find(|(known, _)| *known == key) {
+            return *node;
+        }
+
+        let node = add(self.graph);
+        self.graph.shared.push((key, node));
+        node
     }
 
     /// Sends the arguments in a flow's last column to a function or a look-up, and replaces them with the result.
@@ -182,14 +183,15 @@ impl<'a> Lowering<'a> {
         mut flow: Flow,
         remote: &Remote,
         name: &str,
-        target: &dyn Debug,
+        target: &dyn Encode,
         result: &Type,
     ) -> Flow {
         let is_lookup = matches!(remote.kind, NodeKind::NativeOperator(_));
         // On an edge of JSON, JavaScript would round large integers before the function's wrapper sees them.
         let (label, format) = if is_lookup { ("Lookup", Format::Json) } else { ("Call", Format::Raw) };
         let content = digest(&(name, target, result.to_string(), flow.digest()));
-        let node = self.find_or_add(self.identity(&(content, &remote.kind)), &|graph| {
+        let key = SharingKey { remote: Some(remote.kind.clone()), ..self.sharing_key(content) };
+        let node = self.find_or_add(key, &|graph| {
             let is_single = graph.is_single(&flow);
             let asked =
                 graph.add(label, content, &format!("{label} {name}"), remote.kind.clone(), Code::Foreign, is_single);

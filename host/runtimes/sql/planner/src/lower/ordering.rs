@@ -108,6 +108,7 @@ impl Lowering<'_> {
         }
         let sorted = Sorted::new(rel, &rank.partition, &rank.order, strategy == RankStrategy::ByTime, needed)?;
         let flow = self.lower(input, &[], &sorted.exprs)?;
+        let flow = self.timed_rows(flow, input, sorted.time);
         let changes = changes_of(&flow);
         let is_top_one = rank.last == Some(1) && !changes.takes_deletes && strategy == RankStrategy::Top;
         let window = if let RankStrategy::InWindow(window, end) = strategy {
@@ -190,6 +191,7 @@ impl Lowering<'_> {
         if calls.is_empty() {
             return Ok(sorted.with_results(flow, []));
         }
+        let flow = self.timed_rows(flow, input, sorted.time);
         if sorted.time == Some(Time::Processing) {
             // No two rows arrive at the same moment.
             let ranks = calls.iter_mut().filter(|call| matches!(call.function, Function::Rank | Function::DenseRank));
@@ -242,6 +244,7 @@ impl Lowering<'_> {
             columns_in(pattern.references.iter().map(|reference| &reference.argument)).into_iter().collect();
         let sorted = Sorted::new(rel, partition, order, true, &used)?;
         let flow = self.lower(&rel.inputs[0], &[], &sorted.exprs)?;
+        let flow = self.timed_rows(flow, &rel.inputs[0], sorted.time);
         let settings = self.session.settings.clone();
         let sum_overflow = self.sum_overflow();
         let within_ms = pattern.within_ms;

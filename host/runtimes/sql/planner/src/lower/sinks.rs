@@ -13,7 +13,8 @@ use sql_syntax::Result;
 use sql_tables::{ChangelogMode, Sink};
 
 use super::changes::Replay;
-use super::flow::{Digest, Flow, digest};
+use super::encoding::{Digest, digest};
+use super::flow::Flow;
 use super::graph::Code;
 use super::lowering::Lowering;
 use crate::exprs::{is_pure, test, truth};

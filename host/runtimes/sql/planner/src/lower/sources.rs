@@ -1,19 +1,19 @@
 //! Sources. A table is read once, however often a script uses it.
 
-use std::fmt::Debug;
 use std::rc::Rc;
 
 use millrace::graph::{Format, NativeConnector, NodeKind};
 use sql_operators::changelog::{Check, Latest, Updates};
 use sql_operators::keyed::Factory;
 use sql_operators::steps::Step;
-use sql_scalar::Expr;
+use sql_scalar::{Expr, Type};
 use sql_syntax::{Position, Result};
 use sql_tables::ChangelogMode;
 
 use super::changes::{Changes, Replay, Sender};
-use super::flow::{Field, Flow, Partial, digest};
-use super::graph::{Code, SlotReader, own_kind};
+use super::encoding::{Encode, digest};
+use super::flow::{Field, Flow, Partial, new_field};
+use super::graph::{Code, SharingKey, SlotReader, own_kind};
 use super::lowering::{Lowering, Stateful};
 use super::relations::passed;
 use super::show::show;
@@ -22,9 +22,9 @@ use crate::plan::{Node, Op, Scan};
 
 impl Lowering<'_> {
     /// Returns a flow of one empty row. Its source is new, and so emits again, when `content` changes.
-    pub(super) fn unit(&mut self, content: &dyn Debug) -> Flow {
+    pub(super) fn unit(&mut self, content: &dyn Encode) -> Flow {
         let rows = digest(&("values", content, self.graph.reader));
-        let node = self.find_or_add(rows, &|graph| {
+        let node = self.find_or_add(SharingKey { content: rows, ..SharingKey::default() }, &|graph| {
             let connector = NativeConnector { connector: "datagen".to_owned(), options: r#"{"rows":1}"#.to_owned() };
             let source = graph.add("values", rows, "VALUES", NodeKind::NativeSource(connector), Code::Foreign, true);
             graph.connect_decoder(source, Format::Raw);
@@ -55,6 +55,9 @@ impl Lowering<'_> {
         let flow = known.map(|(.., flow)| flow.clone()).map_or_else(|| self.add_source(at, scan, is_lookup), Ok)?;
         let mut used = columns_in(scan.watermark.iter().flat_map(|watermark| [&watermark.time, &watermark.value]));
         used.extend(needed.iter().chain(&scan.table.table.primary_key));
+        if has_stamps(scan) && needed.contains(&(flow.width() - 1)) {
+            used.insert(scan.table.table.columns.len());
+        }
         // Without the other rows, the watermark of an endless source could stand still.
         let conditions = if scan.watermark.is_some() && self.graph.has_endless_source { &[] } else { conditions };
         if let Code::Decode { needed, uses, projection, .. } = &mut self.graph.nodes[flow.tails[0].node].code {
@@ -96,7 +99,8 @@ impl Lowering<'_> {
         });
         self.graph.connect_decoder(source, endpoint.format);
         let upsert_key = (scan.mode == ChangelogMode::Upsert).then(|| table.primary_key.clone());
-        let (needed, projection) = (vec![false; table.columns.len()], projection.map(|narrow| (source, narrow)));
+        let needed = vec![false; table.columns.len() + usize::from(has_stamps(scan))];
+        let projection = projection.map(|narrow| (source, narrow));
         let code = Code::Decode { decoder, needed, uses: Vec::new(), projection, upsert_key };
         let title = format!("Decode {}", table.name);
         let node = self.graph.add(&title, identity, &title, own_kind(), code, is_single);
@@ -116,6 +120,7 @@ impl Lowering<'_> {
             ty: column.ty.clone(),
             digest: digest(&(&column.name, column.ty.to_string(), &column.metadata)),
         });
+        let fields = fields.chain(has_stamps(scan).then(|| new_field("$stamp", &Type::BYTES)));
         let mut flow = Flow {
             updates: (scan.mode != ChangelogMode::Append).then_some(at),
             key: Some(table.primary_key.clone()).filter(|key| !key.is_empty() && scan.mode == ChangelogMode::Retract),
@@ -127,7 +132,9 @@ impl Lowering<'_> {
         };
         if let Some(watermark) = &scan.watermark {
             let mut columns = flow.all_columns();
+            let stamp = columns.split_off(table.columns.len());
             let time = intern(&mut columns, watermark.time.clone());
+            columns.extend(stamp);
             flow = self.step(flow, &[], &[columns]);
             flow.fields[time].name.clone_from(&watermark.name);
             if !is_lookup {
@@ -159,17 +166,20 @@ impl Lowering<'_> {
             // The check keeps its state if the table's columns are declared in another order.
             others.sort_by_key(|column| scan.table.table.columns.get(**column).map(|column| &column.name));
         }
-        let (columns, exprs) = passed(input, &key.iter().chain(others).copied().collect::<Vec<_>>());
+        let (columns, mut exprs) = passed(input, &key.iter().chain(others).copied().collect::<Vec<_>>());
+        let width = exprs.len();
+        if retracting.is_some_and(|scan| has_stamps(scan)) {
+            exprs.push(Expr::column(input.width(), Type::BYTES));
+        }
         let mut flow = self.lower(input, &[], &exprs)?;
+        // The check removes the stamp, which is no part of its uid either.
+        flow.fields.truncate(width);
         let key: Vec<usize> = (0..key.len()).collect();
-        if let Some(scan) = retracting {
+        if retracting.is_some() {
             flow.changes.sender = Sender::State;
             // A sink may have rows from elsewhere, whereas an operator could take an unknown row for another one.
             let drops_unknown = self.feeds_state;
-            // Only our own reader of the database is known to send each change once.
-            let may_repeat =
-                !scan.table.table.options.iter().any(|(key, value)| key == "connector" && value == "postgres-cdc");
-            let check: Factory = Rc::new(move |states| Ok(Box::new(Check::new(states, drops_unknown, may_repeat))));
+            let check: Factory = Rc::new(move |states| Ok(Box::new(Check::new(states, drops_unknown, width))));
             let name = if drops_unknown { "CheckChanges" } else { "CompleteChanges" };
             let flow = self.transparent(name, flow, &Step::Hash(key), &check);
             self.graph.note_late_start(flow.tails[0].node, &flow.changes.origins);
@@ -200,6 +210,14 @@ impl Lowering<'_> {
         });
         Flow { key: Some(key), ..latest }
     }
+}
+
+/// Returns whether a table's flow has a last column with [stamps](sql_tables::Stamp), by which [`Check`] recognises repeated events.
+fn has_stamps(scan: &Scan) -> bool {
+    let table = &scan.table.table;
+    // Only our own reader of the database is known to send each change once.
+    let may_repeat = !table.options.iter().any(|(key, value)| key == "connector" && value == "postgres-cdc");
+    may_repeat && scan.is_unchecked && scan.mode == ChangelogMode::Retract && !table.primary_key.is_empty()
 }
 
 fn latest(updates: Updates) -> Factory {
