@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use millrace_formats::stable_text;
 use millrace_formats::typed::{Chunk, Kind, RowType, Type, parse_text};
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
@@ -89,7 +90,8 @@ impl Table {
 
     /// Returns the fingerprint of the keyed state. A job cannot go on from rows with other columns, or another key.
     pub fn fingerprint(&self) -> String {
-        format!("table-1 ({}) by {:?}.", self.row_type.text(), self.key())
+        let key: Vec<String> = self.key().iter().map(|name| stable_text::quoted(name)).collect();
+        format!("table-1 ({}) by [{}].", self.row_type.text(), key.join(", "))
     }
 
     /// Returns the entry's key for the values of the key's columns, each as text. `None` is null.

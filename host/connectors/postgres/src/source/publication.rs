@@ -32,7 +32,11 @@ pub fn name(options: &Options, tables: &[Table], slot: &str) -> String {
     }
     let mut oids: Vec<u32> = tables.iter().map(|table| table.oid).collect();
     oids.sort_unstable();
-    options.publication.clone().unwrap_or_else(|| format!("millrace_{:016x}", xxh3_64(format!("{oids:?}").as_bytes())))
+
+    // A restored job finds its publication by this hash, so the hashed text must not change.
+    let oids: Vec<String> = oids.iter().map(u32::to_string).collect();
+    let hash = xxh3_64(format!("[{}]", oids.join(", ")).as_bytes());
+    options.publication.clone().unwrap_or_else(|| format!("millrace_{hash:016x}"))
 }
 
 /// Checks that the changes of the tables can be read, and that publishing them harms nobody.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_connector_api::change_events::Description;
+use millrace_formats::stable_text;
 use millrace_formats::typed::RowType;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
@@ -196,8 +197,17 @@ impl SourceTable {
     }
 
     pub fn order_hash(&self) -> u64 {
-        let describe =
-            |column: &Column| format!("{:?}", (&column.name, &column.type_name, &column.collation, &column.labels));
+        // Checkpoints store the hash, so this text must not change.
+        let describe = |column: &Column| {
+            let name = stable_text::quoted(&column.name);
+            let type_name = stable_text::quoted(&column.type_name);
+            let collation = match &column.collation {
+                Some(collation) => format!("Some({})", stable_text::quoted(collation)),
+                None => "None".to_owned(),
+            };
+            let labels = stable_text::quoted(&column.labels);
+            format!("({name}, {type_name}, {collation}, {labels})")
+        };
         xxh3_64(self.sorted_by().iter().map(describe).collect::<String>().as_bytes())
     }
 }
