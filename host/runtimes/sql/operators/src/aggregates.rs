@@ -12,7 +12,9 @@ mod lists;
 mod members;
 mod slices;
 mod spans;
+mod spilled;
 mod sum_overflow;
+mod variance_limits;
 mod window;
 
 pub(crate) use aggregator::Aggregator;
@@ -25,4 +27,5 @@ pub(crate) use generations::Generations;
 pub use group::GroupAggregate;
 pub use members::Changing;
 pub(crate) use sum_overflow::{Withheld, check_sums};
+pub use variance_limits::VarianceLimits;
 pub use window::{Assigner, WindowAggregate, Windowing};

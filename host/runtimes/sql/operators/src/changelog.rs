@@ -1,8 +1,12 @@
 //! Operators that make one form of changelog from another.
 
+mod history;
+
 use millrace::Result;
 use sql_scalar::{Change, Value};
+use sql_tables::Stamp;
 
+use self::history::History;
 use crate::codec::{self, Record, bytes};
 use crate::keyed::{Context, Operator};
 use crate::state::{Cache, Overflow, Scope, Slot, States, ValueState};
@@ -82,22 +86,32 @@ impl Operator for Latest {
 pub struct Check {
     /// Whether what follows has only rows that came through here.
     drops_unknown: bool,
-    /// Whether events can arrive twice, as when Debezium repeats its snapshot.
-    may_repeat: bool,
-    /// A key has several rows while a transaction exchanges keys, or after a repeated insert. The newest one counts.
+    /// The number of columns. If events can arrive twice, each incoming row is followed by its [`Stamp`].
+    width: usize,
+    /// A key has several rows while a transaction exchanges keys, or after a repeated insert. The newest one counts. With
+    /// stamps, they are followed by the key's [`History`].
     rows: ValueState,
     older: Overflow,
 }
 
 impl Check {
-    pub fn new(states: &mut States<'_, '_>, drops_unknown: bool, may_repeat: bool) -> Self {
-        Self {
-            drops_unknown,
-            may_repeat,
-            rows: ValueState::new(states, "rows"),
-            older: Overflow::new(states, "rows", true),
-        }
+    pub fn new(states: &mut States<'_, '_>, drops_unknown: bool, width: usize) -> Self {
+        Self { drops_unknown, width, rows: ValueState::new(states, "rows"), older: Overflow::new(states, "rows", true) }
     }
+}
+
+fn split_stamp<'a>(
+    row: Option<&'a [u8]>,
+    width: usize,
+    scratch: &mut Vec<Value>,
+) -> Result<(Option<&'a [u8]>, Option<Stamp>)> {
+    let Some(row) = row else { return Ok((None, None)) };
+    let mut rest = row;
+    for _ in 0..width {
+        codec::take_encoded(&mut rest).ok_or_else(codec::damaged)?;
+    }
+    let stamp = codec::decode(rest, scratch)?.first().and_then(Stamp::from_value);
+    Ok((Some(&row[..row.len() - rest.len()]), stamp))
 }
 
 /// Debezium fills the columns that an old row lacks with null, or with their type's zero.
@@ -114,44 +128,57 @@ fn is_part_of(old: &[u8], known: &[u8]) -> Result<bool> {
 
 impl Operator for Check {
     fn process(&mut self, _: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
+        let mut scratch = Vec::new();
         for (record, slot) in records.iter().zip(self.rows.slots(records)?) {
+            let (old, old_stamp) = split_stamp(record.before, self.width, &mut scratch)?;
+            let (new, new_stamp) = split_stamp(record.after, self.width, &mut scratch)?;
             let scope = Scope::of(record.key);
             let rows = self.rows.get_mut(slot);
+            let mut history = History::take(rows);
             let stored = rows.last().cloned();
             let mut before = stored.as_ref().map(bytes);
-            if let Some(old) = record.before {
-                let is_newest = self.may_repeat && before == Some(old);
-                let is_removed = !is_newest
-                    && (self.older.remove(scope, &Value::Bytes(old.into()))?
-                        || rows
-                            .iter()
-                            .position(|row| bytes(row) == old)
-                            .map(|position| rows.remove(position))
-                            .is_some());
+
+            // A snapshot sees only committed rows, whose keys are unique.
+            let mut removes_all = stored.is_some() && new_stamp.is_some_and(|stamp| stamp.is_snapshot);
+            if let Some(old) = old {
+                let older_rows = &rows[..rows.len().saturating_sub(1)];
+                let position = older_rows.iter().position(|row| bytes(row) == old);
+                let is_older = self.older.remove(scope, &Value::Bytes(old.into()))?
+                    || position.map(|position| rows.remove(position)).is_some();
+                let is_newest = match before {
+                    Some(known) if !is_older => known == old || is_part_of(old, known)?,
+                    _ => false,
+                };
+
                 let knows_all = !context.may_have_missed_rows();
-                let replaces_any_row = knows_all || (self.may_repeat && record.after.is_some());
                 match before {
-                    _ if is_removed => {}
-                    Some(known) if replaces_any_row || is_newest || is_part_of(old, known)? => {
-                        rows.pop();
-                        // An exchange of keys would have deleted the older rows first, so they are earlier versions of this one.
-                        if self.may_repeat && record.after.is_none() {
-                            rows.clear();
-                            self.older.clear(scope)?;
-                        }
-                    }
+                    _ if is_older => {}
+                    Some(_) if is_newest || knows_all || new_stamp.is_some() => drop(rows.pop()),
                     Some(_) => context.output.push_encoded(Some(old), None, &[])?,
                     None if knows_all && self.drops_unknown => context.dropped.deletes += 1,
                     None => before = Some(old),
                 }
+                if let (Some(stamp), None) = (old_stamp, new) {
+                    removes_all = history.delete(stamp, is_newest);
+                }
+            }
+            if removes_all {
+                rows.clear();
+                self.older.clear(scope)?;
             }
 
-            let is_repeated = self.may_repeat && record.after == rows.last().map(bytes);
-            if !is_repeated {
-                rows.extend(record.after.map(|row| Value::Bytes(row.into())));
+            match new_stamp {
+                Some(stamp) if stored.is_none() || removes_all => history = History::new(stamp),
+                Some(stamp) if old.is_none() => history.insert(stamp),
+                Some(stamp) => history.update(stamp),
+                None => {}
             }
+            rows.extend(new.map(|row| Value::Bytes(row.into())));
             self.older.balance(scope, rows)?;
             context.output.push_encoded(before, rows.last().map(bytes), &[])?;
+            if !rows.is_empty() && old_stamp.or(new_stamp).is_some() {
+                history.append_to(rows);
+            }
         }
         Ok(())
     }

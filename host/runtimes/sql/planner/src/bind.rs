@@ -16,6 +16,7 @@ mod queries;
 mod scope;
 mod select;
 mod tables;
+mod variances;
 mod windows;
 
 pub(crate) use binder::Binder;

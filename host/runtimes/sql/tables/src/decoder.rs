@@ -15,8 +15,9 @@ use crate::kafka_record::{part_names, read_headers};
 use crate::layout::{Envelope, Layout};
 use crate::metadata::{Metadata, Origin};
 use crate::nulled;
-use crate::payload::{Codec, Debezium, Payload};
+use crate::payload::{Codec, Debezium, Payload, names_at};
 use crate::rows::Rows;
+use crate::stamp::Stamper;
 use crate::table::{ChangelogMode, Decoder, Endpoint, Source, Table, TableError};
 use crate::text::{self, utf8};
 
@@ -36,11 +37,16 @@ pub fn source(table: &Table, endpoint: Endpoint, is_bounded: bool, layout: Layou
     let plan = Rc::new(Plan { parts: part_names(&layout.metadata), layout, upsert_key, table: table.clone() });
     let decoder = move |needed: &[bool]| -> Box<dyn Decoder> {
         let is_needed = |at| needed.get(at) != Some(&false) || plan.upsert_key.contains(&at);
-        let needed: Vec<_> = (0..plan.table.columns.len()).map(is_needed).collect();
+        let width = plan.table.columns.len();
+        let needed: Vec<_> = (0..width.max(needed.len())).map(is_needed).collect();
         let has_inserts = plan.upsert_key.is_empty() && !matches!(plan.layout.envelope, Envelope::Json(_));
         let fast = FastDecoder::new(&plan.layout.payload, &needed)
             .filter(|_| has_inserts && !plan.layout.payload.codec.has_custom_notation());
-        Box::new(RecordDecoder { plan: plan.clone(), fast, key: Rows::new(needed.clone()), rows: Rows::new(needed) })
+        let mut rows = Rows::new(needed.clone());
+        if needed.get(width) == Some(&true) {
+            rows.stamper = Some(Stamper::new(&names_at(&plan.table, &plan.table.primary_key)));
+        }
+        Box::new(RecordDecoder { plan: plan.clone(), fast, key: Rows::new(needed), rows })
     };
     Ok(Source { endpoint, is_bounded, decoder: Rc::new(decoder), projection: None, sharing: None })
 }

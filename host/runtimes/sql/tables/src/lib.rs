@@ -31,6 +31,7 @@ mod rows;
 mod scanner;
 mod schema;
 mod shared_slot;
+mod stamp;
 mod table;
 mod text;
 mod times;
@@ -42,6 +43,7 @@ pub use nulled::take_nulled_values;
 pub use results::results;
 pub use schema::{columns_of, schema};
 pub use shared_slot::shared_source;
+pub use stamp::Stamp;
 pub use table::{
     ChangelogMode, Column, Decoder, DecoderFactory, Encoder, Endpoint, Projection, Remote, RemoteCodec, Sharing, Sink,
     Source, Table, TableError,

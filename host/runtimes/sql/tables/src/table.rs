@@ -71,7 +71,8 @@ pub struct Endpoint {
     pub is_unchecked: bool,
 }
 
-/// Creates a decoder. It may leave those columns null for which the argument is `false`.
+/// Creates a decoder. It may leave those columns null for which the argument is `false`. For a Debezium format, one more
+/// element asks for a last column with each row's [`Stamp`](crate::Stamp).
 pub type DecoderFactory = Rc<dyn Fn(&[bool]) -> Box<dyn Decoder>>;
 
 /// Returns a connector that reads less. It gets the columns that are needed, and the conditions of each use of the table. It

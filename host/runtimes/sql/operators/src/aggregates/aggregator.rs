@@ -18,7 +18,7 @@ use crate::steps::RowWriter;
 
 pub(crate) struct Aggregator {
     pub(super) calls: Calls,
-    /// The accumulator and the offset of each `SUM` of integers.
+    /// The accumulator and the offset of each `SUM` or variance of integers.
     integer_sums: Vec<(Accumulator, usize)>,
     takes_deletes: bool,
     /// For each value and call: how often the call has it. Without deletes, one byte says whether it has.
@@ -79,7 +79,7 @@ impl Aggregator {
     pub fn new(states: &mut States<'_, '_>, calls: &[Call], takes_deletes: bool) -> Self {
         let calls = Calls::new(calls, takes_deletes);
         Self {
-            integer_sums: calls.results.iter().filter(|(call, _)| call.is_integer_sum()).cloned().collect(),
+            integer_sums: calls.results.iter().filter(|(call, _)| call.may_overflow()).cloned().collect(),
             calls,
             takes_deletes,
             seen: Table::on(states.declare("distinct", StateKind::Keyed, false)),
@@ -121,7 +121,7 @@ impl Aggregator {
         self.calls.results.iter().map(|(accumulator, offset)| accumulator.size(&state[*offset..])).sum()
     }
 
-    /// Returns whether all sums of integers fit their types.
+    /// Returns whether all sums and variances of integers fit their types.
     #[inline(always)]
     pub fn sums_fit(&self, state: &[Value]) -> bool {
         self.integer_sums.iter().all(|(accumulator, offset)| accumulator.fits(&state[*offset..]))

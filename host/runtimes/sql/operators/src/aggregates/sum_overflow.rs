@@ -1,4 +1,4 @@
-//! What happens when a `SUM` of integers does not fit its type.
+//! What happens when a `SUM`, a variance or a standard deviation of integers does not fit its type.
 //!
 //! Accumulators always have the exact sum. A final result, such as that of a window, is checked when it is emitted. An
 //! updating result can leave the range and return to it, and whether an operator sees that depends on its batches. So the row is
@@ -22,8 +22,8 @@ pub(crate) fn check_sums(fit: bool, policy: SumOverflow) -> Result<()> {
         return Ok(());
     }
     Err(Error::msg(
-        "a SUM exceeds the range of its integer type; CAST its argument to BIGINT, or from BIGINT to DECIMAL(38, 0). To let \
-         it wrap around as in Flink, SET 'table.exec.sum-overflow' = 'WRAP'",
+        "a SUM, VAR_* or STDDEV_* exceeds the range of its integer type; CAST its argument to a wider type, such as BIGINT, \
+         DECIMAL(38, 0) or DOUBLE. To accept an overflowed result as Flink does, SET 'table.exec.sum-overflow' = 'WRAP'",
     ))
 }
 

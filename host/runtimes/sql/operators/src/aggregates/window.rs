@@ -1,6 +1,6 @@
 //! `GROUP BY` with windows. Its rows are the key, the results, and the window's start, end and time.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use millrace::{Clock, Result};
 use sql_scalar::{Settings, Value};
@@ -11,15 +11,23 @@ use super::calls::{Call, Input, Running};
 use super::members::{Changing, Members};
 use super::slices::Slices;
 use super::spans::Spans;
+use super::spilled::{self, Spilled};
 use super::sum_overflow::check_sums;
 use crate::codec::{self, PartialDecoder, Record, bytes, int};
 use crate::keyed::{Context, Operator};
 use crate::sort_key::{leading_int, of_int};
-use crate::state::{Cache, Scope, SortedState, States, ValueState};
+use crate::state::{Cache, Scope, Slot, SortedState, States, ValueState};
 use crate::time::{Time, Windows, closing_time, millis, window_columns};
 
 /// The number of rows that a session collects in its slice, and in each further result.
 const COLLECTED_MAX: i64 = 1_000;
+/// A key's slices are spilled if it has this many more than usual.
+const EXTRA_SLICES_MAX: usize = 512;
+/// They are also spilled if it has any more than usual, and they have collected this many values.
+const COLLECTED_VALUES_MAX: usize = 8_192;
+/// The estimated memory that closing a spilled window takes, for itself and for each collected value.
+const WINDOW_BYTES: usize = 2_048;
+const VALUE_BYTES: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Assigner {
@@ -41,6 +49,9 @@ pub struct Windowing {
 
 pub struct WindowAggregate {
     keys: ValueState,
+    spilled: Spilled,
+    /// The number of slices that a key can have even if its rows arrive in order.
+    usual_slices: usize,
     logic: Logic,
     decoder: PartialDecoder,
     row: Vec<Value>,
@@ -54,6 +65,7 @@ struct Logic {
     /// For distinct values without deletes, in windows that overlap.
     spans: Option<Spans>,
     aggregator: Aggregator,
+    collects_values: bool,
     members: Option<Members>,
     /// The further rows of long sessions, under their time and a sequence number.
     collected: SortedState,
@@ -82,12 +94,19 @@ impl WindowAggregate {
             spans: overlapping
                 .filter(|_| aggregator.has_distinct() && input.is_none())
                 .map(|windows| Spans::new(states, windows)),
+            collects_values: aggregator.collects(),
             aggregator,
             members: input.map(|input| Members::new(states, input)),
             collected: SortedState::new(states, "collected"),
         };
+        let windows_per_row = match windowing.assigner {
+            Assigner::Aligned(windows) => (windows.size / windows.step) as usize,
+            _ => 1,
+        };
         let operator = Box::new(Self {
             keys: ValueState::new(states, "windows"),
+            spilled: Spilled::new(states, logic.stride()),
+            usual_slices: 2 * (windows_per_row + 1),
             logic,
             row: vec![Value::Null; decoder.width()],
             decoder,
@@ -95,9 +114,73 @@ impl WindowAggregate {
         });
         if grows { Box::new(Backlog::new(states, operator)) } else { operator }
     }
+
+    /// Closes the due windows of a spilled key. Returns `true` once it has so few that they are back in its value.
+    fn advance_spilled(&mut self, key: &[u8], slot: Slot, time: i64, context: &mut Context) -> Result<bool> {
+        let header = self.keys.get_mut(slot);
+        // Gathering at half the usual number keeps a key from moving back and forth.
+        while spilled::count(header) > self.usual_slices / 2 {
+            let mut slices = self.spilled.take(key, header, i64::MIN..=int(&header[0]))?;
+            let size = self.logic.size(slices.values);
+            let has_closed = self.logic.close_if_due(key, &mut slices, time, context)?;
+            self.spilled.put_back(key, header, size)?;
+
+            context.released_bytes += WINDOW_BYTES + size * VALUE_BYTES;
+            if !has_closed || context.postpones(self.logic.windowing.time.clock(), key, time) {
+                return Ok(false);
+            }
+        }
+        self.spilled.gather(key, header)?;
+        Ok(true)
+    }
+
+    #[inline]
+    fn spill_if_large(&mut self, key: &[u8], slot: Slot, context: &Context) -> Result<()> {
+        let stride = self.logic.stride();
+        let value = self.keys.get(slot);
+        let extra_width = value.len().saturating_sub(1 + self.usual_slices * stride);
+        if extra_width == 0
+            || (extra_width <= EXTRA_SLICES_MAX * stride && self.logic.size(value) <= COLLECTED_VALUES_MAX)
+        {
+            return Ok(());
+        }
+
+        // Spans have to see the key's last slice before it moves out.
+        let slices = Slices { values: self.keys.get_mut(slot), stride };
+        self.logic.spans_begin(key, &slices, context)?;
+        self.spilled.spill(key, slices.values)
+    }
 }
 
 impl Logic {
+    fn stride(&self) -> usize {
+        2 + self.aggregator.width()
+    }
+
+    /// Returns the number of values that slices have collected.
+    fn size(&self, value: &[Value]) -> usize {
+        if !self.collects_values {
+            return 0;
+        }
+        let slices = value.get(1..).unwrap_or_default().chunks(self.stride());
+        slices.map(|slice| self.aggregator.size(&slice[2..])).sum()
+    }
+
+    /// Returns the ends of the slices that a row can change.
+    fn affected_ends(&self, time: i64) -> RangeInclusive<i64> {
+        match self.windowing.assigner {
+            Assigner::Session(gap) => time..=time + gap,
+            Assigner::Attached => time + 1..=time + 1,
+            Assigner::Aligned(windows) if self.paned.is_some() || windows.size == windows.step => {
+                windows.first_end(time)..=windows.first_end(time)
+            }
+            Assigner::Aligned(windows) => {
+                let last = time + windows.size;
+                windows.first_end(time)..=self.spans.as_ref().map_or(last, |spans| spans.last_end(last))
+            }
+        }
+    }
+
     fn is_open(&self, end: i64, context: &Context) -> bool {
         !context.has_passed(self.windowing.time.clock(), closing_time(end, &self.windowing.zone))
     }
@@ -297,6 +380,25 @@ impl Logic {
         context.set_timer(self.windowing.time.clock(), key, closing_time(end, &self.windowing.zone));
     }
 
+    /// Emits the window that ends first, or sets a timer for it. Returns whether a window has closed.
+    fn close_if_due(&mut self, key: &[u8], slices: &mut Slices<'_>, time: i64, context: &mut Context) -> Result<bool> {
+        let Some(first) = slices.bounds(0) else { return Ok(false) };
+        let end = first.end.max(int(&slices.values[0]));
+        if closing_time(end, &self.windowing.zone) > time {
+            self.set_timer(key, slices, end, context);
+            return Ok(false);
+        }
+
+        while self.windowing.collects && self.emit_part(key, &first, slices.state(0), context)? {
+            if context.postpones(self.windowing.time.clock(), key, time) {
+                return Ok(false);
+            }
+        }
+        let (start, state) = self.close(key, slices, &first, end, context)?;
+        self.emit(key, &(start..end), &state, context)?;
+        Ok(true)
+    }
+
     /// Returns the start and the state of the window that ends first, and removes the slices that no other needs.
     fn close(
         &mut self,
@@ -345,8 +447,9 @@ impl Operator for WindowAggregate {
 
     fn process(&mut self, _: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
         for (record, slot) in records.iter().zip(self.keys.slots(records)?) {
-            let mut slices =
-                Slices { values: self.keys.get_or_nulls(slot, 1), stride: 2 + self.logic.aggregator.width() };
+            let value = self.keys.get_or_nulls(slot, 1);
+            let is_spilled = spilled::is_header(value);
+            let old_width = value.len();
             for (row, weight) in record.weighted() {
                 let (time, input) = if record.is_partial {
                     let (time, state) =
@@ -358,13 +461,25 @@ impl Operator for WindowAggregate {
                     (time, Input::Row(&self.row))
                 };
                 let time = self.logic.local_time(time, context)?;
+                let mut slices = if is_spilled {
+                    self.spilled.take(record.key, value, self.logic.affected_ends(time))?
+                } else {
+                    Slices { values: value, stride: self.logic.stride() }
+                };
                 let end = self.logic.add(record.key, &mut slices, time, (input, row), weight, context)?;
                 if let Some(end) = end.filter(|end| slices.values[0].is_null() || *end < int(&slices.values[0])) {
                     self.logic.set_timer(record.key, &mut slices, end, context);
                 }
+                if is_spilled {
+                    let size = self.logic.size(slices.values);
+                    self.spilled.put_back(record.key, value, size)?;
+                }
             }
-            if slices.values.len() == 1 {
-                slices.values.clear();
+
+            if value.len() == 1 {
+                value.clear();
+            } else if value.len() > old_width || (self.logic.collects_values && self.keys.is_first_visit(slot)) {
+                self.spill_if_large(record.key, slot, context)?;
             }
         }
         Ok(())
@@ -372,20 +487,17 @@ impl Operator for WindowAggregate {
 
     fn advance(&mut self, key: &[u8], time: i64, context: &mut Context) -> Result<()> {
         let slot = self.keys.slot(Scope::of(key), &[])?;
-        let mut slices = Slices { values: self.keys.get_or_nulls(slot, 1), stride: 2 + self.logic.aggregator.width() };
-        while let Some(first) = slices.bounds(0) {
-            let end = first.end.max(int(&slices.values[0]));
-            if closing_time(end, &self.logic.windowing.zone) > time {
-                self.logic.set_timer(key, &mut slices, end, context);
+        // A key that was restored from release 0.4 can have any number of slices.
+        self.spill_if_large(key, slot, context)?;
+        if spilled::is_header(self.keys.get(slot)) && !self.advance_spilled(key, slot, time, context)? {
+            return Ok(());
+        }
+
+        let mut slices = Slices { values: self.keys.get_or_nulls(slot, 1), stride: self.logic.stride() };
+        while slices.bounds(0).is_some() {
+            if !self.logic.close_if_due(key, &mut slices, time, context)? {
                 return Ok(());
             }
-            while self.logic.windowing.collects && self.logic.emit_part(key, &first, slices.state(0), context)? {
-                if context.postpones(self.logic.windowing.time.clock(), key, time) {
-                    return Ok(());
-                }
-            }
-            let (start, state) = self.logic.close(key, &mut slices, &first, end, context)?;
-            self.logic.emit(key, &(start..end), &state, context)?;
         }
         *slices.values = Vec::new();
         self.logic.spans.as_mut().map_or(Ok(()), |spans| spans.end(key))
@@ -394,6 +506,7 @@ impl Operator for WindowAggregate {
     fn caches(&mut self) -> Vec<&mut dyn Cache> {
         let mut caches = self.logic.aggregator.caches_with(&mut self.keys);
         caches.push(&mut self.logic.collected);
+        caches.extend(self.spilled.caches());
         caches.extend(self.logic.spans.iter_mut().flat_map(Spans::caches));
         caches.extend(self.logic.members.as_mut().map(|members| &mut members.state as &mut dyn Cache));
         caches
@@ -403,9 +516,8 @@ impl Operator for WindowAggregate {
 impl Collecting for WindowAggregate {
     fn size(&mut self, key: &[u8]) -> Result<usize> {
         let slot = self.keys.slot(Scope::of(key), &[])?;
-        let aggregator = &self.logic.aggregator;
-        let slices = self.keys.get(slot).get(1..).unwrap_or_default().chunks(2 + aggregator.width());
-        Ok(slices.map(|slice| aggregator.size(&slice[2..])).sum())
+        let value = self.keys.get(slot);
+        Ok(if spilled::is_header(value) { spilled::size(value) } else { self.logic.size(value) })
     }
 
     fn window_clock(&self) -> Option<Clock> {

@@ -1,6 +1,6 @@
 //! SQL's aggregate functions, as expressions over the few that the operators have.
 
-use sql_operators::aggregates::Function;
+use sql_operators::aggregates::{Function, VarianceLimits};
 use sql_scalar::{Expr, Type, call, cast, string_literal};
 use sql_syntax::ast::{self, ExprKind};
 use sql_syntax::{Position, Result};
@@ -111,7 +111,10 @@ fn compose(
             let freedom = call("-", vec![of(Function::Count, &double, count), int((!name.ends_with("_POP")).into())])?;
             let variance = call(
                 "/",
-                vec![of(Function::Deviation, &double, Type::Double), call("NULLIF", vec![freedom, int(0)])?],
+                vec![
+                    of(Function::Deviation(VarianceLimits::default()), &double, Type::Double),
+                    call("NULLIF", vec![freedom, int(0)])?,
+                ],
             )?;
             cast(
                 if name.starts_with("STDDEV") { call("SQRT", vec![variance])? } else { variance },

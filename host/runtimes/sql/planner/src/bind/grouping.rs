@@ -10,6 +10,7 @@ use sql_syntax::{Position, Result};
 use super::binder::{Binder, GROUP_ID};
 use super::expressions::allow_only;
 use super::scope::Scope;
+use super::variances::limit_variances;
 use super::windows::assign_windows;
 use crate::exprs::{
     AGGREGATE, GROUP_WINDOW, GROUPING, arguments, as_placeholder, constant, int, intern, null, rewrite, truth, walk,
@@ -120,8 +121,11 @@ impl Binder<'_> {
             found
         });
         let implicit = expand_subqueries(&mut rel, &aggregates, &self.subqueries)?;
-        let calls = implicit.iter().filter_map(|call| {
-            as_placeholder(call, AGGREGATE).map(|(number, arguments)| self.aggregates[number].call(call, arguments))
+        let calls = implicit.iter().zip(&aggregates).filter_map(|(expanded, result)| {
+            let (number, arguments) = as_placeholder(expanded, AGGREGATE)?;
+            let mut call = self.aggregates[number].call(expanded, arguments);
+            limit_variances(&mut call.function, &call.argument, result, exprs.iter().map(|(_, expr)| expr));
+            Some(call)
         });
         let mut keys = groups.keys.clone();
         if groups.sets.len() != 1 || !groupings.is_empty() {

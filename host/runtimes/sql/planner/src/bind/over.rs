@@ -9,6 +9,7 @@ use super::aggregates::Placeholder;
 use super::binder::{Aggregate, Binder, OVER_ONLY, Over};
 use super::expressions::assign;
 use super::scope::Scope;
+use super::variances::limit_variances;
 use super::windows::{distance, interval_ms};
 use crate::error::unknown;
 use crate::exprs::{
@@ -178,7 +179,11 @@ impl<'b> Binder<'b> {
                     None => 3,
                 };
                 let window = intern(&mut windows, (stage, aggregate.map(|_| *frame), directions, &arguments[2..]));
-                intern(&mut functions, (window, part, aggregate.map(|aggregate| aggregate.call(part, arguments))));
+                let mut call = aggregate.map(|aggregate| aggregate.call(part, arguments));
+                if let Some(call) = &mut call {
+                    limit_variances(&mut call.function, &call.argument, part, exprs);
+                }
+                intern(&mut functions, (window, part, call));
             });
         }
         // Row numbers come last, where a condition can reach them.

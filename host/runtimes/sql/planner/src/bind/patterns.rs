@@ -9,6 +9,7 @@ use sql_syntax::{Position, Result};
 use super::binder::{Aggregate, Binder};
 use super::scope::{Content, Named, Scope, check_unique};
 
+use super::variances::limit_variances;
 use super::windows::{distance, interval_ms, not_a_time};
 use crate::catalog::Bound;
 use crate::error::unknown;
@@ -187,6 +188,11 @@ impl Binder<'_> {
         }
         let within_ms =
             clause.within.as_ref().map(|within| interval_ms(within.at, &self.expr(columns, within)?, 1)).transpose()?;
+        for (column, Reference { function, argument, ty, .. }) in references.iter_mut().enumerate() {
+            let conditions = terms.iter().map(|term| &term.condition);
+            limit_variances(function, argument, &Expr::column(column, ty.clone()), conditions);
+            limit_variances(function, argument, &Expr::column(partition.len() + column, ty.clone()), &exprs);
+        }
         let pattern = Pattern { terms, references, skip, within_ms };
         Ok(Bound::new(project(make(at, Op::Match { partition, order, pattern }, vec![input])?, exprs)?, names))
     }

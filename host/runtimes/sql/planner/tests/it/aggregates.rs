@@ -111,3 +111,34 @@ fn a_waiting_row_is_late_only_if_it_was_when_it_arrived() {
     assert_eq!(fold(&job.take_lines("results").unwrap()).unwrap(), "[102]\n");
     assert!(job.state().unwrap().iter().all(|entry| entry.name == "progress"));
 }
+
+#[test]
+fn a_variance_of_integers_fails_exactly_if_its_final_value_does_not_fit() {
+    let queries = [
+        "SELECT @(v) FROM t",
+        "SELECT @(v) FROM t HAVING STDDEV_POP(v) >= 0",
+        "SELECT @(v) FROM (SELECT MAX(v) AS v FROM t GROUP BY i)",
+        "SELECT @(v) FROM t GROUP BY TUMBLE(ts, INTERVAL '1' DAY)",
+        "SELECT DISTINCT @(v) OVER (PARTITION BY i / 9) FROM t",
+        "SELECT * FROM t MATCH_RECOGNIZE (ORDER BY ts MEASURES @(A.v) AS s PATTERN (A{3}) DEFINE A AS A.i >= 0)",
+    ];
+    for (function, ty, values, expected) in [
+        ("VAR_POP", "INT", [-50_000, 50_000, 0], Some("[1666666666]")),
+        ("VAR_SAMP", "INT", [-50_000, 50_000, 0], None),
+        ("STDDEV", "INT", [-50_000, 50_000, 0], Some("[50000]")),
+        ("VAR_POP", "SMALLINT", [-300, 300, 0], None),
+        ("VARIANCE", "BIGINT", [1 << 40, 0, 0], None),
+        ("STDDEV_SAMP", "TINYINT", [-127, 127, 0], Some("[127]")),
+        ("STDDEV_SAMP", "TINYINT", [-127, 127, 127], None),
+    ] {
+        for query in queries.map(|query| query.replace('@', function)) {
+            let found = on_values(ty, &values, &query, None);
+            if let Some(expected) = expected {
+                assert_eq!(found.unwrap(), expected, "{query}");
+            } else {
+                assert!(found.expect_err(&query).to_string().contains(OVERFLOW), "{query}");
+                on_values(ty, &values, &format!("SET {OVERFLOW}; {query}"), None).unwrap();
+            }
+        }
+    }
+}

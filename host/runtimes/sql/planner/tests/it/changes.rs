@@ -1,5 +1,7 @@
 //! Changelogs that disagree with the state: deletes of unknown rows, deletes with only a key, and one very busy key.
 
+use serde_json::{Value, json};
+
 use crate::scripts::rows;
 
 fn orders(key: &str) -> String {
@@ -82,4 +84,78 @@ fn a_deleted_row_stays_deleted_after_repeated_events() {
             assert_eq!(rows(&script, &[("c.json", &changes)], 1, Some(1)).unwrap(), expected, "{changes}");
         }
     }
+}
+
+fn event(op: &str, id: i32, total: i32) -> Value {
+    let side = if op == "d" { "before" } else { "after" };
+    json!({ "op": op, side: { "id": id, "city": "Oslo", "total": total } })
+}
+
+fn logged(mut event: Value, transaction: usize, position: usize) -> Value {
+    event["source"] = json!({ "txId": transaction, "lsn": position });
+    event
+}
+
+/// Compares the keys that remain, in a query that reads no other column.
+fn check_ids(events: &[Value], expected: &str) -> millrace::Result<()> {
+    let changes = events.iter().map(Value::to_string).collect::<Vec<_>>().join("\n");
+    for watermark in ["", ", ts AS TO_TIMESTAMP_LTZ(id, 3), WATERMARK FOR ts AS ts"] {
+        let script = orders(&format!("PRIMARY KEY NOT ENFORCED {watermark}")) + "SELECT id FROM orders";
+        assert_eq!(rows(&script, &[("c.json", &changes)], 1, Some(4))?, expected, "{changes}");
+    }
+    Ok(())
+}
+
+#[test]
+fn rows_that_look_alike_survive_an_exchange_of_keys_even_if_events_repeat() {
+    for (first_op, other_total, has_source) in [
+        ("r", 7, false),
+        ("c", 7, false),
+        ("r", 5, false),
+        ("c", 5, false),
+        ("r", 5, true),
+        ("c", 5, true),
+        ("c", 7, true),
+    ] {
+        let mut position = 0;
+        let mut transaction = |id: usize, events: &[(&str, i32, i32)]| -> Vec<Value> {
+            let with_source = |event| {
+                position += 1;
+                if has_source { logged(event, id, position) } else { event }
+            };
+            events.iter().map(|&(op, id, total)| event(op, id, total)).map(with_source).collect()
+        };
+        let inserts = &transaction(1, &[(first_op, 1, 5), (first_op, 2, other_total)])[..];
+        let exchange = &transaction(2, &[("d", 1, 5), ("c", 2, 5), ("d", 2, other_total), ("c", 1, other_total)])[..];
+        let delete = &transaction(3, &[("d", 2, 5)])[..];
+
+        for history in [
+            [inserts, exchange].concat(),
+            [inserts, inserts, exchange].concat(),
+            [inserts, &exchange[..2], exchange].concat(),
+            [inserts, exchange, exchange].concat(),
+        ] {
+            check_ids(&history, "[1] [2]").unwrap();
+            check_ids(&[&history, delete].concat(), "[1]").unwrap();
+        }
+    }
+}
+
+#[test]
+fn equal_rows_share_a_key_only_within_a_transaction() {
+    for (deleting_transaction, expected) in [(2, "[1]"), (3, "")] {
+        let events = [
+            logged(event("r", 1, 5), 1, 10),
+            logged(event("c", 1, 5), 2, 20),
+            logged(event("d", 1, 5), deleting_transaction, 30),
+        ];
+        check_ids(&events, expected).unwrap();
+    }
+}
+
+#[test]
+fn updates_may_shift_the_keys_of_equal_rows() {
+    let shift = |id: i32| json!({ "op": "u", "before": { "id": id }, "after": { "id": id + 1 } });
+    let insert = |id: i32| json!({ "op": "c", "after": { "id": id } });
+    check_ids(&[insert(0), insert(1), insert(2), shift(0), shift(1), shift(2)], "[1] [2] [3]").unwrap();
 }

@@ -91,16 +91,20 @@ impl<'a> Topic<'a> {
 
         let (edge, layout) = self.layout(Direction::Read, settings, &mut source)?;
         let has_origin = layout.metadata.iter().any(|column| matches!(column.origin, Origin::Event(_)));
+        let stamp_column = table.columns.len();
         let (key, value) = (self.key.clone(), self.value.clone());
         let endpoint = source.endpoint(edge, mode(codec.source_mode()), &topics);
         let source = decoder::source(table, endpoint, is_bounded, layout).map(|opened| {
             opened.projected(source, move |native, needed, _| {
                 key.iter().for_each(|key| key.declare(needed, "", native));
-                value.declare(
-                    needed,
-                    if has_origin { ", ts_ms BIGINT, source MAP<STRING, STRING>" } else { "" },
-                    native,
-                );
+                let further = if has_origin {
+                    ", ts_ms BIGINT, source MAP<STRING, STRING>"
+                } else if needed.get(stamp_column) == Some(&true) {
+                    crate::stamp::SOURCE_FIELDS
+                } else {
+                    ""
+                };
+                value.declare(needed, further, native);
             })
         });
         let sink = self.layout(Direction::Write, settings, &mut sink).and_then(|(edge, layout)| {
