@@ -1,4 +1,4 @@
-//! The job's graph, with the code of its nodes.
+//! The job's graph while it is planned: its nodes with their uids and code, its edges, and its `EXPLAIN` text.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -10,11 +10,9 @@ use sql_operators::keyed::{self, Head};
 use sql_operators::remote::Messages;
 use sql_operators::stateless::{self, Input};
 use sql_operators::steps::{Step, StepTree};
-use sql_scalar::Expr;
-use sql_scalar::Settings;
+use sql_scalar::{Expr, Settings};
 use sql_syntax::{Position, Result};
-use sql_tables::Projection;
-use sql_tables::{DecoderFactory, RemoteCodec, Sharing};
+use sql_tables::{DecoderFactory, Projection, RemoteCodec, Sharing};
 
 use super::encoding::Digest;
 use super::flow::{Flow, Tail};
@@ -24,42 +22,53 @@ use crate::plan::ResolvedTable;
 /// The host allows 1,000, and adds some itself.
 const NODES_MAX: usize = 900;
 const STEPS_MAX: usize = 5_000;
-/// The beginning of the configuration that the host reads in `millrace_graph::GuestCode::follows`.
+/// The prefix of the configuration that the host reads in `millrace_graph::GuestCode::follows`.
 const FOLLOWS: &str = "millrace.follows=";
 /// Likewise for `GuestCode::late_after`.
 const LATE_AFTER: &str = "millrace.late-after=";
+/// Changing this would change the uids of tables with long names.
+const LABEL_CHARS_MAX: usize = 40;
 const NAME_CHARS_MAX: usize = 120;
 const LINE_CHARS_MAX: usize = 600;
 
+/// What runs at the head of a node, before its steps.
 #[derive(Clone)]
 pub(super) enum Code {
     /// The node runs in the host, or in another component.
     Foreign,
+    /// Emits one row without columns.
     Unit,
+    /// Decodes a source's records.
     Decode {
         decoder: DecoderFactory,
+        /// For each of the table's columns, whether any scan reads it.
         needed: Vec<bool>,
-        /// The conditions on the rows of each use, the source's node, and how that reads less.
+        /// The filter conditions of each scan of the table.
         uses: Vec<Vec<Expr>>,
+        /// The source's node, and a function that pushes `needed` and `uses` down into its connector.
         projection: Option<(usize, Projection)>,
         upsert_key: Option<Vec<usize>>,
     },
+    /// Decodes the responses of a user-defined function or a lookup.
     Responses(Rc<dyn RemoteCodec>),
+    /// An operator that can have keyed state.
     Keyed(Head),
 }
 
+/// A node of the job, with what the planner knows about it.
 pub(super) struct Planned {
     pub node: Node,
     pub code: Code,
-    /// Whether the node is idle between the files of a watched folder, although the user has set no idle timeout.
+    /// Whether the node is idle between the files of a watched directory, although the user has set no idle timeout.
     pub is_watching: bool,
     /// Whether a table that the node's rows come from has an idle timeout.
     pub may_idle: bool,
     /// Whether the node keeps the digests, the watermark and the idleness of its input.
     pub is_transparent: bool,
     pub steps: StepTree,
-    /// The text of the head, and of each step with its parent.
+    /// The text of the head in `EXPLAIN`.
     title: String,
+    /// The parent and the `EXPLAIN` text of each step, in the order of `steps`.
     lines: Vec<(Option<usize>, String)>,
 }
 
@@ -74,24 +83,26 @@ pub(super) struct SharingKey {
     pub remote: Option<NodeKind>,
 }
 
+/// A table that reads from a named replication slot. All tables on one slot share a source node.
 pub(super) struct SlotReader {
     pub sharing: Sharing,
-    /// The source of this table alone.
+    /// The connector that would read this table alone.
     pub connector: NativeConnector,
     pub source: usize,
     pub decoder: usize,
 }
 
+/// The graph of all of a script's statements. Nodes are identified by their index.
 #[derive(Default)]
 pub(crate) struct Graph {
     pub(super) nodes: Vec<Planned>,
     edges: Vec<Edge>,
     steps: usize,
-    /// The tables that are read, each with its `reader`.
+    /// The tables that have a source, each with the `owning_join` of that source.
     pub(super) scans: Vec<(ResolvedTable, Option<Digest>, Flow)>,
-    /// While a join's constant side is added: a digest of that join. It is part of the uids of that side's sources, so that a
-    /// changed join gets their rows again.
-    pub(super) reader: Option<Digest>,
+    /// While the static input of a join is lowered, a digest of that join. It becomes part of the uids of that input's
+    /// sources; `join_inputs.rs` explains why.
+    pub(super) owning_join: Option<Digest>,
     /// The tables that name a replication slot.
     pub(super) slot_readers: Vec<SlotReader>,
     /// The nodes that equal parts of the script share.
@@ -100,16 +111,18 @@ pub(crate) struct Graph {
     /// The first table that is read from the cluster's own storage, and the first one that is not.
     pub stored_input: Option<String>,
     pub(super) other_input: Option<String>,
+    /// The paths of the tables that the job reads or writes.
     pub paths: Vec<String>,
     pub warnings: Vec<String>,
 }
 
+/// Returns the kind of a node that runs in the SQL component itself.
 pub(super) fn own_kind() -> NodeKind {
     NodeKind::Operator(GuestCode::default())
 }
 
 impl Graph {
-    /// Adds a node, whose uid is made of the label and the digest.
+    /// Adds a node, whose uid is made of the label and the digest. With `is_single`, it runs as one subtask.
     pub(super) fn add(
         &mut self,
         label: &str,
@@ -119,15 +132,8 @@ impl Graph {
         code: Code,
         is_single: bool,
     ) -> usize {
-        let label: String =
-            label.chars().take(40).map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '-' }).collect();
-        let mut uid = format!("{}-{:016x}", label.to_lowercase(), digest as u64);
-        let twins = self.nodes.iter().filter(|known| known.node.uid.starts_with(&uid)).count();
-        if twins > 0 {
-            uid = format!("{uid}-{twins}");
-        }
         let node = Node {
-            uid,
+            uid: self.new_uid(label, digest),
             name: shorten(title, NAME_CHARS_MAX),
             kind,
             parallelism: is_single.then_some(1),
@@ -139,6 +145,7 @@ impl Graph {
             idle_timeout_ms: None,
             alignment: None,
         };
+
         self.nodes.push(Planned {
             node,
             code,
@@ -152,6 +159,19 @@ impl Graph {
         self.nodes.len() - 1
     }
 
+    /// Returns a uid such as `groupaggregate-0123456789abcdef`, with a counter at its end if that one is taken.
+    fn new_uid(&self, label: &str, digest: Digest) -> String {
+        let sanitize = |character: char| {
+            if character.is_ascii_alphanumeric() { character } else { '-' }
+        };
+        let label: String = label.chars().take(LABEL_CHARS_MAX).map(sanitize).collect();
+        let uid = format!("{}-{:016x}", label.to_lowercase(), digest as u64);
+
+        let duplicates = self.nodes.iter().filter(|known| known.node.uid.starts_with(&uid)).count();
+        if duplicates == 0 { uid } else { format!("{uid}-{duplicates}") }
+    }
+
+    /// Fails if the job has too many operators or steps.
     pub(super) fn check_size(&self, at: Position) -> Result<()> {
         if self.nodes.len() > NODES_MAX || self.steps > STEPS_MAX {
             return at.fail(format!(
@@ -161,9 +181,13 @@ impl Graph {
         Ok(())
     }
 
-    /// Checks that only a query reads stored tables, and then nothing else. The leader runs it, without a job.
+    /// Checks that stored tables are only read by a query that reads nothing else. The leader runs such a query itself,
+    /// without a job.
     pub fn check_stored_input(&self, at: Position, is_query: bool) -> Result<()> {
-        let Some(stored) = &self.stored_input else { return Ok(()) };
+        let Some(stored) = &self.stored_input else {
+            return Ok(());
+        };
+
         let is_remote = |planned: &Planned| matches!(planned.code, Code::Responses(_));
         let refusal = match &self.other_input {
             _ if !is_query => {
@@ -181,6 +205,7 @@ impl Graph {
         at.fail(format!("the cluster stores the table '{stored}', so {refusal}"))
     }
 
+    /// Appends a step to every tail of a flow. `text` describes it in `EXPLAIN`.
     pub(super) fn append(&mut self, flow: &mut Flow, step: &Step, settings: &Settings, text: &str) {
         self.steps += flow.tails.len();
         for tail in &mut flow.tails {
@@ -195,6 +220,12 @@ impl Graph {
         flow.tails.iter().any(|tail| self.nodes[tail.node].node.parallelism.is_some())
     }
 
+    /// Returns whether any part of a flow is idle between the files of a watched directory.
+    pub(super) fn is_watching(&self, flow: &Flow) -> bool {
+        flow.tails.iter().any(|tail| self.nodes[tail.node].is_watching)
+    }
+
+    /// Adds an edge from every tail of a flow to one input of `target`. The port encodes and partitions the rows.
     pub(super) fn connect(&mut self, flow: &Flow, port: &Step, target: usize, input: usize, format: Format) {
         self.steps += flow.tails.len();
         for Tail { node, step } in flow.tails.iter().copied() {
@@ -209,8 +240,10 @@ impl Graph {
                 _ => (Partitioning::Global, String::new()),
             };
             self.nodes[target].may_idle |= self.nodes[node].may_idle;
+
             let changes = if flow.is_updating() { "changes" } else { "inserts" };
             self.nodes[node].lines.push((step, format!("send {changes} to {}{how}", target + 1)));
+
             let source_port = self.nodes[node].steps.add_port(step, port.clone());
             self.edges.push(Edge {
                 source: node as u32,
@@ -229,34 +262,35 @@ impl Graph {
         if matches!(code, Code::Keyed(_)) && !is_transparent { vec![node] } else { self.keyed_inputs(node) }
     }
 
-    /// Tells the host that a node must not begin empty while the nodes that make its changes go on.
+    /// Tells the host that `node` must not start with empty state while the producers of its changes restore theirs.
     pub(super) fn require_all_changes(&mut self, node: usize, origins: &[usize]) {
         self.configure(node, FOLLOWS, origins);
     }
 
-    /// Asks the host to tell a node if it begins while these nodes go on.
+    /// Asks the host to notify `node` if it starts with empty state while `origins` restore theirs.
     pub(super) fn note_late_start(&mut self, node: usize, origins: &[usize]) {
         self.configure(node, LATE_AFTER, origins);
     }
 
-    fn configure(&mut self, node: usize, beginning: &str, origins: &[usize]) {
+    fn configure(&mut self, node: usize, prefix: &str, origins: &[usize]) {
         let uids: BTreeSet<&str> = origins.iter().map(|origin| self.nodes[*origin].node.uid.as_str()).collect();
         if !uids.is_empty() {
-            let config = format!("{beginning}{}", Vec::from_iter(uids).join(","));
+            let config = format!("{prefix}{}", Vec::from_iter(uids).join(","));
             self.nodes[node].node.kind = NodeKind::Operator(GuestCode { config, ..GuestCode::default() });
         }
     }
 
-    /// Makes all operators before a node take one record at a time.
+    /// Makes a node and all operators upstream of it process one record at a time.
     pub(super) fn unbatch_before(&mut self, node: usize) {
         let mut before = BTreeSet::from([node]);
-        // An edge is added after all edges that lead to its source.
+        // An edge is added after all edges that lead to its source, so one backward pass finds them all.
         for edge in self.edges.iter().rev() {
             if before.contains(&(edge.target as usize)) {
                 before.insert(edge.source as usize);
                 self.nodes[edge.source as usize].steps.stop_combining(edge.source_port);
             }
         }
+
         for node in before {
             if let Code::Keyed(head) = &mut self.nodes[node].code {
                 head.is_unbatched = true;
@@ -264,21 +298,24 @@ impl Graph {
         }
     }
 
+    /// Returns the nearest stateful operators upstream of a node.
     fn keyed_inputs(&self, node: usize) -> Vec<usize> {
         let sources: BTreeSet<_> =
             self.edges.iter().filter(|edge| edge.target as usize == node).map(|edge| edge.source).collect();
         sources.into_iter().flat_map(|source| self.keyed_origins(source as usize)).collect()
     }
 
-    /// Lets a node be idle with its tables, if they have an idle timeout. That works for one operator with state that does not
-    /// delay its watermark. Others cannot tell an idle table from one whose event time stands still, and would lose its rows.
+    /// Lets the stateful operators that produce a node's rows become idle, if their tables have an idle timeout.
+    ///
+    /// This is only safe for the first stateful operator after a table, and only if it does not delay its watermark.
+    /// Other operators cannot tell an idle table from one whose event time stands still, and would lose its rows.
     pub(super) fn allow_idleness(&mut self, node: usize) {
         for origin in self.keyed_origins(node) {
-            let sees_tables = self.keyed_inputs(origin).is_empty();
+            let is_first_stateful = self.keyed_inputs(origin).is_empty();
             let Planned { node, code: Code::Keyed(head), may_idle: true, .. } = &mut self.nodes[origin] else {
                 continue;
             };
-            if sees_tables && head.watermark_delay_ms.unwrap_or(0) == 0 {
+            if is_first_stateful && head.watermark_delay_ms.unwrap_or(0) == 0 {
                 head.watermark_delay_ms = None;
                 node.generates_watermarks = false;
             }
@@ -304,15 +341,21 @@ impl Graph {
         if readers.len() < 2 {
             return true;
         }
+
         for reader in &readers {
             if let Code::Decode { decoder, .. } = &mut self.nodes[reader.decoder].code {
                 decoder.clone_from(&reader.sharing.decoder);
             }
         }
-        let shared = sql_tables::shared_source(readers.iter().map(|reader| &reader.connector));
-        shared.map(|connector| self.nodes[source].node.kind = NodeKind::NativeSource(connector)).is_some()
+
+        let Some(connector) = sql_tables::shared_source(readers.iter().map(|reader| &reader.connector)) else {
+            return false;
+        };
+        self.nodes[source].node.kind = NodeKind::NativeSource(connector);
+        true
     }
 
+    /// Returns the text of `EXPLAIN`: the numbered nodes, each with its tree of steps.
     pub fn explain(&self) -> String {
         let mut text = String::new();
         for (planned @ Planned { node, title, .. }, number) in self.nodes.iter().zip(1..) {
@@ -328,23 +371,27 @@ impl Graph {
         text
     }
 
+    /// Adds all nodes and edges to the SDK's environment.
     pub fn build(&self, env: &Environment) {
         for planned in &self.nodes {
             raw::add_node(env, planned.node.clone(), factory(planned.code.clone(), planned.steps.clone()));
         }
-        self.edges.iter().for_each(|edge| raw::add_edge(env, *edge));
+        for edge in &self.edges {
+            raw::add_edge(env, *edge);
+        }
     }
 }
 
 fn explain_steps(node: &Planned, parent: Option<usize>, level: usize, text: &mut String) {
-    for (step, (_, line)) in
-        node.lines.iter().enumerate().filter(|(step, line)| line.0 == parent && node.steps.is_used(*step))
-    {
-        *text += &format!("{}{line}\n", "  ".repeat(level));
-        explain_steps(node, Some(step), level + 1, text);
+    for (step, (step_parent, line)) in node.lines.iter().enumerate() {
+        if *step_parent == parent && node.steps.is_used(step) {
+            *text += &format!("{}{line}\n", "  ".repeat(level));
+            explain_steps(node, Some(step), level + 1, text);
+        }
     }
 }
 
+/// Returns the function that opens a node at run time, unless the node runs outside this component.
 fn factory(code: Code, steps: StepTree) -> Option<RawFactory> {
     Some(match code {
         Code::Foreign => return None,

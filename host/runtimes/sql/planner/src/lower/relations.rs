@@ -1,4 +1,4 @@
-//! Walks down a plan with the expressions that are wanted of it.
+//! Walks down a logical plan, prunes its columns, merges its filters and projections, and dispatches on each operation.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -6,7 +6,7 @@ use std::rc::Rc;
 use sql_operators::keyed::Factory;
 use sql_operators::single_row::SingleRow;
 use sql_operators::steps::{Explode, Step};
-use sql_scalar::Expr;
+use sql_scalar::{Expr, Type};
 use sql_syntax::{Position, Result};
 
 use super::flow::{Field, Flow, Partial, new_field, on_columns};
@@ -14,6 +14,7 @@ use super::lowering::Lowering;
 use crate::exprs::{columns_in, inline, intern, is_pure, walk};
 use crate::plan::{Node, Op};
 
+/// Fails unless a join can evaluate its condition itself, and always gets the same result for the same rows.
 pub(super) fn check_pure(at: Position, condition: &Expr) -> Result<()> {
     if is_pure(condition) {
         return Ok(());
@@ -24,7 +25,8 @@ pub(super) fn check_pure(at: Position, condition: &Expr) -> Result<()> {
     )
 }
 
-pub(super) fn unnested_fields(collection: &sql_scalar::Type) -> Vec<Field> {
+/// Returns the columns that `UNNEST` produces for a collection.
+pub(super) fn unnested_fields(collection: &Type) -> Vec<Field> {
     Explode::unnested(collection)
         .iter()
         .enumerate()
@@ -32,35 +34,67 @@ pub(super) fn unnested_fields(collection: &sql_scalar::Type) -> Vec<Field> {
         .collect()
 }
 
-/// Returns the needed columns that come from an input, and their expressions.
-pub(super) fn passed(input: &Node, needed: &[usize]) -> (Vec<usize>, Vec<Expr>) {
+/// For an operation that appends columns to its input, returns those needed columns that come from the input, and an
+/// expression for each.
+pub(super) fn pass_through(input: &Node, needed: &[usize]) -> (Vec<usize>, Vec<Expr>) {
     needed.iter().filter(|column| **column < input.width()).map(|column| (*column, input.column(*column))).unzip()
 }
 
+/// Returns whether an expression is a column, a literal, or a nested field of one.
 fn is_cheap(expr: &Expr) -> bool {
     expr.as_call().is_none_or(|(name, arguments)| name == "FIELD" && is_cheap(&arguments[0]))
 }
 
-/// Merges a projection into the expressions on it, unless something would be computed twice.
-fn merged(lists: [&[Expr]; 2], projection: &[Expr]) -> Option<[Vec<Expr>; 2]> {
+/// Merges a projection into the conditions and expressions that read it. Returns `None` if that would compute something
+/// twice, or make an expression too large.
+///
+/// ```sql
+/// -- before
+/// SELECT total * 2 FROM (SELECT a + b AS total, c, d FROM t) WHERE c > 0
+/// -- after
+/// SELECT (a + b) * 2 FROM t WHERE c > 0
+/// ```
+fn inline_projection(conditions: &[Expr], exprs: &[Expr], projection: &[Expr]) -> Option<(Vec<Expr>, Vec<Expr>)> {
     let mut seen = BTreeSet::new();
-    let mut repeats = false;
-    for expr in lists.into_iter().flatten() {
+    let mut repeats_work = false;
+    for expr in conditions.iter().chain(exprs) {
         walk(expr, &mut |part| {
-            repeats |= part.as_column().is_some_and(|column| !is_cheap(&projection[column]) && !seen.insert(column))
+            let Some(column) = part.as_column() else {
+                return;
+            };
+            let is_first_use = seen.insert(column);
+            if !is_first_use && !is_cheap(&projection[column]) {
+                repeats_work = true;
+            }
         });
     }
-    let inlined = |exprs: &[Expr]| exprs.iter().map(|expr| inline(expr, projection)).collect::<Option<_>>();
-    if repeats { None } else { Some([inlined(lists[0])?, inlined(lists[1])?]) }
+    if repeats_work {
+        return None;
+    }
+
+    let inline_all = |exprs: &[Expr]| exprs.iter().map(|expr| inline(expr, projection)).collect::<Option<_>>();
+    Some((inline_all(conditions)?, inline_all(exprs)?))
+}
+
+/// Returns the expressions at the needed positions.
+fn pick(exprs: &[Expr], needed: &[usize]) -> Vec<Expr> {
+    needed.iter().map(|column| exprs[*column].clone()).collect()
 }
 
 impl Lowering<'_> {
-    /// Returns a flow of expressions on those rows of a relation that meet the conditions.
+    /// Lowers `SELECT exprs FROM rel WHERE conditions`. The relation computes only the columns that these use.
+    ///
+    /// ```sql
+    /// -- before
+    /// SELECT k, n FROM (SELECT k, COUNT(*) AS n, MAX(v) AS m FROM t GROUP BY k)
+    /// -- after
+    /// SELECT k, COUNT(*) FROM (SELECT k FROM t) GROUP BY k
+    /// ```
     pub(super) fn lower(&mut self, rel: &Node, conditions: &[Expr], exprs: &[Expr]) -> Result<Flow> {
         self.lower_with(rel, conditions, exprs, false)
     }
 
-    /// With `keeps_key`, the key of rows that change follows in hidden columns, if it is known.
+    /// Like [`Self::lower`]. With `keeps_key`, the unique key of an updating relation is appended as hidden columns.
     pub(super) fn lower_with(
         &mut self,
         rel: &Node,
@@ -72,10 +106,11 @@ impl Lowering<'_> {
             return self.lower_with(&rel.inputs[0], &[own, conditions].concat(), exprs, keeps_key);
         }
         if let Op::Project(projection) = &rel.op
-            && let Some([conditions, exprs]) = merged([conditions, exprs], projection)
+            && let Some((conditions, exprs)) = inline_projection(conditions, exprs, projection)
         {
             return self.lower_with(&rel.inputs[0], &conditions, &exprs, keeps_key);
         }
+
         let needed: Vec<usize> = columns_in(conditions.iter().chain(exprs)).into_iter().collect();
         let has_state = matches!(rel.op, Op::Aggregate { .. } | Op::Join { .. } | Op::Rank(_) | Op::Over { .. });
         let enclosing = self.feeds_state;
@@ -85,36 +120,48 @@ impl Lowering<'_> {
             _ => self.operation(rel, &needed)?,
         };
         self.feeds_state = enclosing;
-        let [conditions, mut exprs] =
-            [conditions, exprs].map(|list| list.iter().map(|expr| partial.rewrite(expr)).collect::<Vec<_>>());
-        let wanted = exprs.len();
-        // Other expressions need operators, whose uids would change.
+
+        let conditions: Vec<Expr> = conditions.iter().map(|condition| partial.rewrite(condition)).collect();
+        let mut exprs: Vec<Expr> = exprs.iter().map(|expr| partial.rewrite(expr)).collect();
+        let visible_width = exprs.len();
+
+        // Impure expressions get operators of their own, whose uids the hidden columns would change.
         if keeps_key && partial.flow.is_updating() && conditions.iter().chain(&exprs).all(is_pure) {
-            partial.flow.key.iter().flatten().for_each(|column| _ = intern(&mut exprs, partial.flow.column(*column)));
+            for column in partial.flow.key.iter().flatten() {
+                intern(&mut exprs, partial.flow.column(*column));
+            }
         }
-        Ok(Flow { hidden: exprs.len() - wanted, ..self.calc(rel.at, partial.flow, &conditions, &exprs)? })
+
+        let flow = self.calc(rel.at, partial.flow, &conditions, &exprs)?;
+        Ok(Flow { hidden: exprs.len() - visible_width, ..flow })
     }
 
+    /// Lowers the check that a scalar subquery has at most one row. The input's columns are the subquery's value, its
+    /// row count, and the correlation keys.
     fn single_row(&mut self, input: &Node, needed: &[usize]) -> Result<Flow> {
         const COUNT: usize = 1;
-        let picked = |columns: &[Expr]| needed.iter().map(|column| columns[*column].clone()).collect::<Vec<_>>();
         if !needed.contains(&COUNT) {
-            return self.lower(input, &[], &picked(&input.all_columns()));
+            return self.lower(input, &[], &pick(&input.all_columns(), needed));
         }
+
         let flow = self.lower(input, &[], &input.all_columns())?;
         let is_bounded = !self.graph.has_endless_source;
         let factory: Factory = Rc::new(move |states| Ok(Box::new(SingleRow::new(states, COUNT, is_bounded))));
-        let flow = self.transparent("SingleRow", flow, &Step::Hash((COUNT + 1..input.width()).collect()), &factory);
-        let exprs = picked(&flow.all_columns());
+        let correlation_keys = (COUNT + 1..input.width()).collect();
+        let flow = self.transparent("SingleRow", flow, &Step::Hash(correlation_keys), &factory);
+
+        let exprs = pick(&flow.all_columns(), needed);
         Ok(self.step(flow, &[], &[exprs]))
     }
 
+    /// Lowers a relation's own operation. The result has at least the needed columns.
     fn operation(&mut self, rel: &Node, needed: &[usize]) -> Result<Partial> {
-        let pick = |exprs: &[Expr]| needed.iter().map(|column| exprs[*column].clone()).collect::<Vec<_>>();
         let flow = match &rel.op {
             Op::Scan(scan) => return self.scan(rel.at, scan, needed, false),
             Op::Normalize(key) => return self.normalize(&rel.inputs[0], key, needed),
-            Op::Unnest { collection, outer } => return self.unnest(rel, collection, outer.as_ref(), needed),
+            Op::Unnest { collection, outer } => {
+                return self.unnest(rel, collection, outer.as_ref(), needed);
+            }
             Op::Window { window, time, partition } => return self.window(rel, *window, *time, partition, needed),
             Op::Aggregate { keys, calls, window } => return self.aggregate(rel, keys, calls, *window, needed),
             Op::Join { kind, conditions, mode } => return self.join(rel, *kind, conditions, mode, needed),
@@ -125,40 +172,51 @@ impl Lowering<'_> {
             Op::Match { partition, order, pattern } => return self.pattern(rel, partition, order, pattern),
             Op::SingleRow => self.single_row(&rel.inputs[0], needed)?,
             Op::Unit => self.unit(&0),
-            Op::Filter(_) => self.lower(rel, &[], &pick(&rel.all_columns()))?,
-            Op::Project(exprs) => self.lower(&rel.inputs[0], &[], &pick(exprs))?,
-            Op::Expand(rows) => {
-                let input = &rel.inputs[0];
-                let picked: Vec<_> = rows.iter().map(|row| pick(row)).collect();
-                let (columns, exprs) =
-                    passed(input, &columns_in(picked.iter().flatten()).into_iter().collect::<Vec<_>>());
-                let flow = if matches!(input.op, Op::Unit) { self.unit(rows) } else { self.lower(input, &[], &exprs)? };
-                let rows =
-                    picked.iter().map(|row| row.iter().map(|expr| on_columns(expr, &columns)).collect()).collect();
-                self.expand(rel.at, flow, Vec::new(), rows)?
-            }
+            Op::Filter(_) => self.lower(rel, &[], &pick(&rel.all_columns(), needed))?,
+            Op::Project(exprs) => self.lower(&rel.inputs[0], &[], &pick(exprs, needed))?,
+            Op::Expand(projections) => self.expansion(rel, projections, needed)?,
             Op::Repeat(count) => {
-                let flow =
-                    self.lower(&rel.inputs[0], &[], &[pick(&rel.all_columns()), vec![count.clone()]].concat())?;
+                let mut exprs = pick(&rel.all_columns(), needed);
+                exprs.push(count.clone());
+                let flow = self.lower(&rel.inputs[0], &[], &exprs)?;
                 self.explode(flow, Explode::Repeat, Vec::new(), None)
             }
             Op::Union => {
-                let flows = rel.inputs.iter().map(|input| self.lower(input, &[], &pick(&input.all_columns())));
+                let flows = rel.inputs.iter().map(|input| self.lower(input, &[], &pick(&input.all_columns(), needed)));
                 Flow::union(flows.collect::<Result<_>>()?)
             }
         };
         Ok(Partial { flow, columns: needed.to_vec() })
     }
 
-    fn unnest(&mut self, rel: &Node, collection: &Expr, outer: Option<&Expr>, needed: &[usize]) -> Result<Partial> {
+    /// Lowers an operation that emits several projections of each row. `VALUES` does that to a single empty row.
+    fn expansion(&mut self, rel: &Node, projections: &[Vec<Expr>], needed: &[usize]) -> Result<Flow> {
         let input = &rel.inputs[0];
-        outer.map(|condition| check_pure(rel.at, condition)).transpose()?;
+        let mut pruned: Vec<Vec<Expr>> = projections.iter().map(|exprs| pick(exprs, needed)).collect();
+        let used = Vec::from_iter(columns_in(pruned.iter().flatten()));
+        let (columns, exprs) = pass_through(input, &used);
+        let flow = if matches!(input.op, Op::Unit) { self.unit(&projections) } else { self.lower(input, &[], &exprs)? };
+
+        for expr in pruned.iter_mut().flatten() {
+            *expr = on_columns(expr, &columns);
+        }
+        self.expand(rel.at, flow, Vec::new(), pruned)
+    }
+
+    /// Lowers `CROSS JOIN UNNEST(collection)`, or `LEFT JOIN UNNEST(collection) ON outer`.
+    fn unnest(&mut self, rel: &Node, collection: &Expr, outer: Option<&Expr>, needed: &[usize]) -> Result<Partial> {
+        if let Some(condition) = outer {
+            check_pure(rel.at, condition)?;
+        }
+
+        let input = &rel.inputs[0];
         let mut used = columns_in(outer);
         used.extend(needed);
-        let (mut columns, mut exprs) = passed(input, &used.into_iter().collect::<Vec<_>>());
+        let (mut columns, mut exprs) = pass_through(input, &Vec::from_iter(used));
         exprs.push(collection.clone());
-        columns.extend(input.width()..rel.width());
         let flow = self.lower(input, &[], &exprs)?;
+
+        columns.extend(input.width()..rel.width());
         let outer = outer.map(|condition| on_columns(condition, &columns));
         let flow = self.explode(flow, Explode::Unnest(collection.ty.clone()), unnested_fields(&collection.ty), outer);
         Ok(Partial { flow, columns })

@@ -7,15 +7,24 @@ use crate::exprs::constant;
 
 const EXPR_CHARS_MAX: usize = 120;
 
+/// Puts text on one line, and replaces what exceeds `chars_max` with an ellipsis.
 pub(super) fn shorten(text: &str, chars_max: usize) -> String {
-    let letters = text.chars().take(chars_max).map(|letter| if letter.is_control() { ' ' } else { letter });
-    letters.chain(text.chars().nth(chars_max).map(|_| '…')).collect()
+    let printable = |character: char| {
+        if character.is_control() { ' ' } else { character }
+    };
+    let mut shortened: String = text.chars().take(chars_max).map(printable).collect();
+    if text.chars().nth(chars_max).is_some() {
+        shortened.push('…');
+    }
+    shortened
 }
 
+/// Returns a short description of an expression on these fields. It need not be valid SQL.
 pub(super) fn show(expr: &Expr, fields: &[Field]) -> String {
     shorten(&text(expr, fields, false), EXPR_CHARS_MAX)
 }
 
+/// With `is_operand`, an infix or postfix operation is put in parentheses.
 fn text(expr: &Expr, fields: &[Field], is_operand: bool) -> String {
     let (name, arguments) = match &expr.kind {
         ExprKind::Column(column) => return fields[*column].name.clone(),
@@ -27,6 +36,7 @@ fn text(expr: &Expr, fields: &[Field], is_operand: bool) -> String {
         }
         ExprKind::Call(name, arguments) => (&**name, &arguments[..]),
     };
+
     let joined = |separator: &str, is_operand| {
         let parts = arguments.iter().take(EXPR_CHARS_MAX).map(|argument| text(argument, fields, is_operand));
         parts.collect::<Vec<_>>().join(separator)
@@ -42,5 +52,6 @@ fn text(expr: &Expr, fields: &[Field], is_operand: bool) -> String {
         (_, [_, _]) if !name.contains(char::is_alphabetic) => joined(&format!(" {name} "), true),
         _ => return format!("{name}({})", joined(", ", false)),
     };
+
     if is_operand { format!("({operation})") } else { operation }
 }

@@ -3,7 +3,7 @@
 //! Every string in this file is part of the savepoint format:
 //! - When you rename a type, field or variant, keep its string.
 //! - Give a new variant a new string, and add it to `tests.rs`.
-//! - Write a new field only if its value differs from what older releases did, so that existing queries keep their uids.
+//! - Write a new field only if its value differs from what older releases did, so that existing uids stay the same.
 //!
 //! All patterns are exhaustive, so the compiler points here when a type gains a field or a variant.
 

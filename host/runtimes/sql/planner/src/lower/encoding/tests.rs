@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use sql_operators::SortKey;
-use sql_operators::aggregates::{Assigner, Call, Function};
+use sql_operators::aggregates::{Assigner, Call, Function, VarianceLimits};
 use sql_operators::joins::JoinKind;
 use sql_operators::ordering::{Frame, Pattern, Reference, Skip, Term};
 use sql_operators::time::{Time, Windows};
@@ -134,7 +134,7 @@ fn aggregates_keep_their_text() {
     check(&Function::Max, "Max");
     check(&Function::First, "First");
     check(&Function::Last, "Last");
-    check(&Function::Deviation(sql_operators::aggregates::VarianceLimits::default()), "Deviation");
+    check(&Function::Deviation(VarianceLimits::default()), "Deviation");
     check(&Function::Multiset, "Multiset");
     check(&Function::Array, "Array");
     check(&Function::Nth(1), "Nth(1)");
