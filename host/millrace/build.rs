@@ -73,7 +73,7 @@ const PROJECTS: [Project; 3] = [
 const WATCHED: [(&str, &[&str]); 6] = [
     ("sdk", &["c", "core", "go", "inspect", "java/src", "javascript", "rust", "rust-macros", "services", "wit"]),
     ("sdk/python", &["build", "millrace", "native/Cargo.toml", "native/src", "runtime", "wheels"]),
-    ("host/common", &["formats", "postgres-calls", "sql-catalog"]),
+    ("host/common", &["formats", "postgres-calls", "sql-catalog", "types/src/backoff.rs"]),
     ("host/millrace", &["src/commands/toolchain.rs", "templates"]),
     ("host/runtimes", &["connectors", "modules", "postgres-query"]),
     (

@@ -78,7 +78,7 @@ impl JobCore {
 
     /// Restarts all regions that have not ended, from the newest checkpoint.
     pub(crate) fn restart_as_planned(&mut self, why: &str, out: &mut Vec<Command>) {
-        self.starts.move_retries.get_or_insert(0);
+        self.starts.move_retries.get_or_insert_default();
         // A failure may have begun a restart while the checkpoint's pointer was being written.
         let restart_at = self.restart_under_way().unwrap_or(self.job.now);
         for region in 0..self.job.regions.count() {

@@ -8,11 +8,6 @@ use crate::event::Command;
 use crate::starts::Starts;
 use crate::task::Task;
 
-/// How often a job that has stopped to move tries to start, whatever its restart strategy. The pause doubles.
-const MOVE_RETRIES_MAX: u32 = 10;
-const PAUSE_MS_MIN: u64 = 500;
-const PAUSE_MS_MAX: u64 = 30_000;
-
 impl JobCore {
     /// Notes if all tasks run.
     pub(crate) fn note_start(&mut self) {
@@ -51,9 +46,11 @@ impl JobCore {
         let may_have_written =
             || self.job.tasks_of(region).into_iter().any(|task| self.writes(task) && self.has_started(task));
         let would_repeat = self.job.spec.options.repeats_output && may_have_written();
-        let retries = self.starts.move_retries.filter(|retries| *retries < MOVE_RETRIES_MAX && !would_repeat)?;
-        self.starts.move_retries = Some(retries + 1);
-        Some((PAUSE_MS_MIN << retries).min(PAUSE_MS_MAX))
+        if would_repeat {
+            return None;
+        }
+
+        self.starts.move_retries.as_mut()?.next_pause_ms()
     }
 
     fn writes(&self, task: Task) -> bool {

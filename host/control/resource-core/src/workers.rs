@@ -18,7 +18,7 @@ mod replacing;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 
-use millrace_types::{LeaderEpoch, TaskManagerId, Timestamp};
+use millrace_types::{Backoff, LeaderEpoch, TaskManagerId, Timestamp};
 
 pub use options::{WORKER_OPTIONS, WorkerOption, WorkerOptionError, WorkerOptions};
 pub(crate) use plan::{Shortage, Situation, wanted};
@@ -37,8 +37,8 @@ const EARLY_MS: u64 = 10_000;
 /// After this time, the driver is asked again to stop a worker that still runs.
 const STOP_RETRY_MS: u64 = 15_000;
 
-/// The pause after the first failed start. Each consecutive failure doubles the pause.
-const PAUSE_MIN_MS: u64 = 50;
+/// The pauses after consecutive failed starts. [`WorkerOptions::retry_interval_ms`] limits them.
+const BACKOFF: Backoff = Backoff::from_ms(50, u64::MAX);
 
 /// The period over which failed starts are counted.
 const FAILURES_WITHIN_MS: u64 = 60_000;
@@ -134,7 +134,7 @@ pub(crate) struct Workers {
     started: u64,
     /// Times of recent failed starts.
     failures: VecDeque<Timestamp>,
-    failures_in_a_row: u32,
+    backoff: Backoff,
     paused_until: Timestamp,
     /// When to check the workers again.
     pub wake_at: Option<Timestamp>,
@@ -150,7 +150,7 @@ impl Workers {
             listed: false,
             started: 0,
             failures: VecDeque::new(),
-            failures_in_a_row: 0,
+            backoff: BACKOFF,
             paused_until: Timestamp::default(),
             wake_at: None,
         }
@@ -196,11 +196,11 @@ impl Workers {
         if self.failures.len() < FAILURES_REMEMBERED_MAX {
             self.failures.push_back(now);
         }
-        let doubled = PAUSE_MIN_MS.saturating_mul(1 << self.failures_in_a_row.min(32));
-        self.failures_in_a_row = self.failures_in_a_row.saturating_add(1);
+
+        let backoff_ms = self.backoff.pause().as_millis() as u64;
         let too_many = self.failures.len() >= self.options.failures_per_minute_max as usize;
         let retry_ms = self.options.retry_interval_ms;
-        self.paused_until = now.plus_ms(if too_many { retry_ms } else { doubled.min(retry_ms) });
+        self.paused_until = now.plus_ms(if too_many { retry_ms } else { backoff_ms.min(retry_ms) });
     }
 
     /// Returns whether a TaskManager's worker is being stopped, so that the TaskManager must not register.
@@ -221,7 +221,7 @@ impl Workers {
             let busy = busy.get(id);
             if busy.is_some() && !worker.was_registered {
                 worker.was_registered = true;
-                self.failures_in_a_row = 0;
+                self.backoff = BACKOFF;
             }
             if busy.is_none() && worker.registered {
                 worker.absent_since = now;

@@ -4,6 +4,9 @@
 //! A connector whose connection breaks fails, and the job's restart connects again from the last checkpoint.
 #![deny(unsafe_code)]
 
+// A dependency on `millrace-types` would compile all of that crate's dependencies to Wasm for this one file.
+#[path = "../../../common/types/src/backoff.rs"]
+mod backoff;
 mod broker;
 mod envelope;
 pub mod mqtt;

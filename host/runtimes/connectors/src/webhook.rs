@@ -9,6 +9,7 @@ use millrace::{Error, Level, Result};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use crate::backoff::Backoff;
 use crate::envelope::{id_of, shown};
 use crate::rotation::current_options;
 
@@ -21,9 +22,7 @@ const RETRY_TIMEOUT_MS: i64 = 60_000;
 /// How long after a start a conflict may be with a request of the run before, in milliseconds.
 const EARLIER_RUN_MS: i64 = 45_000;
 
-/// The first pause between attempts, which doubles up to the second.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+const BACKOFF: Backoff = Backoff::from_ms(100, 10_000);
 
 /// The statuses that blame a request's content.
 const REJECTIONS: [u16; 4] = [400, CONFLICT, 413, 422];
@@ -130,7 +129,7 @@ impl Webhook {
     /// Sends a request until it gets an answer that another attempt would not change.
     fn send(&mut self, key: &str, body: &[u8]) -> Result<Response> {
         let deadline_ms = self.context.now_ms() + RETRY_TIMEOUT_MS;
-        let mut pause = PAUSE_MIN;
+        let mut backoff = BACKOFF;
         // Until when the server may still be working on an earlier request with this key, which may be of an earlier run.
         let keeps_keys = self.options.id_field.is_some() && self.options.rejected == Rejected::Skip;
         let mut unknown_until_ms = if keeps_keys { self.opened_ms + EARLIER_RUN_MS } else { i64::MIN };
@@ -171,11 +170,10 @@ impl Webhook {
                     RETRY_TIMEOUT_MS / 1000
                 )));
             }
-            let wait = pause.max(Duration::from_secs(asked.unwrap_or(0).into()));
+            let wait = backoff.pause().max(Duration::from_secs(asked.unwrap_or(0).into()));
             let wait = wait.min(Duration::from_millis(left_ms.unsigned_abs()));
             self.context.log(Level::Warn, &format!("retrying the webhook in {} ms: {reason}", wait.as_millis()));
             self.context.sleep(wait);
-            pause = (pause * 2).min(PAUSE_MAX);
         }
     }
 }
