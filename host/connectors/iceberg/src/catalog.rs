@@ -18,7 +18,9 @@ use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
 use super::options::{CatalogOptions, Options};
+use super::schema::{PartitionSpec, Schema};
 use super::table::{FORMAT_VERSION, Table};
+use super::update::UpdateRequest;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -32,13 +34,14 @@ const TRIES_MAX: u32 = 14;
 const BACKOFF: Backoff = Backoff::from_ms(50, 5_000);
 
 /// Why a try has failed.
-pub enum Setback {
+#[derive(Debug)]
+pub enum TryError {
     /// Another try may succeed. A change may or may not have happened.
     Retryable(String),
     Final(ConnectorError),
 }
 
-impl From<ConnectorError> for Setback {
+impl From<ConnectorError> for TryError {
     fn from(error: ConnectorError) -> Self {
         Self::Final(error)
     }
@@ -100,19 +103,19 @@ impl Catalog {
     }
 
     /// Tries until there is a result, or a limit is reached.
-    pub fn persist<T>(
+    pub fn retry<T>(
         &mut self,
         table: &str,
-        mut attempt: impl FnMut(&mut Self) -> Result<T, Setback>,
+        mut attempt: impl FnMut(&mut Self) -> Result<T, TryError>,
     ) -> Result<T, ConnectorError> {
         let (mut tries, mut backoff) = (1, BACKOFF);
         loop {
             match attempt(self) {
                 Ok(result) => return Ok(result),
-                Err(Setback::Final(error)) => return Err(error),
-                Err(Setback::Retryable(reason)) if tries == TRIES_MAX => return Err(self.failed(table, &reason)),
+                Err(TryError::Final(error)) => return Err(error),
+                Err(TryError::Retryable(reason)) if tries == TRIES_MAX => return Err(self.failed(table, &reason)),
                 // Writers that conflict must not try again at the same time.
-                Err(Setback::Retryable(_)) => {
+                Err(TryError::Retryable(_)) => {
                     let wait = backoff.pause().mul_f64(0.5 + rand::random::<f64>() / 2.0);
                     self.runtime.block_on(async { tokio::time::sleep(wait).await });
                 }
@@ -131,12 +134,12 @@ impl Catalog {
     }
 
     /// Returns `None` if the table does not exist.
-    pub fn load(&mut self, table: &str) -> Result<Option<Table>, Setback> {
+    pub fn load(&mut self, table: &str) -> Result<Option<Table>, TryError> {
         self.load_with(table, "refs")
     }
 
     /// Loads a table with `all` its snapshots, or only those of its `refs`.
-    pub fn load_with(&mut self, table: &str, snapshots: &str) -> Result<Option<Table>, Setback> {
+    pub fn load_with(&mut self, table: &str, snapshots: &str) -> Result<Option<Table>, TryError> {
         #[derive(Deserialize)]
         struct Loaded {
             metadata: Table,
@@ -157,7 +160,7 @@ impl Catalog {
     }
 
     /// Creates a table and its namespace, unless they exist.
-    pub fn create(&mut self, table: &str, schema: &Value, spec: &Value) -> Result<(), Setback> {
+    pub fn create(&mut self, table: &str, schema: &Schema, spec: &PartitionSpec) -> Result<(), TryError> {
         let (namespace, name) = paths_of(table);
         if self.ask(table, &namespace, None, StatusCode::NOT_FOUND)?.is_none() {
             let levels: Vec<_> = table.split('.').collect();
@@ -169,10 +172,13 @@ impl Catalog {
         self.ask(table, &format!("{namespace}/tables"), Some(&body), StatusCode::CONFLICT).map(drop)
     }
 
-    pub fn update(&mut self, table: &str, requirements: &Value, updates: &[Value]) -> Result<(), Setback> {
-        let body = json!({ "requirements": requirements, "updates": updates });
+    /// Sends a request once. A conflict with another writer is retryable.
+    pub fn update(&mut self, table: &str, request: &UpdateRequest) -> Result<(), TryError> {
+        let body = json!(request);
         let answer = self.ask(table, &path_of(table), Some(&body), StatusCode::CONFLICT)?;
-        answer.map(drop).ok_or_else(|| Setback::Retryable("the commit keeps conflicting with other writers".to_owned()))
+        answer
+            .map(drop)
+            .ok_or_else(|| TryError::Retryable("the commit keeps conflicting with other writers".to_owned()))
     }
 
     /// Posts a body, or else gets a path. Returns `None` for the status `expected`.
@@ -182,13 +188,13 @@ impl Catalog {
         path: &str,
         body: Option<&Value>,
         expected: StatusCode,
-    ) -> Result<Option<Bytes>, Setback> {
+    ) -> Result<Option<Bytes>, TryError> {
         let root = self.root.take().map_or_else(|| self.find_root(table), Ok)?;
         let url = format!("{}{path}", self.root.insert(root));
         self.send(table, &url, body, Some(expected))
     }
 
-    fn find_root(&self, table: &str) -> Result<String, Setback> {
+    fn find_root(&self, table: &str) -> Result<String, TryError> {
         let root = format!("{}/v1", self.options.url.trim_end_matches('/'));
         let query = self.options.warehouse.as_ref().map(|warehouse| format!("?warehouse={}", escaped(warehouse)));
         let config = self.send(table, &format!("{root}/config{}", query.unwrap_or_default()), None, None)?;
@@ -205,7 +211,7 @@ impl Catalog {
         url: &str,
         body: Option<&Value>,
         expected: Option<StatusCode>,
-    ) -> Result<Option<Bytes>, Setback> {
+    ) -> Result<Option<Bytes>, TryError> {
         let method = if body.is_some() { Method::POST } else { Method::GET };
         let mut request = Request::builder().method(method).uri(url).header(CONTENT_TYPE, "application/json");
         if let Some(token) = self.runtime.block_on(self.token(table))? {
@@ -217,7 +223,7 @@ impl Catalog {
         };
         let response = match self.runtime.block_on(self.http.send_within(request, REQUEST_TIMEOUT)) {
             Ok(response) => response,
-            Err(NoResponse::Unreached(reason)) => return Err(Setback::Retryable(reason)),
+            Err(NoResponse::Unreached(reason)) => return Err(TryError::Retryable(reason)),
             Err(NoResponse::NotSent(error)) => return Err(error.into()),
             Err(too_long) => {
                 return Err(self.failed(table, &format!("{too_long}; expire the table's snapshots")).into());
@@ -236,11 +242,11 @@ impl Catalog {
         if has_expired {
             self.runtime.block_on(self.tokens.discard());
         }
-        let may_pass = has_expired || status.is_server_error() || matches!(status.as_u16(), 408 | 429);
-        Err(if may_pass { Setback::Retryable(reason) } else { self.failed(table, &reason).into() })
+        let is_retryable = has_expired || status.is_server_error() || matches!(status.as_u16(), 408 | 429);
+        Err(if is_retryable { TryError::Retryable(reason) } else { self.failed(table, &reason).into() })
     }
 
-    async fn token(&self, table: &str) -> Result<Option<String>, Setback> {
+    async fn token(&self, table: &str) -> Result<Option<String>, TryError> {
         let CatalogOptions { url, token, client_id, client_secret, scope, token_url, .. } = &self.options;
         let Some(secret) = token.as_ref().or(client_secret.as_ref()) else { return Ok(None) };
         let secret = self.secrets.get(secret).await?;
@@ -248,7 +254,7 @@ impl Catalog {
         let url = token_url.clone().unwrap_or_else(|| format!("{}/v1/oauth/tokens", url.trim_end_matches('/')));
         match self.tokens.get(&ClientCredentials { url, id, secret, scope: Some(scope.clone()) }).await {
             Ok(token) => Ok(Some(token)),
-            Err(refusal) if refusal.is_transient => Err(Setback::Retryable(refusal.message)),
+            Err(refusal) if refusal.is_transient => Err(TryError::Retryable(refusal.message)),
             Err(refusal) => Err(self.failed(table, &refusal.message).into()),
         }
     }

@@ -10,7 +10,7 @@ use millrace_connector_file::file_system::FileSystems;
 use millrace_connector_file::sink;
 use millrace_graph::Format;
 
-use super::catalog::{Catalog, Setback, unusable};
+use super::catalog::{Catalog, TryError, unusable};
 use super::committer::CommitterPlan;
 use super::evolution::{MISSING, Wanted, find_table};
 use super::layout::layout;
@@ -75,8 +75,8 @@ impl SinkConnector for Iceberg {
                 }
                 Ok(None) if options.schema.is_some() || options.format == RecordFormat::DebeziumJson => Ok(()),
                 Ok(None) => Err(catalog.failed(name, MISSING)),
-                Err(Setback::Retryable(reason)) => Err(catalog.failed(name, &reason)),
-                Err(Setback::Final(error)) => Err(error),
+                Err(TryError::Retryable(reason)) => Err(catalog.failed(name, &reason)),
+                Err(TryError::Final(error)) => Err(error),
             }
         });
         let late = ConnectorError::Timeout { service: self.0.catalog.url.clone(), after: PROBE_TIMEOUT };

@@ -4,12 +4,14 @@
 
 use millrace_connector_api::ConnectorError;
 use millrace_formats::typed::{Kind, RowType};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::catalog::{Catalog, Setback, unusable};
+use super::catalog::{Catalog, TryError, unusable};
 use super::options::Options;
+use super::schema::{Field, FieldType, NestedType, Schema};
 use super::table::Table;
-use super::types::{described, new_table, primitive_of};
+use super::types::{iceberg_type, new_table, primitive_of};
+use super::update::{LAST_ADDED_SCHEMA, Requirement, Update, UpdateRequest};
 
 pub const MISSING: &str = "the table does not exist";
 
@@ -31,35 +33,36 @@ pub fn find_table(
     wanted: Wanted<'_>,
 ) -> Result<Table, ConnectorError> {
     let wrong = |reason| unusable(name, reason);
-    catalog.persist(name, |catalog| {
+    catalog.retry(name, |catalog| {
         let (table, schema) = match (catalog.load(name)?, wanted.schema) {
             (Some(table), Some(schema)) if options.evolve || wanted.is_exact => (table, schema),
             (Some(table), _) => return Ok(table),
             (None, None) => return Err(catalog.failed(name, MISSING).into()),
             (None, Some(schema)) => {
                 if wanted.is_exact {
-                    let checked =
-                        Growth { last_id: 0, is_exact: true }.add_fields(&mut json!({ "fields": [] }), schema);
+                    let checked = Growth { last_id: 0, is_exact: true }.add_fields(&mut Vec::new(), schema);
                     checked.map_err(wrong)?;
                 }
                 if wanted.creates {
                     let (schema, spec) = new_table(schema, &options.partition_by, wanted.key).map_err(wrong)?;
                     catalog.create(name, &schema, &spec)?;
                 }
-                return Err(Setback::Retryable(MISSING.to_owned()));
+                return Err(TryError::Retryable(MISSING.to_owned()));
             }
         };
-        let current = table.schema(table.current_schema_id).map_err(wrong)?;
+
+        let current = table.current_schema().map_err(wrong)?;
         let mut grown = current.clone();
         let mut growth = Growth { last_id: table.last_column_id, is_exact: wanted.is_exact };
-        growth.add_fields(&mut grown, schema).map_err(|reason| misfit(name, &reason))?;
+        growth.add_fields(&mut grown.fields, schema).map_err(|reason| misfit(name, &reason))?;
         if options.evolve && wanted.is_exact {
             release_identifiers(&mut grown, wanted.key);
             release_dropped(&mut grown, schema);
         }
         if !wanted.is_exact {
-            check_float_keys([current, &grown], wanted.key).map_err(wrong)?;
+            check_float_keys(current, &grown, wanted.key).map_err(wrong)?;
         }
+
         if grown == *current {
             return Ok(table);
         }
@@ -73,51 +76,70 @@ pub fn find_table(
             }
             .into());
         }
-        grown["schema-id"] =
-            json!(table.schemas.iter().filter_map(|it| it["schema-id"].as_i64()).max().unwrap_or(0) + 1);
-        let requirements = json!([
-            { "type": "assert-table-uuid", "uuid": table.table_uuid },
-            { "type": "assert-current-schema-id", "current-schema-id": table.current_schema_id },
-            { "type": "assert-last-assigned-field-id", "last-assigned-field-id": table.last_column_id },
-        ]);
-        let updates = [
-            json!({ "action": "add-schema", "schema": grown, "last-column-id": growth.last_id }),
-            json!({ "action": "set-current-schema", "schema-id": -1 }),
-        ];
-        catalog.update(name, &requirements, &updates)?;
-        Err(Setback::Retryable("its schema keeps changing".to_owned()))
+
+        // The next try loads the table with its new schema.
+        catalog.update(name, &schema_update(&table, grown, growth.last_id))?;
+        Err(TryError::Retryable("its schema keeps changing".to_owned()))
     })
+}
+
+/// Returns the request that makes `schema` current, unless another writer has changed the table's schema first.
+fn schema_update(table: &Table, mut schema: Schema, last_column_id: i64) -> UpdateRequest {
+    let highest_id = table.schemas.iter().filter_map(|schema| schema.schema_id).max().unwrap_or(0);
+    schema.schema_id = Some(highest_id + 1);
+
+    UpdateRequest {
+        requirements: vec![
+            Requirement::TableUuid { uuid: table.table_uuid.clone() },
+            Requirement::CurrentSchemaId { current_schema_id: table.current_schema_id },
+            Requirement::LastAssignedFieldId { last_assigned_field_id: table.last_column_id },
+        ],
+        updates: vec![
+            Update::AddSchema { schema, last_column_id },
+            Update::SetCurrentSchema { schema_id: LAST_ADDED_SCHEMA },
+        ],
+    }
 }
 
 /// Refuses to widen a key that is a float: a stored 0.1 would not equal the next one. A source that describes its table
 /// converts its own rows in the same way.
-fn check_float_keys(schemas: [&Value; 2], key: &[String]) -> Result<(), String> {
-    let [old, new] = schemas.map(|schema| schema["fields"].as_array().into_iter().flatten());
-    let mut widened = old.zip(new).filter(|(old, new)| old["type"] == "float" && new["type"] == "double");
-    match widened.find(|(old, _)| key.iter().any(|name| old["name"] == **name)) {
-        Some((old, _)) => Err(format!(
-            "the key column {} cannot become a double, because new keys would not match the stored floats",
-            old["name"]
-        )),
-        None => Ok(()),
+fn check_float_keys(current: &Schema, grown: &Schema, key: &[String]) -> Result<(), String> {
+    for (old, new) in current.fields.iter().zip(&grown.fields) {
+        let is_widened =
+            old.field_type.as_primitive() == Some("float") && new.field_type.as_primitive() == Some("double");
+        if is_widened && key.contains(&old.name) {
+            return Err(format!(
+                "the key column {} cannot become a double, because new keys would not match the stored floats",
+                json!(old.name)
+            ));
+        }
     }
+    Ok(())
 }
 
 /// Makes the identifier fields optional if the source has another key now. Its rows may lack them.
-fn release_identifiers(schema: &mut Value, key: &[String]) {
-    let ids = schema["identifier-field-ids"].as_array().cloned().unwrap_or_default();
-    let fields = schema["fields"].as_array_mut().into_iter().flatten();
-    let former = fields.filter(|field| ids.contains(&field["id"]) && !key.iter().any(|name| field["name"] == **name));
-    if former.map(|field| field["required"] = json!(false)).count() > 0 {
-        schema["identifier-field-ids"] = json!([]);
+fn release_identifiers(schema: &mut Schema, key: &[String]) {
+    let Some(ids) = &mut schema.identifier_field_ids else { return };
+
+    let mut has_key_changed = false;
+    for field in &mut schema.fields {
+        if ids.contains(&field.id) && !key.contains(&field.name) {
+            field.required = false;
+            has_key_changed = true;
+        }
+    }
+
+    if has_key_changed {
+        ids.clear();
     }
 }
 
 /// Makes the fields optional that the source has lost. A key with a float is required without being an identifier.
-fn release_dropped(schema: &mut Value, source: &RowType) {
-    let fields = schema["fields"].as_array_mut().into_iter().flatten();
-    for field in fields.filter(|field| field["name"].as_str().is_some_and(|name| source.position(name).is_none())) {
-        field["required"] = json!(false);
+fn release_dropped(schema: &mut Schema, source: &RowType) {
+    for field in &mut schema.fields {
+        if source.position(&field.name).is_none() {
+            field.required = false;
+        }
     }
 }
 
@@ -129,20 +151,19 @@ fn misfit(table: &str, reason: &str) -> ConnectorError {
 }
 
 struct Growth {
-    last_id: usize,
+    last_id: i64,
     is_exact: bool,
 }
 
 impl Growth {
-    fn add_fields(&mut self, existing: &mut Value, wanted: &RowType) -> Result<(), String> {
-        let fields = existing["fields"].as_array_mut().ok_or("the Iceberg type is not a struct")?;
+    fn add_fields(&mut self, fields: &mut Vec<Field>, wanted: &RowType) -> Result<(), String> {
         for field in wanted.fields() {
             let within = |reason| format!("{:?}: {reason}", field.name);
-            if let Some(known) = fields.iter_mut().find(|known| known["name"] == *field.name) {
-                self.widen(&mut known["type"], &field.of.kind).map_err(within)?;
+            if let Some(known) = fields.iter_mut().find(|known| known.name == field.name) {
+                self.widen(&mut known.field_type, &field.of.kind).map_err(within)?;
                 continue;
             }
-            let mut names = fields.iter().filter_map(|known| known["name"].as_str());
+            let mut names = fields.iter().map(|known| &known.name);
             if let Some(twin) = names.find(|known| known.to_lowercase() == field.name.to_lowercase()) {
                 return Err(within(format!(
                     "its name differs only in case from the column {twin:?}, so Spark and DuckDB could not \
@@ -151,25 +172,28 @@ impl Growth {
             }
             self.last_id += 1;
             let id = self.last_id;
-            let of = described(&field.of.kind, &mut self.last_id).map_err(within)?;
+            let of = iceberg_type(&field.of.kind, &mut self.last_id).map_err(within)?;
             // The rows that exist have no value for it.
-            fields.push(json!({ "id": id, "name": field.name, "required": false, "type": of }));
+            fields.push(Field::new(id, &field.name, false, of));
         }
         Ok(())
     }
 
-    fn widen(&mut self, existing: &mut Value, wanted: &Kind) -> Result<(), String> {
-        match (existing["type"].as_str(), wanted) {
-            (Some("struct"), Kind::Row(row)) => return self.add_fields(existing, row),
-            (Some("list"), Kind::Array(item)) => return self.widen(&mut existing["element"], &item.kind),
-            (Some("map"), Kind::Map(_, value)) => return self.widen(&mut existing["value"], &value.kind),
-            _ => {}
+    fn widen(&mut self, existing: &mut FieldType, wanted: &Kind) -> Result<(), String> {
+        if let FieldType::Nested(nested) = existing {
+            match (&mut **nested, wanted) {
+                (NestedType::Struct { fields, .. }, Kind::Row(row)) => return self.add_fields(fields, row),
+                (NestedType::List { element, .. }, Kind::Array(item)) => return self.widen(element, &item.kind),
+                (NestedType::Map { value, .. }, Kind::Map(_, item)) => return self.widen(value, &item.kind),
+                _ => {}
+            }
         }
-        let new = described(wanted, &mut 0)?;
-        match [&*existing, &new].map(|of| of.as_str().and_then(primitive_of)) {
+
+        let new = iceberg_type(wanted, &mut 0)?;
+        match [&*existing, &new].map(|of| of.as_primitive().and_then(primitive_of)) {
             [Some(old), Some(wanted)] if holds(&old, &wanted) || old == Kind::Uuid && wanted == Kind::String => {}
             [Some(old), Some(wanted)] if holds(&wanted, &old) => *existing = new,
-            _ if self.is_exact => return Err(format!("its type {existing} cannot become {new}")),
+            _ if self.is_exact => return Err(format!("its type {} cannot become {}", json!(existing), json!(new))),
             _ => {}
         }
         Ok(())

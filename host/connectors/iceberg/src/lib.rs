@@ -20,9 +20,11 @@ mod manifest;
 mod marks;
 mod options;
 mod reading;
+mod schema;
 mod table;
 mod transform;
 mod types;
+mod update;
 
 use millrace_connector_api::{Connectors, Entry};
 

@@ -18,10 +18,10 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::catalog::{Setback, unusable};
+use super::catalog::{TryError, unusable};
 use super::data_file::{DataFile, Target};
 use super::deletes::{self, Positions};
-use super::manifest::{DATA, DELETED, POSITION_DELETES, field_of};
+use super::manifest::{DATA, DELETED, ManifestFile, POSITION_DELETES};
 use super::table::Table;
 
 /// Maximum length of a manifest or a manifest list, in bytes.
@@ -55,22 +55,29 @@ pub struct Live {
 }
 
 /// Reads a file that a snapshot has named. That may have been replaced and expired just now.
-pub fn read(systems: &FileSystems, path: &str, bytes_max: u64) -> Result<Bytes, Setback> {
-    systems.of(path).read(path, bytes_max)?.ok_or_else(|| Setback::Retryable(format!("\"{path}\" does not exist")))
+pub fn read(systems: &FileSystems, path: &str, bytes_max: u64) -> Result<Bytes, TryError> {
+    systems.of(path).read(path, bytes_max)?.ok_or_else(|| TryError::Retryable(format!("\"{path}\" does not exist")))
 }
 
 /// Returns the entries of the newest snapshot's manifest list that still have files.
-pub fn manifests_of(name: &str, table: &Table, systems: &FileSystems) -> Result<Vec<Value>, Setback> {
+pub fn manifests_of(name: &str, table: &Table, systems: &FileSystems) -> Result<Vec<ManifestFile>, TryError> {
     let Some(snapshot) = table.current_snapshot().map_err(|reason| unusable(name, reason))? else {
         return Ok(Vec::new());
     };
     let path = snapshot.manifest_list.as_ref().ok_or_else(|| unusable(name, "its snapshot has no manifest list"))?;
-    let mut entries = read_all(path, read(systems, path, MANIFEST_BYTES_MAX)?)?;
-    entries.retain(|entry| field_of(entry, "added_files_count") != 0 || field_of(entry, "existing_files_count") != 0);
+
+    let mut entries = Vec::new();
+    for entry in read_all(path, read(systems, path, MANIFEST_BYTES_MAX)?)? {
+        let entry: ManifestFile = serde_json::from_value(entry)
+            .map_err(|error| unusable(name, format!("its manifest list \"{path}\" is not supported: {error}")))?;
+        if entry.may_have_live_files() {
+            entries.push(entry);
+        }
+    }
     Ok(entries)
 }
 
-pub fn has_rows(name: &str, table: &Table, systems: &FileSystems) -> Result<bool, Setback> {
+pub fn has_rows(name: &str, table: &Table, systems: &FileSystems) -> Result<bool, TryError> {
     let mut live = Live::default();
     live.list((name, table), &manifests_of(name, table, systems)?, None, systems)?;
     live.apply_deletes(name, systems)?;
@@ -79,17 +86,17 @@ pub fn has_rows(name: &str, table: &Table, systems: &FileSystems) -> Result<bool
 }
 
 /// Works on several files at a time. A file that has gone lets the caller try again.
-pub fn for_each<T: Send>(items: Vec<T>, work: impl Fn(T) -> Result<(), Setback> + Sync) -> Result<(), Setback> {
-    let passing = Mutex::new(None);
+pub fn for_each<T: Send>(items: Vec<T>, work: impl Fn(T) -> Result<(), TryError> + Sync) -> Result<(), TryError> {
+    let retryable = Mutex::new(None);
     let worked = in_parallel(items.into_iter(), |item| match work(item) {
         Ok(()) => Ok(()),
-        Err(Setback::Final(error)) => Err(error),
-        Err(setback) => {
-            *passing.lock().unwrap_or_else(PoisonError::into_inner) = Some(setback);
+        Err(TryError::Final(error)) => Err(error),
+        Err(failure) => {
+            *retryable.lock().unwrap_or_else(PoisonError::into_inner) = Some(failure);
             Err(ConnectorError::Interrupted)
         }
     });
-    passing.into_inner().unwrap_or_else(PoisonError::into_inner).map_or_else(|| Ok(worked?), Err)
+    retryable.into_inner().unwrap_or_else(PoisonError::into_inner).map_or_else(|| Ok(worked?), Err)
 }
 
 /// Passes on some columns of a file, with the position of each chunk's first row. Returns the fields that it lacks.
@@ -99,13 +106,13 @@ pub fn scan(
     fields: &[Field],
     mapping: &[MappedField],
     mut each: impl FnMut(u64, &Chunk),
-) -> Result<Vec<String>, Setback> {
+) -> Result<Vec<String>, TryError> {
     let DataFile { path, rows: stated, .. } = file;
     if !format.eq_ignore_ascii_case("parquet") {
         return Err(unusable(name, format!("\"{path}\" is not a Parquet file; rewrite it with another engine")).into());
     }
     let system = systems.of(path);
-    let found = system.look(path)?.ok_or_else(|| Setback::Retryable(format!("\"{path}\" does not exist")))?;
+    let found = system.look(path)?.ok_or_else(|| TryError::Retryable(format!("\"{path}\" does not exist")))?;
     let input = Arc::new(Watched::new(system.open(&found)?));
     let piece = Piece { input: input.clone(), path: path.clone(), bytes: found.bytes, range: 0..found.bytes };
     let (mut rows, lacking) = input.explain(ParquetRows::by_ids(piece, fields, mapping))?;
@@ -139,23 +146,22 @@ impl Live {
     pub fn list(
         &mut self,
         (name, table): (&str, &Table),
-        entries: &[Value],
+        entries: &[ManifestFile],
         bounded: Option<i32>,
         systems: &FileSystems,
-    ) -> Result<(), Setback> {
-        if bounded.is_some() && std::mem::replace(&mut self.bounded, bounded) != bounded {
+    ) -> Result<(), TryError> {
+        if bounded.is_some() && self.bounded != bounded {
+            self.bounded = bounded;
             self.manifests.clear();
         }
-        let count = |entry, field| field_of(entry, field).as_u64().unwrap_or(0) as usize;
-        let counts =
-            entries.iter().flat_map(|entry| [count(entry, "added_files_count"), count(entry, "existing_files_count")]);
-        if counts.fold(0, usize::saturating_add) > FILES_MAX {
+
+        if entries.iter().map(ManifestFile::live_files).fold(0, usize::saturating_add) > FILES_MAX {
             return Err(
                 unusable(name, format!("it has more than {FILES_MAX} files: compact it with another engine")).into()
             );
         }
-        let mut unread: HashMap<&str, &Value> =
-            entries.iter().map(|entry| (entry["manifest_path"].as_str().unwrap_or_default(), entry)).collect();
+        let mut unread: HashMap<&str, &ManifestFile> =
+            entries.iter().map(|entry| (entry.manifest_path.as_str(), entry)).collect();
         self.manifests.retain(|path, _| unread.remove(path.as_str()).is_some());
         let manifests = Mutex::new(&mut self.manifests);
         let bounded = self.bounded;
@@ -167,7 +173,7 @@ impl Live {
     }
 
     /// Reads the position deletes that are new among the files.
-    pub fn apply_deletes(&mut self, name: &str, systems: &FileSystems) -> Result<(), Setback> {
+    pub fn apply_deletes(&mut self, name: &str, systems: &FileSystems) -> Result<(), TryError> {
         let of_content = |content| {
             let files = self.manifests.values().flatten().filter(move |live| live.content == content);
             files.map(|live| (live.file.path.as_str(), live)).collect::<HashMap<_, _>>()
@@ -256,10 +262,10 @@ struct Bound {
 
 fn read_manifest(
     (name, table): (&str, &Table),
-    (path, listed): (&str, &Value),
+    (path, listed): (&str, &ManifestFile),
     bounded: Option<i32>,
     systems: &FileSystems,
-) -> Result<Vec<LiveFile>, Setback> {
+) -> Result<Vec<LiveFile>, TryError> {
     let wrong = |reason: &str| unusable(name, format!("its manifest \"{path}\" is not supported: {reason}"));
     let mut entries = Vec::new();
     let schema = read_plain(path, read(systems, path, MANIFEST_BYTES_MAX)?, |json| {
@@ -281,10 +287,10 @@ fn read_manifest(
         name: name.to_owned(),
         uuid: table.table_uuid.clone(),
         schema_id: table.current_schema_id,
-        spec_id: listed["partition_spec_id"].as_i64().ok_or_else(|| wrong("it has no partition spec"))?,
+        spec_id: listed.partition_spec_id,
         partition_schema: partition.to_string(),
     });
-    let inherited = field_of(listed, "sequence_number").as_i64().unwrap_or(0);
+    let inherited = listed.sequence_number;
     let live = |Entry { sequence_number, file_sequence_number, data_file: file, .. }| {
         let mut partition = Vec::new();
         encoder.write(file.partition.get().as_bytes(), None, &mut partition).map_err(|reason| wrong(&reason))?;

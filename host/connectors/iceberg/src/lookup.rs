@@ -10,7 +10,7 @@ use millrace_connector_file::file_system::FileSystems;
 use millrace_connector_file::format::parquet::MappedField;
 use millrace_formats::typed::{Field, Kind, RowType};
 
-use super::catalog::{Setback, unusable};
+use super::catalog::{TryError, unusable};
 use super::data_file::{ChangeSet, DataFile, Key, Target};
 use super::deletes::Positions;
 use super::keys::{self, Bound};
@@ -46,7 +46,7 @@ pub struct Lookup<'a> {
 type Wanted = HashMap<Box<[u8]>, AtomicUsize>;
 
 impl Lookup<'_> {
-    pub fn find(&self, sets: &[&ChangeSet], files: &mut [Candidate<'_>]) -> Result<(), Setback> {
+    pub fn find(&self, sets: &[&ChangeSet], files: &mut [Candidate<'_>]) -> Result<(), TryError> {
         let mut lists = (1..).zip(sets).filter_map(|(number, set)| Some((number, set.removed.as_ref()?))).peekable();
         let mut wanted = Wanted::new();
         let mut bytes = 0;
@@ -67,7 +67,7 @@ impl Lookup<'_> {
     }
 
     /// Removes the wanted rows from the files before the change set `end`.
-    fn pass(&self, key: &Key, wanted: &Wanted, end: usize, files: &mut [Candidate<'_>]) -> Result<(), Setback> {
+    fn pass(&self, key: &Key, wanted: &Wanted, end: usize, files: &mut [Candidate<'_>]) -> Result<(), TryError> {
         let field =
             |id: &i32| self.schemas.iter().flat_map(RowType::fields).find(|field| field.of.id == Some(*id)).cloned();
         let fields: Option<Vec<Field>> = key.field_ids.iter().map(field).collect();

@@ -7,7 +7,8 @@ use millrace_connector_file::sink::options::SinkCompression;
 use millrace_formats::avro::Schema as AvroSchema;
 use millrace_formats::avro::encode::put_bytes;
 use millrace_formats::varint::put as put_long;
-use serde_json::{Map, Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::data_file::{DataFile, Target};
 use super::table::{FORMAT_VERSION, Table};
@@ -20,6 +21,9 @@ pub const DELETED: i64 = 2;
 pub const DATA: i64 = 0;
 pub const POSITION_DELETES: i64 = 1;
 
+/// The format of all data files and delete files that the sink writes.
+pub const PARQUET: &str = "PARQUET";
+
 /// A file in a new manifest.
 pub struct Listed<'a> {
     pub file: &'a DataFile,
@@ -31,7 +35,7 @@ pub struct Listed<'a> {
 
 impl<'a> Listed<'a> {
     pub fn added(file: &'a DataFile, content: i64) -> Self {
-        Self { file, content, format: "PARQUET", removed: None }
+        Self { file, content, format: PARQUET, removed: None }
     }
 }
 
@@ -101,11 +105,11 @@ pub fn manifest(table: &Table, target: &Target, snapshot_id: i64, files: &[Liste
         put_data_file(&mut values, listed);
     }
     // Expiring snapshots may remove the schema that the files were written with. Readers go by the ids of fields.
-    let schema = table.schema(target.schema_id).or_else(|_| table.schema(table.current_schema_id))?;
+    let schema = table.schema(target.schema_id).or_else(|_| table.current_schema())?;
     let metadata = [
-        ("schema", schema.to_string()),
-        ("schema-id", schema["schema-id"].to_string()),
-        ("partition-spec", table.spec(target.spec_id)?.to_string()),
+        ("schema", json!(schema).to_string()),
+        ("schema-id", json!(schema.schema_id).to_string()),
+        ("partition-spec", json!(table.spec(target.spec_id)?.fields).to_string()),
         ("partition-spec-id", target.spec_id.to_string()),
         ("format-version", FORMAT_VERSION.to_string()),
         ("content", if content_of(files) == DATA { "data" } else { "deletes" }.to_owned()),
@@ -150,21 +154,75 @@ pub struct NewSnapshot {
     pub sequence_number: i64,
 }
 
-/// Returns the entry of a new manifest for [`manifest_list`].
-pub fn entry(path: &str, bytes: usize, target: &Target, snapshot: NewSnapshot, files: &[Listed<'_>]) -> Value {
-    let [added, deleted] = [false, true].map(|removed| files.iter().filter(move |it| it.removed.is_some() == removed));
-    json!({
-        "manifest_path": path, "manifest_length": bytes, "partition_spec_id": target.spec_id, "content": content_of(files),
-        "sequence_number": snapshot.sequence_number, "min_sequence_number": snapshot.sequence_number,
-        "added_snapshot_id": snapshot.id,
-        "added_files_count": added.clone().count(), "existing_files_count": 0, "deleted_files_count": deleted.clone().count(),
-        "added_rows_count": added.map(|it| it.file.rows).sum::<u64>(),
-        "existing_rows_count": 0, "deleted_rows_count": deleted.map(|it| it.file.rows).sum::<u64>(),
-    })
+/// An entry of a manifest list.
+///
+/// A table that was upgraded from format version 1 may have entries without content, sequence numbers or counts, and
+/// older writers use other names for the file counts.
+#[derive(Serialize, Deserialize)]
+pub struct ManifestFile {
+    pub manifest_path: String,
+    manifest_length: i64,
+    pub partition_spec_id: i64,
+    #[serde(default)]
+    content: i64,
+    #[serde(default)]
+    pub sequence_number: i64,
+    #[serde(default)]
+    min_sequence_number: i64,
+    added_snapshot_id: Option<i64>,
+    #[serde(alias = "added_data_files_count")]
+    added_files_count: Option<i64>,
+    #[serde(alias = "existing_data_files_count")]
+    existing_files_count: Option<i64>,
+    #[serde(alias = "deleted_data_files_count")]
+    deleted_files_count: Option<i64>,
+    added_rows_count: Option<i64>,
+    existing_rows_count: Option<i64>,
+    deleted_rows_count: Option<i64>,
+    /// The sink only copies these two from one list to the next.
+    partitions: Option<Value>,
+    key_metadata: Option<Value>,
+}
+
+impl ManifestFile {
+    /// Describes a new manifest that lists `files`.
+    pub fn new(path: &str, bytes: usize, target: &Target, snapshot: NewSnapshot, files: &[Listed<'_>]) -> Self {
+        let (added, deleted): (Vec<_>, Vec<_>) = files.iter().partition(|listed| listed.removed.is_none());
+        let rows = |files: &[&Listed<'_>]| files.iter().map(|listed| listed.file.rows as i64).sum();
+
+        Self {
+            manifest_path: path.to_owned(),
+            manifest_length: bytes as i64,
+            partition_spec_id: target.spec_id,
+            content: content_of(files),
+            sequence_number: snapshot.sequence_number,
+            min_sequence_number: snapshot.sequence_number,
+            added_snapshot_id: Some(snapshot.id),
+            added_files_count: Some(added.len() as i64),
+            existing_files_count: Some(0),
+            deleted_files_count: Some(deleted.len() as i64),
+            added_rows_count: Some(rows(&added)),
+            existing_rows_count: Some(0),
+            deleted_rows_count: Some(rows(&deleted)),
+            partitions: None,
+            key_metadata: None,
+        }
+    }
+
+    /// Returns false if the manifest is known to list only removed files.
+    pub fn may_have_live_files(&self) -> bool {
+        self.added_files_count != Some(0) || self.existing_files_count != Some(0)
+    }
+
+    /// Returns the number of added and existing files, as far as it is known.
+    pub fn live_files(&self) -> usize {
+        let counts = [self.added_files_count, self.existing_files_count];
+        counts.into_iter().filter_map(|count| usize::try_from(count?).ok()).sum()
+    }
 }
 
 /// Writes a manifest list from new entries, and from those that any writer has put into an earlier list.
-pub fn manifest_list(snapshot: NewSnapshot, entries: &[Value]) -> Result<Bytes, String> {
+pub fn manifest_list(snapshot: NewSnapshot, entries: &[ManifestFile]) -> Result<Bytes, String> {
     let summary = vec![
         required("contains_null", 509, "boolean"),
         optional("contains_nan", 518, "boolean"),
@@ -188,15 +246,13 @@ pub fn manifest_list(snapshot: NewSnapshot, entries: &[Value]) -> Result<Bytes, 
         optional("partitions", 507, json!({ "type": "array", "element-id": 508, "items": record("r508", summary) })),
         optional("key_metadata", 519, "bytes"),
     ];
-    let schema = record("manifest_file", fields.clone());
+    let schema = record("manifest_file", fields);
     let (encoder, mut values, mut value) = (AvroSchema::parse([schema.to_string().as_str()])?, Vec::new(), Vec::new());
     for entry in entries {
-        let names = fields.iter().filter_map(|field| field["name"].as_str());
-        let known: Map<_, _> = names.map(|name| (name.to_owned(), field_of(entry, name))).collect();
         value.clear();
-        let written = encoder.write(Value::Object(known).to_string().as_bytes(), None, &mut value);
+        let written = encoder.write(json!(entry).to_string().as_bytes(), None, &mut value);
         written.map_err(|reason| {
-            format!("the entry of the manifest {} is not supported: {reason}", entry["manifest_path"])
+            format!("the entry of the manifest {} is not supported: {reason}", json!(entry.manifest_path))
         })?;
         values.extend_from_slice(&value);
     }
@@ -209,9 +265,26 @@ pub fn manifest_list(snapshot: NewSnapshot, entries: &[Value]) -> Result<Bytes, 
     file_of(&schema, &metadata, entries.len(), &values)
 }
 
-/// Older writers call the counts `added_data_files_count` and so on, and lists of version 1 lack three fields.
-pub fn field_of(entry: &Value, name: &str) -> Value {
-    let found = entry.get(name).or_else(|| entry.get(name.replace("_files_", "_data_files_"))).cloned();
-    let is_zero = matches!(name, "content" | "sequence_number" | "min_sequence_number");
-    found.unwrap_or_else(|| if is_zero { json!(0) } else { Value::Null })
+#[cfg(test)]
+mod tests {
+    use millrace_connector_file::format::avro::read_all;
+
+    use super::*;
+
+    #[test]
+    fn an_entry_of_format_version_1_is_carried_into_a_new_list() {
+        let old = json!({
+            "manifest_path": "m.avro", "manifest_length": 9, "partition_spec_id": 0, "added_snapshot_id": 1,
+            "added_data_files_count": 2, "existing_data_files_count": 3, "deleted_data_files_count": 0,
+            "added_rows_count": 2, "existing_rows_count": 3, "deleted_rows_count": 0,
+            "partitions": [{ "contains_null": true, "contains_nan": null, "lower_bound": "AQ==", "upper_bound": "Ag==" }],
+        });
+        let snapshot = NewSnapshot { id: 2, parent: Some(1), sequence_number: 1 };
+
+        let list = manifest_list(snapshot, &[ManifestFile::deserialize(&old).unwrap()]).unwrap();
+
+        let new = &read_all("list.avro", list).unwrap()[0];
+        assert_eq!([&new["added_files_count"], &new["existing_files_count"], &new["sequence_number"]], [2, 3, 0]);
+        assert_eq!(new["partitions"], old["partitions"]);
+    }
 }

@@ -7,9 +7,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
-
 use super::data_file::BatchId;
+use super::update::Update;
 
 /// `RUN.ATTEMPT` follows in the key. The value is `CHECKPOINT@MILLISECONDS`.
 const MARK: &str = "millrace.committed.";
@@ -20,23 +19,30 @@ const FORGOTTEN: &str = "millrace.forgotten-until";
 /// Maximum number of marks in a table.
 const MARKS_MAX: usize = 1_000;
 
+/// The marks among a table's properties.
 pub struct Marks<'a>(pub &'a BTreeMap<String, String>);
+
+struct Mark<'a> {
+    key: &'a str,
+    checkpoint: u64,
+    made_at_ms: i64,
+}
 
 fn key_of(batch: &BatchId) -> String {
     format!("{MARK}{}.{}", batch.run, batch.attempt)
 }
 
 impl Marks<'_> {
-    /// Returns each mark's key, checkpoint and time.
-    fn all(&self) -> Result<Vec<(&str, u64, i64)>, String> {
-        let marks = self.0.iter().filter(|(key, _)| key.starts_with(MARK)).map(|(key, value)| {
-            let parsed =
-                value.split_once('@').and_then(|(checkpoint, ms)| checkpoint.parse().ok().zip(ms.parse().ok()));
-            parsed
-                .map(|(checkpoint, ms)| (key.as_str(), checkpoint, ms))
-                .ok_or_else(|| format!("its property {key} is damaged"))
-        });
-        marks.collect()
+    fn all(&self) -> Result<Vec<Mark<'_>>, String> {
+        let parse = |key, value: &str| {
+            let (checkpoint, made_at_ms) = value.split_once('@')?;
+            Some(Mark { key, checkpoint: checkpoint.parse().ok()?, made_at_ms: made_at_ms.parse().ok()? })
+        };
+
+        let properties = self.0.iter().filter(|(key, _)| key.starts_with(MARK));
+        properties
+            .map(|(key, value)| parse(key.as_str(), value).ok_or_else(|| format!("its property {key} is damaged")))
+            .collect()
     }
 
     fn forgotten_until_ms(&self) -> Option<i64> {
@@ -48,20 +54,28 @@ impl Marks<'_> {
     /// # Errors
     /// If that cannot be known.
     pub fn cover(&self, batch: &BatchId) -> Result<bool, String> {
-        let (marks, own, of_run) = (self.all()?, key_of(batch), format!("{MARK}{}.", batch.run));
+        let marks = self.all()?;
+
         // A job without checkpoints may start over after it has committed all of its rows.
-        let has_ended =
-            marks.iter().any(|(key, checkpoint, _)| key.starts_with(&of_run) && *checkpoint == BatchId::END);
-        let committed = marks.iter().find(|(key, ..)| *key == own).map(|(_, checkpoint, _)| *checkpoint);
-        let is_covered = has_ended || committed >= Some(batch.checkpoint);
-        if !is_covered && self.forgotten_until_ms() >= Some(batch.made_at_ms) && committed.is_none() {
+        let run_prefix = format!("{MARK}{}.", batch.run);
+        if marks.iter().any(|mark| mark.key.starts_with(&run_prefix) && mark.checkpoint == BatchId::END) {
+            return Ok(true);
+        }
+
+        let own_key = key_of(batch);
+        if let Some(mark) = marks.iter().find(|mark| mark.key == own_key) {
+            return Ok(mark.checkpoint >= batch.checkpoint);
+        }
+
+        // Either the attempt has never committed, or its mark was evicted.
+        if self.forgotten_until_ms() >= Some(batch.made_at_ms) {
             return Err(format!(
                 "the table no longer records whether it contains the files of checkpoint {}, because {MARKS_MAX} \
                  later job attempts have committed to it",
                 batch.checkpoint
             ));
         }
-        Ok(is_covered)
+        Ok(false)
     }
 
     /// Returns whether the job has rolled back to before a batch, and a later attempt has committed in its place.
@@ -72,19 +86,23 @@ impl Marks<'_> {
     }
 
     /// Returns the updates of the table that mark this batch and the earlier ones of its attempt.
-    pub fn updates(&self, batch: &BatchId) -> Result<Vec<Value>, String> {
-        let (mut others, own) = (self.all()?, key_of(batch));
-        others.retain(|(key, ..)| *key != own);
-        others.sort_by_key(|(.., ms)| std::cmp::Reverse(*ms));
-        let removed = others.get(MARKS_MAX - 1..).unwrap_or_default();
-        let mut set = json!({ own: format!("{}@{}", batch.checkpoint, batch.made_at_ms) });
+    pub fn updates(&self, batch: &BatchId) -> Result<Vec<Update>, String> {
+        let own_key = key_of(batch);
+        let mut others = self.all()?;
+        others.retain(|mark| mark.key != own_key);
+        others.sort_by_key(|mark| std::cmp::Reverse(mark.made_at_ms));
+        let evicted = others.get(MARKS_MAX - 1..).unwrap_or_default();
+
+        let mut properties = BTreeMap::from([(own_key, format!("{}@{}", batch.checkpoint, batch.made_at_ms))]);
         let mut updates = Vec::new();
-        if let Some((.., ms)) = removed.first() {
-            set[FORGOTTEN] = json!(self.forgotten_until_ms().map_or(*ms, |before| before.max(*ms)).to_string());
-            let keys: Vec<_> = removed.iter().map(|(key, ..)| key).collect();
-            updates.push(json!({ "action": "remove-properties", "removals": keys }));
+        if let Some(newest) = evicted.first() {
+            let forgotten_until_ms = self.forgotten_until_ms().unwrap_or(i64::MIN).max(newest.made_at_ms);
+            properties.insert(FORGOTTEN.to_owned(), forgotten_until_ms.to_string());
+            let removals = evicted.iter().map(|mark| mark.key.to_owned()).collect();
+            updates.push(Update::RemoveProperties { removals });
         }
-        updates.push(json!({ "action": "set-properties", "updates": set }));
+
+        updates.push(Update::SetProperties { updates: properties });
         Ok(updates)
     }
 }

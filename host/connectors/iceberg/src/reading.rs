@@ -6,7 +6,7 @@ use millrace_connector_file::file_system::FileSystems;
 use millrace_formats::text::label;
 use millrace_formats::typed::Field;
 
-use super::catalog::{Catalog, Setback, unusable};
+use super::catalog::{Catalog, TryError, unusable};
 use super::live::{Live, manifests_of, scan};
 use super::manifest::DATA;
 
@@ -18,7 +18,7 @@ pub fn read(
     names: &[String],
     mut each: EachRow,
 ) -> Result<(), ConnectorError> {
-    let Some(table) = catalog.persist(name, |catalog| catalog.load(name))? else { return Ok(()) };
+    let Some(table) = catalog.retry(name, |catalog| catalog.load(name))? else { return Ok(()) };
     let (schema, _) = table.rows().map_err(|reason| unusable(name, reason))?;
     let fields: Vec<Field> = schema.fields().iter().filter(|field| names.contains(&field.name)).cloned().collect();
     let mapping = table.name_mapping().map_err(|reason| unusable(name, reason))?;
@@ -50,8 +50,8 @@ pub fn read(
         }
         Ok(())
     };
-    read().map_err(|setback| match setback {
-        Setback::Retryable(reason) => catalog.failed(name, &reason),
-        Setback::Final(error) => error,
+    read().map_err(|failure| match failure {
+        TryError::Retryable(reason) => catalog.failed(name, &reason),
+        TryError::Final(error) => error,
     })
 }

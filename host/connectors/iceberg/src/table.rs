@@ -6,15 +6,18 @@ use millrace_connector_file::format::parquet::MappedField;
 use millrace_connector_file::partition::Partitioner;
 use millrace_formats::avro::encode::{is_name, schema_of};
 use millrace_formats::typed::{Cell, Kind, RowType, Type};
-use serde::{Deserialize, Serialize};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
+use super::schema::{PartitionSpec, Schema};
 use super::transform::Transform;
 use super::types::row_of;
 
 /// The only version of the table format that is written.
 pub const FORMAT_VERSION: u32 = 2;
 
+/// A table's metadata, as the catalog returns it.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Table {
@@ -24,11 +27,13 @@ pub struct Table {
     #[serde(default)]
     pub last_sequence_number: i64,
     pub current_schema_id: i64,
-    pub schemas: Vec<Value>,
+    #[serde(deserialize_with = "skip_malformed")]
+    pub schemas: Vec<Schema>,
     #[serde(default)]
-    pub last_column_id: usize,
+    pub last_column_id: i64,
     pub default_spec_id: i64,
-    partition_specs: Vec<Value>,
+    #[serde(deserialize_with = "skip_malformed")]
+    partition_specs: Vec<PartitionSpec>,
     #[serde(default)]
     pub properties: BTreeMap<String, String>,
     /// Some catalogs write -1 for none.
@@ -37,9 +42,28 @@ pub struct Table {
     snapshots: Vec<Snapshot>,
     /// The branches and tags.
     #[serde(default)]
-    pub refs: BTreeMap<String, Value>,
+    pub refs: BTreeMap<String, Retention>,
 }
 
+/// A table keeps its old schemas and specs. One that cannot be parsed is an error only when the sink looks it up.
+fn skip_malformed<'de, D: Deserializer<'de>, T: DeserializeOwned>(deserializer: D) -> Result<Vec<T>, D::Error> {
+    let items = Vec::<Value>::deserialize(deserializer)?;
+    Ok(items.into_iter().filter_map(|item| serde_json::from_value(item).ok()).collect())
+}
+
+/// The retention settings of a branch or tag.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Retention {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    min_snapshots_to_keep: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_snapshot_age_ms: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_ref_age_ms: Option<i64>,
+}
+
+/// A committed version of the table, which any writer may have made.
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Snapshot {
@@ -70,8 +94,8 @@ impl Table {
 
     /// Returns only what it takes to write files as they are written now.
     pub fn for_files(mut self) -> Self {
-        self.schemas.retain(|schema| schema["schema-id"] == self.current_schema_id);
-        self.partition_specs.retain(|spec| spec["spec-id"] == self.default_spec_id);
+        self.schemas.retain(|schema| schema.schema_id == Some(self.current_schema_id));
+        self.partition_specs.retain(|spec| spec.spec_id == self.default_spec_id);
         self.properties.retain(|name, _| name.starts_with("write.") && name.ends_with(".path"));
         Self {
             last_sequence_number: 0,
@@ -84,12 +108,9 @@ impl Table {
 
     /// Returns the names of its identifier fields.
     pub fn identifiers(&self) -> Result<Vec<String>, String> {
-        let schema = self.schema(self.current_schema_id)?;
-        let name = |id: &Value| {
-            let field = schema["fields"].as_array()?.iter().find(|field| field["id"] == *id)?;
-            field["name"].as_str().map(str::to_owned)
-        };
-        let names: Option<_> = schema["identifier-field-ids"].as_array().into_iter().flatten().map(name).collect();
+        let schema = self.current_schema()?;
+        let ids = schema.identifier_field_ids.iter().flatten();
+        let names: Option<_> = ids.map(|id| Some(schema.column(*id)?.name.clone())).collect();
         names.ok_or_else(|| "one of its identifier fields is nested".to_owned())
     }
 
@@ -104,14 +125,20 @@ impl Table {
         (found.snapshot_id != wanted.snapshot_id).then_some(wanted.snapshot_id)
     }
 
-    pub fn schema(&self, id: i64) -> Result<&Value, String> {
-        self.schemas.iter().find(|schema| schema["schema-id"] == id).ok_or_else(|| format!("it has no schema {id}"))
+    /// Returns the schema for new rows.
+    pub fn current_schema(&self) -> Result<&Schema, String> {
+        self.schema(self.current_schema_id)
     }
 
-    /// Returns the fields of a partition spec.
-    pub fn spec(&self, id: i64) -> Result<&Value, String> {
-        let spec = self.partition_specs.iter().find(|spec| spec["spec-id"] == id);
-        spec.map(|spec| &spec["fields"]).ok_or_else(|| format!("it has no partition spec {id}"))
+    /// Finds a schema by its id.
+    pub fn schema(&self, id: i64) -> Result<&Schema, String> {
+        self.schemas.iter().find(|schema| schema.schema_id == Some(id)).ok_or_else(|| format!("it has no schema {id}"))
+    }
+
+    /// Finds a partition spec by its id.
+    pub fn spec(&self, id: i64) -> Result<&PartitionSpec, String> {
+        let spec = self.partition_specs.iter().find(|spec| spec.spec_id == id);
+        spec.ok_or_else(|| format!("it has no partition spec {id}"))
     }
 
     /// Returns the folder for `data` or for `metadata`.
@@ -122,13 +149,14 @@ impl Table {
 
     /// Returns the current schema, and the current partitions.
     pub fn rows(&self) -> Result<(RowType, Partitions), String> {
-        let schema = row_of(self.schema(self.current_schema_id)?, 0)?;
+        let schema = row_of(self.current_schema()?)?;
         let (mut fields, mut described, mut named) = (Vec::new(), Vec::new(), 0);
-        for field in self.spec(self.default_spec_id)?.as_array().into_iter().flatten() {
-            let (name, id) = (field["name"].as_str().unwrap_or_default(), &field["field-id"]);
-            let found = field["source-id"].as_i64().and_then(|id| find(&schema, id));
+        for field in &self.spec(self.default_spec_id)?.fields {
+            let name = &field.name;
+            let id = json!(field.field_id);
+            let found = field.source_id.and_then(|id| find(&schema, id));
             let (path, source) = found.ok_or_else(|| format!("the partition {name:?} has no field"))?;
-            let transform = Transform::parse(field["transform"].as_str().unwrap_or_default())?;
+            let transform = Transform::parse(&field.transform)?;
             let result = transform.result(source)?;
             let mut of = schema_of(&result, &mut named)?;
             if let Kind::Timestamp(_) | Kind::TimestampLtz(_) = result.kind {

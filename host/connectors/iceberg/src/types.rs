@@ -2,12 +2,13 @@
 
 use millrace_connector_file::partition::{call_of, position_in};
 use millrace_formats::typed::{DEPTH_MAX, Kind, RowType, Type};
-use serde_json::{Value, json};
+use serde_json::Map;
 
+use super::schema::{Field, FieldType, NestedType, PartitionSpec, Schema, SpecField};
 use super::transform::Transform;
 
 /// The id of a table's first partition field.
-const FIRST_PARTITION_ID: usize = 1000;
+const FIRST_PARTITION_ID: i64 = 1000;
 
 /// Times have microseconds in version 2 of the format.
 const DIGITS: u8 = 6;
@@ -27,35 +28,50 @@ const PRIMITIVES: [(&str, Kind); 12] = [
     ("timestamptz", Kind::TimestampLtz(DIGITS)),
 ];
 
-/// Returns the rows of a table's schema, or of a struct in it.
-pub fn row_of(schema: &Value, depth: usize) -> Result<RowType, String> {
-    let field = |field: &Value| {
-        let name = field["name"].as_str().ok_or("a field has no name")?;
-        let of = type_of(&field["type"], &field["id"], field["required"] == true, depth);
-        Ok((name.to_owned(), of.map_err(|reason| format!("{name:?}: {reason}"))?))
-    };
-    RowType::new(schema["fields"].as_array().into_iter().flatten().map(field).collect::<Result<Vec<_>, String>>()?)
+/// Returns the row type of a table's schema.
+pub fn row_of(schema: &Schema) -> Result<RowType, String> {
+    row_of_fields(&schema.fields, 0)
 }
 
-fn type_of(of: &Value, id: &Value, is_required: bool, depth: usize) -> Result<Type, String> {
+fn row_of_fields(fields: &[Field], depth: usize) -> Result<RowType, String> {
+    let mut converted = Vec::new();
+    for Field { id, name, required, field_type, .. } in fields {
+        let of = type_of(field_type, *id, *required, depth).map_err(|reason| format!("{name:?}: {reason}"))?;
+        converted.push((name.clone(), of));
+    }
+    RowType::new(converted)
+}
+
+fn type_of(field_type: &FieldType, id: i64, is_required: bool, depth: usize) -> Result<Type, String> {
+    const UNSUPPORTED: &str = "its type is not supported";
+
     if depth > DEPTH_MAX {
         return Err(format!("it is nested more than {DEPTH_MAX} deep"));
     }
-    let inner = |name: &str| {
-        let is_required = name == "key" || of[format!("{name}-required")] == true;
-        type_of(&of[name], &of[format!("{name}-id")], is_required, depth + 1).map(Box::new)
+
+    let inner = |field_type, id, is_required| type_of(field_type, id, is_required, depth + 1).map(Box::new);
+    let kind = match field_type {
+        FieldType::Primitive(name) => {
+            primitive_of(name).ok_or_else(|| format!("the type {name:.50} is not supported"))?
+        }
+        FieldType::Nested(nested) => match &**nested {
+            NestedType::Struct { fields, .. } => Kind::Row(row_of_fields(fields, depth + 1)?),
+            NestedType::List { element_id, element, element_required, .. } => {
+                Kind::Array(inner(element, *element_id, *element_required)?)
+            }
+            NestedType::Map { key_id, key: key @ FieldType::Primitive(_), value_id, value, value_required, .. } => {
+                Kind::Map(inner(key, *key_id, true)?, inner(value, *value_id, *value_required)?)
+            }
+            NestedType::Map { .. } => return Err(UNSUPPORTED.to_owned()),
+        },
+        FieldType::Unknown(_) => return Err(UNSUPPORTED.to_owned()),
     };
-    let kind = match (of.as_str(), of["type"].as_str()) {
-        (Some(name), _) => primitive_of(name).ok_or_else(|| format!("the type {name:.50} is not supported"))?,
-        (_, Some("struct")) => Kind::Row(row_of(of, depth + 1)?),
-        (_, Some("list")) => Kind::Array(inner("element")?),
-        (_, Some("map")) if of["key"].is_string() => Kind::Map(inner("key")?, inner("value")?),
-        _ => return Err("its type is not supported".to_owned()),
-    };
-    let id = id.as_i64().and_then(|id| id.try_into().ok()).ok_or("it has no id")?;
+
+    let id = i32::try_from(id).map_err(|_| "it has no id")?;
     Ok(Type { kind, is_nullable: !is_required, id: Some(id) })
 }
 
+/// Parses the name of one of Iceberg's primitive types.
 pub fn primitive_of(name: &str) -> Option<Kind> {
     if let Some((_, kind)) = PRIMITIVES.into_iter().find(|(known, _)| *known == name) {
         return Some(kind);
@@ -69,18 +85,21 @@ pub fn primitive_of(name: &str) -> Option<Kind> {
 }
 
 /// Returns the schema and the partition spec of a table that is created.
-pub fn new_table(schema: &RowType, partition_by: &[String], key: &[String]) -> Result<(Value, Value), String> {
-    let mut described = struct_of(schema, &mut 0).map_err(|reason| format!("option \"schema\": {reason}"))?;
+pub fn new_table(schema: &RowType, partition_by: &[String], key: &[String]) -> Result<(Schema, PartitionSpec), String> {
+    let columns = iceberg_fields(schema, &mut 0).map_err(|reason| format!("option \"schema\": {reason}"))?;
+    let mut table_schema = Schema::new(columns);
+
     let identifier = |name: &String| {
         let at = schema.position(name)?;
         let Type { kind, is_nullable, .. } = &schema.fields()[at].of;
-        (!is_nullable && kind.is_scalar() && !matches!(kind, Kind::Float | Kind::Double)).then_some(at + 1)
+        (!is_nullable && kind.is_scalar() && !matches!(kind, Kind::Float | Kind::Double)).then_some(at as i64 + 1)
     };
     // Iceberg takes only such fields as identifiers. The sink itself needs none.
     if let Some(ids) = key.iter().map(identifier).collect::<Option<Vec<_>>>().filter(|ids| !ids.is_empty()) {
-        described["identifier-field-ids"] = json!(ids);
+        table_schema.identifier_field_ids = Some(ids);
     }
-    let field = |(number, text): (usize, &String)| {
+
+    let field = |(field_id, text): (i64, &String)| {
         let (function, arguments) = call_of(text).unwrap_or(("identity", text));
         let (transform, name) = match (function, arguments.split_once(',')) {
             ("bucket" | "truncate", Some((count, name))) => (format!("{function}[{}]", count.trim()), name.trim()),
@@ -89,47 +108,62 @@ pub fn new_table(schema: &RowType, partition_by: &[String], key: &[String]) -> R
         let position = position_in(Some(schema), name)?;
         Transform::parse(&transform)?.result(&schema.fields()[position].of.kind)?;
         let name = if function == "identity" { name.to_owned() } else { format!("{name}_{function}") };
-        Ok(
-            json!({ "source-id": position + 1, "field-id": FIRST_PARTITION_ID + number, "name": name, "transform": transform }),
-        )
+        Ok(SpecField {
+            source_id: Some(position as i64 + 1),
+            field_id: Some(field_id),
+            name,
+            transform,
+            unknown: Map::new(),
+        })
     };
-    let fields: Result<Value, String> = partition_by.iter().enumerate().map(field).collect();
+    let fields: Result<Vec<_>, String> = (FIRST_PARTITION_ID..).zip(partition_by).map(field).collect();
     let fields = fields.map_err(|reason| format!("option \"partition-by\": {reason}"))?;
-    Ok((described, json!({ "spec-id": 0, "fields": fields })))
+    Ok((table_schema, PartitionSpec { spec_id: 0, fields, unknown: Map::new() }))
 }
 
 /// The fields of a struct get their ids before those in them, as in Iceberg's own libraries.
-fn struct_of(row: &RowType, last_id: &mut usize) -> Result<Value, String> {
+fn iceberg_fields(row: &RowType, last_id: &mut i64) -> Result<Vec<Field>, String> {
     let ids = *last_id + 1..;
-    *last_id += row.fields().len();
+    *last_id += row.fields().len() as i64;
+
     let fields = row.fields().iter().zip(ids).map(|(field, id)| {
-        let of = described(&field.of.kind, last_id).map_err(|reason| format!("{:?}: {reason}", field.name))?;
-        Ok(json!({ "id": id, "name": field.name, "required": !field.of.is_nullable, "type": of }))
+        let of = iceberg_type(&field.of.kind, last_id).map_err(|reason| format!("{:?}: {reason}", field.name))?;
+        Ok(Field::new(id, &field.name, !field.of.is_nullable, of))
     });
-    Ok(json!({ "type": "struct", "fields": fields.collect::<Result<Value, String>>()? }))
+    fields.collect()
 }
 
-/// Returns the JSON of a type, whose parts get the next ids.
-pub fn described(kind: &Kind, last_id: &mut usize) -> Result<Value, String> {
+/// Converts a type to Iceberg's. The parts of a nested type get the ids after `last_id`.
+pub fn iceberg_type(kind: &Kind, last_id: &mut i64) -> Result<FieldType, String> {
     let id = *last_id + 1;
-    let widened = match kind {
-        Kind::Row(row) => return struct_of(row, last_id),
+    let unknown = Map::new();
+    let nested = match kind {
+        Kind::Row(row) => NestedType::Struct { fields: iceberg_fields(row, last_id)?, unknown },
         Kind::Array(item) => {
             *last_id += 1;
-            let element = described(&item.kind, last_id)?;
-            return Ok(
-                json!({ "type": "list", "element-id": id, "element": element, "element-required": !item.is_nullable }),
-            );
+            let element = iceberg_type(&item.kind, last_id)?;
+            NestedType::List { element_id: id, element, element_required: !item.is_nullable, unknown }
         }
         Kind::Map(key, value) => {
             *last_id += 2;
-            return Ok(json!({
-                "type": "map", "key-id": id, "key": described(&key.kind, last_id)?,
-                "value-id": id + 1, "value": described(&value.kind, last_id)?, "value-required": !value.is_nullable,
-            }));
+            NestedType::Map {
+                key_id: id,
+                key: iceberg_type(&key.kind, last_id)?,
+                value_id: id + 1,
+                value: iceberg_type(&value.kind, last_id)?,
+                value_required: !value.is_nullable,
+                unknown,
+            }
         }
-        Kind::Decimal { precision, scale } => return Ok(json!(format!("decimal({precision}, {scale})"))),
-        Kind::Binary(length) => return Ok(json!(format!("fixed[{length}]"))),
+        _ => return primitive_name(kind).map(FieldType::Primitive),
+    };
+    Ok(FieldType::Nested(Box::new(nested)))
+}
+
+fn primitive_name(kind: &Kind) -> Result<String, String> {
+    let widened = match kind {
+        Kind::Decimal { precision, scale } => return Ok(format!("decimal({precision}, {scale})")),
+        Kind::Binary(length) => return Ok(format!("fixed[{length}]")),
         Kind::TinyInt | Kind::SmallInt => &Kind::Int,
         Kind::Time(..=DIGITS) => &Kind::Time(DIGITS),
         Kind::Timestamp(..=DIGITS) => &Kind::Timestamp(DIGITS),
@@ -138,6 +172,6 @@ pub fn described(kind: &Kind, last_id: &mut usize) -> Result<Value, String> {
     };
     let found = PRIMITIVES.into_iter().find(|(_, known)| known == widened);
     found
-        .map(|(name, _)| json!(name))
+        .map(|(name, _)| name.to_owned())
         .ok_or_else(|| format!("Iceberg has no type for {kind}: declare {DIGITS} digits of precision"))
 }

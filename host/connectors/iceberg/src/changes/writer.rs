@@ -125,16 +125,15 @@ impl Writer {
     fn check_kept(&mut self, name: &str, description: &Description) -> Result<(), ConnectorError> {
         let copy = format!("the Iceberg table \"{name}\"");
         let lost = |message| ConnectorError::Service { message, remedy: COPY_AGAIN };
-        let table = self.catalog.persist(name, |catalog| catalog.load(name))?;
+        let table = self.catalog.retry(name, |catalog| catalog.load(name))?;
         let table = table.ok_or_else(|| {
             lost(format!("{copy} is missing; creating it now would miss the rows that the source has already sent"))
         })?;
         if !self.options.evolve || self.options.schema.is_some() {
             return Ok(());
         }
-        let schema = table.schema(table.current_schema_id).map_err(|reason| unusable(name, reason))?;
-        let fields = || schema["fields"].as_array().into_iter().flatten();
-        description.check_kept(&copy, |column| fields().any(|field| field["name"] == column)).map_err(lost)
+        let schema = table.current_schema().map_err(|reason| unusable(name, reason))?;
+        description.check_kept(&copy, |column| schema.has_column_named(column)).map_err(lost)
     }
 
     /// Looks at a table, and writes its next rows as it is now.
@@ -150,7 +149,7 @@ impl Writer {
         let wanted = Wanted { schema, key, creates, is_exact: options.schema.is_none() };
         let table = find_table(&mut self.catalog, &options, name, wanted)?;
         if description.is_some_and(|description| description.first)
-            && self.catalog.persist(name, |_| has_rows(name, &table, &self.systems))?
+            && self.catalog.retry(name, |_| has_rows(name, &table, &self.systems))?
         {
             return Err(ConnectorError::Service {
                 message: format!("cannot write the initial snapshot: the Iceberg table \"{name}\" has rows already"),
