@@ -5,6 +5,7 @@ mod changes;
 mod explode;
 mod output;
 mod ports;
+mod timed_rows;
 mod tree;
 mod watermarks;
 

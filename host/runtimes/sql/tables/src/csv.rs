@@ -14,6 +14,9 @@ use crate::{nulled, text};
 /// Flink quotes a longer text without looking at it.
 const UNQUOTED_CHARS_MAX: usize = 24;
 
+/// The file source puts this before a field that it has taken from the file's path. It is not UTF-8.
+const PATH_MARK: &[u8] = b"\xfe";
+
 #[derive(Clone)]
 pub struct Csv {
     pub delimiter: u8,
@@ -113,7 +116,20 @@ impl Csv {
         field.is_empty() || self.trims_spaces || self.null_literal.as_ref().is_some_and(|null| null.as_bytes() == field)
     }
 
-    pub fn parse(&self, field: &str, ty: &Type) -> Result<Value, String> {
+    /// Converts a field. A value from the path is read as with `PARTITIONED BY`, whatever the file's notation is.
+    pub fn read(&self, field: &[u8], ty: &Type) -> Result<Value, String> {
+        let Some(from_path) = field.strip_prefix(PATH_MARK).filter(|_| self.is_file) else {
+            return self.parse(text::utf8(field)?, ty);
+        };
+
+        let given = text::utf8(from_path)?;
+        if given == "NULL" && !ty.is_string() {
+            return Ok(Value::Null);
+        }
+        text::parse(given, ty, Dialect::TYPED).or_else(|_| self.parse(given, ty))
+    }
+
+    fn parse(&self, field: &str, ty: &Type) -> Result<Value, String> {
         let field = if self.trims_spaces { field.trim() } else { field };
         if self.null_literal.as_deref() == Some(field) || field.is_empty() && !self.has_empty_strings {
             return Ok(Value::Null);

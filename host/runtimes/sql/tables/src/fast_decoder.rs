@@ -81,7 +81,7 @@ impl CsvReader {
                 Split::Parsed(fields) => Span::of(fields.field(*index)),
             };
             if read_plain(csv, text, shape, &mut columns[*column], row).is_none() {
-                let value = csv.parse(sql_scalar::utf8(text.bytes())?, &payload.fields[*index].ty).ok()?;
+                let value = csv.read(text.bytes(), &payload.fields[*index].ty).ok()?;
                 columns[*column].set(row, &value);
             }
         }

@@ -13,6 +13,7 @@ use crate::fields::Fields;
 use crate::json::{Dialect, ReadValues, Reader, quote_non_finite};
 use crate::lost_changes;
 use crate::payload::{Codec, Debezium, Payload};
+use crate::stamp::{EventParts, Stamp, Stamper};
 use crate::text::{shown, utf8};
 
 /// Maximum number of values in the rows of one JSON array.
@@ -51,6 +52,8 @@ pub struct Rows {
     pub needed: Vec<bool>,
     /// The number of malformed records that were left out.
     pub skipped: i64,
+    /// Fills the last column of events.
+    pub(crate) stamper: Option<Stamper>,
     parser: Option<Box<CsvParser>>,
     /// The last schema of a Debezium event as text and parsed, and the type that is declared for events.
     event_types: Option<(String, Json<'static>, Kind)>,
@@ -87,9 +90,14 @@ impl Rows {
 
     /// Reads a payload into cleared rows.
     pub fn read(&mut self, payload: &Payload, bytes: &[u8]) -> Result<(), String> {
+        let skipped_before = self.skipped;
         match self.read_payload(payload, bytes) {
             Ok(()) => {}
-            Err(ReadError::Malformed(_)) if payload.codec.ignores_errors() => self.skip(),
+            Err(ReadError::Malformed(_)) if payload.codec.ignores_errors() => {
+                // The bad elements of a broken array do not count a second time.
+                self.skipped = skipped_before;
+                self.skip();
+            }
             Err(ReadError::Malformed(reason) | ReadError::Fatal(reason)) => return Err(reason),
         }
         Ok(())
@@ -152,19 +160,32 @@ impl Rows {
         let mut operation = None;
         let (mut schema, mut inner) = (None, None);
         self.before.fill(Value::Null);
-        let result = reader.members(|reader, name| match name {
-            "payload" if is_outer => reader.skip().map(|json| inner = Some(json)),
-            _ if reader.eat_null() => Ok(()),
-            "schema" => reader.skip().map(|json| schema = Some(json)),
-            "op" => reader.string().map(|text| operation = Some(text)),
-            "after" => read_object(reader, payload, &self.needed, &mut self.after).map(|()| self.has_after = true),
-            "before" if debezium.is_upsert => {
-                let partial = Dialect { requires_fields: false, refuses_placeholders: false, ..debezium.dialect };
-                self.has_before = true;
-                read_object(&mut Reader::new(reader.skip()?, partial), payload, &self.needed, &mut self.before)
+        let mut parts = EventParts::default();
+        let result = reader.members(|reader, name| {
+            let start = reader.position;
+            match name {
+                "payload" if is_outer => reader.skip().map(|json| inner = Some(json)),
+                _ if reader.eat_null() => Ok(()),
+                "schema" => reader.skip().map(|json| schema = Some(json)),
+                "op" => reader.string().map(|text| operation = Some(text)),
+                "after" => read_object(reader, payload, &self.needed, &mut self.after).map(|()| self.has_after = true),
+                "before" if debezium.is_upsert => {
+                    let partial = Dialect { requires_fields: false, refuses_placeholders: false, ..debezium.dialect };
+                    self.has_before = true;
+                    read_object(&mut Reader::new(reader.skip()?, partial), payload, &self.needed, &mut self.before)
+                }
+                "before" => {
+                    read_object(reader, payload, &self.needed, &mut self.before).map(|()| self.has_before = true)
+                }
+                _ => reader.skip().map(drop),
+            }?;
+            match name {
+                "before" => parts.before = &text[start..reader.position],
+                "after" => parts.after = &text[start..reader.position],
+                "source" => parts.source = &text[start..reader.position],
+                _ => {}
             }
-            "before" => read_object(reader, payload, &self.needed, &mut self.before).map(|()| self.has_before = true),
-            _ => reader.skip().map(drop),
+            Ok(())
         });
         match result {
             Ok(()) => reader.end()?,
@@ -174,7 +195,13 @@ impl Rows {
         }
 
         match (operation, inner, schema) {
-            (Some(operation), ..) => self.apply_operation(&operation, debezium),
+            (Some(operation), ..) => {
+                if let Some(stamper) = &mut self.stamper {
+                    let last = self.needed.len() - 1;
+                    [self.before[last], self.after[last]] = stamper.stamp(&operation, parts)?.map(Stamp::to_value);
+                }
+                self.apply_operation(&operation, debezium)
+            }
             (None, Some(inner), Some(schema)) if inner != "null" => {
                 let event = self.convert_event(payload, schema, inner)?;
                 self.read_event(payload, debezium, utf8(&event)?, false)
@@ -253,7 +280,7 @@ impl Rows {
         }
 
         let field = &payload.fields[index];
-        self.after[position] = utf8(bytes).and_then(|text| csv.parse(text, &field.ty)).map_err(|reason| {
+        self.after[position] = csv.read(bytes, &field.ty).map_err(|reason| {
             let is_header = bytes.trim_ascii().eq_ignore_ascii_case(field.name.as_bytes());
             if is_header {
                 let hint = "if the file has a header, add 'csv.header' = 'true' to the table's WITH options";

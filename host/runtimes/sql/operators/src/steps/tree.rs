@@ -13,6 +13,7 @@ use super::changes::{Receiver, Receivers};
 use super::explode::{Explode, Exploder};
 use super::output::Output;
 use super::ports::{Encoding, Port};
+use super::timed_rows::TimedRows;
 use super::watermarks::Watermarks;
 use crate::aggregates::{Combiner, Combining};
 use crate::remote::Messages;
@@ -29,6 +30,8 @@ pub enum Step {
         outer: Option<Expr>,
     },
     Watermark(Expr),
+    /// Skips and counts the inserts whose event time, in this column, is NULL.
+    TimedRows(usize),
     Hash(Vec<usize>),
     /// Like `Hash`, for inserts that may be aggregated first.
     Combine(Vec<usize>, Combining),
@@ -154,6 +157,9 @@ impl Placed {
                 is_previewing: false,
                 next,
             }),
+            Step::TimedRows(column) => {
+                Box::new(TimedRows { host: Rc::clone(&context.host), node: context.node, column: *column, next })
+            }
             Step::Hash(key) => Box::new(port(key, Encoding::Keyed(None))),
             Step::Combine(key, combining) => {
                 Box::new(port(key, Encoding::Keyed(Some(Combiner::new(combining).into()))))

@@ -61,8 +61,24 @@ fn without_joint(date: &str) -> &str {
 fn time_of_day(digits: &str) -> Option<(i64, u32)> {
     let (kept, dropped) = digits.split_at(digits.len().min(CLOCK_BYTES_MAX));
     let kept = kept.replace(',', ".");
-    let mut text = TimeText::new(&kept, true);
-    text.time().filter(|_| text.has_ended() && is_digits(dropped))
+    if !is_digits(dropped) {
+        return None;
+    }
+
+    // In ISO 8601, 24:00 is the midnight that ends a day.
+    if let Some(rest) = kept.strip_prefix("24:") {
+        return (ordinary_time(&format!("00:{rest}"))? == (0, 0)).then_some((24 * HOUR_SECONDS, 0));
+    }
+    // A leap second repeats the second before it, so that it stays in its day.
+    if kept.get(2..8) == Some(":59:60") {
+        return ordinary_time(&kept.replacen(":59:60", ":59:59", 1));
+    }
+    ordinary_time(&kept)
+}
+
+fn ordinary_time(digits: &str) -> Option<(i64, u32)> {
+    let mut text = TimeText::new(digits, true);
+    text.time().filter(|_| text.has_ended())
 }
 
 /// Applies AM or PM, if the text begins with one, and returns the rest of the text.

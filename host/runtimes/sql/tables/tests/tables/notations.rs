@@ -3,7 +3,7 @@
 use sql_scalar::{Settings, Type};
 use sql_tables::Table;
 
-use crate::harness::{select, stream};
+use crate::harness::{select, stream, table};
 
 const MONEY: Type = Type::Decimal(12, 2);
 const STAMP: Type = Type::Timestamp(3);
@@ -36,7 +36,8 @@ fn unambiguous_spellings_need_no_option() {
         ),
         (Type::Date, "2026-09-09", "09/09/2026|Sept. 9, 2026"),
         (Type::Time(3), "00:05:00", "12:05 AM|12:05\u{202f}a.m.|00:05:00Z|00:05:00,000"),
-        (STAMP, "2026-01-31 00:00:00", "2026-01-31|31-Jan-2026"),
+        (STAMP, "2026-01-31 00:00:00", "2026-01-31|31-Jan-2026|2026-01-30T24:00:00|2026-01-30 24:00"),
+        (INSTANT, "2016-12-31 23:59:59Z", "2016-12-31T23:59:60Z|2016-12-31T15:59:60-08:00"),
         (STAMP, "2026-01-31 20:00:00", "2026/01/31 20:00|1/31/2026, 8:00:00 PM|Sat Jan 31 20:00:00 2026"),
         (STAMP, "2026-01-31 12:00:00.123", "2026-01-31 12:00:00,123|2026-01-31t12:00:00.123456789012"),
         (INSTANT, "2026-01-31 08:00:00Z", "2026-01-31 08:00:00 UTC|20260131T080000Z|31/Jan/2026:03:00:00 -0500"),
@@ -153,4 +154,28 @@ fn the_bare_nan_and_infinity_of_python_are_numbers() {
     let table = stream(&[("s", Type::STRING), ("v", Type::Array(Type::Double.into()))], "");
     let row = select(&table, r#"{"s": "\" NaN", "unused": NaN, "v": [NaN, Infinity, -Infinity]}"#).unwrap();
     assert_eq!(row, r#"{"after":["\" NaN",["NaN","Infinity","-Infinity"]]}"#);
+}
+
+#[test]
+fn a_value_from_the_path_ignores_the_notation_of_the_file() {
+    let options = "connector=filesystem path=/in format=csv csv.thousands-separator=. csv.null-literal=NA";
+    for (ty, given, standard) in [
+        (Type::Decimal(9, 3), "1.125", "1.125"),
+        (Type::STRING, "NA", "NA"),
+        (Type::STRING, "NULL", "NULL"),
+        (Type::Int, "NULL", ""),
+    ] {
+        let length = given.len() as u32 + 1;
+        let record = [&1u32.to_le_bytes()[..], &length.to_le_bytes(), b"\xfe", given.as_bytes()].concat();
+        let expected = select(&declare("csv", &ty, ""), standard).unwrap();
+        assert_eq!(select(&table(&[("v", ty)], options), record).unwrap(), expected);
+    }
+}
+
+#[test]
+fn a_log_line_that_begins_like_an_array_is_one_skipped_record() {
+    let table = declare("json", &Type::Int, "ignore-parse-errors=true");
+    let mut decoder = (sql_tables::source(&table, &Settings::default()).unwrap().decoder)(&[true]);
+    decoder.decode(0, b"[2024-01-01 10:00] started").unwrap();
+    assert_eq!(decoder.take_skipped(), 1);
 }
