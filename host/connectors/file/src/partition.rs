@@ -199,14 +199,18 @@ fn escaped_value<'a>(path: &'a str, name: &str) -> Option<&'a str> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FolderValue {
     Null,
+    /// `NULL`, which is DuckDB's null, but also a valid string.
+    NullWord,
     Text(String),
 }
 
 /// Returns the value of a column that was not declared as a partition field, if the path has a folder for it.
 pub fn folder_value(path: &str, name: &str, null: Option<&str>) -> Option<FolderValue> {
     let value = escaped_value(path, name)?;
-    // The last one is DuckDB's null.
-    if NULLS.contains(&value) || null == Some(value) || value == "NULL" {
+    if value == "NULL" && null != Some(value) {
+        return Some(FolderValue::NullWord);
+    }
+    if NULLS.contains(&value) || null == Some(value) {
         return Some(FolderValue::Null);
     }
     unescaped(value).map(FolderValue::Text)

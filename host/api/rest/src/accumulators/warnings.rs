@@ -57,12 +57,20 @@ fn warning(name: &str, count: u64) -> Option<DataWarning> {
         ),
         DataCounter::UnterminatedLines => (
             format!("{} held back at the end of a monitored file", were("unterminated record")),
-            "It is read when its line ending arrives, and `millrace logs` names the file. If such files are complete, \
+            "It is read when the rest of it arrives, and `millrace logs` names the file. If such files are complete, \
              set 'source.last-line-timeout'",
         ),
         DataCounter::PaddedFiles => (
             format!("{} read with a space after each delimiter, which is part of the text", were("CSV file")),
             "Set 'csv.trim-spaces' to 'true' to remove the spaces, or to 'false' to keep them",
+        ),
+        DataCounter::EmptyRows => (
+            format!("{} skipped", were("empty CSV row")),
+            "Set 'csv.empty-rows' to 'keep' if such rows are data",
+        ),
+        DataCounter::PathConflicts => (
+            format!("{} read with a field that differs from its NAME=VALUE directory", were("CSV file")),
+            "The field's value was used. If the files should not contain that column, declare it in PARTITIONED BY",
         ),
         DataCounter::FailedRecords => (
             format!("{} skipped after causing a failure", were("record")),

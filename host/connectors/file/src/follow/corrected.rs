@@ -68,7 +68,7 @@ pub fn plan_corrected(
         }
         let correction = Correction { file: &file, planned_to: known.planned_to(), keeps_positions };
         let mut pieces = correction.unread(&lost, options)?;
-        if lost.last().is_none_or(|last| last.split.end < known.planned_to()) {
+        if lost.last().is_none_or(|last| !file.is_last_split(last.split.end, known.planned_to())) {
             let appended = correction.find(&known.fingerprint.end, true)?..file.found.stamp.length;
             pieces.push(correction.piece(appended, options)?);
         }
@@ -109,7 +109,7 @@ impl Correction<'_> {
             };
             let start = self.find(&start, !pieces.is_empty())?;
             let end = match last.origin.marks {
-                _ if last.end == self.planned_to => self.file.found.stamp.length,
+                _ if self.file.is_last_split(last.end, self.planned_to) => self.file.found.stamp.length,
                 marks => self.find(&marks?.fingerprint.end, true)?,
             };
             pieces.push(self.piece(start..end, options)?);

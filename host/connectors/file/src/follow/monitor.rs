@@ -123,7 +123,7 @@ impl Scan<'_> {
         // What an emptied file once had is not its content, even if it gets the same lines again.
         let may_be = |known: &Known| known.is_file(found) && !known.was_emptied();
         let places = self.unmatched.with_inode(found.inode(), may_be);
-        let Some((file, known)) = self.find(found, places, Candidate::continues)? else { return Ok(false) };
+        let Some((file, known)) = self.find(found, places, Candidate::extends)? else { return Ok(false) };
         // A copy that has grown was incomplete, and is compared with its original again.
         let is_settled = !known.is_copy || known.planned_to() == file.found.stamp.length;
         if is_settled {
@@ -155,7 +155,7 @@ impl Scan<'_> {
             // The next copy of a log takes the name of the last one, and may begin with the same lines.
             places.extend(self.unmatched.among(self.named_like(found).into_iter(), |known| !known.is_copy));
         }
-        let Some((file, known)) = self.find(found, places, Candidate::continues)? else { return Ok(false) };
+        let Some((file, known)) = self.find(found, places, Candidate::extends)? else { return Ok(false) };
         self.plan_appended(&file, &known);
         Ok(true)
     }
@@ -330,7 +330,8 @@ impl Scan<'_> {
 
     /// Plans what a file has beyond the bytes of a known one.
     fn plan_appended(&mut self, file: &Candidate, known: &Known) {
-        let mut piece = file.piece(known.fingerprint.end, self.options);
+        let start = file.added_elements(known).unwrap_or(known.fingerprint.end);
+        let mut piece = file.piece(start, self.options);
         let mut now = Known { is_copy: known.is_copy, ..self.known(file) };
         let waited_ms = self.now_ms.abs_diff(known.planned_at_ms);
         if piece.is_sequential && waited_ms < known.planned_to() / REREAD_BYTES_PER_MS {

@@ -114,6 +114,7 @@ impl Lister {
             return Ok(());
         }
 
+        #[allow(clippy::disallowed_methods, reason = "listing blocks, so it does not run on a thread of the runtime")]
         std::thread::sleep(Duration::from_millis(FRESH_MS.unsigned_abs()));
         let unchanged: HashSet<u128> = self.find(Need::Nothing)?.iter().map(key).collect();
         for file in files {

@@ -62,6 +62,7 @@ impl Case {
     fn new(name: &str, content: &[u8], options: &str) -> Self {
         let temp = tempfile::tempdir().unwrap();
         let file = temp.path().join(name);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(&file, content).unwrap();
         let options = format!(r#"{{"paths": ["{}"] {options}}}"#, file.display());
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();

@@ -4,7 +4,8 @@ use millrace_connector_api::ConnectorError;
 use millrace_formats::csv::{CsvRecord, Fed};
 use millrace_formats::line::{Line, LineEnd};
 
-use super::csv_layout::{CsvLayout, DELIMITERS};
+use super::csv_layout::{CsvColumn, CsvLayout, DELIMITERS};
+use super::csv_records::without_extra_return;
 use super::lines::{LineReader, Next};
 use crate::source::options::FileSourceOptions;
 
@@ -65,13 +66,16 @@ async fn layout_of_first_record(
         }
         match lines.next()? {
             Next::NotUtf8(_, error) if options.header() => break Err(error),
-            Next::Line(line) | Next::NotUtf8(line, _) => match parser.feed(line) {
-                Ok(Fed::Record(first)) if !first.is_blank() && !options.is_empty_row(line.content) => {
-                    break CsvLayout::of(&path, &first, delimiter, options);
+            Next::Line(line) | Next::NotUtf8(line, _) => {
+                let line = without_extra_return(line, &parser, options);
+                match parser.feed(line) {
+                    Ok(Fed::Record(first)) if !first.is_blank() && !options.is_empty_row(line.content) => {
+                        break CsvLayout::of(&path, &first, delimiter, options);
+                    }
+                    Ok(_) => {}
+                    Err(error) => break Err(malformed(error)),
                 }
-                Ok(_) => {}
-                Err(error) => break Err(malformed(error)),
-            },
+            }
             Next::NeedMore => lines.refill().await?,
             Next::Unfinished => return Ok(None),
             Next::End => {
@@ -105,20 +109,37 @@ async fn layout_of_table(
     options: &FileSourceOptions,
 ) -> Result<Option<CsvLayout>, ConnectorError> {
     let with_path = CsvLayout::around_path_columns(&lines.shared_path(), options);
-    let whole = CsvLayout::all(with_path.wanted.len(), with_path.delimiter);
+    let mut whole = CsvLayout::all(with_path.wanted.len(), with_path.delimiter);
     if whole.fields == with_path.fields {
         return Ok(Some(whole));
     }
 
     let sample = Sample::read(lines).await?;
-    let counts = sample.field_counts(options);
-    if counts.is_empty() && sample.is_unfinished {
+    let ends_with_path_column = matches!(with_path.wanted.last(), Some(CsvColumn::Folder(_)));
+    let (mut records, mut votes_with_path, mut votes_whole, mut trailing) = (0, 0, 0, 0);
+    sample.for_each_record(options, |record| {
+        records += 1;
+        let has_extra_delimiter = |fields: usize| record.len() == fields + 1 && record.field(fields).is_empty();
+
+        if record.len() == with_path.fields {
+            votes_with_path += 1;
+        } else if has_extra_delimiter(with_path.fields) && (ends_with_path_column || record.len() < whole.fields) {
+            trailing += 1;
+        } else if record.len() == whole.fields || has_extra_delimiter(whole.fields) {
+            votes_whole += 1;
+            whole.contradicts_path |= with_path.differs_from_path(record);
+        }
+    });
+    // If other records have a value in that place, an empty last field may be a NULL.
+    if votes_whole == 0 {
+        votes_with_path += trailing;
+    }
+    if records == 0 && sample.is_unfinished {
         return Ok(None);
     }
 
     // The majority decides, because any one record may be malformed.
-    let votes = |layout: &CsvLayout| counts.iter().filter(|count| **count == layout.fields).count();
-    Ok(Some(if votes(&with_path) > votes(&whole) { with_path } else { whole }))
+    Ok(Some(if votes_with_path > votes_whole { with_path } else { whole }))
 }
 
 /// The next lines of a file.
@@ -139,7 +160,7 @@ impl Sample {
         while sample.lines.len() < SAMPLE_LINES_MAX && lines.position() - start < SAMPLE_BYTES_MAX {
             match lines.next() {
                 Ok(Next::Line(line) | Next::NotUtf8(line, _)) => {
-                    let content = line.content.to_vec();
+                    let content = line.content.strip_suffix(b"\r").unwrap_or(line.content).to_vec();
                     sample.lines.push((content, lines.position()));
                 }
                 Ok(Next::NeedMore) => lines.refill().await?,
@@ -176,17 +197,15 @@ impl Sample {
         })
     }
 
-    fn field_counts(&self, options: &FileSourceOptions) -> Vec<usize> {
+    fn for_each_record(&self, options: &FileSourceOptions, mut visit: impl FnMut(&CsvRecord<'_>)) {
         let mut parser = options.csv_parser(options.syntax().delimiter);
-        let mut counts = Vec::new();
         for (content, _) in &self.lines {
             match parser.feed(Line { content, position: 0, end: LineEnd::Newline }) {
-                Ok(Fed::Record(record)) => counts.push(record.len()),
+                Ok(Fed::Record(record)) => visit(&record),
                 Ok(Fed::Blank | Fed::Continues) => {}
                 Err(_) => parser.reset(),
             }
         }
-        counts
     }
 }
 

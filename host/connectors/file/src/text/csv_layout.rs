@@ -1,9 +1,9 @@
 //! The columns of a CSV file, and which of them to read.
 
 use millrace_connector_api::ConnectorError;
-use millrace_formats::csv::{CsvRecord, bad_field_count};
+use millrace_formats::csv::{CsvRecord, NULL_FIELD, bad_field_count};
 
-use crate::partition::{FolderValue, folder_value};
+use crate::partition::{FolderValue, HIVE_NULL, folder_value};
 use crate::source::options::FileSourceOptions;
 
 /// Maximum number of column names in an error.
@@ -12,11 +12,28 @@ const NAMES_SHOWN_MAX: usize = 50;
 /// The delimiters that spreadsheets and databases export.
 pub const DELIMITERS: [u8; 4] = *b",;\t|";
 
+/// Precedes a value from the path if fields get types, because the file's notation and null literal do not apply to it.
+/// It is not UTF-8, so no text begins with it. SQL's CSV decoder has the same constant.
+pub const PATH_MARK: &[u8] = b"\xfe";
+
 /// Where the values of a column come from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CsvColumn {
     Field(usize),
-    Folder(FolderValue),
+    /// The field that every row gets from the path.
+    Folder(Vec<u8>),
+}
+
+/// Returns the field for a column, if the path has a directory for it.
+fn path_field(path: &str, name: &str, options: &FileSourceOptions) -> Option<Vec<u8>> {
+    let has_types = options.table || options.schema.is_some();
+    let mark = if has_types { PATH_MARK } else { &[] };
+    Some(match folder_value(path, name, options.partition_null.as_deref())? {
+        FolderValue::Null if has_types => NULL_FIELD.to_vec(),
+        FolderValue::Null => HIVE_NULL.into(),
+        FolderValue::NullWord => [mark, b"NULL"].concat(),
+        FolderValue::Text(text) => [mark, text.as_bytes()].concat(),
+    })
 }
 
 /// Which fields of each record become columns of a row.
@@ -29,19 +46,27 @@ pub struct CsvLayout {
     pub delimiter: u8,
     /// Whether the header has a space after each delimiter.
     pub is_padded: bool,
+    /// Whether a field was taken for a column of the path only by its position, and has another value.
+    pub contradicts_path: bool,
 }
 
 impl CsvLayout {
     /// Returns the layout that reads all fields in their own order.
     pub fn all(fields: usize, delimiter: u8) -> Self {
-        Self { fields, wanted: (0..fields).map(CsvColumn::Field).collect(), delimiter, is_padded: false }
+        Self {
+            fields,
+            wanted: (0..fields).map(CsvColumn::Field).collect(),
+            delimiter,
+            is_padded: false,
+            contradicts_path: false,
+        }
     }
 
     /// Returns the layout of a file that has the declared columns in order, except for those that its path names.
     pub fn around_path_columns(path: &str, options: &FileSourceOptions) -> Self {
         let mut layout = Self::all(0, options.syntax().delimiter);
         for name in options.columns.iter().flatten() {
-            if let Some(value) = folder_value(path, name, options.partition_null.as_deref()) {
+            if let Some(value) = path_field(path, name, options) {
                 layout.wanted.push(CsvColumn::Folder(value));
             } else {
                 layout.wanted.push(CsvColumn::Field(layout.fields));
@@ -80,7 +105,7 @@ impl CsvLayout {
             } else {
                 ""
             };
-            let in_path = |column: &str| folder_value(path, column, options.partition_null.as_deref());
+            let in_path = |column: &str| path_field(path, column, options);
             layout.wanted = find_all(&names, columns, in_path).map_err(|reason| refuse(reason + hint))?;
         } else if columns.len() != fields {
             let with_path = Self::around_path_columns(path, options);
@@ -93,6 +118,19 @@ impl CsvLayout {
             }
         }
         Ok(layout)
+    }
+
+    /// Returns whether a record that has all columns differs from the values of the path.
+    pub fn differs_from_path(&self, record: &CsvRecord<'_>) -> bool {
+        self.wanted.iter().enumerate().any(|(at, column)| match column {
+            CsvColumn::Folder(field) => field.strip_prefix(PATH_MARK).is_some_and(|text| text != record.field(at)),
+            CsvColumn::Field(_) => false,
+        })
+    }
+
+    /// Returns whether a line would have the right number of fields if its quotes were ordinary text.
+    pub fn fits(&self, line: &[u8]) -> bool {
+        memchr::memchr_iter(self.delimiter, line).count() + 1 == self.fields
     }
 
     /// Fails for a record with an unexpected number of fields, unless Flink would read it into a table.
@@ -121,7 +159,7 @@ impl CsvLayout {
 fn find_all(
     names: &[&[u8]],
     columns: &[String],
-    in_path: impl Fn(&str) -> Option<FolderValue>,
+    in_path: impl Fn(&str) -> Option<Vec<u8>>,
 ) -> Result<Vec<CsvColumn>, String> {
     let mut wanted = Vec::new();
     let mut meant: Vec<Option<&str>> = vec![None; names.len()];

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use millrace_connector_api::ConnectorError;
-use millrace_formats::csv::{CsvParser, CsvRecord, Fed, NULL_FIELD};
-use millrace_formats::line::{Line, Malformed};
+use millrace_formats::csv::{CsvParser, CsvRecord, Fed, NULL_FIELD, bad_field_count};
+use millrace_formats::line::{Line, LineEnd, Malformed};
 use millrace_formats::typed::{Cell, Kind, RowType, parse_text};
 use millrace_wire::encode_fields;
 
-use super::csv_layout::{CsvColumn, CsvLayout};
-use crate::partition::{FolderValue, HIVE_NULL, Partition};
+use super::csv_layout::{CsvColumn, CsvLayout, PATH_MARK};
+use crate::partition::Partition;
 use crate::source::options::FileSourceOptions;
 
 pub struct CsvRecords {
@@ -18,16 +18,44 @@ pub struct CsvRecords {
     options: Arc<FileSourceOptions>,
     /// Set if a line of the current record has invalid bytes. The record is still parsed, to find its end.
     pub invalid_text: Option<ConnectorError>,
-    /// Without quotes, an empty line is the only way to write a single empty field.
+    /// Whether an empty line is a record of one empty field.
     keeps_empty_lines: bool,
+    /// The number of empty rows that were left out since the last report.
+    pub empty_rows: u64,
+    /// Describes the lines of the record that is open.
+    open_lines: QuotedLines,
+    /// Describes the lines of the record that has just failed for its number of fields.
+    pub failed_lines: QuotedLines,
+}
+
+/// Which lines of a record with quoted line breaks could be records of their own.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct QuotedLines {
+    first_fits: bool,
+    pub later_fitting: u64,
+}
+
+impl QuotedLines {
+    /// Returns whether a stray quote has probably joined separate records, up to another quote such as an inch mark.
+    pub fn are_separate(self) -> bool {
+        self.first_fits && self.later_fitting > 0
+    }
 }
 
 impl CsvRecords {
     pub fn new(layout: CsvLayout, options: &Arc<FileSourceOptions>) -> Self {
-        let keeps_empty_lines =
-            options.table && !options.header() && layout.fields == 1 && options.syntax().quote.is_none();
-        let parser = options.csv_parser(layout.delimiter);
-        Self { parser, layout, options: Arc::clone(options), invalid_text: None, keeps_empty_lines }
+        // Without quotes, an empty line is the only way to write a single empty field.
+        let keeps_empty = if options.header() { !options.skip_empty_rows } else { options.syntax().quote.is_none() };
+        Self {
+            parser: options.csv_parser(layout.delimiter),
+            keeps_empty_lines: options.table && layout.fields == 1 && keeps_empty,
+            layout,
+            options: Arc::clone(options),
+            invalid_text: None,
+            empty_rows: 0,
+            open_lines: QuotedLines::default(),
+            failed_lines: QuotedLines::default(),
+        }
     }
 
     /// Writes the row that a line completes, and returns its position. After an error, the parser is still open if the
@@ -39,13 +67,24 @@ impl CsvRecords {
         partition: &Partition,
         row: &mut Vec<u8>,
     ) -> Result<Option<u64>, ConnectorError> {
-        let is_ignored = !self.parser.is_open() && self.is_ignored(path, line.content);
-        let Self { parser, layout, options, invalid_text, keeps_empty_lines } = self;
+        let line = without_extra_return(line, &self.parser, &self.options);
+        let continues = self.parser.is_open();
+        let begins_with_value = matches!(line.content, [first, ..] if *first != self.layout.delimiter);
+        let may_be_ignored = !begins_with_value || self.options.skip_prefix.is_some();
+        let is_ignored = may_be_ignored && !continues && self.ignore(path, line.content);
+        let Self { parser, layout, options, invalid_text, keeps_empty_lines, open_lines, failed_lines, .. } = self;
 
         let fed = if is_ignored { Ok(Fed::Blank) } else { parser.feed(line) };
         let record = match fed {
             Ok(Fed::Record(record)) => record,
-            Ok(Fed::Continues) => return Ok(None),
+            Ok(Fed::Continues) if continues => {
+                open_lines.later_fitting += u64::from(layout.fits(line.content));
+                return Ok(None);
+            }
+            Ok(Fed::Continues) => {
+                *open_lines = QuotedLines { first_fits: layout.fits(line.content), later_fitting: 0 };
+                return Ok(None);
+            }
             Ok(Fed::Blank) if *keeps_empty_lines && line.content.is_empty() => CsvRecord::empty(line.position),
             Ok(Fed::Blank) => {
                 *invalid_text = None;
@@ -53,6 +92,21 @@ impl CsvRecords {
             }
             Err(error) => return Err(invalid_text.take().unwrap_or_else(|| ConnectorError::malformed(path, error))),
         };
+
+        if continues && record.len() != layout.fields {
+            // Surplus fields after a real quoted line break can make the last line fit by chance.
+            let is_chance = record.len() > layout.fields && !open_lines.first_fits;
+            open_lines.later_fitting += u64::from(!is_chance && layout.fits(line.content));
+
+            let ends_with_delimiter = record.len() == layout.fields + 1 && record.field(layout.fields).is_empty();
+            if open_lines.later_fitting > 0 && !ends_with_delimiter {
+                *failed_lines = *open_lines;
+                *invalid_text = None;
+                let (found, expected) = (record.len(), layout.fields);
+                let reason = format!("it has {found} fields instead of {expected}, and a quote that spans lines");
+                return Err(ConnectorError::malformed(path, bad_field_count(record.position, reason)));
+            }
+        }
         if let Some(error) = invalid_text.take() {
             return Err(error);
         }
@@ -65,14 +119,13 @@ impl CsvRecords {
             layout.check_field_count(path, &record, options)?;
         }
 
-        let trims = options.trim_spaces == Some(true);
-        let null = if options.table || options.schema.is_some() { NULL_FIELD } else { HIVE_NULL.as_bytes() };
+        let trims = matches!(options.trim_spaces, Some(true));
+        let found = record.len();
         let fields = layout.wanted.iter().map(|column| match column {
-            CsvColumn::Field(at) if *at >= record.len() => null,
+            CsvColumn::Field(at) if *at >= found => NULL_FIELD,
             CsvColumn::Field(at) if trims => record.field(*at).trim_ascii(),
             CsvColumn::Field(at) => record.field(*at),
-            CsvColumn::Folder(FolderValue::Text(text)) => text.as_bytes(),
-            CsvColumn::Folder(FolderValue::Null) => null,
+            CsvColumn::Folder(field) => field.as_slice(),
         });
 
         if let Some(schema) = &options.schema {
@@ -84,20 +137,36 @@ impl CsvRecords {
             partition.add_to(row, |name| schema.position(name).is_some());
         } else {
             // A column may be selected several times, and each selection has an entry in the row's table.
-            encode_fields(fields.chain(partition.texts()), row)
-                .map_err(|_| ConnectorError::malformed(path, Malformed::too_long(record.position)))?;
+            let encoded = if partition.is_empty() {
+                encode_fields(fields, row)
+            } else {
+                encode_fields(fields.chain(partition.texts()), row)
+            };
+            encoded.map_err(|_| ConnectorError::malformed(path, Malformed::too_long(record.position)))?;
         }
         Ok(Some(record.position))
     }
 
-    /// Returns whether the options say that a line between records is not data.
-    #[inline]
-    fn is_ignored(&self, path: &str, line: &[u8]) -> bool {
+    /// Returns whether the options say that a line between records is not data, and counts an empty row.
+    fn ignore(&mut self, path: &str, line: &[u8]) -> bool {
+        let is_from_sink = || path.rsplit('/').next().is_some_and(|name| name.starts_with("part-"));
         let is_empty_row = self.options.skip_empty_rows
             && line.iter().all(|byte| *byte == self.layout.delimiter)
-            && !path.rsplit('/').next().is_some_and(|name| name.starts_with("part-"));
+            && (line.is_empty() || !is_from_sink());
+
+        self.empty_rows += u64::from(is_empty_row && self.layout.fits(line));
         is_empty_row || self.options.skip_prefix.as_ref().is_some_and(|prefix| line.starts_with(prefix.as_bytes()))
     }
+}
+
+/// Accepts CR CR LF as the end of a record. Windows programs write that if they send CRLF to a file in text mode.
+#[inline]
+pub fn without_extra_return<'a>(line: Line<'a>, parser: &CsvParser, options: &FileSourceOptions) -> Line<'a> {
+    let ([content @ .., b'\r'], LineEnd::CarriageReturnNewline) = (line.content, line.end) else { return line };
+
+    let quotes = options.syntax().quote.map_or(0, |quote| memchr::memchr_iter(quote, content).count());
+    let is_quoted = parser.is_open() == quotes.is_multiple_of(2);
+    if is_quoted { line } else { Line { content, ..line } }
 }
 
 /// Turns the fields of a record into a typed row.
@@ -108,9 +177,13 @@ fn put_typed<'a>(
     out: &mut Vec<u8>,
 ) -> Result<(), String> {
     for (field, given) in schema.fields().iter().zip(fields) {
-        let (kind, text, mut bytes) = (&field.of.kind, String::from_utf8_lossy(given), Vec::new());
-        let is_null =
-            given == NULL_FIELD || null.map_or(text.is_empty() && *kind != Kind::String, |null| text == *null);
+        let from_path = given.strip_prefix(PATH_MARK);
+        let (kind, text, mut bytes) = (&field.of.kind, String::from_utf8_lossy(from_path.unwrap_or(given)), Vec::new());
+        let is_null = if from_path.is_some() {
+            matches!(&*text, "" | "NULL") && *kind != Kind::String
+        } else {
+            given == NULL_FIELD || null.map_or(text.is_empty() && *kind != Kind::String, |null| text == *null)
+        };
         let cell = match (is_null, field.of.is_nullable) {
             (true, true) => Ok(Cell::Null),
             (true, false) => Err("it is null, but its type is NOT NULL".to_owned()),

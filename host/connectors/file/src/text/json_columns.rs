@@ -1,4 +1,4 @@
-//! Compares JSON records with the columns that a job expects. A column comes from the file's path if the file lacks it,
+//! Compares JSON records with the columns that a job expects. A column comes from the file's path if a record lacks it,
 //! and is reported if the path lacks it too.
 //!
 //! Invariant: a record is parsed only if its text contains the name of such a column.
@@ -28,6 +28,14 @@ impl Column {
         }
     }
 
+    /// Returns whether the name is a key of the record itself, as far as that shows without parsing.
+    fn is_surely_in(&self, record: &[u8]) -> bool {
+        let [b'{', members @ ..] = record else { return false };
+        let Some(at) = self.quoted_name.find(members) else { return false };
+        let is_key = members.get(at + self.quoted_name.needle().len()) == Some(&b':');
+        is_key && memchr(b'{', &members[..at]).is_none() && !members[..at].ends_with(b"\\")
+    }
+
     fn may_be_in(&self, record: &[u8]) -> bool {
         self.quoted_name.find(record).is_some() || !self.is_plain && memchr(b'\\', record).is_some()
     }
@@ -54,8 +62,8 @@ impl JsonColumns {
     pub fn new(path: &str, first_record: &[u8], options: &FileSourceOptions) -> Self {
         let mut columns = Self { has_events: options.change_events, ..Self::default() };
         columns.unseen = options.columns.iter().flatten().map(|name| Column::new(name)).collect();
-        columns.note_names(first_record);
         if columns.has_events {
+            columns.note_names(first_record);
             return columns;
         }
 
@@ -63,7 +71,7 @@ impl JsonColumns {
             let mut member = label(&column.name);
             match folder_value(path, &column.name, options.partition_null.as_deref()) {
                 Some(FolderValue::Text(text)) => write_string(&text, &mut member),
-                Some(FolderValue::Null) => member.extend_from_slice(b"null"),
+                Some(FolderValue::Null | FolderValue::NullWord) => member.extend_from_slice(b"null"),
                 None => {
                     columns.unseen.push(column);
                     continue;
@@ -71,7 +79,13 @@ impl JsonColumns {
             }
             columns.from_path.push((column, member));
         }
+        columns.note_names(first_record);
         columns
+    }
+
+    /// Returns whether [`Self::complete`] has nothing left to do.
+    pub fn is_settled(&self) -> bool {
+        self.unseen.is_empty() && self.from_path.is_empty()
     }
 
     pub fn missing(&self) -> impl Iterator<Item = &String> {
@@ -84,7 +98,7 @@ impl JsonColumns {
         if !self.unseen.is_empty() && self.unseen.iter().any(|column| column.may_be_in(record)) {
             self.note_names(record);
         }
-        if self.from_path.is_empty() {
+        if self.from_path.iter().all(|(column, _)| column.is_surely_in(record)) {
             return record;
         }
 

@@ -6,7 +6,7 @@
 use millrace_connector_api::ConnectorError;
 use millrace_types::RECORD_BYTES_MAX;
 
-use super::json_syntax::{JsonLayout, gap_length, indentation, layout_of, tidy, value};
+use super::json_syntax::{JsonLayout, gap_length, indentation, layout_of, may_hide_records, tidy, value};
 use super::lines::LineReader;
 
 /// Returns the layout of a file and its first record, or `None` if its writer has not got that far. Takes no text.
@@ -92,6 +92,14 @@ impl JsonDocument {
         tidy(own, &mut self.record);
 
         let element = if !found.is_closed {
+            let is_next_on_own_line =
+                found.length < text.len() && indentation(&text[own.len()..found.length]).is_some();
+            if !is_next_on_own_line && may_hide_records(own) {
+                let reason = "a bracket or a quote is not closed, so it is not clear where the next record begins";
+                let remedy = "correct the record; it cannot be skipped without losing the records after it";
+                return Err(ConnectorError::bad_record(path, position, reason, remedy));
+            }
+
             // A truncated file is one error, not a second one for its array.
             self.is_in_array &= found.length < text.len();
             let reason = "it is not one JSON value (a bracket or a quote is not closed)";

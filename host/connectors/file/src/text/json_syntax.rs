@@ -6,7 +6,7 @@
 //! - A valid value is never cut.
 //! - With `is_final`, no more text follows, and every function has a result. Otherwise `None` asks for more text.
 
-use memchr::{memchr2, memchr3, memmem};
+use memchr::{memchr, memchr2, memchr3, memmem};
 use serde::de::IgnoredAny;
 
 /// How much of a file a planner looks at, in bytes. If it mistakes a document for lines, reading only takes longer.
@@ -43,6 +43,8 @@ pub fn gap_length(text: &[u8]) -> usize {
         let comment_length = match rest {
             [b'/', b'/', ..] | [b'`', b'`', b'`', ..] => memchr2(b'\n', b'\r', rest).unwrap_or(rest.len()),
             [b'/', b'*', inner @ ..] => memmem::find(inner, b"*/").map_or(0, |end| end + 4),
+            // Concatenated files keep their byte order marks.
+            [0xef, 0xbb, 0xbf, ..] => 3,
             _ => 0,
         };
         if comment_length == 0 {
@@ -113,7 +115,10 @@ pub fn value(text: &[u8], indent: usize, is_final: bool) -> Option<Value> {
                     Some(_) => !matches!(previous, b'[' | b','),
                     None => false,
                 };
-                if is_misplaced && (is_outdented || line_indent.is_none() && open_brackets.len() == 1) {
+                // Inside a nested array, the brace may begin an element of that array instead.
+                let is_sibling =
+                    || open_brackets.len() == 1 || previous == b',' && memchr(b'[', &open_brackets).is_none();
+                if is_misplaced && (is_outdented || line_indent.is_none() && is_sibling()) {
                     return Some(Value { length: next_record.unwrap_or(at), is_closed: false });
                 }
                 open_brackets.push(byte);
@@ -193,6 +198,9 @@ pub fn layout_of(head: &[u8], is_final: bool) -> Option<(JsonLayout, &[u8])> {
         [] => is_final.then_some((JsonLayout::Lines, text)),
         [b'[', elements @ ..] => {
             let (gap, elements) = elements.split_at(gap_length(elements));
+            if !elements.starts_with(b"{") && is_log_line(first_line(text, is_final)?) {
+                return Some((JsonLayout::Lines, &[]));
+            }
             if elements.is_empty() || elements[0] == b']' {
                 return (is_final || !elements.is_empty()).then_some((JsonLayout::Array, &[]));
             }
@@ -212,13 +220,52 @@ pub fn layout_of(head: &[u8], is_final: bool) -> Option<(JsonLayout, &[u8])> {
                 // A truncated first line of a log is not followed by further members.
                 Some(line_end) => found.is_closed || first[line_end..].trim_ascii_start().starts_with(b"\""),
                 None if next.is_none() && !is_final => return None,
-                None => found.is_closed && matches!(next, Some(b'{' | b',')),
+                None if next == Some(&b',') => found.is_closed && !is_tail_of_record(first_line(text, is_final)?),
+                None => found.is_closed && next == Some(&b'{'),
             };
             Some((if is_document { JsonLayout::Values } else { JsonLayout::Lines }, first))
         }
         [b'/', b'*', ..] if !is_final => None,
         _ => (is_final || has_line_break(text)).then_some((JsonLayout::Lines, &[])),
     }
+}
+
+/// Returns the first line of a text, or an empty one if it is longer than [`DETECTION_BYTES`].
+fn first_line(text: &[u8], is_final: bool) -> Option<&[u8]> {
+    match memchr2(b'\n', b'\r', &text[..text.len().min(DETECTION_BYTES)]) {
+        Some(end) => Some(&text[..end]),
+        None if text.len() >= DETECTION_BYTES => Some(&[]),
+        None => is_final.then_some(text),
+    }
+}
+
+/// Returns what follows the complete values at the start of a line, which all begin with `bracket`.
+fn after_values(mut line: &[u8], bracket: u8) -> &[u8] {
+    while line.first() == Some(&bracket) {
+        let Some(found) = value(line, 0, false) else { return &[] };
+        line = line[found.length..].trim_ascii_start();
+        line = line.strip_prefix(b",").unwrap_or(line);
+        line = &line[gap_length(line)..];
+    }
+    line
+}
+
+/// Recognises a line such as `[1] started`.
+fn is_log_line(line: &[u8]) -> bool {
+    !after_values(line, b'[').is_empty()
+}
+
+/// Recognises a line that has lost its beginning, such as `{"a":1},{"a":2}]}`.
+fn is_tail_of_record(line: &[u8]) -> bool {
+    matches!(after_values(line, b'{'), [b']' | b'}' | b'"', ..])
+}
+
+/// Returns whether a broken object contains what looks like the next record: an object that has the same first key, and
+/// follows another value on its line.
+pub fn may_hide_records(broken: &[u8]) -> bool {
+    let Some(colon) = memmem::find(broken, b"\":").filter(|_| broken.starts_with(b"{")) else { return false };
+    memmem::find_iter(broken, &broken[..colon + 2])
+        .any(|at| matches!(broken[..at].iter().rfind(|byte| **byte != b' '), Some(b',' | b'}')))
 }
 
 /// Returns whether the records of a file can be found only by reading it from its beginning, judging by its first bytes.

@@ -8,9 +8,10 @@ use millrace_types::RECORD_BYTES_MAX;
 use millrace_wire::BatchBuilder;
 use serde::de::IgnoredAny;
 
-use super::csv_records::CsvRecords;
+use super::csv_records::{CsvRecords, QuotedLines};
 use super::json_columns::JsonColumns;
 use super::json_syntax::{is_untidy, tidy};
+use super::text_form::BYTE_ORDER_MARK;
 use crate::partition::{LINE_FIELD, Partition};
 
 pub struct Records {
@@ -43,6 +44,16 @@ impl Records {
         matches!(&self.kind, RecordKind::Csv(csv) if csv.parser.is_open())
     }
 
+    /// Returns whether a tidy JSON object becomes a row as it is, provided that it needs no validation.
+    pub fn passes_json_objects(&self) -> bool {
+        let is_complete = match &self.kind {
+            RecordKind::Json { columns, .. } => columns.is_settled(),
+            RecordKind::JsonLines => true,
+            RecordKind::Lines | RecordKind::Csv(_) => false,
+        };
+        is_complete && self.partition.is_empty()
+    }
+
     /// Appends the row that a line completes, if any.
     #[inline]
     pub fn take(
@@ -64,8 +75,13 @@ impl Records {
                 return completed.map_or(Ok(()), |position| push(path, position, row, out));
             }
             RecordKind::Lines => true,
-            RecordKind::JsonLines if line.content.trim_ascii().is_empty() => return Ok(()),
             RecordKind::JsonLines => {
+                if !matches!(line.content, [b'{', ..]) {
+                    line.content = line.content.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line.content);
+                    if line.content.trim_ascii().is_empty() {
+                        return Ok(());
+                    }
+                }
                 if checks_json {
                     check_json(path, line)?;
                 }
@@ -118,6 +134,18 @@ impl Records {
             && !serde_json::from_slice::<IgnoredAny>(line).is_err_and(|error| error.is_eof())
     }
 
+    /// Describes the lines of the CSV record that has just failed.
+    pub fn take_failed_lines(&mut self) -> QuotedLines {
+        let RecordKind::Csv(csv) = &mut self.kind else { return QuotedLines::default() };
+        std::mem::take(&mut csv.failed_lines)
+    }
+
+    /// Returns the number of empty CSV rows that were left out since the last call.
+    pub fn take_empty_rows(&mut self) -> u64 {
+        let RecordKind::Csv(csv) = &mut self.kind else { return 0 };
+        std::mem::take(&mut csv.empty_rows)
+    }
+
     /// Forgets the record that has begun.
     pub fn reset(&mut self) {
         if let RecordKind::Csv(csv) = &mut self.kind {
@@ -136,7 +164,7 @@ impl Records {
 /// Returns the value on a line. Copies it only if more than white space has to be removed.
 #[cold]
 fn tidy_line<'a>(line: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
-    let trimmed = line.trim_ascii();
+    let trimmed = line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line).trim_ascii();
     if !is_untidy(trimmed) {
         return trimmed;
     }

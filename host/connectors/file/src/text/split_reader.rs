@@ -16,7 +16,7 @@ use super::csv_records::CsvRecords;
 use super::input::Opened;
 use super::json_columns::JsonColumns;
 use super::json_document::{self, Element, JsonDocument};
-use super::json_syntax::JsonLayout;
+use super::json_syntax::{JsonLayout, is_untidy};
 use super::lines::{LineReader, Next};
 use super::mark::Mark;
 use super::records::{RecordKind, Records};
@@ -54,9 +54,9 @@ pub struct SplitReader {
     /// Whether a JSON record is emitted even if it is malformed.
     pub passes_undecodable: bool,
     rejects: Rejects,
-    /// What has not been reported yet: lines whose invalid bytes were replaced, and spaces in the header.
+    /// What has not been reported yet: lines whose invalid bytes were replaced, and what the file's top has shown.
     replaced_lines: u64,
-    is_padded: bool,
+    head_warning: Option<DataCounter>,
 }
 
 /// Why reading stopped.
@@ -103,13 +103,15 @@ impl SplitReader {
             passes_undecodable: false,
             rejects: Rejects::new(options, bad_records),
             replaced_lines: 0,
-            is_padded: false,
+            head_warning: None,
         };
         reader.lines.waits = reader.patience.waits_for(reader.opened(), reader.timeout);
 
         let Some(kind) = reader.read_head(split).await? else { return Ok(reader) };
         reader.records = Some(Records::new(kind, partition));
-        reader.is_padded &= resumed.is_none() && split.start == 0;
+        if resumed.is_some() || split.start > 0 {
+            reader.head_warning = None;
+        }
 
         let goes_by_lines = reader.document.is_none();
         if let Some(mark) = resumed {
@@ -139,7 +141,11 @@ impl SplitReader {
         Ok(Some(match options.format {
             FileFormat::Csv => {
                 let Some(layout) = csv_head::read_layout(lines, options).await? else { return Ok(None) };
-                self.is_padded = layout.is_padded && options.trim_spaces.is_none();
+                if layout.is_padded && options.trim_spaces.is_none() {
+                    self.head_warning = Some(DataCounter::PaddedFiles);
+                } else if layout.contradicts_path {
+                    self.head_warning = Some(DataCounter::PathConflicts);
+                }
                 RecordKind::Csv(Box::new(CsvRecords::new(layout, options)))
             }
             FileFormat::Json => {
@@ -184,6 +190,10 @@ impl SplitReader {
         }
         self.rejects.is_catching_up = false;
         self.end = end;
+        if let Some(records) = &mut self.records {
+            // Earlier splits have reported them.
+            records.take_empty_rows();
+        }
 
         if let Stopped::Waits(_) = stopped {
             let spans_lines = self.document.is_some() || self.records.as_ref().is_some_and(Records::is_open);
@@ -213,7 +223,10 @@ impl SplitReader {
     pub fn report(&mut self, counts: &mut Counts) -> Option<ConnectorError> {
         counts.add(DataCounter::SkippedRecords, std::mem::take(&mut self.rejects.skipped));
         counts.add(DataCounter::InvalidLines, std::mem::take(&mut self.replaced_lines));
-        counts.add(DataCounter::PaddedFiles, std::mem::take(&mut self.is_padded).into());
+        counts.add(DataCounter::EmptyRows, self.records.as_mut().map_or(0, Records::take_empty_rows));
+        if let Some(counter) = self.head_warning.take() {
+            counts.add(counter, 1);
+        }
 
         if let Some(Records { kind: RecordKind::Json { columns, .. }, .. }) = &self.records
             && self.options.columns.is_some()
@@ -250,6 +263,8 @@ impl SplitReader {
     /// Appends rows from the buffered lines.
     fn fill(&mut self, out: &mut BatchBuilder, mut target: usize) -> Result<Step, ConnectorError> {
         let path = self.lines.shared_path();
+        let passes_objects = self.passes_undecodable && self.records.as_ref().is_some_and(Records::passes_json_objects);
+
         while let Some(records) = &mut self.records {
             if !records.is_open() {
                 self.position = self.lines.position();
@@ -262,6 +277,10 @@ impl SplitReader {
             }
 
             let taken = match self.lines.next() {
+                Ok(Next::Line(line)) if passes_objects && !is_untidy(line.content) => {
+                    out.push(None, None, line.content);
+                    Ok(())
+                }
                 Ok(Next::Line(line)) => records.take(&path, line, !self.passes_undecodable, out),
                 Ok(Next::NotUtf8(line, _)) if self.options.replace_invalid && !self.rejects.are_tolerated() => {
                     self.replaced_lines += 1;
@@ -287,6 +306,7 @@ impl SplitReader {
             };
 
             match taken {
+                Ok(()) if out.rows() == self.row_positions.len() + 1 => self.row_positions.push(self.position),
                 Ok(()) => self.row_positions.resize(out.rows(), self.position),
                 Err(error) => {
                     if self.reject(&path, error)? {
@@ -336,7 +356,8 @@ impl SplitReader {
     fn reject(&mut self, path: &str, error: ConnectorError) -> Result<bool, ConnectorError> {
         let options = &self.options;
         let Some(records) = &mut self.records else { return Err(error) };
-        let has_open_quote = records.is_open();
+        let quoted_lines = records.take_failed_lines();
+        let has_open_quote = records.is_open() || quoted_lines.are_separate();
 
         if options.format == FileFormat::Csv && !options.skips_undecodable() {
             // Without column names, the first record sets the number of fields, and it may be the bad one.
@@ -353,6 +374,9 @@ impl SplitReader {
             // The quote was a stray one, so the lines that it has swallowed are records of their own.
             records.reset();
             self.lines.rewind_to_line_after(self.position);
+        } else if options.skips_undecodable() && !self.rejects.is_catching_up {
+            // These lines may be records or quoted text. Reading them could invent rows, so they count as skipped.
+            self.rejects.skipped += quoted_lines.later_fitting;
         }
         self.rejects.add(path, self.position, self.lines.text_since(self.position), error)?;
 
@@ -388,6 +412,8 @@ impl SplitReader {
     }
 
     fn wait(&self) -> Step {
-        Step::Stop(Stopped::Waits(Wait::new(&self.lines.opened.found, self.lines.is_truncated, self.timeout)))
+        let mut wait = Wait::new(&self.lines.opened.found, self.lines.is_truncated, self.timeout);
+        wait.is_within_value = self.document.is_some() || self.records.as_ref().is_some_and(Records::is_open);
+        Step::Stop(Stopped::Waits(wait))
     }
 }

@@ -13,7 +13,7 @@ pub const HEAD_BYTES: usize = 8 * 1024;
 const SEARCHED_BYTES_MAX: usize = 1024 * 1024;
 
 /// The mark that some programs write before UTF-8.
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+pub const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// The encoding and line ends of a text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -94,6 +94,8 @@ pub struct Wait {
     stamp: FileStamp,
     /// Whether the file ends within compressed data or within a character. No timeout completes such a file.
     pub is_truncated: bool,
+    /// Whether a bracket or a quote is open, so that a line ending would not complete the record.
+    pub is_within_value: bool,
     since: Instant,
     /// Counts from `since`, so that it also ends if the file's time is in the future.
     timeout: Option<Duration>,
@@ -104,7 +106,15 @@ impl Wait {
     pub fn new(found: &FoundFile, is_truncated: bool, timeout: Option<Duration>) -> Self {
         let timeout = timeout.filter(|_| !is_truncated).map(|timeout| time_left(&found.stamp, timeout));
         let since = Instant::now();
-        Self { path: found.path.clone(), stamp: found.stamp, is_truncated, since, timeout, is_reported: false }
+        Self {
+            path: found.path.clone(),
+            stamp: found.stamp,
+            is_truncated,
+            is_within_value: false,
+            since,
+            timeout,
+            is_reported: false,
+        }
     }
 
     /// Returns how to read on, given the file's present stamp, or `None` to go on waiting.
@@ -134,7 +144,7 @@ impl Wait {
         }
         self.is_reported = true;
         let path = self.path.display();
-        Some(if self.is_truncated {
+        Some(if self.is_truncated || self.is_within_value {
             format!("\"{path}\" is truncated: the job has read its complete records, and waits for the rest")
         } else {
             format!(

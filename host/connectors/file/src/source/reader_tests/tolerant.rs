@@ -221,3 +221,93 @@ fn an_invalid_sequence_in_another_encoding_costs_only_its_line() {
     assert_eq!(texts(&rows), ["表", "あ"]);
     assert_eq!(counts["numRecordsSkipped"], 1);
 }
+
+const TABLE: &str = r#", "format": "csv", "multiline": true, "table": true"#;
+
+fn read_text(name: &str, text: &str, options: &str) -> (Rows, BTreeMap<String, u64>) {
+    read_counting(&Case::new(name, text.as_bytes(), options).sized(5, 1))
+}
+
+#[test]
+fn rows_between_a_stray_quote_and_an_inch_mark_are_read_or_counted() {
+    for header in ["a,b,c\n", ""] {
+        let options = format!(r#"{TABLE}{SKIP}, "columns": ["a", "b", "c"], "header": {}"#, !header.is_empty());
+        for (first, read, skipped) in [("1,\"x,p", 3, 1), ("1,\"x", 1, 3)] {
+            let (rows, counts) = read_text("a", &format!("{header}{first}\n2,y,p\n3,z,5\"\n4,k,p"), &options);
+            assert_eq!((rows.len(), counts["numRecordsSkipped"]), (read, skipped), "{header}{first}");
+        }
+    }
+}
+
+#[test]
+fn a_broken_element_does_not_silently_take_the_rest_of_its_line() {
+    let options = format!("{JSON}{SKIP}");
+    let (rows, counts) = read_text("a", r#"[{"a":1},{"a":2,"c":{"d":1,{"a":3},{"a":4}]"#, &options);
+    assert_eq!((rows.len(), counts["numRecordsSkipped"]), (3, 1));
+
+    for text in [r#"[{"a":2,"c":[1,{"a":3},{"a":4}]"#, r#"[{"a":"x}, {"a":3}]"#] {
+        let error = Case::new("a", text.as_bytes(), &options).read().unwrap_err();
+        assert!(error.to_string().contains("next record"), "{error}");
+    }
+}
+
+#[test]
+fn a_first_line_that_only_begins_like_a_document_invents_no_rows() {
+    for first in ["[1] started", "[1] [2] started", "[] started", r#"{"a":98},{"a":99}]}"#] {
+        let (rows, counts) = read_text("a", &format!("{first}\n{{}}\nretry, {{}}\n"), &format!("{JSON}{SKIP}"));
+        assert_eq!((rows.len(), counts["numRecordsSkipped"]), (1, 2), "{first}");
+    }
+}
+
+#[test]
+fn a_doubled_carriage_return_is_data_only_inside_quotes() {
+    let options = format!(r#"{CSV}, "columns": ["a", "b"]"#);
+    let (rows, _) = read_text("a", "a,b\r\r\n1,x\r\r\n2,\"y\r\r\nz\"\r\r\n", &options);
+    assert_eq!(fields(&rows), [["1", "x"], ["2", "y\r\r\nz"]]);
+}
+
+#[test]
+fn a_path_value_is_not_silently_replaced() {
+    let options = format!(r#"{TABLE}, "columns": ["a", "b"], "header": false"#);
+    assert!(read_text("b=x/f", "1,\n2,", &options).0[0].ends_with(b"1\xfex"));
+    assert!(read_text("b=NULL/f", "1", &options).0[0].ends_with(b"1\xfeNULL"));
+    assert!(read_text("b=x/f", "1,x", &options).1.is_empty());
+    assert_eq!(read_text("b=x/f", "1,extra", &options).1["numFilesContradictingPath"], 1);
+
+    let (rows, _) = read_text("b=x/f", "{\"b\":\"y\"}\n{\"c\":{\"b\":1}}", &format!(r#"{JSON}, "columns": ["b"]"#));
+    assert_eq!(values(&rows), [json!({"b": "y"}), json!({"b": "x", "c": {"b": 1}})]);
+}
+
+#[test]
+fn empty_csv_rows_are_counted_or_kept() {
+    let options = format!(r#"{TABLE}, "columns": ["a"]"#);
+    for text in ["a,b\n1,x\n,\n\n2,y\n", "a\n1\n\n3\n"] {
+        let (rows, counts) = read_text("a", text, &format!(r#"{options}, "skip-empty-rows": true"#));
+        assert_eq!((rows.len(), counts["numEmptyRowsSkipped"]), (2, 1));
+        assert_eq!(read_text("a", text, &options).0.len(), 3);
+    }
+}
+
+#[test]
+fn concatenated_json_files_may_have_byte_order_marks() {
+    for (part, options) in [("{}\n", JSON), ("[{}]\n", JSON), ("{}\n", r#", "format": "json-lines""#)] {
+        assert_eq!(texts(&read_text("a", &format!("\u{feff}{part}").repeat(2), options).0), ["{}", "{}"]);
+    }
+}
+
+#[test]
+fn an_array_that_is_saved_with_further_elements_gives_each_once() {
+    let records: Vec<Value> = (0..4).map(|id| json!({"id": id, "text": "x".repeat(400)})).collect();
+    for (layout, ending, keeps_up) in [(3, "", true), (3, "\n", true), (3, "\n", false), (4, "", true)] {
+        let mut job = Monitored::new("", JSON);
+        for count in 1..=records.len() {
+            std::fs::write(job.path("a"), laid_out(&records[..count], layout) + ending).unwrap();
+            job.scan();
+            if keeps_up {
+                job.try_read().unwrap();
+            }
+        }
+        job.try_read().unwrap();
+        assert_eq!(values(&job.rows), records);
+    }
+}
