@@ -1,7 +1,14 @@
-//! Resolves the names and types of statements, and builds their logical plans.
+//! Resolves the names and types of a statement, and builds its logical plan.
 //!
-//! An expression is bound on the columns of `FROM`. Its aggregates, window functions and subqueries are placeholders at first,
-//! which `select` replaces with columns as it adds their operations.
+//! Start with `select`, which follows the clauses of one `SELECT`. It first binds every expression over the columns of
+//! `FROM`, with [placeholders](crate::exprs::placeholder) for aggregates, window functions and subqueries. It then adds
+//! the operations that compute those, and replaces each placeholder with a column (`#n`):
+//!
+//! ```text
+//! As written        SELECT shop, SUM(total) + 1 FROM orders GROUP BY shop
+//! Over the scan     #2, $AGGREGATE(0, #3, TRUE) + 1
+//! After grouping    #0, #1 + 1
+//! ```
 
 mod aggregates;
 mod as_of;

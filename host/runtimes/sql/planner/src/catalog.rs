@@ -1,4 +1,7 @@
-//! The tables, views and functions that a script has declared so far.
+//! The tables, views and functions that a script can use.
+//!
+//! There are two layers: the script's own objects and, after `USE CATALOG millrace`, the tenant's persistent catalog
+//! behind them. This file resolves names; `script` has the statements that change a catalog.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,80 +20,88 @@ use crate::plan::Rel;
 #[derive(Clone)]
 pub(crate) struct Bound {
     pub rel: Rel,
+    /// The names of the selected columns.
     pub names: Vec<String>,
-    /// The keys of `ORDER BY`, as far as a client can apply them. Those that are not selected are further columns of `rel`.
+    /// The `ORDER BY` keys for the client to apply. Keys that are not selected are additional columns of `rel`.
     pub order: Vec<SortKey>,
-    /// The place of an `ORDER BY` that only a client can apply.
+    /// The position of an `ORDER BY` that the job cannot apply itself, which is an error in an `INSERT`.
     pub unsorted: Option<Position>,
 }
 
 impl Bound {
+    /// Creates a query without an order.
     pub fn new(rel: Rel, names: Vec<String>) -> Self {
         Self { rel, names, order: Vec::new(), unsorted: None }
     }
 }
 
+/// What a name in `FROM` refers to. A table is bound at each use, because a hint can change its options.
 #[derive(Clone)]
 pub(crate) enum Object {
     Table(Box<TableDefinition>),
     View(Bound),
 }
 
-/// What it takes to bind a view again.
+/// What `ALTER TABLE` needs to rebind a view.
 #[derive(Clone)]
-pub(crate) struct WrittenView {
+pub(crate) struct ViewSource {
     pub view: View,
-    /// The columns of the tables that it names, and its binder's count of implicit columns.
+    /// The columns that the view's tables had when it was created.
     pub tables: BTreeMap<String, Vec<String>>,
-    pub implicit: usize,
+    /// The value of `Binder::implicit_columns` at that time.
+    pub implicit_columns: usize,
 }
 
+/// A user-defined function.
 pub(crate) struct Function {
     pub name: String,
+    /// Its implementation, as `COMPONENT.FUNCTION`.
     pub target: String,
     pub arguments: Vec<Type>,
+    /// For a table function, this is an array of rows.
     pub result: Type,
     pub is_table: bool,
     pub remote: Remote,
 }
 
-/// All that a catalog has under one name, which may be nothing.
+/// Everything that a catalog holds under one name, which may be nothing.
 #[derive(Default)]
 pub(crate) struct Definition {
     pub object: Option<Object>,
     pub function: Option<usize>,
-    /// With its position among the views.
-    pub view: Option<(usize, WrittenView)>,
+    /// A view's source, with its position in [`Catalog::views`].
+    pub view: Option<(usize, ViewSource)>,
     pub statement: Option<String>,
-    pub fault: Option<String>,
+    pub error: Option<String>,
 }
 
+/// One layer of named objects. Its maps are keyed by [`entry_name`].
 #[derive(Default)]
 pub(crate) struct Catalog {
     pub objects: BTreeMap<String, Object>,
-    /// The number of each function, in the order of their creation.
+    /// This layer's functions in order of creation, as positions in `all_functions`.
     pub functions: Vec<usize>,
-    /// All functions of all catalogs. One that is dropped keeps its number, by which views refer to it.
-    pub numbered: Rc<RefCell<Vec<Rc<Function>>>>,
-    /// The folder of relative paths.
+    /// The functions of all layers. Plans refer to them by position, so a dropped function stays in this list.
+    pub all_functions: Rc<RefCell<Vec<Rc<Function>>>>,
+    /// The base directory of relative paths.
     pub folder: Option<String>,
-    /// In the order of their creation.
-    pub views: Vec<WrittenView>,
+    /// In order of creation, so that a view is rebound after the views that it reads.
+    pub views: Vec<ViewSource>,
     /// Whether a join's keys are only those that its condition states, as in release 0.3.
     pub keeps_conditions: bool,
-    /// The statements of views, functions and materialized tables, by the names of their entries.
+    /// The `CREATE` statements of views, functions and materialized tables.
     pub statements: BTreeMap<String, String>,
-    /// Why objects that were declared earlier do not work any more. They can still be dropped.
+    /// The errors of objects that were declared earlier and are no longer valid. Such objects can still be dropped.
     pub broken: BTreeMap<String, String>,
     /// The entries that are temporary, each with the definition that it hides.
     pub temporary: BTreeMap<String, Definition>,
     /// The tenant's catalog, while the script uses it. The script's own objects hide those of the same name.
     pub persistent: Option<Box<Self>>,
-    /// The entries that were looked up.
-    pub named: RefCell<BTreeSet<String>>,
+    /// The entries that have been looked up, from which dependencies are recorded.
+    pub looked_up: RefCell<BTreeSet<String>>,
 }
 
-/// Returns the name of an object's entry. Functions have names of their own, in any letter case.
+/// Returns an object's key in the catalog. Functions have a separate, case-insensitive namespace.
 pub(crate) fn entry_name(kind: ObjectKind, name: &str) -> String {
     if kind == ObjectKind::Function { format!("{}()", name.to_uppercase()) } else { name.to_owned() }
 }
@@ -101,16 +112,19 @@ impl Catalog {
         std::iter::once(self).chain(self.persistent.as_deref())
     }
 
-    /// Returns whether this catalog itself has an object.
+    /// Returns whether a name is taken in this layer, even if by a broken object. Tables and views share a namespace.
     pub fn has(&self, kind: ObjectKind, name: &str) -> bool {
-        let is_function = kind == ObjectKind::Function;
-        self.broken.contains_key(&entry_name(kind, name))
-            || if is_function { self.own_function(name).is_some() } else { self.objects.contains_key(name) }
+        let is_valid = match kind {
+            ObjectKind::Function => self.own_function(name).is_some(),
+            _ => self.objects.contains_key(name),
+        };
+        is_valid || self.broken.contains_key(&entry_name(kind, name))
     }
 
+    /// Looks up a table or a view in all layers, and records the lookup.
     pub fn object(&self, name: &Name) -> Result<&Object> {
         for layer in self.layers().filter(|layer| layer.has(ObjectKind::Table, &name.text)) {
-            layer.named.borrow_mut().insert(name.text.clone());
+            layer.looked_up.borrow_mut().insert(name.text.clone());
             if let Some(why) = layer.broken.get(&name.text) {
                 return name.at.fail(format!(
                     "the catalog entry '{}' is no longer valid, so replace or DROP it: {why}",
@@ -121,10 +135,12 @@ impl Catalog {
                 return Ok(object);
             }
         }
+
         let known = self.layers().flat_map(|layer| layer.objects.keys());
         name.at.fail(unknown("table", &name.text, known.map(String::as_str)))
     }
 
+    /// Like [`Self::object`], but fails for a view.
     pub fn table(&self, name: &Name) -> Result<&TableDefinition> {
         match self.object(name)? {
             Object::Table(table) => Ok(table),
@@ -132,22 +148,25 @@ impl Catalog {
         }
     }
 
+    /// Returns the number of a function in this layer.
     pub fn own_function(&self, name: &str) -> Option<usize> {
         let name = name.to_uppercase();
         self.functions.iter().copied().find(|number| self.function_at(*number).name.to_uppercase() == name)
     }
 
-    /// Returns the number of a function.
+    /// Looks up a function's number in all layers, and records the lookup.
     pub fn function(&self, name: &str) -> Option<usize> {
         let (layer, number) = self.layers().find_map(|layer| Some((layer, layer.own_function(name)?)))?;
-        layer.named.borrow_mut().insert(entry_name(ObjectKind::Function, name));
+        layer.looked_up.borrow_mut().insert(entry_name(ObjectKind::Function, name));
         Some(number)
     }
 
+    /// Returns the function with this number.
     pub fn function_at(&self, number: usize) -> Rc<Function> {
-        Rc::clone(&self.numbered.borrow()[number])
+        Rc::clone(&self.all_functions.borrow()[number])
     }
 
+    /// Returns the names of the visible functions.
     pub fn function_names(&self) -> Vec<String> {
         let mut seen = BTreeSet::new();
         let names =
@@ -160,19 +179,22 @@ impl Catalog {
         let Some((base, excluded)) = table.like.take() else { return Ok(()) };
         let mut base = self.table(&base)?.clone();
         let includes = |part| !excluded.contains(&part);
+
         base.columns.retain(|(name, kind)| {
             let is_new = table.columns.iter().all(|(own, _)| own.text != name.text);
             match kind {
                 ColumnKind::Computed(_) => includes("GENERATED") && is_new,
-                ColumnKind::Stored { metadata, .. } => metadata.is_none() || includes("METADATA") && is_new,
+                ColumnKind::Stored { metadata, .. } => metadata.is_none() || (includes("METADATA") && is_new),
             }
         });
         table.columns.splice(..0, base.columns);
         base.column_texts.append(&mut table.column_texts);
         table.column_texts = base.column_texts;
-        base.options
-            .retain(|(key, _)| includes("OPTIONS") && table.options.iter().all(|(own, _)| own.text != key.text));
-        table.options.append(&mut base.options);
+
+        if includes("OPTIONS") {
+            base.options.retain(|(key, _)| table.options.iter().all(|(own, _)| own.text != key.text));
+            table.options.append(&mut base.options);
+        }
         if table.watermark.is_none() && includes("WATERMARKS") {
             table.watermark = base.watermark;
             table.watermark_text = base.watermark_text;

@@ -4,18 +4,24 @@ use std::fmt;
 
 use millrace::graph::NativeConnector;
 use sql_scalar::suggestion;
+use sql_syntax::ast::Name;
 use sql_syntax::{Error, Position};
 
 /// Maximum number of characters that an excerpt shows on each side of the mistake.
 const CONTEXT_CHARS_MAX: usize = 80;
+/// Maximum number of alternatives that the message about an unknown name lists.
 const NAMES_LISTED_MAX: usize = 20;
+/// An excerpt masks the value of an option whose key contains one of these.
+const SECRET_WORDS: [&str; 6] = ["password", "secret", "token", "credential", "jaas", "authorization"];
 
+/// One source file of a script.
 #[derive(Debug, Clone)]
 pub struct File {
     pub name: String,
     pub text: String,
 }
 
+/// An error in a script, with its position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SqlError {
     pub file: String,
@@ -23,14 +29,14 @@ pub struct SqlError {
     pub line: u32,
     pub column: u32,
     pub message: String,
-    /// The line, and under it a caret.
+    /// The source line, and a second line with a caret under the error.
     pub excerpt: String,
-    /// The input whose schema the script needs.
+    /// Set if planning needs this source's schema. The caller can fetch it, add it to `Options::schemas`, and retry.
     pub unknown_schema: Option<Box<NativeConnector>>,
 }
 
 impl SqlError {
-    /// Returns an error at a byte of one of the files.
+    /// Creates an error at a byte offset in one of the files.
     pub fn at(files: &[File], file: usize, offset: usize, message: String) -> Self {
         Self::new(files, Position { file, offset }.error(message))
     }
@@ -38,18 +44,21 @@ impl SqlError {
     pub(crate) fn new(files: &[File], error: Error) -> Self {
         let file = files.get(error.at.file);
         let (before, after) = file.and_then(|file| file.text.split_at_checked(error.at.offset)).unwrap_or_default();
-        let start = before.rsplit('\n').next().unwrap_or_default().trim_start_matches('\u{feff}');
-        let whole = without_passwords(&[start, after.lines().next().unwrap_or_default()].concat());
-        let column = start.chars().count();
-        let shown = column.min(CONTEXT_CHARS_MAX);
-        let letters = whole.chars().skip(column - shown).take(shown + CONTEXT_CHARS_MAX);
-        let line: String = letters.map(|letter| if letter.is_control() { ' ' } else { letter }).collect();
+        let line_before = before.rsplit('\n').next().unwrap_or_default().trim_start_matches('\u{feff}');
+        let line_after = after.lines().next().unwrap_or_default();
+        let whole_line = without_passwords(&[line_before, line_after].concat());
+
+        let column = line_before.chars().count();
+        let caret_column = column.min(CONTEXT_CHARS_MAX);
+        let visible = whole_line.chars().skip(column - caret_column).take(caret_column + CONTEXT_CHARS_MAX);
+        let line: String = visible.map(|letter| if letter.is_control() { ' ' } else { letter }).collect();
+
         Self {
             file: file.map(|file| file.name.clone()).unwrap_or_default(),
             line: before.matches('\n').count() as u32 + 1,
             column: column as u32 + 1,
             message: error.message,
-            excerpt: format!("{line}\n{}^", " ".repeat(shown)),
+            excerpt: format!("{line}\n{}^", " ".repeat(caret_column)),
             unknown_schema: None,
         }
     }
@@ -57,25 +66,27 @@ impl SqlError {
 
 /// Hides the values of options with credentials, since errors end up in logs. Each character keeps its column.
 fn without_passwords(line: &str) -> String {
-    let names_secret = |text: &str| {
-        ["password", "secret", "token", "credential", "jaas", "authorization"]
-            .iter()
-            .any(|word| text.to_ascii_lowercase().contains(word))
-    };
+    // The line may not parse, so it is only split at quotes: `'key' = 'value'` gives `key`, ` = ` and `value`.
     let parts: Vec<&str> = line.split('\'').collect();
+
+    let mut shown = Vec::new();
     let mut is_hidden = false;
-    let shown = parts.iter().enumerate().map(|(at, part)| {
-        match parts[..at] {
+    for (position, &part) in parts.iter().enumerate() {
+        match parts[..position] {
             [.., key, sign] if sign.trim() == "=" => {
-                is_hidden = (names_secret(key) || part.contains("password=")) && !part.contains("${")
+                let key = key.to_ascii_lowercase();
+                let is_secret = SECRET_WORDS.iter().any(|word| key.contains(word)) || part.contains("password=");
+                let is_reference = part.contains("${");
+                is_hidden = is_secret && !is_reference;
             }
-            // A doubled quote continues a string.
+            // An empty part is the middle of a doubled quote, which continues the string.
             [.., ""] => {}
-            _ => is_hidden &= part.is_empty(),
+            _ if part.is_empty() => {}
+            _ => is_hidden = false,
         }
-        if is_hidden { "*".repeat(part.chars().count()) } else { (*part).to_owned() }
-    });
-    shown.collect::<Vec<_>>().join("'")
+        shown.push(if is_hidden { "*".repeat(part.chars().count()) } else { part.to_owned() });
+    }
+    shown.join("'")
 }
 
 impl fmt::Display for SqlError {
@@ -86,7 +97,19 @@ impl fmt::Display for SqlError {
 
 impl std::error::Error for SqlError {}
 
-/// Returns the message for a name that is none of the known ones.
+/// Returns the position of a name among the known ones, or fails with the message of [`unknown`].
+pub(crate) fn position_of<'a>(
+    kind: &str,
+    name: &Name,
+    known: impl Iterator<Item = &'a str> + Clone,
+) -> Result<usize, Error> {
+    match known.clone().position(|candidate| candidate == name.text) {
+        Some(position) => Ok(position),
+        None => name.at.fail(unknown(kind, &name.text, known)),
+    }
+}
+
+/// Returns the message for an unknown name. It suggests a similar name, or else lists the known ones.
 pub(crate) fn unknown<'a>(kind: &str, name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let known: Vec<&str> = known.into_iter().collect();
     let advice = match suggestion(name, known.iter().copied()) {

@@ -1,7 +1,11 @@
 //! Turns SQL statements into the graph of a job.
 //!
-//! `bind` resolves names and types, and builds a logical `plan`, whose constructors move filters toward the sources. `lower`
-//! asks that plan for the columns that the sinks need, and adds the nodes that compute them.
+//! The entry point is [`plan()`]. A statement passes through these modules:
+//!
+//! 1. `script` parses it. DDL changes the `catalog`, `SET` changes the `session`, and queries continue below.
+//! 2. `bind` resolves names and types, and calls the constructors of the logical plan.
+//! 3. `plan` has those constructors, which apply rewrites such as filter pushdown and decorrelation.
+//! 4. `lower` prunes unused columns, chooses the operators, and derives their uids.
 //!
 //! Invariant: planning is deterministic, because every instance plans again and the host compares their graphs.
 

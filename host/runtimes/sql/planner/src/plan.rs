@@ -1,4 +1,20 @@
-//! The logical plan: a tree of relations, which does not depend on the session's options.
+//! The logical plan: an immutable tree of relational operations.
+//!
+//! There is no separate optimiser. The binder builds the tree bottom-up with constructors such as [`filter`], [`join`]
+//! and [`aggregate`], and each constructor applies its rewrites at once. Start with `node`, which defines the tree.
+//!
+//! | Module | Rewrite or decision |
+//! | --- | --- |
+//! | `build` | Derives a node's columns, its time attributes, and whether it is append-only |
+//! | `pushdown` | Moves filters toward the sources and into joins |
+//! | `ranks` | Turns a filter on `ROW_NUMBER()` into top-N or deduplication |
+//! | `joins` | Finds join keys, and recognises interval joins and window joins |
+//! | `implied` | Adds the join keys that a condition implies |
+//! | `subqueries`, `decorrelate` | Turn subqueries into joins |
+//! | `grouping` | Fuses a window with the aggregation above it |
+//!
+//! Invariant: operator uids are derived from the plan. A rewrite that changes the plan of an existing query, even only
+//! the order of its conditions, can keep that query from finding its state in a savepoint.
 
 mod build;
 mod decorrelate;

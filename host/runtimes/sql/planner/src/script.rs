@@ -1,4 +1,7 @@
-//! Plans the statements of a script, one after the other. A script is one job: all its `INSERT`s, or one `SELECT`.
+//! Plans the statements of a script in order. A script is at most one job: all its `INSERT`s, or one `SELECT`.
+//!
+//! Planning has no side effects and keeps no state. Changes to the tenant's catalog are returned for the JobManager to
+//! apply, and an interactive session replays its [declarations](Script::declarations) before each new statement.
 
 mod alter;
 mod answers;
@@ -17,7 +20,7 @@ use std::collections::BTreeMap;
 
 use millrace::Environment;
 pub use millrace_sql_catalog::{CatalogChange, CatalogUse, Entry, StoredColumns};
-use sql_syntax::ast::{Located, ObjectKind, Statement};
+use sql_syntax::ast::{Insert, Located, ObjectKind, Statement};
 use sql_syntax::{Position, Result, parse};
 
 use crate::catalog::{Catalog, entry_name};
@@ -33,30 +36,33 @@ use persistent_statements::{PersistentStatement, subject};
 /// Maximum size of all files together.
 const TEXT_BYTES_MAX: usize = 1024 * 1024;
 
+/// The planner's input besides the script's text.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
-    /// The folder of relative paths.
+    /// The base directory of relative paths.
     pub folder: Option<String>,
     /// The values of `${name}` in string literals.
     pub variables: Vec<(String, String)>,
     /// The tenant's catalog, if the script may use it.
     pub catalog: Option<Vec<Entry>>,
-    /// Whether the first file repeats what earlier scripts of a session have declared.
+    /// Whether the first file replays the declarations of an interactive session.
     pub continues: bool,
     /// The schemas that [errors](SqlError::unknown_schema) have asked for, by the options of their connectors.
     pub schemas: BTreeMap<String, StoredColumns>,
 }
 
+/// A planned script.
 pub struct Script {
     pub outcome: Outcome,
     /// The text of `EXPLAIN`.
     pub plan: String,
+    /// Whether all sources are bounded, so that the job finishes by itself.
     pub is_bounded: bool,
     /// The options of `SET` that are for the cluster.
     pub job_options: Vec<(String, String)>,
     /// The paths of the tables that the job reads or writes.
     pub paths: Vec<String>,
-    /// The statements that leave a later script with the tables, views, functions and options that this one has at its end.
+    /// Statements that recreate this script's tables, views, functions and options in a later script.
     pub declarations: String,
     pub warnings: Vec<String>,
     /// Set if the script says `USE CATALOG millrace`.
@@ -67,6 +73,7 @@ pub struct Script {
 }
 
 impl Script {
+    /// Adds the job's operators to an environment. Fails if the script has no job.
     pub fn build(&self, env: &Environment) -> millrace::Result<()> {
         if !matches!(self.outcome, Outcome::Query { .. } | Outcome::Insert) {
             return Err(millrace::Error::msg("the script starts no job; end it with INSERT INTO or SELECT"));
@@ -76,104 +83,164 @@ impl Script {
     }
 }
 
+/// Plans the files as one script, and stops at the first error.
 pub fn plan(files: &[File], options: &Options) -> std::result::Result<Script, SqlError> {
-    let mut persistent = Persistent::new(files, options.catalog.as_deref());
-    let mut inference = Inference { schemas: &options.schemas, unknown: None };
-    plan_statements(files, options, &mut persistent, &mut inference).map_err(|error| SqlError {
-        unknown_schema: inference.unknown.map(Box::new),
-        ..SqlError::new(&persistent.files, error)
-    })
+    let mut planner = ScriptPlanner::new(files, options);
+    if let Err(error) = planner.plan_files(files) {
+        let unknown_schema = planner.inference.unknown.map(Box::new);
+        return Err(SqlError { unknown_schema, ..SqlError::new(&planner.persistent.files, error) });
+    }
+    Ok(planner.finish())
 }
 
-fn plan_statements(
-    files: &[File],
-    options: &Options,
-    persistent: &mut Persistent,
-    inference: &mut Inference<'_>,
-) -> Result<Script> {
-    if files.iter().map(|file| file.text.len()).sum::<usize>() > TEXT_BYTES_MAX {
-        return Position::default()
-            .fail("the script is larger than 1 MiB; move inline data into a file, and read it as a table");
-    }
-    let mut catalog = Catalog { folder: options.folder.clone(), ..Catalog::default() };
-    let mut session = Session::default();
-    let mut job = Job::default();
-    let mut answer = None;
-    let mut declarations = String::new();
-    for (number, file) in files.iter().enumerate() {
-        for Located { at, end, mut statement, is_temporary } in parse(number, &file.text, &options.variables)? {
-            catalog.keeps_conditions = session.keeps_conditions;
-            answer = answers::answer(at, &statement, &catalog, &session)?;
-            let is_persistent = is_persistent(at, &statement, is_temporary, &catalog)?;
-            // A session keeps the columns that it has got, and does not ask again.
-            let completed = inference.complete(&mut statement, &catalog, is_persistent, is_temporary)?;
-            let temporary = if is_temporary { "TEMPORARY " } else { "" };
-            let completed = completed.map(|table| format!("CREATE OR REPLACE {temporary}{}", printing::table(table)));
-            let text = completed.as_deref().unwrap_or(file.text[at.offset..end].trim_end());
-            // The text may end in a comment.
-            let ending = match statement {
-                _ if is_persistent => None,
-                Statement::CreateTable { has_data: true, .. } => Some("\nWITH NO DATA;\n"),
-                Statement::Inserts(_) | Statement::Query(_) | Statement::NoEffect => None,
-                _ => answer.is_none().then_some("\n;\n"),
-            };
-            declarations.extend(ending.iter().flat_map(|ending| [text, ending]));
-            let subject = subject(&statement).map(|(kind, name)| (kind, name.clone()));
-            let insert = match (statement, subject) {
-                (statement, Some((kind, name))) if is_persistent => catalog.on_permanent(kind, &name, |catalog| {
-                    PersistentStatement { persistent, catalog, session: &session, kind, name: name.clone() }
-                        .execute(statement)
-                })?,
-                (statement, Some((kind, name))) => match catalog.declare(statement, kind, &name, is_temporary) {
-                    // Others may have dropped what it uses. That must not end the session.
-                    Err(error) if options.continues && number == 0 && persistent.usage.is_some() => {
-                        catalog.forget(kind, &name.text);
-                        catalog.broken.insert(entry_name(kind, &name.text), error.message);
-                        None
-                    }
-                    declared => declared?,
-                },
-                (statement, None) => {
-                    match statement {
-                        Statement::Set(key, value) => session.set(&key, Some(&value))?,
-                        Statement::Reset(Some(key)) => session.set(&key, None)?,
-                        Statement::Reset(None) => session = Session::default(),
-                        Statement::UseCatalog { is_persistent: true } => persistent.open(at, &mut catalog)?,
-                        Statement::UseCatalog { is_persistent: false } => catalog.persistent = None,
-                        other => job.add(at, &other, &catalog, &session)?,
-                    }
-                    None
-                }
-            };
-            if let Some(insert) = insert {
-                job.add(at, &Statement::Inserts(vec![insert]), &catalog, &session)?;
-            }
-            persistent.note_lookups(&catalog);
+/// The state that one statement leaves for the next.
+struct ScriptPlanner<'a> {
+    options: &'a Options,
+    catalog: Catalog,
+    persistent: Persistent,
+    session: Session,
+    inference: Inference<'a>,
+    job: Job,
+    /// The result of the latest statement, if that was `EXPLAIN`, `SHOW` or `DESCRIBE`.
+    answer: Option<Outcome>,
+    declarations: String,
+}
+
+impl<'a> ScriptPlanner<'a> {
+    fn new(files: &[File], options: &'a Options) -> Self {
+        Self {
+            options,
+            catalog: Catalog { folder: options.folder.clone(), ..Catalog::default() },
+            persistent: Persistent::new(files, options.catalog.as_deref()),
+            session: Session::default(),
+            inference: Inference { schemas: &options.schemas, unknown: None },
+            job: Job::default(),
+            answer: None,
+            declarations: String::new(),
         }
     }
-    let (graph, outcome) = job.finish(&catalog);
-    Ok(Script {
-        outcome: outcome.or(answer).unwrap_or(Outcome::Declared),
-        plan: graph.explain(),
-        is_bounded: !graph.has_endless_source,
-        job_options: session.job_options(),
-        paths: graph.paths.clone(),
-        declarations,
-        warnings: graph.warnings.clone(),
-        catalog: persistent.usage.take(),
-        reads_stored: graph.stored_input.is_some(),
-        graph,
-    })
+
+    fn plan_files(&mut self, files: &[File]) -> Result<()> {
+        let text_bytes: usize = files.iter().map(|file| file.text.len()).sum();
+        if text_bytes > TEXT_BYTES_MAX {
+            return Position::default()
+                .fail("the script is larger than 1 MiB; move inline data into a file, and read it as a table");
+        }
+
+        for (number, file) in files.iter().enumerate() {
+            for statement in parse(number, &file.text, &self.options.variables)? {
+                self.plan_statement(file, statement)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn plan_statement(&mut self, file: &File, located: Located) -> Result<()> {
+        let Located { at, end, mut statement, is_temporary } = located;
+        self.catalog.keeps_conditions = self.session.keeps_conditions;
+        self.answer = answers::answer(at, &statement, &self.catalog, &self.session)?;
+        let is_persistent = is_persistent(at, &statement, is_temporary, &self.catalog)?;
+
+        // A session remembers inferred columns, so that it does not infer them again for every statement.
+        let text = match self.inference.complete(&mut statement, &self.catalog, is_persistent, is_temporary)? {
+            Some(table) => {
+                let temporary = if is_temporary { "TEMPORARY " } else { "" };
+                &format!("CREATE OR REPLACE {temporary}{}", printing::table(table))
+            }
+            None => file.text[at.offset..end].trim_end(),
+        };
+        if !is_persistent && self.answer.is_none() {
+            self.record_declaration(&statement, text);
+        }
+
+        if let Some(insert) = self.execute(at, statement, is_persistent, is_temporary)? {
+            self.job.add(at, &Statement::Inserts(vec![insert]), &self.catalog, &self.session)?;
+        }
+        self.persistent.record_lookups(&self.catalog);
+        Ok(())
+    }
+
+    /// Keeps a statement for replay, if later statements can depend on it.
+    fn record_declaration(&mut self, statement: &Statement, text: &str) {
+        // The ending starts a new line, because the text may end in a comment.
+        let ending = match statement {
+            Statement::Inserts(_) | Statement::Query(_) | Statement::NoEffect => return,
+            // Replaying CREATE TABLE AS must not fill the table again.
+            Statement::CreateTable { has_data: true, .. } => "\nWITH NO DATA;\n",
+            _ => "\n;\n",
+        };
+        self.declarations.extend([text, ending]);
+    }
+
+    /// Applies a statement. For `CREATE TABLE AS`, returns the `INSERT` that fills the table.
+    fn execute(
+        &mut self,
+        at: Position,
+        statement: Statement,
+        is_persistent: bool,
+        is_temporary: bool,
+    ) -> Result<Option<Insert>> {
+        let Self { catalog, persistent, session, .. } = self;
+        let Some((kind, name)) = subject(&statement) else {
+            match statement {
+                Statement::Set(key, value) => session.set(&key, Some(&value))?,
+                Statement::Reset(Some(key)) => session.set(&key, None)?,
+                Statement::Reset(None) => *session = Session::default(),
+                Statement::UseCatalog { is_persistent: true } => persistent.open(at, catalog)?,
+                Statement::UseCatalog { is_persistent: false } => catalog.persistent = None,
+                other => self.job.add(at, &other, catalog, session)?,
+            }
+            return Ok(None);
+        };
+
+        let name = name.clone();
+        if is_persistent {
+            return catalog.on_permanent(kind, &name, |catalog| {
+                PersistentStatement { persistent, catalog, session, kind, name: name.clone() }.execute(statement)
+            });
+        }
+
+        let is_replayed = self.options.continues && at.file == 0;
+        match catalog.declare(statement, kind, &name, is_temporary) {
+            // Someone may have dropped a catalog entry that this declaration uses. That must not end the session.
+            Err(error) if is_replayed && persistent.usage.is_some() => {
+                catalog.forget(kind, &name.text);
+                catalog.broken.insert(entry_name(kind, &name.text), error.message);
+                Ok(None)
+            }
+            result => result,
+        }
+    }
+
+    fn finish(self) -> Script {
+        let (graph, outcome) = self.job.finish(&self.catalog);
+        Script {
+            outcome: outcome.or(self.answer).unwrap_or(Outcome::Declared),
+            plan: graph.explain(),
+            is_bounded: !graph.has_endless_source,
+            job_options: self.session.job_options(),
+            paths: graph.paths.clone(),
+            declarations: self.declarations,
+            warnings: graph.warnings.clone(),
+            catalog: self.persistent.usage,
+            reads_stored: graph.stored_input.is_some(),
+            graph,
+        }
+    }
 }
 
-/// Returns whether a statement changes the tenant's catalog. `ALTER` and `DROP` are about what their name means now.
+/// Returns whether a statement changes the tenant's catalog, as opposed to the script's own objects.
 fn is_persistent(at: Position, statement: &Statement, is_temporary: bool, catalog: &Catalog) -> Result<bool> {
     let Some((kind, name)) = subject(statement) else { return Ok(false) };
-    let is_change = matches!(statement, Statement::AlterTable { .. } | Statement::Drop { .. });
-    match (&catalog.persistent, kind) {
-        (None, ObjectKind::MaterializedTable) => {
-            at.fail("a materialized table needs the persistent catalog; run USE CATALOG millrace first")
+    if catalog.persistent.is_none() {
+        if kind == ObjectKind::MaterializedTable {
+            return at.fail("a materialized table needs the persistent catalog; run USE CATALOG millrace first");
         }
-        (persistent, _) => Ok(persistent.is_some() && !is_temporary && !(is_change && catalog.has(kind, &name.text))),
+        return Ok(false);
     }
+
+    // ALTER and DROP apply to the object that the name currently resolves to.
+    let is_change = matches!(statement, Statement::AlterTable { .. } | Statement::Drop { .. });
+    let changes_own_object = is_change && catalog.has(kind, &name.text);
+    Ok(!is_temporary && !changes_own_object)
 }

@@ -1,18 +1,26 @@
-//! Joins with `FOR SYSTEM_TIME AS OF`.
+//! Binds `FOR SYSTEM_TIME AS OF`: a temporal join for event time, or a lookup join for processing time.
 //!
-//! The filters and projections of the right side are applied after the join. A filter before it would hide a version, and so
-//! prolong the one before.
+//! The right side's filters and projections are pulled above the table:
+//!
+//! ```sql
+//! -- Before, with the view `valid` defined as SELECT id, rate * 100 AS percent FROM rates WHERE rate > 0
+//! SELECT percent FROM orders o JOIN valid FOR SYSTEM_TIME AS OF o.ts r ON o.currency = r.id
+//! -- After
+//! SELECT rate * 100 FROM orders o JOIN rates FOR SYSTEM_TIME AS OF o.ts r ON rate > 0 AND o.currency = r.id
+//! ```
+//!
+//! A filter below the join would hide a version, and the version before it would wrongly stay valid.
 
 use sql_operators::joins::JoinKind;
 use sql_scalar::Expr;
 use sql_syntax::{Position, Result};
 
 use super::windows::not_a_time;
-use crate::exprs::{case, conjuncts, inline, int, null, renumber, test};
+use crate::exprs::{case, conjuncts, inline, int, null, shift_columns, test};
 use crate::plan::{JoinMode, JoinParts, Op, Rel, Role, make, project};
 
-/// A relation as the filtered projection of another.
-struct Peeled {
+/// A relation in the form `SELECT columns FROM base WHERE conditions`.
+struct FlatView {
     base: Rel,
     columns: Vec<Expr>,
     conditions: Vec<Expr>,
@@ -25,27 +33,31 @@ fn inline_all(at: Position, exprs: &[Expr], columns: &[Expr]) -> Result<Vec<Expr
     })
 }
 
-impl Peeled {
+impl FlatView {
+    /// Merges all filters and projections at the top of `rel`.
     fn of(rel: Rel) -> Result<Self> {
-        let mut peeled = Self { columns: rel.all_columns(), conditions: Vec::new(), base: rel };
+        let mut view = Self { columns: rel.all_columns(), conditions: Vec::new(), base: rel };
         loop {
-            match peeled.base.op.clone() {
-                Op::Project(exprs) => peeled.replace(&exprs)?,
-                Op::Filter(conditions) => drop(peeled.conditions.splice(..0, conditions)),
+            match view.base.op.clone() {
+                Op::Project(exprs) => view.inline_projection(&exprs)?,
+                Op::Filter(conditions) => view.conditions = [conditions, view.conditions].concat(),
+                // The join keeps track of each key's rows itself.
                 Op::Normalize(_) => {}
-                _ => return Ok(peeled),
+                _ => return Ok(view),
             }
-            peeled.base = peeled.base.inputs[0].clone();
+            view.base = view.base.inputs[0].clone();
         }
     }
 
-    fn replace(&mut self, columns: &[Expr]) -> Result<()> {
+    /// Rewrites the columns and conditions to read the input of a projection.
+    fn inline_projection(&mut self, columns: &[Expr]) -> Result<()> {
         self.columns = inline_all(self.base.at, &self.columns, columns)?;
         self.conditions = inline_all(self.base.at, &self.conditions, columns)?;
         Ok(())
     }
 
-    /// Makes the base a relation of all versions, and returns their key and time.
+    /// Makes `base` the relation that has all versions, and returns its key and event-time column. Returns `None` if it
+    /// is not a versioned table.
     fn versions(&mut self) -> Result<Option<(Vec<Expr>, usize)>> {
         let base = self.base.clone();
         Ok(match &base.op {
@@ -53,9 +65,10 @@ impl Peeled {
                 let key = scan.table.table.primary_key.iter().map(|column| base.column(*column)).collect();
                 base.columns.iter().position(|column| column.role == Role::EventTime).map(|time| (key, time))
             }
+            // A view that keeps the latest row per key. Each input row is a version, with the row number 1.
             Op::Rank(rank) if rank.is_deduplication(&base.inputs[0]) && rank.order[0].is_descending => {
                 self.base = base.inputs[0].clone();
-                self.replace(&[self.base.all_columns(), vec![int(1)]].concat())?;
+                self.inline_projection(&[self.base.all_columns(), vec![int(1)]].concat())?;
                 let time =
                     rank.order[0].expr.as_column().filter(|time| self.base.columns[*time].role == Role::EventTime);
                 time.map(|time| (rank.partition.clone(), time))
@@ -65,6 +78,7 @@ impl Peeled {
     }
 }
 
+/// Joins each left row with the right side as it was at `time`.
 pub(super) fn join_as_of(
     at: Position,
     kind: JoinKind,
@@ -72,7 +86,7 @@ pub(super) fn join_as_of(
     time: &Expr,
     condition: &Expr,
 ) -> Result<Rel> {
-    let mut right = Peeled::of(right)?;
+    let mut right = FlatView::of(right)?;
     let mode = match (left.role_of(time), time.as_column()) {
         (Role::ProcessingTime, _) if matches!(right.base.op, Op::Scan(_)) => JoinMode::Lookup,
         (Role::ProcessingTime, _) => {
@@ -85,6 +99,7 @@ pub(super) fn join_as_of(
                      WATERMARK, or use PROCTIME() for a lookup join",
                 );
             };
+
             let other = right.base.column(version).ty;
             if std::mem::discriminant(&time.ty) != std::mem::discriminant(&other) {
                 return at.fail(format!(
@@ -97,25 +112,35 @@ pub(super) fn join_as_of(
         }
         _ => return not_a_time(at),
     };
-    let width = left.width();
-    let shifted = |expr: &Expr| renumber(expr, &|column| column + width);
-    let columns: Vec<Expr> = left.all_columns().into_iter().chain(right.columns.iter().map(shifted)).collect();
-    let conditions =
-        [right.conditions.iter().map(shifted).collect(), inline_all(at, &conjuncts(condition), &columns)?].concat();
+
+    let left_width = left.width();
+    let shifted = |expr: &Expr| shift_columns(expr, left_width);
+    let mut columns = left.all_columns();
+    columns.extend(right.columns.iter().map(shifted));
+    let mut conditions: Vec<Expr> = right.conditions.iter().map(shifted).collect();
+    conditions.extend(inline_all(at, &conjuncts(condition), &columns)?);
+
     let inputs = vec![left, right.base];
     let keys = JoinParts::of(kind, &conditions, &mode, &inputs).keys;
     let is_compared = |part: &Expr| keys.iter().any(|key| key.sides[1] == *part);
-    let has_whole_key = !matches!(&mode, JoinMode::Temporal { key, .. } if !key.iter().all(is_compared));
-    let Some(key) = keys.iter().find(|key| !key.matches_nulls && has_whole_key) else {
+    let covers_primary_key = match &mode {
+        JoinMode::Temporal { key, .. } => key.iter().all(is_compared),
+        _ => true,
+    };
+    let non_null_key = keys.iter().find(|key| !key.matches_nulls);
+    let (true, Some(key)) = (covers_primary_key, non_null_key) else {
         return at.fail(
             "the ON clause of a temporal join must compare every primary key column of the right side with a \
                  value of the same type, using =",
         );
     };
+
+    // The view's expressions are now computed after the join, but must still be null for an unmatched row.
     let has_match = test("IS NOT NULL", &[&shifted(&key.sides[1])]);
     let padded = |expr: Expr| match expr.as_column() {
         None if kind == JoinKind::Left => case(has_match.clone(), expr.clone(), null(&expr.ty)),
         _ => expr,
     };
-    project(make(at, Op::Join { kind, conditions, mode }, inputs)?, columns.into_iter().map(padded).collect())
+    let joined = make(at, Op::Join { kind, conditions, mode }, inputs)?;
+    project(joined, columns.into_iter().map(padded).collect())
 }

@@ -1,17 +1,17 @@
-//! Scalar expressions.
+//! Binds scalar expressions: resolves columns and functions, checks types, and expands shorthands.
 
 use sql_scalar::{Expr, Type, call, cast, is_assignable, is_function, suggestion, try_cast};
 use sql_syntax::ast::{self, ExprKind};
-use sql_syntax::{Position, Result};
+use sql_syntax::{Error, Position, Result};
 
 use super::aggregates;
-use super::binder::{Binder, GROUP_ID, Level, OVER_ONLY};
+use super::binder::{Binder, GROUP_ID, OVER_ONLY};
 use super::dialects::replacement_function;
 use super::scope::{Content, Scope, field};
 use crate::exprs::{self, AGGREGATE, GROUP_WINDOW, GROUPING, OVER, SUBQUERY, USER_CALL, all, calls, placeholder, test};
 use crate::plan::{Order, Subquery, SubqueryKind};
 
-/// The placeholders, with what to say where they are not allowed.
+/// The placeholders that only some clauses allow, each with the error message for the other clauses.
 const PLACEHOLDERS: [(&str, &str); 5] = [
     (AGGREGATE, "an aggregate is not allowed here; use HAVING, or compute it in a subquery"),
     (GROUPING, "GROUPING is allowed only in the SELECT and HAVING clauses of a query with GROUP BY"),
@@ -20,11 +20,17 @@ const PLACEHOLDERS: [(&str, &str); 5] = [
     (SUBQUERY, "a subquery is not allowed here; move it to WHERE, or compute it in a view"),
 ];
 
+/// Fails if an expression contains one of the [`PLACEHOLDERS`] that is not `allowed`.
 pub(super) fn allow_only(at: Position, expr: &Expr, allowed: &[&str]) -> Result<()> {
-    let refused = PLACEHOLDERS.iter().find(|(name, _)| !allowed.contains(name) && calls(expr, name));
-    refused.map_or(Ok(()), |(_, message)| at.fail(*message))
+    for (name, message) in PLACEHOLDERS {
+        if !allowed.contains(&name) && calls(expr, name) {
+            return at.fail(message);
+        }
+    }
+    Ok(())
 }
 
+/// Checks that an expression is a condition. A bare `NULL` becomes a boolean.
 pub(super) fn boolean(at: Position, expr: Expr) -> Result<Expr> {
     if !matches!(expr.ty, Type::Boolean | Type::Null) {
         return at.fail(format!("a condition has to be a BOOLEAN, not {}; compare it with a value", expr.ty));
@@ -57,59 +63,74 @@ fn check_size(at: Position, size: usize) -> Result<()> {
     Ok(())
 }
 
+/// Binds a built-in scalar function. `BETWEEN` becomes two comparisons, which the plan can use as separate bounds.
 fn scalar_call(at: Position, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
     let compare = |name, a: &Expr, b: &Expr| at.locate(call(name, vec![a.clone(), b.clone()]));
     let between = |value, low, high| Ok(all(vec![compare(">=", value, low)?, compare("<=", value, high)?]));
     match (name, &arguments[..]) {
         ("BETWEEN", [value, low, high]) => between(value, low, high),
         ("BETWEEN SYMMETRIC", [value, a, b]) => Ok(test("OR", &[&between(value, a, b)?, &between(value, b, a)?])),
-        ("CASE OF", [subject, branches @ .., otherwise]) => {
-            check_size(at, exprs::size(subject).saturating_mul(branches.len() / 2))?;
-            let is_random = ["RAND", "RAND_INTEGER", "UUID"].iter().any(|name| exprs::calls(subject, name));
-            if is_random && branches.len() > 2 {
-                return at.fail(
-                    "the CASE operand is non-deterministic and would be evaluated again for each WHEN; select it in \
-                     a subquery first",
-                );
-            }
-            let mut searched = Vec::new();
-            for branch in branches.chunks_exact(2) {
-                let values = exprs::arguments(&branch[0]);
-                let operands = [subject].into_iter().chain(values).cloned().collect();
-                searched.extend([
-                    at.locate(call(if values.len() == 1 { "=" } else { "IN" }, operands))?,
-                    branch[1].clone(),
-                ]);
-            }
-            searched.push(otherwise.clone());
-            at.locate(call("CASE", searched))
-        }
+        ("CASE OF", [subject, branches @ .., otherwise]) => simple_case(at, subject, branches, otherwise),
         _ => at.locate(call(name, arguments)),
     }
 }
 
-/// Treats a column of a subquery or a view as its expression would be treated in its place.
-fn as_if_inline(scope: &Scope, function: &str, arguments: &mut [Expr]) {
-    let has = |content, value: &Expr| scope.0.iter().any(|named| named.content == content && named.expr == *value);
-    let number = arguments
-        .iter()
-        .find(|value| value.ty.is_numeric())
-        .map(|value| !matches!(value.ty, Type::Float | Type::Double));
-    let (content, step, conversion, ty) = match (function, number) {
-        ("JSON_OBJECT", _) => (Content::Json, 2, "JSON", Type::STRING),
-        ("JSON_ARRAY", _) => (Content::Json, 1, "JSON", Type::STRING),
-        // Other strings are cast to the type of the number, which would cut a fraction.
-        ("<" | "<=" | ">" | ">=" | "BETWEEN" | "BETWEEN SYMMETRIC", Some(true)) => {
-            (Content::Text, 1, "CAST", Type::Decimal(38, 18))
+/// Rewrites `CASE x WHEN 1 THEN a WHEN 2, 3 THEN b END` to `CASE WHEN x = 1 THEN a WHEN x IN (2, 3) THEN b END`.
+/// `branches` alternates between the values of a `WHEN` and its result.
+fn simple_case(at: Position, subject: &Expr, branches: &[Expr], otherwise: &Expr) -> Result<Expr> {
+    let branch_count = branches.len() / 2;
+    check_size(at, exprs::size(subject).saturating_mul(branch_count))?;
+
+    let is_random = ["RAND", "RAND_INTEGER", "UUID"].iter().any(|name| calls(subject, name));
+    if is_random && branch_count > 1 {
+        return at.fail(
+            "the CASE operand is non-deterministic and would be evaluated again for each WHEN; select it in a \
+             subquery first",
+        );
+    }
+
+    let mut arguments = Vec::new();
+    for branch in branches.chunks_exact(2) {
+        let values = exprs::arguments(&branch[0]);
+        let operator = if values.len() == 1 { "=" } else { "IN" };
+        let operands = [subject].into_iter().chain(values).cloned().collect();
+        arguments.push(at.locate(call(operator, operands))?);
+        arguments.push(branch[1].clone());
+    }
+    arguments.push(otherwise.clone());
+    at.locate(call("CASE", arguments))
+}
+
+/// Some functions treat an argument by its form, and not only by its type. This gives the column of a view or subquery
+/// the same treatment as the expression that defines it.
+fn convert_by_content(scope: &Scope, function: &str, arguments: &mut [Expr]) {
+    let convert = |value: &mut Expr, content, conversion, ty| {
+        if scope.0.iter().any(|column| column.content == content && column.expr == *value) {
+            *value = Expr::call(conversion, vec![value.clone()], ty);
         }
-        _ => return,
     };
-    for value in arguments.iter_mut().step_by(step).filter(|value| has(content, value)) {
-        *value = Expr::call(conversion, vec![value.clone()], ty.clone());
+    let embed_json = |value: &mut Expr| convert(value, Content::Json, "JSON", Type::STRING);
+
+    match function {
+        // Every second argument is a key.
+        "JSON_OBJECT" => arguments.iter_mut().step_by(2).for_each(embed_json),
+        "JSON_ARRAY" => arguments.iter_mut().for_each(embed_json),
+        // A string is normally cast to the type of the number, which would drop the fraction of '1.5'.
+        "<" | "<=" | ">" | ">=" | "BETWEEN" | "BETWEEN SYMMETRIC" => {
+            let number = arguments.iter().find(|value| value.ty.is_numeric());
+            let is_exact = number.is_some_and(|number| !matches!(number.ty, Type::Float | Type::Double));
+            if is_exact {
+                for value in arguments {
+                    convert(value, Content::Text, "CAST", Type::Decimal(38, 18));
+                }
+            }
+        }
+        _ => {}
     }
 }
 
 impl Binder<'_> {
+    /// Binds an expression. The result may contain any placeholder.
     pub(super) fn expr(&mut self, scope: &Scope, expr: &ast::Expr) -> Result<Expr> {
         let at = expr.at;
         let bound = match &expr.kind {
@@ -118,39 +139,49 @@ impl Binder<'_> {
             ExprKind::Literal(literal) => Ok(literal.clone()),
             ExprKind::Field(row, name) => field(name.at, &self.expr(scope, row)?, &name.text),
             ExprKind::Cast { value, to, is_try } => {
-                at.locate(if *is_try { try_cast } else { cast }(self.expr(scope, value)?, to))
+                let value = self.expr(scope, value)?;
+                at.locate(if *is_try { try_cast(value, to) } else { cast(value, to) })
             }
             ExprKind::Call(call) => self.call(scope, at, call),
             ExprKind::Scalar(query) => self.subquery(scope, SubqueryKind::Scalar, &[], query),
             ExprKind::Exists(query) => self.subquery(scope, SubqueryKind::Exists, &[], query),
             ExprKind::In(value, query) => self.subquery(scope, SubqueryKind::In, value.row_values(), query),
         }?;
+
         check_size(at, exprs::size(&bound))?;
         Ok(bound)
     }
 
-    pub(super) fn exprs(&mut self, scope: &Scope, exprs: &[ast::Expr]) -> Result<Vec<Expr>> {
+    fn exprs(&mut self, scope: &Scope, exprs: &[ast::Expr]) -> Result<Vec<Expr>> {
         exprs.iter().map(|expr| self.expr(scope, expr)).collect()
     }
 
-    /// Binds an expression that may have only some of the placeholders.
-    pub(super) fn restricted(&mut self, scope: &Scope, expr: &ast::Expr, allowed: &[&str]) -> Result<Expr> {
+    /// Binds an expression that may contain only the `allowed` placeholders.
+    pub(super) fn expr_allowing(&mut self, scope: &Scope, expr: &ast::Expr, allowed: &[&str]) -> Result<Expr> {
         let bound = self.expr(scope, expr)?;
         allow_only(expr.at, &bound, allowed)?;
         Ok(bound)
     }
 
+    /// Binds expressions that may contain only the `allowed` placeholders.
+    pub(super) fn exprs_allowing(&mut self, scope: &Scope, exprs: &[ast::Expr], allowed: &[&str]) -> Result<Vec<Expr>> {
+        exprs.iter().map(|expr| self.expr_allowing(scope, expr, allowed)).collect()
+    }
+
+    /// Binds expressions without aggregates, window functions or subqueries.
     pub(super) fn plain_exprs(&mut self, scope: &Scope, exprs: &[ast::Expr]) -> Result<Vec<Expr>> {
-        exprs.iter().map(|expr| self.restricted(scope, expr, &[])).collect()
+        self.exprs_allowing(scope, exprs, &[])
     }
 
+    /// Binds a boolean expression.
     pub(super) fn condition(&mut self, scope: &Scope, expr: &ast::Expr, allowed: &[&str]) -> Result<Expr> {
-        boolean(expr.at, self.restricted(scope, expr, allowed)?)
+        boolean(expr.at, self.expr_allowing(scope, expr, allowed)?)
     }
 
+    /// Binds the `ORDER BY` of a window or a pattern.
     pub(super) fn order(&mut self, scope: &Scope, keys: &[ast::Order], allowed: &[&str]) -> Result<Vec<Order>> {
         let key = |&ast::Order { ref expr, is_descending, nulls_first }| {
-            Ok(Order { expr: self.restricted(scope, expr, allowed)?, is_descending, nulls_first })
+            Ok(Order { expr: self.expr_allowing(scope, expr, allowed)?, is_descending, nulls_first })
         };
         keys.iter().map(key).collect()
     }
@@ -161,39 +192,52 @@ impl Binder<'_> {
             return self.over(scope, at, call, window);
         }
         if self.is_aggregate(name) {
-            return self.aggregate(scope, at, call, &[SUBQUERY], &mut Self::grouped);
+            return self.aggregate(scope, at, call, &[SUBQUERY], &mut Self::aggregate_placeholder);
         }
         if call.is_distinct || call.filter.is_some() {
             return at.fail(format!("{name} is not an aggregate function; leave out DISTINCT and FILTER"));
         }
+
         let mut arguments = self.exprs(scope, &call.arguments)?;
-        as_if_inline(scope, name, &mut arguments);
+        convert_by_content(scope, name, &mut arguments);
+
+        // A user-defined function hides a built-in scalar function of the same name.
         if let Some(function) = self.catalog.function(name) {
             return self.user_call(at, function, arguments, false);
         }
-        if let Some(special) = self.group_window(at, name, &arguments).or_else(|| self.navigation(at, name, &arguments))
-        {
-            return special;
+        if let Some(window) = self.group_window(at, name, &arguments)? {
+            return Ok(window);
         }
+        if let Some(value) = self.pattern_function(at, name, &arguments)? {
+            return Ok(value);
+        }
+
         match name {
             "GROUPING" | "GROUPING_ID" => Ok(placeholder(GROUPING, 0, arguments, Type::BigInt)),
             "GROUP_ID" if arguments.is_empty() => Ok(placeholder(GROUPING, GROUP_ID, arguments, Type::BigInt)),
             _ if OVER_ONLY.contains(&name) => at.fail(format!("{name} needs OVER (PARTITION BY … ORDER BY …)")),
-            _ => scalar_call(at, name, arguments).map_err(|error| {
-                if let Some(replacement) = replacement_function(name) {
-                    return at.error(format!("there is no function {name}; use {replacement}"));
-                }
-
-                let declared = self.catalog.function_names();
-                let declared = declared.iter().map(String::as_str);
-                match suggestion(name, declared.chain(aggregates::NAMES)).filter(|_| !is_function(name)) {
-                    Some(meant) => at.error(format!("there is no function {name}; did you mean {meant}?")),
-                    None => error,
-                }
-            }),
+            _ => scalar_call(at, name, arguments).map_err(|error| self.with_function_advice(at, name, error)),
         }
     }
 
+    /// Improves the error of a failed call, if the function is misspelled or belongs to another dialect.
+    fn with_function_advice(&self, at: Position, name: &str, error: Error) -> Error {
+        if is_function(name) {
+            return error;
+        }
+        if let Some(replacement) = replacement_function(name) {
+            return at.error(format!("there is no function {name}; use {replacement}"));
+        }
+
+        let declared = self.catalog.function_names();
+        let candidates = declared.iter().map(String::as_str).chain(aggregates::NAMES);
+        match suggestion(name, candidates) {
+            Some(meant) => at.error(format!("there is no function {name}; did you mean {meant}?")),
+            None => error,
+        }
+    }
+
+    /// Binds a call of a user-defined function. `is_table` says whether the call is in `FROM`.
     pub(super) fn user_call(&self, at: Position, number: usize, arguments: Vec<Expr>, is_table: bool) -> Result<Expr> {
         let function = self.catalog.function_at(number);
         let name = &function.name;
@@ -210,12 +254,15 @@ impl Binder<'_> {
                 types.join(", ")
             ));
         }
-        let pairs = arguments.into_iter().zip(&function.arguments).zip(1..);
-        let arguments =
-            pairs.map(|((value, ty), position)| assign(at, value, ty, &format!("argument {position} of {name}")));
-        Ok(placeholder(USER_CALL, number, arguments.collect::<Result<_>>()?, function.result.clone()))
+
+        let mut converted = Vec::new();
+        for (index, (value, ty)) in arguments.into_iter().zip(&function.arguments).enumerate() {
+            converted.push(assign(at, value, ty, &format!("argument {} of {name}", index + 1))?);
+        }
+        Ok(placeholder(USER_CALL, number, converted, function.result.clone()))
     }
 
+    /// Binds a subquery in an expression. `operands` are the values on the left of `IN`.
     fn subquery(
         &mut self,
         scope: &Scope,
@@ -223,31 +270,34 @@ impl Binder<'_> {
         operands: &[ast::Expr],
         query: &ast::Query,
     ) -> Result<Expr> {
-        let mut arguments = self.exprs(scope, operands)?;
-        self.levels.push(Level { scope: scope.clone(), captured: Vec::new() });
-        let rel = self.query(query)?.rel;
-        arguments.extend(self.levels.pop().into_iter().flat_map(|level| level.captured));
+        let mut operands = self.exprs(scope, operands)?;
+        let (rel, captured) = self.capturing(scope, |binder| Ok(binder.query(query)?.rel))?;
+
         let width = operands.len().max(1);
         if kind != SubqueryKind::Exists && rel.width() != width {
             return query.at.fail(format!("this subquery has {} columns; select exactly {width}", rel.width()));
         }
-        let value = rel.column(0).ty;
+
+        // In SQL, an aggregation without GROUP BY always has one row, but its operator emits none for an empty input.
+        // So EXISTS becomes TRUE, and `x IN (SELECT MAX(…) …)` becomes `x = (SELECT MAX(…) …)`.
         let mut subquery = Subquery { at: query.at, kind, rel };
-        // An aggregate over no rows emits nothing, but as a subquery it has one row all the same.
-        let is_one_row = subquery.is_global_aggregate();
-        if is_one_row && kind == SubqueryKind::Exists {
-            return Ok(exprs::truth(true));
+        if subquery.is_global_aggregate() {
+            if kind == SubqueryKind::Exists {
+                return Ok(exprs::truth(true));
+            }
+            if operands.len() == 1 {
+                subquery.kind = SubqueryKind::Scalar;
+                operands.push(self.subquery_placeholder(subquery, captured));
+                return query.at.locate(call("=", operands));
+            }
         }
-        let compared = (is_one_row && operands.len() == 1).then(|| {
-            subquery.kind = SubqueryKind::Scalar;
-            arguments.remove(0)
-        });
-        let ty = if subquery.kind == SubqueryKind::Scalar { value } else { Type::Boolean };
-        let result = placeholder(SUBQUERY, self.subqueries.len(), arguments, ty);
+        Ok(self.subquery_placeholder(subquery, [operands, captured].concat()))
+    }
+
+    fn subquery_placeholder(&mut self, subquery: Subquery, arguments: Vec<Expr>) -> Expr {
+        let ty = if subquery.kind == SubqueryKind::Scalar { subquery.rel.column(0).ty } else { Type::Boolean };
+        let number = self.subqueries.len();
         self.subqueries.push(subquery);
-        match compared {
-            Some(operand) => query.at.locate(call("=", vec![operand, result])),
-            None => Ok(result),
-        }
+        placeholder(SUBQUERY, number, arguments, ty)
     }
 }

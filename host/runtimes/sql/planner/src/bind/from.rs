@@ -1,4 +1,4 @@
-//! The tables and joins of `FROM`.
+//! Binds the `FROM` clause: tables, views, subqueries, table functions and joins.
 
 use sql_operators::joins::JoinKind;
 use sql_scalar::{Expr, Type, call};
@@ -6,62 +6,98 @@ use sql_syntax::ast::{self, Constraint, Name, Options, Relation, RelationKind};
 use sql_syntax::{Position, Result};
 
 use super::as_of::join_as_of;
-use super::binder::{Binder, Level};
-use super::scope::{Content, Named, Scope, check_unique, renamed};
+use super::binder::Binder;
+use super::scope::{Content, Scope, ScopeColumn, check_unique, renamed};
 use super::windows::{self, assign_windows};
 use crate::catalog::{Bound, Object};
 use crate::error::unknown;
-use crate::exprs::{SUBQUERY, all, conjuncts, renumber, truth};
+use crate::exprs::{SUBQUERY, all, conjuncts, truth};
 use crate::plan::{Op, Rel, Subquery, SubqueryKind, filter_with_subqueries, join, make, project, with_join_keys};
 
 /// Applies a relation's alias and column list.
 fn aliased(scope: Scope, relation: &Relation) -> Result<Scope> {
     let Some(alias) = &relation.alias else { return Ok(scope) };
-    let (names, exprs) = scope.columns(None).map(|named| (named.name.clone(), named.expr.clone())).unzip();
-    let contents = scope.columns(None).map(|named| named.content);
+    let (names, exprs) = scope.columns(None).map(|column| (column.name.clone(), column.expr.clone())).unzip();
+    let contents = scope.columns(None).map(|column| column.content);
     Ok(Scope::new(Some(&alias.text), &renamed(names, &relation.columns)?, exprs).with_contents(contents))
 }
 
+/// Returns a query's relation, and a scope in which `table` qualifies its columns.
 fn scoped(bound: Bound, table: Option<&str>) -> (Rel, Scope) {
     let scope = Scope::new(table, &bound.names, bound.rel.all_columns());
     let scope = scope.with_contents((0..bound.rel.width()).map(|column| Content::of(&bound.rel, column)));
     (bound.rel, scope)
 }
 
+/// Rejects a right or full join whose right side depends on the left row.
+fn check_dependent_join(at: Position, kind: JoinKind) -> Result<()> {
+    if matches!(kind, JoinKind::Right | JoinKind::Full) {
+        return at
+            .fail("this join type does not allow its right side to refer to its left side; use JOIN or LEFT JOIN");
+    }
+    Ok(())
+}
+
+/// Returns the condition of `USING`, and puts one merged column for each name at the start of the join's scope.
+fn join_using(scope: &mut Scope, [left, right]: &[Scope; 2], kind: JoinKind, names: Vec<Name>) -> Result<Expr> {
+    let mut conditions = Vec::new();
+    for (position, Name { text: name, at }) in names.into_iter().enumerate() {
+        let path = std::slice::from_ref(&name);
+        let Some(left) = left.find(at, path)? else { return left.missing(at, path) };
+        let Some(right) = right.find(at, path)? else { return right.missing(at, path) };
+        conditions.push(at.locate(call("=", vec![left.clone(), right.clone()]))?);
+
+        // Unlike COALESCE, the left column itself remains a time attribute.
+        let can_use_left = matches!(kind, JoinKind::Inner | JoinKind::Left) && left.ty == right.ty;
+        let expr = if can_use_left { left } else { at.locate(call("COALESCE", vec![left, right]))? };
+
+        scope.require_qualifier(path);
+        scope.0.insert(
+            position,
+            ScopeColumn { table: None, name, expr, needs_qualifier: false, content: Content::Unknown },
+        );
+    }
+    Ok(all(conditions))
+}
+
 impl Binder<'_> {
+    /// Binds the name of a common table expression, or else of a table or view in the catalog.
     pub fn named(&mut self, name: &Name, hint: &Options) -> Result<Bound> {
         let view = match self.named_queries.iter().rfind(|(known, _)| *known == name.text) {
             Some((_, query)) => query,
             None => match self.catalog.object(name)? {
                 Object::Table(table) => {
                     let bound = Binder::new(self.catalog).scan(name.at, table, hint)?;
-                    return self.as_seen(name, bound);
+                    return self.with_original_columns(name, bound);
                 }
                 Object::View(view) => view,
             },
         };
-        if hint.is_empty() {
-            Ok(view.clone())
-        } else {
-            name.at.fail("the OPTIONS hint cannot be applied to a view; put it on the underlying table")
+
+        if !hint.is_empty() {
+            return name.at.fail("the OPTIONS hint cannot be applied to a view; put it on the underlying table");
         }
+        Ok(view.clone())
     }
 
-    /// As in Flink, a view keeps the columns that its tables had at its creation, and their order.
-    fn as_seen(&mut self, name: &Name, table: Bound) -> Result<Bound> {
+    /// Records a table's columns. When a view is rebound after `ALTER TABLE`, also restricts the table to the columns
+    /// that it had when the view was created, in their order at that time, as Flink does.
+    fn with_original_columns(&mut self, name: &Name, table: Bound) -> Result<Bound> {
         self.read_columns.insert(name.text.clone(), table.names.clone());
-        let Some(seen) =
-            self.earlier_columns.and_then(|tables| tables.get(&name.text)).filter(|seen| **seen != table.names)
-        else {
-            return Ok(table);
-        };
-        let find = |column: &String| {
-            Some((column.clone(), table.rel.column(table.names.iter().position(|own| own == column)?)))
-        };
-        let (names, exprs) = seen.iter().filter_map(find).unzip();
-        Ok(Bound::new(project(table.rel.clone(), exprs)?, names))
+        let Some(original) = self.original_columns.and_then(|tables| tables.get(&name.text)) else { return Ok(table) };
+
+        let mut names = Vec::new();
+        let mut exprs = Vec::new();
+        for column in original {
+            if let Some(position) = table.names.iter().position(|current| current == column) {
+                names.push(column.clone());
+                exprs.push(table.rel.column(position));
+            }
+        }
+        Ok(Bound::new(project(table.rel, exprs)?, names))
     }
 
+    /// Binds an item of `FROM`, and returns its plan and the names that it brings into scope.
     pub(super) fn relation(&mut self, relation: &Relation) -> Result<(Rel, Scope)> {
         let at = relation.at;
         let (rel, scope) = match &*relation.kind {
@@ -75,29 +111,27 @@ impl Binder<'_> {
                 self.join(at, *kind, left, scope, right, constraint)?
             }
             RelationKind::Unnest { .. } | RelationKind::Function { .. } => {
+                // With nothing on its left, it is joined with a single empty row.
                 let unit = make(at, Op::Unit, Vec::new())?;
                 return self.join(at, ast::JoinKind::Inner, unit, Scope::default(), relation, &Constraint::None);
             }
             RelationKind::Window { function, input, partition, time, intervals } => {
                 let (input, mut scope) = self.relation(input)?;
-                if let Some(named) = scope.0.iter().find(|named| windows::COLUMNS.contains(&named.name.as_str())) {
+                if let Some(column) = scope.0.iter().find(|column| windows::COLUMNS.contains(&column.name.as_str())) {
                     return at.fail(format!(
                         "the window function adds a column {}, but its input already has one; rename or omit the \
                              input's column",
-                        named.name
+                        column.name
                     ));
                 }
-                let column = self.restricted(&scope, time, &[])?;
+
+                let column = self.expr_allowing(&scope, time, &[])?;
                 let window = windows::window(at, function, &column, &self.plain_exprs(&scope, intervals)?)?;
                 let rel = assign_windows(time.at, input, window, &column, self.plain_exprs(&scope, partition)?)?;
-                scope.0.extend(
-                    Scope::new(
-                        None,
-                        &windows::COLUMNS.map(str::to_owned),
-                        rel.all_columns().split_off(rel.width() - 3),
-                    )
-                    .0,
-                );
+
+                let window_scope =
+                    Scope::new(None, &windows::COLUMNS.map(str::to_owned), windows::window_columns(&rel));
+                scope.0.extend(window_scope.0);
                 (rel, scope)
             }
             RelationKind::Match(input, clause) => {
@@ -108,6 +142,7 @@ impl Binder<'_> {
         Ok((rel, aliased(scope, relation)?))
     }
 
+    /// Binds the right side of a join and its constraint. `scope` is that of `left`.
     fn join(
         &mut self,
         at: Position,
@@ -123,55 +158,59 @@ impl Binder<'_> {
             ast::JoinKind::Right => JoinKind::Right,
             ast::JoinKind::Full => JoinKind::Full,
         };
-        let width = left.width();
-        let shifted = |scope: Scope| scope.map(&|expr| renumber(expr, &|column| column + width));
+        let left_width = left.width();
+        // An inner join's ON clause is a filter, so it may contain subqueries.
         let allowed: &[&str] = if kind == JoinKind::Inner { &[SUBQUERY] } else { &[] };
-        let one_sided =
-            || at.fail("this join type does not allow its right side to refer to its left side; use JOIN or LEFT JOIN");
+
+        // UNNEST or a table function, which expands each left row and needs no join operator.
         if let Some((collection, names)) = self.collection(&scope, right)? {
             let unnest = |outer| make(at, Op::Unnest { collection: collection.clone(), outer }, vec![left.clone()]);
-            let inner = unnest(None)?;
-            let own = aliased(Scope::new(None, &names, inner.all_columns().split_off(width)), right)?;
-            let (scope, condition) = self.constraint(right.at, &[scope, own], kind, constraint, allowed)?;
-            return match kind {
-                JoinKind::Inner => Ok((filter_with_subqueries(inner, &condition, &self.subqueries)?, scope)),
-                JoinKind::Left => Ok((unnest(Some(condition))?, scope)),
-                _ => one_sided(),
-            };
-        }
-        if let RelationKind::Named { name, options, as_of: Some(time) } = &*right.kind {
-            if kind.keeps_unmatched(1) {
-                return one_sided();
+            let unnested = unnest(None)?;
+            let right_scope = aliased(Scope::new(None, &names, unnested.columns_from(left_width)), right)?;
+            let (scope, condition) = self.constraint(right.at, &[scope, right_scope], kind, constraint, allowed)?;
+
+            check_dependent_join(at, kind)?;
+            if kind == JoinKind::Left {
+                return Ok((unnest(Some(condition))?, scope));
             }
-            let bound_time = self.restricted(&scope, time, &[])?;
-            let (rel, own) = scoped(self.named(name, options)?, Some(&name.text));
-            let (scope, condition) =
-                self.constraint(right.at, &[scope, shifted(aliased(own, right)?)], kind, constraint, &[])?;
-            return Ok((join_as_of(time.at, kind, [left, rel], &bound_time, &condition)?, scope));
+            return Ok((filter_with_subqueries(unnested, &condition, &self.subqueries)?, scope));
         }
-        let is_lateral = matches!(&*right.kind, RelationKind::Lateral(_));
-        self.levels.extend(is_lateral.then(|| Level { scope: scope.clone(), captured: Vec::new() }));
-        let (rel, own) = self.relation(right)?;
-        let captured = self.levels.pop_if(|_| is_lateral).map(|level| level.captured).unwrap_or_default();
-        let allowed = if captured.is_empty() { allowed } else { &[] };
-        let (scope, condition) = self.constraint(right.at, &[scope, shifted(own)], kind, constraint, allowed)?;
-        if !captured.is_empty() {
-            let subquery = Subquery { at: right.at, kind: SubqueryKind::Lateral, rel };
-            return if kind.keeps_unmatched(1) {
-                one_sided()
-            } else {
-                Ok((subquery.join_lateral(left, &captured, kind, &condition)?, scope))
-            };
+
+        // A temporal join or a lookup join.
+        if let RelationKind::Named { name, options, as_of: Some(time) } = &*right.kind {
+            check_dependent_join(at, kind)?;
+            let bound_time = self.expr_allowing(&scope, time, &[])?;
+            let (right_rel, right_scope) = scoped(self.named(name, options)?, Some(&name.text));
+            let sides = [scope, aliased(right_scope, right)?.shifted(left_width)];
+            let (scope, condition) = self.constraint(right.at, &sides, kind, constraint, &[])?;
+            return Ok((join_as_of(time.at, kind, [left, right_rel], &bound_time, &condition)?, scope));
         }
-        let pairs = join(at, JoinKind::Inner, [left.clone(), rel.clone()], Vec::new())?;
-        let condition = self.with_join_keys(&pairs, condition);
-        let joined = match kind {
-            JoinKind::Inner => filter_with_subqueries(pairs, &condition, &self.subqueries),
-            _ => join(at, kind, [left, rel], conjuncts(&condition)),
+
+        let ((right_rel, right_scope), captured) = match &*right.kind {
+            RelationKind::Lateral(_) => self.capturing(&scope, |binder| binder.relation(right))?,
+            _ => (self.relation(right)?, Vec::new()),
         };
-        Ok((joined?, scope))
+        let sides = [scope, right_scope.shifted(left_width)];
+
+        // A LATERAL subquery that does refer to the left side.
+        if !captured.is_empty() {
+            let (scope, condition) = self.constraint(right.at, &sides, kind, constraint, &[])?;
+            check_dependent_join(at, kind)?;
+            let subquery = Subquery { at: right.at, kind: SubqueryKind::Lateral, rel: right_rel };
+            return Ok((subquery.join_lateral(left, &captured, kind, &condition)?, scope));
+        }
+
+        let (scope, condition) = self.constraint(right.at, &sides, kind, constraint, allowed)?;
+        let cross_join = join(at, JoinKind::Inner, [left.clone(), right_rel.clone()], Vec::new())?;
+        let condition = self.with_join_keys(&cross_join, condition);
+        let joined = match kind {
+            JoinKind::Inner => filter_with_subqueries(cross_join, &condition, &self.subqueries)?,
+            _ => join(at, kind, [left, right_rel], conjuncts(&condition))?,
+        };
+        Ok((joined, scope))
     }
 
+    /// Adds the join keys that a condition implies, unless the session has turned that off.
     pub(super) fn with_join_keys(&self, rel: &Rel, condition: Expr) -> Expr {
         if self.catalog.keeps_conditions { condition } else { with_join_keys(rel, condition) }
     }
@@ -179,23 +218,19 @@ impl Binder<'_> {
     /// Binds `UNNEST` or a table function, and returns its value and the names of its columns.
     fn collection(&mut self, scope: &Scope, relation: &Relation) -> Result<Option<(Expr, Vec<String>)>> {
         let value = match &*relation.kind {
-            RelationKind::Unnest { collection, .. } => self.restricted(scope, collection, &[])?,
+            RelationKind::Unnest { collection, .. } => self.expr_allowing(scope, collection, &[])?,
             RelationKind::Function { name, arguments } => {
-                let declared = self.catalog.function_names();
-                let declared = declared.iter().map(String::as_str);
-                let missing = || {
-                    name.at.error(unknown(
-                        "table function",
-                        &name.text,
-                        declared.chain(["TUMBLE", "HOP", "CUMULATE", "SESSION"]),
-                    ))
+                let Some(function) = self.catalog.function(&name.text) else {
+                    let declared = self.catalog.function_names();
+                    let known = declared.iter().map(String::as_str).chain(["TUMBLE", "HOP", "CUMULATE", "SESSION"]);
+                    return name.at.fail(unknown("table function", &name.text, known));
                 };
-                let function = self.catalog.function(&name.text).ok_or_else(missing)?;
                 let arguments = self.plain_exprs(scope, arguments)?;
                 self.user_call(name.at, function, arguments, true)?
             }
             _ => return Ok(None),
         };
+
         let mut names = match &value.ty {
             Type::Array(element) | Type::Multiset(element) => match &**element {
                 Type::Row(fields) => fields.iter().map(|field| field.name.clone()).collect(),
@@ -210,7 +245,7 @@ impl Binder<'_> {
         Ok(Some((value, names)))
     }
 
-    /// Returns the scope behind a join, and its condition.
+    /// Binds `ON`, `USING` or `NATURAL`. Returns the scope of the join's result, and its condition.
     fn constraint(
         &mut self,
         at: Position,
@@ -220,35 +255,27 @@ impl Binder<'_> {
         allowed: &[&str],
     ) -> Result<(Scope, Expr)> {
         let [left, right] = sides;
-        if let Some(table) =
-            right.0.iter().filter_map(|named| named.table.as_deref()).find(|table| left.has_table(table))
-        {
+        let mut right_tables = right.0.iter().filter_map(|column| column.table.as_deref());
+        if let Some(table) = right_tables.find(|table| left.has_table(table)) {
             return at.fail(format!("two tables have the name '{table}'; give one of them an alias with AS"));
         }
+
         let mut scope = Scope([&left.0[..], &right.0].concat());
-        let shared = match constraint {
-            Constraint::None => return Ok((scope, truth(true))),
-            Constraint::On(condition) => {
-                return self.condition(&scope, condition, allowed).map(|condition| (scope, condition));
+        let condition = match constraint {
+            Constraint::None => truth(true),
+            Constraint::On(condition) => self.condition(&scope, condition, allowed)?,
+            Constraint::Using(names) => {
+                check_unique("column", names)?;
+                join_using(&mut scope, sides, kind, names.clone())?
             }
-            Constraint::Using(names) => check_unique("column", names).map(|()| names.clone())?,
             Constraint::Natural => {
-                let shared =
-                    left.columns(None).filter(|named| right.columns(None).any(|other| other.name == named.name));
-                shared.inspect(|_| self.implicit += 1).map(|named| Name { text: named.name.clone(), at }).collect()
+                let common =
+                    left.columns(None).filter(|column| right.columns(None).any(|other| other.name == column.name));
+                let names: Vec<_> = common.map(|column| Name { text: column.name.clone(), at }).collect();
+                self.implicit_columns += names.len();
+                join_using(&mut scope, sides, kind, names)?
             }
         };
-        let mut conditions = Vec::new();
-        for (position, Name { text: name, at }) in shared.into_iter().enumerate() {
-            let path = std::slice::from_ref(&name);
-            let pair = sides.iter().map(|side| side.find(at, path)?.map_or_else(|| side.missing(at, path), Ok));
-            let pair = pair.collect::<Result<Vec<_>>>()?;
-            conditions.push(at.locate(call("=", pair.clone()))?);
-            let is_left = !kind.keeps_unmatched(1) && pair[0].ty == pair[1].ty;
-            let expr = if is_left { pair[0].clone() } else { at.locate(call("COALESCE", pair))? };
-            scope.0.iter_mut().for_each(|named| named.needs_table |= named.name == name);
-            scope.0.insert(position, Named { table: None, name, expr, needs_table: false, content: Content::Unknown });
-        }
-        Ok((scope, all(conditions)))
+        Ok((scope, condition))
     }
 }

@@ -1,4 +1,5 @@
-//! One `SELECT`, from `FROM` to `DISTINCT`.
+//! Binds one `SELECT`. The plan applies its clauses in SQL's logical order: `FROM`, `WHERE`, `GROUP BY`, `HAVING`,
+//! window functions, `QUALIFY`, the select list, `DISTINCT`.
 
 use std::collections::BTreeSet;
 
@@ -8,31 +9,42 @@ use sql_syntax::{Position, Result};
 
 use super::binder::Binder;
 use super::expressions::{allow_only, boolean};
-use super::over::EARLIER;
+use super::over::BEFORE_OVER;
 use super::scope::Scope;
 use crate::catalog::Bound;
 use crate::exprs::{AGGREGATE, OVER, SUBQUERY, calls, conjuncts, constant, field, truth};
-use crate::plan::{Op, distinct, expand_subqueries, filter, filter_with_subqueries, make, project};
+use crate::plan::{Op, Rel, distinct, expand_subqueries, filter, filter_with_subqueries, make, project};
 
 const COLUMNS_MAX: usize = 2_000;
 
-/// Gives a repeated name a number. Flink does that for the columns of `*` and of a result; other repeats are ambiguous.
-fn unused(names: &[String], name: String) -> String {
+/// Bound expressions, each with the position for its errors.
+type LocatedExprs = Vec<(Position, Expr)>;
+
+/// Returns `name`, or if that is taken, the first free one of `name0`, `name1` and so on.
+fn unused_name(names: &[String], name: String) -> String {
     if !names.contains(&name) {
         return name;
     }
-    let endings: BTreeSet<&str> = names.iter().filter_map(|known| known.strip_prefix(&name)).collect();
-    format!("{name}{}", (0..).take_while(|number: &usize| endings.contains(&*number.to_string())).count())
+
+    let suffixes: BTreeSet<&str> = names.iter().filter_map(|taken| taken.strip_prefix(&name)).collect();
+    let mut number = 0;
+    while suffixes.contains(number.to_string().as_str()) {
+        number += 1;
+    }
+    format!("{name}{number}")
 }
 
+/// Numbers repeated names. Flink does this for the columns of a result and of `*`; other repeats stay ambiguous.
 pub(crate) fn unique(names: Vec<String>) -> Vec<String> {
     let mut unique = Vec::new();
-    names.into_iter().for_each(|name| unique.push(unused(&unique, name)));
+    for name in names {
+        unique.push(unused_name(&unique, name));
+    }
     unique
 }
 
 impl Binder<'_> {
-    /// Returns the query, whose relation has one more column for each sort key that is not selected, and each key's column.
+    /// Binds a `SELECT`, appends the keys of `order` that it does not select, and returns the column of each key.
     pub(super) fn select(&mut self, select: &ast::Select, order: &[ast::Order]) -> Result<(Bound, Vec<usize>)> {
         let (mut rel, scope) = match &select.from {
             Some(from) => self.relation(from)?,
@@ -44,60 +56,95 @@ impl Binder<'_> {
             let condition = self.with_join_keys(&rel, condition);
             rel = filter_with_subqueries(rel, &condition, &self.subqueries)?;
         }
+
+        // `exprs` collects all that is evaluated after grouping: the select list, other sort keys, QUALIFY and HAVING.
+        let (names, mut exprs) = self.select_list(&scope, &select.items)?;
+
+        let aliases = Scope::new(None, &names, exprs.iter().map(|(_, expr)| expr.clone()).collect());
+        let mut with_aliases = scope.clone();
+        with_aliases.require_qualifier(&names);
+        with_aliases.0.extend(aliases.0);
+
+        let mut sort_columns = Vec::new();
+        for key in order {
+            sort_columns.push(self.sort_column([&with_aliases, &scope], &key.expr, names.len(), &mut exprs)?);
+        }
+        if select.is_distinct
+            && let Some((at, _)) = exprs.get(names.len())
+        {
+            return at.fail("with SELECT DISTINCT, an ORDER BY expression must appear in the SELECT list");
+        }
+
+        let qualify = match &select.qualify {
+            Some(condition) => {
+                // Unlike ORDER BY, QUALIFY prefers an input column to an alias.
+                let bound = self.expr(&scope, condition).or_else(|_| self.expr(&with_aliases, condition))?;
+                (condition.at, boolean(condition.at, bound)?)
+            }
+            None => (select.at, truth(true)),
+        };
+        let having = match &select.having {
+            Some(condition) => (condition.at, self.condition(&scope, condition, &BEFORE_OVER)?),
+            None => (select.at, truth(true)),
+        };
+        exprs.extend([qualify, having]);
+
+        let has_aggregate = exprs.iter().any(|(_, expr)| calls(expr, AGGREGATE));
+        if select.groups.is_some() || select.having.is_some() || has_aggregate {
+            rel = self.group(&scope, select, rel, &mut exprs)?;
+        }
+        self.named_windows = enclosing_windows;
+
+        let rel = self.after_grouping(select, rel, exprs)?;
+        Ok((Bound::new(rel, names), sort_columns))
+    }
+
+    /// Adds the operations from `HAVING` on. `exprs` has the output columns, then `QUALIFY`, then `HAVING`.
+    fn after_grouping(&self, select: &ast::Select, mut rel: Rel, exprs: LocatedExprs) -> Result<Rel> {
+        for (at, expr) in &exprs {
+            allow_only(*at, expr, &[OVER, SUBQUERY])?;
+        }
+        let over_at = exprs.iter().find(|(_, expr)| calls(expr, OVER)).map_or(select.at, |(at, _)| *at);
+        let mut exprs: Vec<Expr> = exprs.into_iter().map(|(_, expr)| expr).collect();
+
+        let having = exprs.remove(exprs.len() - 1);
+        rel = filter_with_subqueries(rel, &having, &self.subqueries)?;
+
+        exprs = expand_subqueries(&mut rel, &exprs, &self.subqueries)?;
+        exprs = self.expand_overs(over_at, &mut rel, &exprs)?;
+
+        let qualify = exprs.remove(exprs.len() - 1);
+        rel = filter(rel, conjuncts(&qualify))?;
+
+        rel = project(rel, exprs)?;
+        if select.is_distinct { distinct(rel) } else { Ok(rel) }
+    }
+
+    /// Returns the names and values of the selected columns.
+    fn select_list(&mut self, scope: &Scope, items: &[ast::Item]) -> Result<(Vec<String>, LocatedExprs)> {
         let mut names = Vec::new();
         let mut exprs = Vec::new();
-        for item in &select.items {
-            for (name, expr) in self.item(&scope, item, names.len())? {
-                let is_expanded = matches!(item.expr.kind, ExprKind::Star(_));
-                names.push(if is_expanded { unused(&names, name) } else { name });
+        for item in items {
+            let is_star = matches!(item.expr.kind, ExprKind::Star(_));
+            for (name, expr) in self.item(scope, item, names.len())? {
+                names.push(if is_star { unused_name(&names, name) } else { name });
                 exprs.push((item.expr.at, expr));
             }
             if names.len() > COLUMNS_MAX {
                 return item.expr.at.fail(format!("the query has over {COLUMNS_MAX} columns; select fewer"));
             }
         }
-
-        let mut with_aliases = scope.clone();
-        with_aliases.0.iter_mut().for_each(|named| named.needs_table |= names.contains(&named.name));
-        with_aliases.0.extend(Scope::new(None, &names, exprs.iter().map(|(_, expr)| expr.clone()).collect()).0);
-        let keys =
-            order.iter().map(|key| self.sort_column([&with_aliases, &scope], &key.expr, names.len(), &mut exprs));
-        let keys = keys.collect::<Result<_>>()?;
-        if let Some((at, _)) = exprs.get(names.len()).filter(|_| select.is_distinct) {
-            return at.fail("with SELECT DISTINCT, an ORDER BY expression must appear in the SELECT list");
-        }
-        let always = || Ok((select.at, truth(true)));
-        exprs.push(select.qualify.as_ref().map_or_else(always, |condition| {
-            let bound = self.expr(&scope, condition).or_else(|_| self.expr(&with_aliases, condition))?;
-            Ok((condition.at, boolean(condition.at, bound)?))
-        })?);
-        exprs.push(
-            select
-                .having
-                .as_ref()
-                .map_or_else(always, |having| Ok((having.at, self.condition(&scope, having, &EARLIER)?)))?,
-        );
-        if select.groups.is_some() || select.having.is_some() || exprs.iter().any(|(_, expr)| calls(expr, AGGREGATE)) {
-            rel = self.group(&scope, select, rel, &mut exprs)?;
-        }
-        self.named_windows = enclosing_windows;
-        exprs.iter().try_for_each(|(at, expr)| allow_only(*at, expr, &[OVER, SUBQUERY]))?;
-        let over_at = exprs.iter().find(|(_, expr)| calls(expr, OVER)).map_or(select.at, |(at, _)| *at);
-        let mut exprs: Vec<Expr> = exprs.into_iter().map(|(_, expr)| expr).collect();
-        let having = exprs.remove(exprs.len() - 1);
-        rel = filter_with_subqueries(rel, &having, &self.subqueries)?;
-        exprs = expand_subqueries(&mut rel, &exprs, &self.subqueries)?;
-        exprs = self.expand_overs(over_at, &mut rel, &exprs)?;
-        let qualify = exprs.remove(exprs.len() - 1);
-        rel = project(filter(rel, conjuncts(&qualify))?, exprs)?;
-        Ok((Bound::new(if select.is_distinct { distinct(rel)? } else { rel }, names), keys))
+        Ok((names, exprs))
     }
 
+    /// Binds an item of the select list. Only `*` yields more than one column.
     fn item(&mut self, scope: &Scope, item: &ast::Item, position: usize) -> Result<Vec<(String, Expr)>> {
         let name = match (&item.alias, &item.expr.kind) {
             (Some(name), _) | (_, ExprKind::Field(_, name)) => name.text.clone(),
             (_, ExprKind::Star(path)) => {
-                return self.star(scope, item.expr.at, path).inspect(|columns| self.implicit += columns.len());
+                let columns = self.star(scope, item.expr.at, path)?;
+                self.implicit_columns += columns.len();
+                return Ok(columns);
             }
             (_, ExprKind::Path(path)) => path[path.len() - 1].clone(),
             _ => format!("EXPR${position}"),
@@ -105,14 +152,18 @@ impl Binder<'_> {
         Ok(vec![(name, self.expr(scope, &item.expr)?)])
     }
 
+    /// Expands `*`, `table.*` or `row.*`.
     fn star(&mut self, scope: &Scope, at: Position, path: &[String]) -> Result<Vec<(String, Expr)>> {
         if scope.0.is_empty() {
             return at.fail("* needs a table; add FROM");
         }
-        if path.is_empty() || path.len() == 1 && scope.has_table(&path[0]) {
+
+        let is_table = matches!(path, [name] if scope.has_table(name));
+        if path.is_empty() || is_table {
             let columns = scope.columns(path.first().map(String::as_str));
-            return Ok(columns.map(|named| (named.name.clone(), named.expr.clone())).collect());
+            return Ok(columns.map(|column| (column.name.clone(), column.expr.clone())).collect());
         }
+
         let row = self.resolve(scope, at, path)?;
         let Type::Row(fields) = &row.ty else { return at.fail(".* can follow only a table or a ROW; remove it") };
         Ok(fields
@@ -122,35 +173,38 @@ impl Binder<'_> {
             .collect())
     }
 
-    /// Returns the position of a sort key among `exprs`, to which it is added if it is new. The first scope in which the key
-    /// is valid counts.
+    /// Returns the position of a sort key in `exprs`, and first appends it if it is missing. `selected` is the length
+    /// of the select list, for keys such as `ORDER BY 2`.
     pub(super) fn sort_column(
         &mut self,
-        scopes: [&Scope; 2],
+        [preferred, fallback]: [&Scope; 2],
         key: &ast::Expr,
         selected: usize,
-        exprs: &mut Vec<(Position, Expr)>,
+        exprs: &mut LocatedExprs,
     ) -> Result<usize> {
         if let ExprKind::Literal(literal) = &key.kind
             && let Some(position) = constant(literal)
         {
-            let is_valid = (1..=selected as i64).contains(&position);
-            return if is_valid {
-                Ok(position as usize - 1)
-            } else {
-                key.at.fail(format!("the column position is out of range; use a position from 1 to {selected}"))
-            };
+            if !(1..=selected as i64).contains(&position) {
+                return key
+                    .at
+                    .fail(format!("the column position is out of range; use a position from 1 to {selected}"));
+            }
+            return Ok(position as usize - 1);
         }
+
         if let ExprKind::Path(path) = &key.kind
             && path.len() == 1
         {
             // An ambiguous alias must not fall back to the input's column.
-            scopes[0].find(key.at, path)?;
+            preferred.find(key.at, path)?;
         }
-        let expr = self.expr(scopes[0], key).or_else(|error| self.expr(scopes[1], key).map_err(|_| error))?;
-        Ok(exprs.iter().position(|(_, known)| *known == expr).unwrap_or_else(|| {
-            exprs.push((key.at, expr));
-            exprs.len() - 1
-        }))
+        let expr = self.expr(preferred, key).or_else(|error| self.expr(fallback, key).map_err(|_| error))?;
+
+        if let Some(position) = exprs.iter().position(|(_, known)| *known == expr) {
+            return Ok(position);
+        }
+        exprs.push((key.at, expr));
+        Ok(exprs.len() - 1)
     }
 }

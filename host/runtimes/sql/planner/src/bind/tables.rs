@@ -1,4 +1,4 @@
-//! Reads and writes declared tables.
+//! Binds the scan of a declared table, with its computed columns and watermark, and the target of an `INSERT`.
 
 use std::rc::Rc;
 
@@ -15,24 +15,36 @@ use crate::error::unknown;
 use crate::exprs::{USER_CALL, calls, has_volatile, null};
 use crate::plan::{Op, Rel, ResolvedTable, Scan, Watermark, make, project};
 
+/// Returns a scope with the columns that the table's connector provides.
+fn stored_scope(table: &ResolvedTable) -> Scope {
+    let columns = &table.table.columns;
+    let names: Vec<_> = columns.iter().map(|column| column.name.clone()).collect();
+    let exprs = columns.iter().enumerate().map(|(position, column)| Expr::column(position, column.ty.clone()));
+    Scope::new(None, &names, exprs.collect())
+}
+
 impl Binder<'_> {
+    /// Plans a read of all declared columns. DDL also calls this to validate a definition.
     pub fn scan(&mut self, at: Position, definition: &TableDefinition, hint: &Options) -> Result<Bound> {
         check_unique("column", definition.columns.iter().map(|(name, _)| name))?;
         let table = ResolvedTable::new(definition, hint, self.catalog.folder.as_deref(), false)?;
         table.locate(sql_tables::check(&table.table))?;
+
         // A table that cannot be read may still be looked up or written. Reading it fails when the plan is lowered.
-        let (mode, is_unchecked) = sql_tables::source(&table.table, &Settings::default())
-            .map_or((ChangelogMode::Append, false), |source| (source.endpoint.mode, source.endpoint.is_unchecked));
-        let stored = table.table.columns.iter().enumerate();
-        let (names, exprs): (Vec<_>, _) =
-            stored.map(|(position, column)| (column.name.clone(), Expr::column(position, column.ty.clone()))).unzip();
-        let stored = Scope::new(None, &names, exprs);
+        let (mode, is_unchecked) = match sql_tables::source(&table.table, &Settings::default()) {
+            Ok(source) => (source.endpoint.mode, source.endpoint.is_unchecked),
+            Err(_) => (ChangelogMode::Append, false),
+        };
+
+        // A computed column can read the stored columns, but no other computed column.
+        let stored = stored_scope(&table);
         let names: Vec<String> = definition.columns.iter().map(|(name, _)| name.text.clone()).collect();
         let exprs = definition.columns.iter().map(|(name, kind)| match kind {
-            ColumnKind::Computed(expr) => self.restricted(&stored, expr, &[]),
+            ColumnKind::Computed(expr) => self.expr_allowing(&stored, expr, &[]),
             ColumnKind::Stored { .. } => self.resolve(&stored, name.at, std::slice::from_ref(&name.text)),
         });
         let mut exprs = exprs.collect::<Result<Vec<_>>>()?;
+
         let watermark = self.watermark(definition, &names, &mut exprs, stored.0.len())?;
         if mode == ChangelogMode::Retract && watermark.as_ref().is_some_and(|watermark| has_volatile(&watermark.time)) {
             return at.fail(
@@ -40,6 +52,7 @@ impl Binder<'_> {
                  column of the row",
             );
         }
+
         let key = table.table.primary_key.clone();
         let mut rel = make(at, Op::Scan(Rc::new(Scan { table, mode, is_unchecked, watermark })), Vec::new())?;
         if mode != ChangelogMode::Append && !key.is_empty() {
@@ -48,22 +61,28 @@ impl Binder<'_> {
         Ok(Bound::new(project(rel, exprs)?, names))
     }
 
+    /// Binds the `WATERMARK` clause. `names` and `exprs` are the declared columns.
     fn watermark(
         &mut self,
         definition: &TableDefinition,
         names: &[String],
         exprs: &mut [Expr],
-        stored: usize,
+        stored_count: usize,
     ) -> Result<Option<Watermark>> {
         let Some((column, value)) = &definition.watermark else { return Ok(None) };
         let contents = definition.columns.iter().map(|(_, kind)| match kind {
             ColumnKind::Stored { metadata, .. } => Content::of_metadata(metadata.as_deref()),
             ColumnKind::Computed(_) => Content::Unknown,
         });
-        let rowtime = || contents.clone().position(|content| content == Content::RecordTime && column.text == ROWTIME);
-        let Some(position) = names.iter().position(|name| *name == column.text).or_else(rowtime) else {
+
+        let mut position = names.iter().position(|name| *name == column.text);
+        if position.is_none() && column.text == ROWTIME {
+            position = contents.clone().position(|content| content == Content::RecordTime);
+        }
+        let Some(position) = position else {
             return column.at.fail(unknown("column", &column.text, names.iter().map(String::as_str)));
         };
+
         let time = exprs[position].clone();
         if !matches!(time.ty, Type::Timestamp(0..=3) | Type::TimestampLtz(0..=3)) {
             return column.at.fail(format!(
@@ -74,8 +93,12 @@ impl Binder<'_> {
         if calls(&time, "PROCTIME") {
             return column.at.fail("processing time has no watermark; remove the WATERMARK");
         }
-        exprs[position] = Expr::column(time.as_column().unwrap_or(stored), time.ty.clone());
-        let bound = self.restricted(&Scope::new(None, names, exprs.to_vec()).with_contents(contents), value, &[])?;
+
+        // The scan appends a computed event time to the stored columns, so the declared column reads it from there.
+        exprs[position] = Expr::column(time.as_column().unwrap_or(stored_count), time.ty.clone());
+
+        let scope = Scope::new(None, names, exprs.to_vec()).with_contents(contents);
+        let bound = self.expr_allowing(&scope, value, &[])?;
         if std::mem::discriminant(&bound.ty) != std::mem::discriminant(&time.ty) {
             return value
                 .at
@@ -89,10 +112,11 @@ impl Binder<'_> {
         Ok(Some(Watermark { name: column.text.clone(), time, value: bound }))
     }
 
-    /// Returns the columns that `PARTITION` gives a value, with that value.
+    /// Binds `PARTITION (key = value, …)`, and returns the position and value of each such column.
     fn static_values(&mut self, insert: &ast::Insert, table: &ResolvedTable) -> Result<Vec<(usize, Expr)>> {
         check_unique("column", insert.partition.iter().map(|(name, _)| name))?;
         let keys = table.table.partition_keys.iter().map(|key| (*key, &table.table.columns[*key]));
+
         let mut values = Vec::new();
         for (name, value) in &insert.partition {
             let Some((position, column)) = keys.clone().find(|(_, column)| column.name == name.text) else {
@@ -103,34 +127,32 @@ impl Binder<'_> {
                 ));
             };
             if let Some(value) = value {
-                values.push((
-                    position,
-                    value.at.locate(cast(self.restricted(&Scope::default(), value, &[])?, &column.ty))?,
-                ));
+                let bound = self.expr_allowing(&Scope::default(), value, &[])?;
+                values.push((position, value.at.locate(cast(bound, &column.ty))?));
             }
         }
         Ok(values)
     }
 
-    /// Returns the table of an `INSERT`, and its query with that table's columns.
+    /// Returns the target of an `INSERT`, and its query converted to the target's columns.
     pub fn insert(&mut self, insert: &ast::Insert) -> Result<(ResolvedTable, Rel)> {
         let at = insert.table.at;
-        let table = ResolvedTable::new(
-            self.catalog.table(&insert.table)?,
-            &insert.options,
-            self.catalog.folder.as_deref(),
-            true,
-        )?;
+        let definition = self.catalog.table(&insert.table)?;
+        let table = ResolvedTable::new(definition, &insert.options, self.catalog.folder.as_deref(), true)?;
+
         let Bound { rel, names: selected, unsorted, .. } = self.outermost_query(&insert.query)?;
         if let Some(at) = unsorted {
             return at
                 .fail("a stream can be sorted only by an ascending time attribute; remove ORDER BY, or add LIMIT");
         }
+
         let mut names: Vec<&str> = table.table.columns.iter().map(|column| column.name.as_str()).collect();
         check_unique("column", &insert.columns)?;
         if let Some(name) = insert.columns.iter().find(|name| !names.contains(&name.text.as_str())) {
             return name.at.fail(unknown("writable column", &name.text, names));
         }
+
+        // The query fills the listed columns, or else all columns, except for the static partition keys.
         let statics = self.static_values(insert, &table)?;
         if !insert.columns.is_empty() {
             names = insert.columns.iter().map(|name| name.text.as_str()).collect();
@@ -143,17 +165,20 @@ impl Binder<'_> {
                 names.join(", ")
             ));
         }
-        let value =
-            |(position, column): (usize, &sql_tables::Column)| match names.iter().position(|name| *name == column.name)
-            {
-                Some(given) => assign(at, rel.column(given), &column.ty, &format!("the column '{}'", column.name)),
-                None if let Some((_, value)) = statics.iter().find(|(own, _)| *own == position) => Ok(value.clone()),
-                None if table.table.required.contains(&position) => {
-                    at.fail(format!("the column '{}' cannot be NULL; give it a value", column.name))
-                }
-                None => Ok(null(&column.ty)),
+
+        let mut exprs = Vec::new();
+        for (position, column) in table.table.columns.iter().enumerate() {
+            let value = if let Some(source) = names.iter().position(|name| *name == column.name) {
+                assign(at, rel.column(source), &column.ty, &format!("the column '{}'", column.name))?
+            } else if let Some((_, value)) = statics.iter().find(|(key, _)| *key == position) {
+                value.clone()
+            } else if table.table.required.contains(&position) {
+                return at.fail(format!("the column '{}' cannot be NULL; give it a value", column.name));
+            } else {
+                null(&column.ty)
             };
-        let exprs = table.table.columns.iter().enumerate().map(value).collect::<Result<_>>()?;
+            exprs.push(value);
+        }
         Ok((table, project(rel, exprs)?))
     }
 }

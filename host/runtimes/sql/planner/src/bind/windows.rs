@@ -1,4 +1,4 @@
-//! `TUMBLE`, `HOP`, `CUMULATE` and `SESSION`, as table functions and in `GROUP BY`.
+//! Binds `TUMBLE`, `HOP`, `CUMULATE` and `SESSION`, as table functions and in `GROUP BY`.
 
 use sql_operators::aggregates::Assigner;
 use sql_operators::time::Windows;
@@ -13,25 +13,32 @@ use crate::plan::{Op, Rel, Role, Window, make, project};
 const OVERLAP_MAX: i64 = 100_000;
 /// About 1,000 years.
 const INTERVAL_MS_MAX: i64 = 365_250 * 86_400_000;
-const DISTANCE_ROWS_MAX: i64 = 999_999;
+/// Maximum length of a `ROWS` frame, offset of `LAG` and the like, and number of buckets.
+const ROW_COUNT_MAX: i64 = 999_999;
 
+/// The columns that a window table function appends.
 pub(super) const COLUMNS: [&str; 3] = ["window_start", "window_end", "window_time"];
 
-pub(super) fn interval_ms(at: Position, expr: &Expr, least: i64) -> Result<i64> {
-    match constant(expr).filter(|_| expr.ty == Type::DayTimeInterval) {
-        Some(ms) if (least..=INTERVAL_MS_MAX).contains(&ms) => Ok(ms),
-        Some(_) => at.fail("the interval must be positive and at most 1,000 years"),
-        None => at.fail("expected a constant interval in seconds, minutes, hours or days, such as INTERVAL '5' MINUTE"),
+/// Evaluates a constant interval of at least `min_ms`.
+pub(super) fn interval_ms(at: Position, expr: &Expr, min_ms: i64) -> Result<i64> {
+    let (Type::DayTimeInterval, Some(ms)) = (&expr.ty, constant(expr)) else {
+        return at.fail("expected a constant interval in seconds, minutes, hours or days, such as INTERVAL '5' MINUTE");
+    };
+    if !(min_ms..=INTERVAL_MS_MAX).contains(&ms) {
+        return at.fail("the interval must be positive and at most 1,000 years");
+    }
+    Ok(ms)
+}
+
+/// Evaluates a constant number of rows.
+pub(super) fn row_count(at: Position, expr: &Expr) -> Result<usize> {
+    match constant(expr) {
+        Some(rows @ 0..=ROW_COUNT_MAX) if expr.ty.is_integer() => Ok(rows as usize),
+        _ => at.fail(format!("expected a constant number of rows from 0 to {ROW_COUNT_MAX}")),
     }
 }
 
-/// Reads a number of rows.
-pub(super) fn distance(at: Position, expr: &Expr) -> Result<usize> {
-    let rows = constant(expr).filter(|rows| expr.ty.is_integer() && (0..=DISTANCE_ROWS_MAX).contains(rows));
-    rows.map(|rows| rows as usize)
-        .ok_or_else(|| at.error(format!("expected a constant number of rows from 0 to {DISTANCE_ROWS_MAX}")))
-}
-
+/// Checks the arguments of a window table function or a group window, and returns the window.
 pub(super) fn window(at: Position, function: &str, time: &Expr, intervals: &[Expr]) -> Result<Window> {
     let is_zoned = matches!(time.ty, Type::TimestampLtz(_));
     let (step, size, offset) = match (function, intervals) {
@@ -45,12 +52,14 @@ pub(super) fn window(at: Position, function: &str, time: &Expr, intervals: &[Exp
             );
         }
     };
+
     let windows = Windows {
         size: interval_ms(at, size, 1)?,
         step: interval_ms(at, step, 1)?,
         offset: offset.map_or(Ok(0), |offset| interval_ms(at, offset, -INTERVAL_MS_MAX))?,
         is_cumulative: function == "CUMULATE",
     };
+
     if windows.step > windows.size {
         return at.fail("the window's step is larger than its size; give the step first");
     }
@@ -63,6 +72,7 @@ pub(super) fn window(at: Position, function: &str, time: &Expr, intervals: &[Exp
     Ok(Window { assigner: Assigner::Aligned(windows), is_zoned })
 }
 
+/// Fails because an expression is not a time attribute.
 pub(super) fn not_a_time<T>(at: Position) -> Result<T> {
     at.fail(
         "this is not a time attribute; use a column with a WATERMARK, a window_time or PROCTIME(). A time attribute \
@@ -70,7 +80,12 @@ pub(super) fn not_a_time<T>(at: Position) -> Result<T> {
     )
 }
 
-/// Returns the input with the window's columns at its end.
+/// Returns the [`COLUMNS`] of a relation that [`assign_windows`] has created.
+pub(super) fn window_columns(rel: &Rel) -> Vec<Expr> {
+    rel.columns_from(rel.width() - COLUMNS.len())
+}
+
+/// Assigns the rows of `input` to their windows, and appends the [`COLUMNS`].
 pub(super) fn assign_windows(
     at: Position,
     mut input: Rel,
@@ -88,6 +103,7 @@ pub(super) fn assign_windows(
         Role::EventTime | Role::ProcessingTime => {}
         _ => return not_a_time(at),
     }
+
     match window.assigner {
         Assigner::Session(_) if input.is_updating => {
             return at.fail(
@@ -99,6 +115,8 @@ pub(super) fn assign_windows(
         }
         _ => {}
     }
+
+    // The operation needs the time as a column, which a direct call of PROCTIME() is not.
     let mut columns = input.all_columns();
     let time = intern(&mut columns, time.clone());
     input = project(input, columns)?;
@@ -106,22 +124,26 @@ pub(super) fn assign_windows(
 }
 
 impl Binder<'_> {
-    /// Binds `TUMBLE(time, size)` and the like. The placeholder has the time, and for `TUMBLE_END` and its relatives, the
-    /// position of their column.
-    pub(super) fn group_window(&mut self, at: Position, name: &str, arguments: &[Expr]) -> Option<Result<Expr>> {
-        let (function, part) = name.split_once('_').unwrap_or((name, ""));
-        let (time, intervals) = arguments.split_first().filter(|_| matches!(function, "TUMBLE" | "HOP" | "SESSION"))?;
-        let column = match part {
+    /// Binds a legacy group window function, such as `TUMBLE` or `TUMBLE_END`. Returns `None` for any other call.
+    ///
+    /// The placeholder's arguments are the time and, if the name has a suffix, a position in [`COLUMNS`].
+    pub(super) fn group_window(&mut self, at: Position, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
+        let (function, suffix) = name.split_once('_').unwrap_or((name, ""));
+        let ("TUMBLE" | "HOP" | "SESSION", [time, intervals @ ..]) = (function, arguments) else { return Ok(None) };
+        let column = match suffix {
             "" => None,
             "START" => Some(0),
             "END" => Some(1),
             "ROWTIME" | "PROCTIME" => Some(2),
-            _ => return None,
+            _ => return Ok(None),
         };
-        Some(window(at, function, time, intervals).map(|window| {
-            let ty = if window.is_zoned && column == Some(2) { Type::TimestampLtz(3) } else { Type::Timestamp(3) };
-            let arguments = [time.clone()].into_iter().chain(column.map(int)).collect();
-            placeholder(GROUP_WINDOW, intern(&mut self.group_windows, window), arguments, ty)
-        }))
+
+        let window = window(at, function, time, intervals)?;
+        let is_window_time = column == Some(2);
+        let ty = if window.is_zoned && is_window_time { Type::TimestampLtz(3) } else { Type::Timestamp(3) };
+
+        let mut arguments = vec![time.clone()];
+        arguments.extend(column.map(int));
+        Ok(Some(placeholder(GROUP_WINDOW, intern(&mut self.group_windows, window), arguments, ty)))
     }
 }

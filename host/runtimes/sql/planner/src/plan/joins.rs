@@ -1,127 +1,209 @@
-//! Finds the keys and the bounds in time among a join's conditions.
+//! Splits a join's conditions into keys, time bounds and the rest, and chooses the join strategy.
+//!
+//! ```sql
+//! SELECT * FROM shipments s JOIN orders o
+//! ON s.order_id = o.id AND s.ts BETWEEN o.ts AND o.ts + INTERVAL '1' MINUTE AND s.weight > o.weight
+//! ```
+//!
+//! ```text
+//! keys      s.order_id = o.id
+//! strategy  Interval: 0 ms <= s.ts - o.ts <= 60,000 ms
+//! rest      s.weight > o.weight
+//! ```
 
 use sql_operators::joins::JoinKind;
 use sql_scalar::{Expr, Type};
 
-use super::node::{JoinMode, Rel, Role, Window};
-use crate::exprs::{columns_in, constant, renumber};
+use super::node::{JoinMode, LEFT, RIGHT, Rel, Role, Window};
+use crate::exprs::{columns_in, constant, flip_comparison, renumber};
 
-/// Larger distances are plain conditions, so that times cannot overflow. This is about 35,000 years.
+/// A longer interval is not used as a time bound, so that times cannot overflow. This is about 35,000 years.
 const DISTANCE_MS_MAX: u64 = 1 << 50;
 
+/// An equality between the two inputs, by which the join partitions and looks up rows.
 pub(crate) struct Key {
-    /// Each on the columns of its own side.
+    /// The left and the right operand, each over the columns of its own input.
     pub sides: [Expr; 2],
+    /// Set for `IS NOT DISTINCT FROM`.
     pub matches_nulls: bool,
 }
 
+/// The join algorithm, which determines how long rows stay in state.
 #[derive(Clone, Copy)]
 pub(crate) enum Strategy {
+    /// Keeps rows until they are deleted or their state expires.
     Regular,
-    /// The left time minus the right time is within the bounds.
-    Interval {
-        times: [usize; 2],
-        lower: i64,
-        upper: i64,
-    },
-    /// This key is the window's end.
+    /// Keeps rows while they can still match: `lower <= left time - right time <= upper`, in milliseconds. `times`
+    /// holds each input's time column.
+    Interval { times: [usize; 2], lower: i64, upper: i64 },
+    /// Keeps rows until their window closes. The number is the position of `window_end` among the keys.
     Window(Window, usize),
 }
 
+/// A join's conditions, sorted by how the operator uses them.
 pub(crate) struct JoinParts {
     pub keys: Vec<Key>,
+    /// The conditions to evaluate for each pair of rows with equal keys.
     pub rest: Vec<Expr>,
     pub strategy: Strategy,
 }
 
-/// Returns the side that has all the columns of an expression, if it has any.
+impl JoinParts {
+    /// Analyses a join. It prefers a window join to an interval join, and that to a regular join.
+    pub fn of(kind: JoinKind, conditions: &[Expr], mode: &JoinMode, inputs: &[Rel]) -> Self {
+        let left_width = inputs[LEFT].width();
+        let regular = Self::regular(conditions, mode, left_width);
+
+        // Window joins and interval joins need append-only inputs.
+        if !matches!(mode, JoinMode::Plain) || inputs.iter().any(|input| input.is_updating) {
+            return regular;
+        }
+        if let Some(strategy) = window_strategy(&regular.keys, inputs) {
+            return Self { strategy, ..regular };
+        }
+        if kind.emits_pairs()
+            && let Some((strategy, other_conditions)) = interval_strategy(conditions, inputs)
+        {
+            return Self { strategy, ..Self::regular(&other_conditions, mode, left_width) };
+        }
+        regular
+    }
+
+    fn regular(conditions: &[Expr], mode: &JoinMode, left_width: usize) -> Self {
+        let is_usable = |key: &Key| match mode {
+            // A temporal join stores versions under the primary key alone.
+            JoinMode::Temporal { key: primary_key, .. } => primary_key.contains(&key.sides[RIGHT]),
+            JoinMode::Plain | JoinMode::Lookup => true,
+        };
+
+        let mut parts = Self { keys: Vec::new(), rest: Vec::new(), strategy: Strategy::Regular };
+        for condition in conditions {
+            match key_of(condition, left_width) {
+                Some(key) if is_usable(&key) => parts.keys.push(key),
+                _ => parts.rest.push(condition.clone()),
+            }
+        }
+        parts
+    }
+}
+
+/// Returns the one input that an expression reads, or `None` if it reads both or neither.
 pub(super) fn side_of(expr: &Expr, left_width: usize) -> Option<usize> {
     let columns = columns_in([expr]);
-    let is_right = *columns.first()? >= left_width;
-    (is_right == (*columns.last()? >= left_width)).then_some(is_right.into())
+    if *columns.last()? < left_width {
+        Some(LEFT)
+    } else if *columns.first()? >= left_width {
+        Some(RIGHT)
+    } else {
+        None
+    }
 }
 
+/// Rewrites an expression that reads only one input of a join to use that input's own column positions.
+pub(super) fn on_side(expr: &Expr, side: usize, left_width: usize) -> Expr {
+    if side == LEFT { expr.clone() } else { renumber(expr, &|column| column - left_width) }
+}
+
+/// Interprets a condition as a join key, if it is an equality with one operand from each input.
 pub(super) fn key_of(condition: &Expr, left_width: usize) -> Option<Key> {
-    let (name @ ("=" | "IS NOT DISTINCT FROM"), [a, b]) = condition.as_call()? else { return None };
-    let [left, right] = match (side_of(a, left_width)?, side_of(b, left_width)?) {
-        (0, 1) => [a, b],
-        (1, 0) => [b, a],
+    let (operator @ ("=" | "IS NOT DISTINCT FROM"), [a, b]) = condition.as_call()? else { return None };
+    let (left, right) = match (side_of(a, left_width)?, side_of(b, left_width)?) {
+        (LEFT, RIGHT) => (a, b),
+        (RIGHT, LEFT) => (b, a),
         _ => return None,
     };
-    Some(Key { sides: [left.clone(), renumber(right, &|column| column - left_width)], matches_nulls: name != "=" })
+    Some(Key { sides: [left.clone(), on_side(right, RIGHT, left_width)], matches_nulls: operator != "=" })
 }
 
-/// Reads an expression as a column plus milliseconds.
-fn shifted_column(expr: &Expr) -> Option<(usize, i64)> {
-    let Some((sign @ ("+" | "-"), [time, interval])) = expr.as_call() else { return Some((expr.as_column()?, 0)) };
-    let (column, shift) = shifted_column(time).filter(|_| interval.ty == Type::DayTimeInterval)?;
-    let more = constant(interval).filter(|ms| ms.unsigned_abs() < DISTANCE_MS_MAX)?;
-    Some((column, if sign == "+" { shift + more } else { shift - more }))
+/// Recognises `l.window_start = r.window_start AND l.window_end = r.window_end`, with the same window on both sides.
+fn window_strategy(keys: &[Key], inputs: &[Rel]) -> Option<Strategy> {
+    let roles_of = |key: &Key| [LEFT, RIGHT].map(|side| inputs[side].role_of(&key.sides[side]));
+    let roles: Vec<_> = keys.iter().map(roles_of).collect();
+
+    for (position, &[left, right]) in roles.iter().enumerate() {
+        if let Role::WindowEnd(window) = left
+            && left == right
+            && roles.contains(&[Role::WindowStart(window); 2])
+        {
+            return Some(Strategy::Window(window, position));
+        }
+    }
+    None
 }
 
-struct Bound {
+/// Finds the first pair of time attributes whose difference is bounded in both directions. Also returns the conditions
+/// that are not bounds of this pair.
+fn interval_strategy(conditions: &[Expr], inputs: &[Rel]) -> Option<(Strategy, Vec<Expr>)> {
+    let bounds: Vec<TimeBound> = conditions.iter().filter_map(|condition| time_bound(condition, inputs)).collect();
+
+    for &TimeBound { times, .. } in &bounds {
+        let of_pair = bounds.iter().filter(|bound| bound.times == times);
+        let lower = of_pair.clone().filter_map(|bound| bound.lower).max();
+        let upper = of_pair.filter_map(|bound| bound.upper).min();
+
+        if let (Some(lower), Some(upper)) = (lower, upper) {
+            let mut others = conditions.to_vec();
+            others.retain(|condition| time_bound(condition, inputs).is_none_or(|bound| bound.times != times));
+            return Some((Strategy::Interval { times, lower, upper }, others));
+        }
+    }
+    None
+}
+
+/// The inclusive bounds that one condition puts on `left time - right time`, in milliseconds.
+struct TimeBound {
     times: [usize; 2],
     lower: Option<i64>,
     upper: Option<i64>,
 }
 
-fn bound_of(condition: &Expr, inputs: &[Rel]) -> Option<Bound> {
-    let (name @ ("=" | "<" | "<=" | ">" | ">="), [a, b]) = condition.as_call()? else { return None };
-    let mut sides = [shifted_column(a)?, shifted_column(b)?];
-    let is_swapped = sides[0].0 > sides[1].0;
-    sides.sort_unstable();
-    let times = [sides[0].0, sides[1].0.checked_sub(inputs[0].width())?];
-    let role = inputs[0].columns.get(times[0])?.role;
-    if role != inputs[1].columns[times[1]].role || !matches!(role, Role::EventTime | Role::ProcessingTime) {
+/// Interprets a comparison such as `l.ts < r.ts + INTERVAL '5' SECOND` as a bound, here an upper one of 4,999 ms.
+fn time_bound(condition: &Expr, inputs: &[Rel]) -> Option<TimeBound> {
+    let (mut operator @ ("=" | "<" | "<=" | ">" | ">="), [a, b]) = condition.as_call()? else { return None };
+    let (mut left, mut right) = (OffsetColumn::of(a)?, OffsetColumn::of(b)?);
+    if left.column > right.column {
+        std::mem::swap(&mut left, &mut right);
+        operator = flip_comparison(operator);
+    }
+
+    // Each input has to contribute one time attribute, and both of the same kind.
+    let times = [left.column, right.column.checked_sub(inputs[LEFT].width())?];
+    let role = inputs[LEFT].columns.get(times[LEFT])?.role;
+    if role != inputs[RIGHT].columns[times[RIGHT]].role || !role.is_time_attribute() {
         return None;
     }
-    let distance = sides[1].1 - sides[0].1;
-    let margin = i64::from(!name.ends_with('='));
-    let is_upper = name.starts_with('<') != is_swapped;
-    Some(Bound {
-        times,
-        lower: (name == "=" || !is_upper).then_some(distance + margin),
-        upper: (name == "=" || is_upper).then_some(distance - margin),
-    })
+
+    let difference_ms = right.offset_ms - left.offset_ms;
+    let (lower, upper) = match operator {
+        "<" => (None, Some(difference_ms - 1)),
+        "<=" => (None, Some(difference_ms)),
+        ">" => (Some(difference_ms + 1), None),
+        ">=" => (Some(difference_ms), None),
+        _ => (Some(difference_ms), Some(difference_ms)),
+    };
+    Some(TimeBound { times, lower, upper })
 }
 
-impl JoinParts {
-    pub fn of(kind: JoinKind, conditions: &[Expr], mode: &JoinMode, inputs: &[Rel]) -> Self {
-        let split = |is_taken: &dyn Fn(&Expr) -> bool, strategy| {
-            let mut parts = Self { keys: Vec::new(), rest: Vec::new(), strategy };
-            for condition in conditions.iter().filter(|condition| !is_taken(condition)) {
-                // Versions are stored under the primary key alone.
-                let is_usable =
-                    |found: &Key| !matches!(mode, JoinMode::Temporal { key, .. } if !key.contains(&found.sides[1]));
-                match key_of(condition, inputs[0].width()).filter(is_usable) {
-                    Some(key) => parts.keys.push(key),
-                    None => parts.rest.push(condition.clone()),
-                }
-            }
-            parts
-        };
-        let regular = split(&|_| false, Strategy::Regular);
-        if !matches!(mode, JoinMode::Plain) || inputs.iter().any(|input| input.is_updating) {
-            return regular;
+/// A column plus or minus any number of constant intervals.
+struct OffsetColumn {
+    column: usize,
+    offset_ms: i64,
+}
+
+impl OffsetColumn {
+    fn of(expr: &Expr) -> Option<Self> {
+        if let Some(column) = expr.as_column() {
+            return Some(Self { column, offset_ms: 0 });
         }
-        let roles: Vec<_> =
-            regular.keys.iter().map(|key| [0, 1].map(|side| inputs[side].role_of(&key.sides[side]))).collect();
-        for (position, pair) in roles.iter().enumerate() {
-            if let Role::WindowEnd(window) = pair[0]
-                && pair[0] == pair[1]
-                && roles.contains(&[Role::WindowStart(window); 2])
-            {
-                return Self { strategy: Strategy::Window(window, position), ..regular };
-            }
+
+        let (sign @ ("+" | "-"), [time, interval]) = expr.as_call()? else { return None };
+        if interval.ty != Type::DayTimeInterval {
+            return None;
         }
-        let bounds: Vec<Bound> = conditions.iter().filter_map(|condition| bound_of(condition, inputs)).collect();
-        let interval = bounds.iter().filter(|_| kind.emits_pairs()).find_map(|&Bound { times, .. }| {
-            let own = bounds.iter().filter(|bound| bound.times == times);
-            let lower = own.clone().filter_map(|bound| bound.lower).max()?;
-            let upper = own.filter_map(|bound| bound.upper).min()?;
-            let is_bound = |condition: &Expr| bound_of(condition, inputs).is_some_and(|bound| bound.times == times);
-            Some(split(&is_bound, Strategy::Interval { times, lower, upper }))
-        });
-        interval.unwrap_or(regular)
+
+        let mut result = Self::of(time)?;
+        let interval_ms = constant(interval).filter(|ms| ms.unsigned_abs() < DISTANCE_MS_MAX)?;
+        result.offset_ms += if sign == "+" { interval_ms } else { -interval_ms };
+        Some(result)
     }
 }

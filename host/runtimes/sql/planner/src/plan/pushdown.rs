@@ -1,131 +1,161 @@
-//! Moves conditions toward the sources. This is more than an optimisation: it turns a comma into a join with keys, and a
-//! condition on a row's number into top-N.
+//! Filter pushdown: creates filters and joins with each condition as close to the sources as it can go.
+//!
+//! ```sql
+//! -- Before
+//! SELECT * FROM users u, orders o WHERE u.id = o.user_id AND o.total > 100
+//! -- After
+//! SELECT * FROM users u JOIN (SELECT * FROM orders WHERE total > 100) o ON u.id = o.user_id
+//! ```
+//!
+//! This is more than an optimisation. It is how an inner join gets its keys and time bounds, and how a condition on
+//! `ROW_NUMBER()` reaches the node that it turns into a top-N.
+//!
+//! Apart from join keys, only [pure](is_pure) conditions move, because a move changes how often they are evaluated.
 
-use sql_operators::aggregates::Assigner;
 use sql_operators::joins::JoinKind;
 use sql_scalar::Expr;
 use sql_syntax::{Position, Result};
 
 use super::build::make;
-use super::joins::{JoinParts, Strategy, key_of, side_of};
-use super::node::{JoinMode, Op, Rank, Rel};
-use crate::exprs::{OUTER, calls, conjuncts, constant, inline, is_pure, renumber, truth};
+use super::joins::{JoinParts, Strategy, key_of, on_side, side_of};
+use super::node::{JoinMode, LEFT, Op, RIGHT, Rel};
+use crate::exprs::{OUTER, calls, conjuncts, inline, is_pure, shift_columns};
 
-/// Removes the conditions that `moved` rewrites, and returns the results.
-fn take(conditions: &mut Vec<Expr>, moved: &dyn Fn(&Expr) -> Option<Expr>) -> Vec<Expr> {
-    let mut taken = Vec::new();
-    conditions.retain(|condition| moved(condition).map(|moved| taken.extend(conjuncts(&moved))).is_none());
-    taken
-}
-
-fn take_side(conditions: &mut Vec<Expr>, side: usize, left_width: usize) -> Vec<Expr> {
-    take(conditions, &|condition| {
-        let is_own = is_pure(condition) && side_of(condition, left_width) == Some(side);
-        is_own.then(|| renumber(condition, &|column| column - side * left_width))
-    })
-}
-
+/// Returns the rows of `rel` that meet all conditions.
 pub(crate) fn filter(rel: Rel, mut conditions: Vec<Expr>) -> Result<Rel> {
     if conditions.is_empty() {
         return Ok(rel);
     }
+    if let Op::Filter(existing) = &rel.op {
+        return filter(rel.inputs[0].clone(), [existing.clone(), conditions].concat());
+    }
+
     let mut op = rel.op.clone();
-    let mut inputs = rel.inputs.clone();
-    let width = inputs.first().map_or(0, |input| input.width());
-    let mut pushed = vec![Vec::new(); inputs.len()];
-    match &mut op {
-        Op::Filter(earlier) => return filter(inputs.remove(0), [std::mem::take(earlier), conditions].concat()),
-        Op::Project(exprs) => pushed[0] = take(&mut conditions, &|condition| inline(condition, exprs).filter(is_pure)),
-        Op::Union => pushed.fill(take(&mut conditions, &|condition| Some(condition.clone()).filter(is_pure))),
-        Op::Window { window, .. } if matches!(window.assigner, Assigner::Session(_)) => {}
-        Op::Window { .. } | Op::Unnest { .. } => pushed[0] = take_side(&mut conditions, 0, width),
-        Op::Rank(rank) => limit(rank, &mut conditions, width),
-        Op::Join { kind, conditions: own, mode } => {
-            let is_plain = matches!(mode, JoinMode::Plain);
-            if !kind.keeps_unmatched(1) {
-                pushed[0] = take_side(&mut conditions, 0, width);
-            }
-            if is_plain && matches!(kind, JoinKind::Inner | JoinKind::Right) {
-                pushed[1] = take_side(&mut conditions, 1, width);
-            }
-            if is_plain && *kind == JoinKind::Inner {
-                let fits = |condition: &Expr| {
-                    is_pure(condition) || key_of(condition, width).is_some() && !calls(condition, OUTER)
-                };
-                own.extend(take(&mut conditions, &|condition| Some(condition.clone()).filter(fits)));
-            }
-        }
-        _ => {}
-    }
-    let needs_inserts = match &op {
-        Op::Join { kind, conditions, mode: mode @ JoinMode::Plain } => {
-            !matches!(JoinParts::of(*kind, conditions, mode, &inputs).strategy, Strategy::Regular)
-        }
-        Op::Join { .. } | Op::Window { .. } => true,
-        _ => false,
-    };
-    for (side, (input, mut pushed)) in inputs.iter_mut().zip(pushed).enumerate() {
+    let pushed_by_input = distribute(&mut op, &rel.inputs, &mut conditions);
+    let must_stay_append_only = relies_on_append_only(&op, &rel.inputs);
+
+    let mut inputs = Vec::new();
+    let mut first_column = 0;
+    for (input, pushed) in rel.inputs.iter().zip(pushed_by_input) {
         let mut filtered = filter(input.clone(), pushed.clone())?;
-        // A bound on a row's number can turn inserts with an event time into a top-N with changes.
-        if needs_inserts && filtered.is_updating && !input.is_updating {
-            let changes =
-                |condition: &mut Expr| filter(input.clone(), vec![condition.clone()]).is_ok_and(|rel| rel.is_updating);
-            conditions
-                .extend(pushed.extract_if(.., changes).map(|kept| renumber(&kept, &|column| column + side * width)));
-            filtered = filter(input.clone(), pushed)?;
+
+        // A bound on a row number can turn an append-only input into an updating top-N. Keep such bounds above.
+        if must_stay_append_only && filtered.is_updating && !input.is_updating {
+            let (bounds, harmless): (Vec<_>, Vec<_>) = pushed.into_iter().partition(|part| causes_updates(input, part));
+            conditions.extend(bounds.iter().map(|bound| shift_columns(bound, first_column)));
+            filtered = filter(input.clone(), harmless)?;
         }
-        *input = filtered;
+
+        inputs.push(filtered);
+        first_column += input.width();
     }
-    let rel = make(rel.at, op, inputs)?;
-    if conditions.is_empty() { Ok(rel) } else { make(rel.at, Op::Filter(conditions), vec![rel]) }
+
+    let rebuilt = make(rel.at, op, inputs)?;
+    if conditions.is_empty() {
+        return Ok(rebuilt);
+    }
+    make(rel.at, Op::Filter(conditions), vec![rebuilt])
 }
 
+/// Creates a join. An `ON` condition that reads only one input moves into it, unless the join keeps that input's
+/// unmatched rows:
+///
+/// ```sql
+/// -- Before
+/// users u LEFT JOIN orders o ON u.id = o.user_id AND u.active AND o.paid
+/// -- After
+/// users u LEFT JOIN (SELECT * FROM orders WHERE paid) o ON u.id = o.user_id AND u.active
+/// ```
 pub(crate) fn join(at: Position, kind: JoinKind, mut inputs: [Rel; 2], mut conditions: Vec<Expr>) -> Result<Rel> {
     let mode = JoinMode::Plain;
+
+    // For an inner join, ON and WHERE mean the same.
     if kind == JoinKind::Inner {
-        return filter(make(at, Op::Join { kind, conditions: Vec::new(), mode }, inputs.into())?, conditions);
+        let cross_join = make(at, Op::Join { kind, conditions: Vec::new(), mode }, inputs.into())?;
+        return filter(cross_join, conditions);
     }
-    let width = inputs[0].width();
-    for (side, input) in inputs.iter_mut().enumerate().filter(|(side, _)| !kind.keeps_unmatched(*side)) {
-        *input = filter(input.clone(), take_side(&mut conditions, side, width))?;
+
+    let left_width = inputs[LEFT].width();
+    for side in [LEFT, RIGHT] {
+        if !kind.keeps_unmatched(side) {
+            let pushed = take_for_side(&mut conditions, side, left_width);
+            inputs[side] = filter(inputs[side].clone(), pushed)?;
+        }
     }
     make(at, Op::Join { kind, conditions, mode }, inputs.into())
 }
 
-/// Returns the first and the last number that a condition lets through, and whether it says no more than that.
-fn range_of(condition: &Expr, column: usize) -> Option<([i64; 2], bool)> {
-    let (name, [a, rest @ ..]) = condition.as_call()? else { return None };
-    let is_swapped = a.as_column() != Some(column);
-    let bound = match rest {
-        _ if name == "IN" && !is_swapped => {
-            return Some(([1, rest.iter().try_fold(0, |last, number| Some(constant(number)?.max(last)))?], false));
+/// Decides where each condition above `op` goes. Returns those to push into each input, adds to `op` those that it can
+/// apply itself, and leaves the others in `conditions`.
+fn distribute(op: &mut Op, inputs: &[Rel], conditions: &mut Vec<Expr>) -> Vec<Vec<Expr>> {
+    let mut pushed = vec![Vec::new(); inputs.len()];
+    match op {
+        Op::Project(exprs) => {
+            pushed[0] = take_rewritten(conditions, &|condition| inline(condition, exprs).filter(is_pure))
         }
-        [b] if !is_swapped => constant(b)?,
-        [b] if b.as_column() == Some(column) => constant(a)?,
-        _ => return None,
-    };
-    let range = match (name, is_swapped) {
-        ("=", _) => [bound, bound],
-        ("<", false) | (">", true) => [1, bound.saturating_sub(1)],
-        ("<=", false) | (">=", true) => [1, bound],
-        (">", false) | ("<", true) => [bound.saturating_add(1), i64::MAX],
-        (">=", false) | ("<=", true) => [bound, i64::MAX],
-        _ => return None,
-    };
-    Some((range, true))
+        Op::Union => pushed.fill(take_if(conditions, &is_pure)),
+        // Removing a row early could split or shorten its session.
+        Op::Window { window, .. } if window.is_session() => {}
+        // These append columns to their input's, as a join does to its left input's.
+        Op::Window { .. } | Op::Unnest { .. } => pushed[0] = take_for_side(conditions, LEFT, inputs[0].width()),
+        Op::Rank(rank) => rank.absorb_bounds(conditions, inputs[0].width()),
+        Op::Join { kind, conditions: join_conditions, mode } => {
+            let left_width = inputs[LEFT].width();
+            let is_plain = matches!(mode, JoinMode::Plain);
+
+            // A condition on a side that is padded with nulls has to see those nulls, so it stays above the join.
+            if !kind.keeps_unmatched(RIGHT) {
+                pushed[LEFT] = take_for_side(conditions, LEFT, left_width);
+            }
+            if is_plain && matches!(kind, JoinKind::Inner | JoinKind::Right) {
+                pushed[RIGHT] = take_for_side(conditions, RIGHT, left_width);
+            }
+
+            // A key need not be pure, because it is computed once per row, before the join.
+            if is_plain && *kind == JoinKind::Inner {
+                let is_key = |condition: &Expr| key_of(condition, left_width).is_some() && !calls(condition, OUTER);
+                join_conditions.extend(take_if(conditions, &|condition| is_pure(condition) || is_key(condition)));
+            }
+        }
+        _ => {}
+    }
+    pushed
 }
 
-fn limit(rank: &mut Rank, conditions: &mut Vec<Expr>, column: usize) {
-    let ranges = conditions.iter().filter_map(|condition| range_of(condition, column));
-    let own = [rank.first, rank.last.unwrap_or(i64::MAX)];
-    let [first, last] = ranges.fold(own, |[first, last], (range, _)| [first.max(range[0]), last.min(range[1])]);
-    if last == i64::MAX {
-        return;
+/// Returns whether an operation uses time attributes, which its inputs would lose if they became a top-N.
+fn relies_on_append_only(op: &Op, inputs: &[Rel]) -> bool {
+    match op {
+        Op::Join { kind, conditions, mode: mode @ JoinMode::Plain } => {
+            let strategy = JoinParts::of(*kind, conditions, mode, inputs).strategy;
+            !matches!(strategy, Strategy::Regular)
+        }
+        Op::Join { .. } | Op::Window { .. } => true,
+        _ => false,
     }
-    conditions.retain(|condition| !range_of(condition, column).is_some_and(|(_, is_exact)| is_exact));
-    if first > last {
-        conditions.push(truth(false));
+}
+
+fn causes_updates(input: &Rel, condition: &Expr) -> bool {
+    filter(input.clone(), vec![condition.clone()]).is_ok_and(|filtered| filtered.is_updating)
+}
+
+/// Removes the pure conditions that read only one input of a join, and returns them over that input's columns.
+fn take_for_side(conditions: &mut Vec<Expr>, side: usize, left_width: usize) -> Vec<Expr> {
+    let taken = take_if(conditions, &|condition| is_pure(condition) && side_of(condition, left_width) == Some(side));
+    taken.iter().map(|condition| on_side(condition, side, left_width)).collect()
+}
+
+fn take_if(conditions: &mut Vec<Expr>, can_move: &dyn Fn(&Expr) -> bool) -> Vec<Expr> {
+    take_rewritten(conditions, &|condition| can_move(condition).then(|| condition.clone()))
+}
+
+/// Removes the conditions for which `rewrite` has a result, and returns the conjuncts of those results.
+fn take_rewritten(conditions: &mut Vec<Expr>, rewrite: &dyn Fn(&Expr) -> Option<Expr>) -> Vec<Expr> {
+    let mut taken = Vec::new();
+    for condition in std::mem::take(conditions) {
+        match rewrite(&condition) {
+            Some(rewritten) => taken.extend(conjuncts(&rewritten)),
+            None => conditions.push(condition),
+        }
     }
-    rank.last = Some(last.max(1));
-    rank.first = first.min(last.max(1));
+    taken
 }

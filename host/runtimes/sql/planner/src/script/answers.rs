@@ -1,4 +1,4 @@
-//! The statements that are answered without a job.
+//! `EXPLAIN`, `SHOW` and `DESCRIBE`, which the planner answers without a job.
 
 use std::collections::BTreeSet;
 
@@ -13,6 +13,7 @@ use crate::catalog::{Catalog, Object, entry_name};
 use crate::plan::Role;
 use crate::session::Session;
 
+/// Returns the result of such a statement, or `None` for any other statement.
 pub(super) fn answer(
     at: Position,
     statement: &Statement,
@@ -23,35 +24,25 @@ pub(super) fn answer(
         Statement::Explain(statement) => {
             let mut job = Job::default();
             job.add(at, statement, catalog, session)?;
-            (&["plan"], job.finish(catalog).0.explain().lines().map(|line| vec![line.to_owned()]).collect())
+            let (graph, _) = job.finish(catalog);
+            (&["plan"], one_column(graph.explain().lines().map(str::to_owned)))
         }
         Statement::Show(ObjectKind::Function) => (&["function name"], one_column(catalog.function_names())),
         Statement::Show(ObjectKind::View) => (&["view name"], names(catalog, ObjectKind::View)),
         Statement::Show(kind) => (&["table name"], names(catalog, *kind)),
         Statement::ShowCreate(kind, name) => (&["result"], vec![vec![statement_of(catalog, *kind, name)?]]),
         Statement::ShowCatalogs { only_current } => {
-            let all = [("default_catalog", false), ("millrace", true)].into_iter();
-            let shown =
-                all.filter(|(_, is_persistent)| !only_current || *is_persistent == catalog.persistent.is_some());
-            (&["catalog name"], one_column(shown.map(|(name, _)| name.to_owned())))
+            let names: &[&str] = match (only_current, &catalog.persistent) {
+                (false, _) => &["default_catalog", "millrace"],
+                (true, None) => &["default_catalog"],
+                (true, Some(_)) => &["millrace"],
+            };
+            (&["catalog name"], one_column(names.iter().map(|&name| name.to_owned())))
         }
         Statement::ShowSettings => {
             (&["key", "value"], session.given.clone().into_iter().map(|(key, value)| vec![key, value]).collect())
         }
-        Statement::Describe(name) => {
-            let bound = Binder::new(catalog).named(name, &Vec::new())?;
-            let key = catalog.table(name).map(|table| &table.primary_key[..]).unwrap_or_default();
-            let rows = bound.names.into_iter().zip(&bound.rel.columns).map(|(name, column)| {
-                let is_key = key.iter().any(|part| part.text == name);
-                let time = match column.role {
-                    Role::EventTime => "event time",
-                    Role::ProcessingTime => "processing time",
-                    _ => "",
-                };
-                vec![name, column.ty.to_string(), if is_key { "primary" } else { "" }.to_owned(), time.to_owned()]
-            });
-            (&["name", "type", "key", "time attribute"], rows.collect())
-        }
+        Statement::Describe(name) => (&["name", "type", "key", "time attribute"], describe(catalog, name)?),
         _ => return Ok(None),
     };
     Ok(Some(Outcome::Answer { columns: columns.iter().map(|&name| name.to_owned()).collect(), rows }))
@@ -61,7 +52,24 @@ fn one_column(values: impl IntoIterator<Item = String>) -> Vec<Vec<String>> {
     values.into_iter().map(|value| vec![value]).collect()
 }
 
-/// As in Flink, views are among the tables.
+fn describe(catalog: &Catalog, name: &Name) -> Result<Vec<Vec<String>>> {
+    let bound = Binder::new(catalog).named(name, &Vec::new())?;
+    let primary_key = catalog.table(name).map(|table| &table.primary_key[..]).unwrap_or_default();
+
+    let mut rows = Vec::new();
+    for (name, column) in bound.names.into_iter().zip(&bound.rel.columns) {
+        let key = if primary_key.iter().any(|part| part.text == name) { "primary" } else { "" };
+        let time = match column.role {
+            Role::EventTime => "event time",
+            Role::ProcessingTime => "processing time",
+            _ => "",
+        };
+        rows.push(vec![name, column.ty.to_string(), key.to_owned(), time.to_owned()]);
+    }
+    Ok(rows)
+}
+
+/// Lists the objects of one kind. As in Flink, `SHOW TABLES` includes views.
 fn names(catalog: &Catalog, kind: ObjectKind) -> Vec<Vec<String>> {
     let mut names = BTreeSet::new();
     for layer in catalog.layers() {
@@ -71,16 +79,24 @@ fn names(catalog: &Catalog, kind: ObjectKind) -> Vec<Vec<String>> {
             _ => false,
         };
         names.extend(layer.objects.iter().filter(is_shown).map(|(name, _)| name.clone()));
-        names.extend(layer.broken.keys().filter(|_| kind == ObjectKind::Table).cloned());
+        if kind == ObjectKind::Table {
+            names.extend(layer.broken.keys().cloned());
+        }
     }
     one_column(names)
 }
 
+/// Returns the text for `SHOW CREATE`.
 fn statement_of(catalog: &Catalog, kind: ObjectKind, name: &Name) -> Result<String> {
     let layer = catalog.layers().find(|layer| layer.has(kind, &name.text)).or(catalog.persistent.as_deref());
     let layer = layer.unwrap_or(catalog);
+
     let key = entry_name(kind, &name.text);
-    layer.named.borrow_mut().insert(key.clone());
+    layer.looked_up.borrow_mut().insert(key.clone());
     layer.check_kind("SHOW CREATE", kind, name, false)?;
-    layer.statements.get(&key).cloned().map_or_else(|| layer.table(name).map(table_statement), Ok)
+
+    match layer.statements.get(&key) {
+        Some(statement) => Ok(statement.clone()),
+        None => layer.table(name).map(table_statement),
+    }
 }

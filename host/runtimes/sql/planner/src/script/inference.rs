@@ -1,6 +1,7 @@
-//! Gives a table without columns those of its input.
+//! Schema inference, for a table that is declared without columns.
 //!
-//! The planner has no IO. It fails with the connector that has to be asked, and the host plans again with the answer.
+//! The planner does no I/O. It fails with an error that names the connector to ask, and the host plans the script again
+//! with that connector's schema.
 
 use std::collections::BTreeMap;
 
@@ -11,27 +12,30 @@ use sql_syntax::ast::{Name, OnConflict, Statement, TableDefinition};
 use sql_syntax::{Result, quoted_name};
 
 use super::declarations::NO_COLUMNS;
-use super::persistent::only_statement;
+use super::persistent::parse_statement;
 use crate::catalog::Catalog;
 use crate::plan::ResolvedTable;
 
 /// A connector cannot be opened without any column.
 const PLACEHOLDER: &str = "`$column` STRING";
 
+/// The schemas that the host has supplied, and the one to request next.
 pub(super) struct Inference<'a> {
-    /// By the options of their connectors.
+    /// Keyed by the options of their connectors.
     pub schemas: &'a BTreeMap<String, StoredColumns>,
+    /// The connector whose schema was missing.
     pub unknown: Option<NativeConnector>,
 }
 
-/// Adds the columns that a table does not have yet.
+/// Parses column definitions, and adds those that the table does not have yet.
 fn add_columns(table: &mut TableDefinition, columns: &str) -> Result<()> {
     let at = table.name.at;
-    let parsed = only_statement(at.file, &format!("CREATE TABLE t ({columns})"));
+    let parsed = parse_statement(at.file, &format!("CREATE TABLE t ({columns})"));
     let parsed = parsed.map_err(|error| {
         at.error(format!("the inferred schema has a type that SQL does not support: {}", error.message))
     })?;
     let Statement::CreateTable { table: mut found, .. } = parsed else { return at.fail(NO_COLUMNS) };
+
     found.columns.retain(|(name, _)| !table.column_texts.contains_key(&name.text));
     for (Name { text, .. }, kind) in found.columns {
         table.column_texts.extend(found.column_texts.remove_entry(&text));
@@ -44,11 +48,13 @@ fn add_as_strings(table: &mut TableDefinition, names: &[Name]) -> Result<()> {
     names.iter().try_for_each(|name| add_columns(table, &format!("{} STRING", quoted_name(&name.text))))
 }
 
+/// Returns the connector to ask for a table's schema. Stand-in columns make the definition valid until then.
 fn source_of(table: &TableDefinition, folder: Option<&str>) -> Result<NativeConnector> {
     let mut opened = table.clone();
     add_columns(&mut opened, PLACEHOLDER)?;
     add_as_strings(&mut opened, &table.primary_key)?;
     add_as_strings(&mut opened, &table.partition_keys)?;
+
     let resolved = ResolvedTable::new(&opened, &Vec::new(), folder, false)?;
     let source = resolved.locate(sql_tables::source(&resolved.table, &Settings::default()));
     let failed = |error: sql_syntax::Error| {
@@ -58,7 +64,7 @@ fn source_of(table: &TableDefinition, folder: Option<&str>) -> Result<NativeConn
 }
 
 impl Inference<'_> {
-    /// Returns the table of a statement, if it has got its columns from its input.
+    /// If the statement creates a table without columns, fills them in and returns the completed definition.
     pub fn complete<'s>(
         &mut self,
         statement: &'s mut Statement,
@@ -67,11 +73,15 @@ impl Inference<'_> {
         is_temporary: bool,
     ) -> Result<Option<&'s TableDefinition>> {
         let Statement::CreateTable { table, on_conflict, query: None, .. } = statement else { return Ok(None) };
-        let layer = catalog.persistent.as_deref().filter(|_| is_persistent).unwrap_or(catalog);
+        let layer = match catalog.persistent.as_deref() {
+            Some(persistent) if is_persistent => persistent,
+            _ => catalog,
+        };
         let exists = *on_conflict != OnConflict::Replace && layer.has_table(&table.name.text, is_temporary);
         if exists || !table.columns.is_empty() || table.like.is_some() {
             return Ok(None);
         }
+
         let at = table.name.at;
         let source = source_of(table, catalog.folder.as_deref())?;
         let Some(StoredColumns { schema, key }) = self.schemas.get(&source.options) else {
@@ -79,7 +89,8 @@ impl Inference<'_> {
             return at.fail(NO_COLUMNS);
         };
         add_columns(table, &at.locate(sql_tables::columns_of(schema))?)?;
-        // The names of folders have no type.
+
+        // Partition values come from directory names, which have no type.
         let partition_keys = table.partition_keys.clone();
         add_as_strings(table, &partition_keys)?;
         if table.primary_key.is_empty() {

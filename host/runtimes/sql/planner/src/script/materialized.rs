@@ -1,4 +1,13 @@
-//! Turns a materialized table into the script of the job that fills it.
+//! Turns a materialized table into a catalog entry and the script of the job that fills it.
+//!
+//! ```sql
+//! -- Before
+//! CREATE MATERIALIZED TABLE sales AS SELECT shop, SUM(total) FROM orders GROUP BY shop
+//! -- After
+//! USE CATALOG millrace;
+//! CREATE TEMPORARY TABLE sales (PRIMARY KEY (shop) NOT ENFORCED) WITH ('connector' = 'table', …) AS
+//! SELECT shop, SUM(total) FROM orders GROUP BY shop
+//! ```
 
 use std::collections::BTreeMap;
 
@@ -17,7 +26,7 @@ use crate::session::Session;
 
 const FRESHNESS_MS_DEFAULT: u64 = 1_000;
 const CHECKPOINT_INTERVAL: &str = "execution.checkpointing.interval";
-/// The cluster names the table of each version with this variable.
+/// The options of the job's sink. The cluster sets the variable, because each version of the query has its own table.
 const OPTIONS: &str = "('connector' = 'table', 'name' = '${millrace-table}')";
 /// As in the host's `connectors/api/src/table.rs`.
 const NAME_BYTES_MAX: usize = 63;
@@ -40,22 +49,31 @@ fn check_name(name: &Name) -> Result<()> {
     ))
 }
 
-/// Plans the job once, so that a mistake is shown in the user's statement. Returns the columns of its table.
-fn plan(table: &MaterializedTable, catalog: &mut Catalog, session: &Session) -> Result<StoredColumns> {
+/// Returns the query's unique key, such as its `GROUP BY` columns, or no columns if that cannot be a primary key.
+fn derive_primary_key(table: &MaterializedTable, catalog: &Catalog, session: &Session) -> Result<Vec<Name>> {
+    let bound = Binder::new(catalog).outermost_query(&table.query.query)?;
+    let positions = Lowering::new(&mut Graph::default(), session, catalog).key_of(&bound.rel)?;
+    let names = unique(bound.names);
+
+    let mut key = Vec::new();
+    for position in positions {
+        let is_selected = position < names.len();
+        if !is_selected || !can_be_key(&bound.rel.columns[position].ty) {
+            return Ok(Vec::new());
+        }
+        key.push(Name { text: names[position].clone(), at: table.name.at });
+    }
+    Ok(key)
+}
+
+/// Plans the job and discards it, so that errors point into the user's statement. Returns the table's columns.
+fn dry_run(table: &MaterializedTable, catalog: &mut Catalog, session: &Session) -> Result<StoredColumns> {
     let MaterializedTable { name, primary_key, query, .. } = table;
     let mut definition = TableDefinition::empty(name.clone());
     definition.options.push((Name { text: "connector".to_owned(), at: name.at }, sql_tables::STORED.to_owned()));
-    definition.primary_key.clone_from(primary_key);
-    if primary_key.is_empty() {
-        let bound = Binder::new(catalog).outermost_query(&query.query)?;
-        let key = Lowering::new(&mut Graph::default(), session, catalog).key_of(&bound.rel)?;
-        let names = unique(bound.names);
-        let column = |at: &usize| {
-            let text = names.get(*at).filter(|_| can_be_key(&bound.rel.columns[*at].ty))?.clone();
-            Some(Name { text, at: name.at })
-        };
-        definition.primary_key = key.iter().map(column).collect::<Option<_>>().unwrap_or_default();
-    }
+    definition.primary_key =
+        if primary_key.is_empty() { derive_primary_key(table, catalog, session)? } else { primary_key.clone() };
+
     let inserts = catalog.create_table(definition, OnConflict::Fail, Some(query.query.clone().into()))?;
     let definition = catalog.table(name)?;
     let field = |(name, kind): &(Name, ColumnKind)| match kind {
@@ -64,6 +82,7 @@ fn plan(table: &MaterializedTable, catalog: &mut Catalog, session: &Session) -> 
     };
     let fields: Vec<_> = definition.columns.iter().filter_map(field).collect();
     let key: Vec<_> = definition.primary_key.iter().map(|column| column.text.clone()).collect();
+
     if let Some(field) = fields.iter().find(|field| key.contains(&field.name) && !can_be_key(&field.ty)) {
         return name.at.fail(format!("the column '{}' is {}, which cannot be part of a key", field.name, field.ty));
     }
@@ -72,11 +91,13 @@ fn plan(table: &MaterializedTable, catalog: &mut Catalog, session: &Session) -> 
             .at
             .fail("the column name '@kind' is reserved for the change kind in changelogs; rename the column");
     }
+
     Job::default().add(name.at, &Statement::Inserts(Vec::from_iter(inserts)), catalog, session)?;
     catalog.forget(ObjectKind::Table, &name.text);
     Ok(StoredColumns { schema: sql_tables::schema(&fields), key })
 }
 
+/// Creates or replaces a materialized table, and records the change for the JobManager.
 pub(super) fn define(
     table: &MaterializedTable,
     persistent: &mut Persistent,
@@ -85,8 +106,10 @@ pub(super) fn define(
 ) -> Result<()> {
     let name = &table.name;
     check_name(name)?;
-    let columns = plan(table, catalog, session)?;
-    persistent.note_lookups(catalog);
+    let columns = dry_run(table, catalog, session)?;
+    persistent.record_lookups(catalog);
+
+    // The job will not see this script's own objects, so the query has to bind without them.
     let shared = catalog.persistent.as_deref().unwrap_or(catalog);
     Binder::new(shared).outermost_query(&table.query.query).map_err(|error| {
         error.at.error(format!(
@@ -94,10 +117,12 @@ pub(super) fn define(
             error.message
         ))
     })?;
-    let uses = shared.named.take().into_iter().collect();
+    let uses = shared.looked_up.take().into_iter().collect();
+
     let quoted = quoted_name(&name.text);
     let head = if table.head.is_empty() { String::new() } else { format!(" {}", table.head) };
     let statement = format!("CREATE MATERIALIZED TABLE {quoted}{head} AS\n{}", table.query.text);
+
     let earlier = persistent.entry(&name.text).and_then(|entry| entry.stored.clone());
     let key = printing::primary_key(&columns.key).map(|key| format!("({key}) ")).unwrap_or_default();
     let entry = Entry { name: name.text.clone(), statement, uses, stored: Some(columns) };
@@ -106,17 +131,20 @@ pub(super) fn define(
         // Readers get the earlier columns until the swap.
         persistent.restore(Entry { stored: earlier, ..entry.clone() }, catalog);
     }
+
     let set = |(key, value): (&String, &String)| {
         (key.clone(), format!("SET {} = {};\n", quoted_text(key), quoted_text(value)))
     };
     let settings = session.result_options().map(set).collect();
     let script =
         format!("USE CATALOG millrace;\nCREATE TEMPORARY TABLE {quoted} {key}WITH {OPTIONS} AS\n{}", table.query.text);
-    // The shell's other jobs have these, and the table has its own.
+
+    // The session's job name and checkpoint interval do not apply: the table has its own name and freshness.
     let mut options = BTreeMap::from_iter(session.job_options());
     options.remove("pipeline.name");
     let freshness_ms = table.freshness_ms.unwrap_or(FRESHNESS_MS_DEFAULT);
     options.insert(CHECKPOINT_INTERVAL.to_owned(), format!("{freshness_ms} ms"));
-    persistent.note(CatalogChange::Materialize { entry, script, settings, options, is_held: table.is_held });
+
+    persistent.record_change(CatalogChange::Materialize { entry, script, settings, options, is_held: table.is_held });
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The tenant's catalog: loads its entries, and notes how a script changes them.
+//! The tenant's catalog: loads its entries, and records how a script changes them.
 //!
 //! Invariant: an entry is loaded from its text before it is stored, and so is every entry that uses it. So a change that
 //! would break a later script is refused.
@@ -14,18 +14,20 @@ use crate::bind::Binder;
 use crate::catalog::{Catalog, entry_name};
 use crate::error::File;
 
+/// The stored form of the tenant's catalog. Its methods keep the loaded form, `script_catalog.persistent`, up to date.
 pub(super) struct Persistent {
-    /// Each with the number of the file that declares it. The place of a declaration tells one table from another.
+    /// Each entry with its position in `files`. It needs a file of its own, because source positions identify tables.
     entries: BTreeMap<String, (Entry, usize)>,
     /// The script's files, and then those of the entries.
     pub files: Vec<File>,
-    is_offered: bool,
+    /// Whether the host has supplied a catalog. A script in a bundle has none.
+    is_available: bool,
     /// Set by the first `USE CATALOG millrace`.
     pub usage: Option<CatalogUse>,
 }
 
-/// Returns the statement by which a script reads a stored table.
-fn reading(name: &str, StoredColumns { schema, key }: &StoredColumns) -> String {
+/// Returns the declaration through which a script reads a stored table.
+fn stored_table_statement(name: &str, StoredColumns { schema, key }: &StoredColumns) -> String {
     let columns = sql_tables::columns_of(schema).into_iter().chain(printing::primary_key(key));
     format!(
         "CREATE TABLE {} ({}) WITH ('connector' = 'table')",
@@ -35,7 +37,7 @@ fn reading(name: &str, StoredColumns { schema, key }: &StoredColumns) -> String 
 }
 
 /// Parses the statement of an entry.
-pub(super) fn only_statement(file: usize, text: &str) -> Result<Statement> {
+pub(super) fn parse_statement(file: usize, text: &str) -> Result<Statement> {
     match parse(file, text, &[])?.pop() {
         Some(Located { statement, .. }) => Ok(statement),
         None => Position { file, offset: 0 }.fail("the catalog entry's statement is empty"),
@@ -46,57 +48,74 @@ impl Persistent {
     /// Without entries, the script has no such catalog.
     pub fn new(files: &[File], entries: Option<&[Entry]>) -> Self {
         let mut persistent =
-            Self { entries: BTreeMap::new(), files: files.to_vec(), is_offered: entries.is_some(), usage: None };
-        entries.into_iter().flatten().for_each(|entry| persistent.insert(entry.clone()));
+            Self { entries: BTreeMap::new(), files: files.to_vec(), is_available: entries.is_some(), usage: None };
+        for entry in entries.unwrap_or_default() {
+            persistent.insert(entry.clone());
+        }
         persistent
     }
 
     fn insert(&mut self, entry: Entry) {
-        let text =
-            entry.stored.as_ref().map_or_else(|| entry.statement.clone(), |columns| reading(&entry.name, columns));
+        let text = match &entry.stored {
+            Some(columns) => stored_table_statement(&entry.name, columns),
+            None => entry.statement.clone(),
+        };
         self.files.push(File { name: format!("catalog: {}", entry.name), text });
         self.entries.insert(entry.name.clone(), (entry, self.files.len() - 1));
     }
 
+    /// Looks up an entry, and records the lookup.
     pub fn entry(&mut self, name: &str) -> Option<&Entry> {
-        if let Some(usage) = &mut self.usage {
-            usage.used.insert(name.to_owned());
-        }
+        self.record_use(name);
         self.entries.get(name).map(|(entry, _)| entry)
     }
 
-    pub fn note(&mut self, change: CatalogChange) {
+    /// Records that the script's plan depends on an entry, or on its absence.
+    pub fn record_use(&mut self, name: &str) {
+        if let Some(usage) = &mut self.usage {
+            usage.used.insert(name.to_owned());
+        }
+    }
+
+    /// Records a change for the JobManager to apply.
+    pub fn record_change(&mut self, change: CatalogChange) {
         if let Some(usage) = &mut self.usage {
             usage.changes.push(change);
         }
     }
 
-    /// Notes what the script has looked up in the catalog since the last call.
-    pub fn note_lookups(&mut self, session: &Catalog) {
-        if let Some((usage, persistent)) = self.usage.as_mut().zip(session.persistent.as_ref()) {
-            usage.used.extend(persistent.named.take());
+    /// Records what the script has looked up in the catalog since the last call.
+    pub fn record_lookups(&mut self, script_catalog: &Catalog) {
+        if let Some((usage, persistent)) = self.usage.as_mut().zip(script_catalog.persistent.as_ref()) {
+            usage.used.extend(persistent.looked_up.take());
         }
     }
 
-    pub fn open(&mut self, at: Position, session: &mut Catalog) -> Result<()> {
-        if !self.is_offered {
+    /// Executes `USE CATALOG millrace`.
+    pub fn open(&mut self, at: Position, script_catalog: &mut Catalog) -> Result<()> {
+        if !self.is_available {
             return at.fail("a bundle has no catalog; run the script with `millrace sql`, or declare its tables in it");
         }
         self.usage.get_or_insert_default();
-        session.persistent = Some(self.load_all(session).into());
+        script_catalog.persistent = Some(self.load_all(script_catalog).into());
         Ok(())
     }
 
-    /// Loads each entry after those that it uses.
-    fn load_all(&self, session: &Catalog) -> Catalog {
-        let numbered = session.numbered.clone();
-        let mut catalog = Catalog { numbered, keeps_conditions: session.keeps_conditions, ..Catalog::default() };
+    /// Loads all entries in dependency order. An entry that fails to load is marked as broken.
+    fn load_all(&self, script_catalog: &Catalog) -> Catalog {
+        let all_functions = script_catalog.all_functions.clone();
+        let mut catalog =
+            Catalog { all_functions, keeps_conditions: script_catalog.keeps_conditions, ..Catalog::default() };
+
         let mut waiting: BTreeSet<_> = self.entries.keys().collect();
         while !waiting.is_empty() {
             let is_ready = |name: &&String| self.entries[*name].0.uses.iter().all(|used| !waiting.contains(used));
             let mut ready: Vec<_> = waiting.iter().copied().filter(is_ready).collect();
-            // In a circle, the first one lacks a table, and so do the others.
-            ready.extend(waiting.first().copied().filter(|_| ready.is_empty()));
+            // Only a cycle leaves nothing ready. Its entries then fail to load, one after the other.
+            if ready.is_empty() {
+                ready.extend(waiting.first().copied());
+            }
+
             for name in ready {
                 waiting.remove(name);
                 if let Err(error) = self.load(name, &mut catalog) {
@@ -104,15 +123,17 @@ impl Persistent {
                 }
             }
         }
-        catalog.named.take();
+
+        // The lookups during loading are not dependencies of the script.
+        catalog.looked_up.take();
         catalog
     }
 
     fn load(&self, name: &str, catalog: &mut Catalog) -> Result<()> {
         let (entry, file) = &self.entries[name];
-        match only_statement(*file, &self.files[*file].text)? {
+        match parse_statement(*file, &self.files[*file].text)? {
             Statement::CreateTable { table, .. } => {
-                catalog.create_table(*table, OnConflict::Replace, None).map(drop)?
+                catalog.create_table(*table, OnConflict::Replace, None)?;
             }
             Statement::CreateView { view, written, .. } => catalog.create_view(&view, &written, OnConflict::Replace)?,
             Statement::CreateFunction { function, written, .. } => {
@@ -120,36 +141,49 @@ impl Persistent {
             }
             _ => return Position { file: *file, offset: 0 }.fail("the catalog entry's statement is not a declaration"),
         }
+
+        // A materialized table is loaded as a plain table, but keeps its own statement.
         if entry.stored.is_some() && !entry.statement.is_empty() {
             catalog.statements.insert(name.to_owned(), entry.statement.clone());
         }
         Ok(())
     }
 
-    /// Returns why entries do not work. A materialized table can be read even so.
-    fn faults(&self, catalog: &Catalog) -> BTreeMap<String, String> {
-        let mut faults = catalog.broken.clone();
+    /// Returns the error of each invalid entry. This includes materialized tables whose query no longer binds, although
+    /// their rows can still be read.
+    fn errors(&self, catalog: &Catalog) -> BTreeMap<String, String> {
+        let mut errors = catalog.broken.clone();
         for (entry, file) in self.entries.values().filter(|(entry, _)| entry.stored.is_some()) {
-            if let Ok(Statement::CreateMaterialized { table, .. }) = only_statement(*file, &entry.statement)
+            if let Ok(Statement::CreateMaterialized { table, .. }) = parse_statement(*file, &entry.statement)
                 && let Err(error) = Binder::new(catalog).outermost_query(&table.query.query)
             {
-                faults.insert(entry.name.clone(), error.message);
+                errors.insert(entry.name.clone(), error.message);
             }
         }
-        catalog.named.take();
-        faults
+        catalog.looked_up.take();
+        errors
     }
 
-    /// Adds or replaces an entry, and returns it with all that it uses.
-    pub fn define(&mut self, kind: ObjectKind, name: &Name, entry: Entry, session: &mut Catalog) -> Result<Entry> {
+    /// Adds or replaces an entry, and returns it with its dependencies filled in.
+    pub fn define(
+        &mut self,
+        kind: ObjectKind,
+        name: &Name,
+        entry: Entry,
+        script_catalog: &mut Catalog,
+    ) -> Result<Entry> {
         if name.text.ends_with("()") {
             return name.at.fail("names that end in () are reserved for functions in the catalog; choose another name");
         }
         passwords::check(name.at, &entry.statement)?;
-        self.note_lookups(session);
-        let mut catalog = session.persistent.take().unwrap_or_default();
+        self.record_lookups(script_catalog);
+
+        let mut catalog = script_catalog.persistent.take().unwrap_or_default();
         let key = entry.name.clone();
-        let earlier = self.entry(&key).is_some().then(|| self.faults(&catalog));
+        let is_replacement = self.entry(&key).is_some();
+        let errors_before = if is_replacement { self.errors(&catalog) } else { BTreeMap::new() };
+
+        // Load the entry from its text, as later scripts will. Its lookups are its dependencies.
         catalog.forget(kind, &name.text);
         self.insert(entry);
         let refused = |error: sql_syntax::Error| {
@@ -159,35 +193,42 @@ impl Persistent {
         let Some((entry, _)) = self.entries.get_mut(&key) else {
             return name.at.fail("a bug in the SQL planner, please report it: the new catalog entry is missing");
         };
-        entry.uses.extend(catalog.named.take());
+        entry.uses.extend(catalog.looked_up.take());
         let entry = entry.clone();
+
+        // A name in the entry must mean the same in this script as in later ones.
         let is_hidden = |used: &&String| match used.strip_suffix("()") {
-            Some(function) => session.has(ObjectKind::Function, function),
-            None => session.has(ObjectKind::Table, used),
+            Some(function) => script_catalog.has(ObjectKind::Function, function),
+            None => script_catalog.has(ObjectKind::Table, used),
         };
         if let Some(hidden) = entry.uses.iter().find(is_hidden) {
             return name.at.fail(format!("a temporary '{hidden}' hides the one in the catalog; DROP it first"));
         }
-        self.usage.iter_mut().for_each(|usage| usage.used.extend(entry.uses.clone()));
-        if let Some(earlier) = earlier {
-            *catalog = self.load_all(session);
-            if let Some((broken, why)) =
-                self.faults(&catalog).iter().find(|(name, _)| **name == key || !earlier.contains_key(*name))
-            {
+        for used in &entry.uses {
+            self.record_use(used);
+        }
+
+        if is_replacement {
+            *catalog = self.load_all(script_catalog);
+            let errors = self.errors(&catalog);
+            let new_error = errors.iter().find(|(name, _)| **name == key || !errors_before.contains_key(*name));
+            if let Some((broken, why)) = new_error {
                 return name.at.fail(format!("this would break '{broken}', so DROP that first: {why}"));
             }
         }
-        session.persistent = Some(catalog);
+
+        script_catalog.persistent = Some(catalog);
         Ok(entry)
     }
 
     /// Replaces an entry without a check.
-    pub fn restore(&mut self, entry: Entry, session: &mut Catalog) {
+    pub fn restore(&mut self, entry: Entry, script_catalog: &mut Catalog) {
         self.insert(entry);
-        session.persistent = Some(self.load_all(session).into());
+        script_catalog.persistent = Some(self.load_all(script_catalog).into());
     }
 
-    pub fn remove(&mut self, kind: ObjectKind, name: &Name, session: &mut Catalog) -> Result<()> {
+    /// Drops an entry, unless another entry depends on it.
+    pub fn remove(&mut self, kind: ObjectKind, name: &Name, script_catalog: &mut Catalog) -> Result<()> {
         let key = entry_name(kind, &name.text);
         let users = self.entries.values().filter(|(entry, _)| entry.uses.contains(&key));
         let users: Vec<_> = users.map(|(entry, _)| format!("'{}'", entry.name)).collect();
@@ -198,9 +239,12 @@ impl Persistent {
                 users.join(", ")
             ));
         }
+
         self.entries.remove(&key);
-        session.persistent.iter_mut().for_each(|catalog| catalog.forget(kind, &name.text));
-        self.note(CatalogChange::Drop(key));
+        if let Some(catalog) = &mut script_catalog.persistent {
+            catalog.forget(kind, &name.text);
+        }
+        self.record_change(CatalogChange::Drop(key));
         Ok(())
     }
 }

@@ -3,11 +3,11 @@
 use millrace_sql_catalog::{CatalogChange, Entry};
 use sql_syntax::Result;
 use sql_syntax::ast::{
-    Alteration, Insert, MaterializedChange, Name, ObjectKind, OnConflict, Statement, TableDefinition,
+    Alteration, Insert, MaterializedChange, Name, ObjectKind, OnConflict, Statement, TableDefinition, WrittenQuery,
 };
 
 use super::declarations::takes_effect;
-use super::persistent::{Persistent, only_statement};
+use super::persistent::{Persistent, parse_statement};
 use super::{materialized, printing};
 use crate::bind::Binder;
 use crate::catalog::{Catalog, Object, entry_name};
@@ -28,7 +28,7 @@ pub(super) fn subject(statement: &Statement) -> Option<(ObjectKind, &Name)> {
     })
 }
 
-/// One statement about one object.
+/// The context of one statement about the object `name`.
 pub(super) struct PersistentStatement<'a> {
     pub persistent: &'a mut Persistent,
     pub catalog: &'a mut Catalog,
@@ -38,7 +38,7 @@ pub(super) struct PersistentStatement<'a> {
 }
 
 impl PersistentStatement<'_> {
-    /// Returns the `INSERT` that fills a table with `AS`.
+    /// Executes the statement. For `CREATE TABLE AS`, returns the `INSERT` that fills the table.
     pub fn execute(&mut self, statement: Statement) -> Result<Option<Insert>> {
         let name = self.name.clone();
         let key = entry_name(self.kind, &name.text);
@@ -48,15 +48,22 @@ impl PersistentStatement<'_> {
                 name.text
             ));
         }
+
+        // Each guard fails on a conflict, and is false if IF EXISTS or IF NOT EXISTS skips the statement.
         match statement {
             Statement::CreateTable { table, on_conflict, query, has_data } if self.takes_effect(on_conflict)? => {
-                // The script's own objects may lend it their columns.
+                // LIKE and AS may refer to the script's own objects, so the definition is completed among those.
                 let insert = self.catalog.create_table(*table, OnConflict::Fail, query)?;
                 let table = self.catalog.table(&name)?.clone();
                 self.catalog.forget(self.kind, &name.text);
-                return self.put_table(table).map(|()| insert.filter(|_| has_data));
+
+                self.put_table(table)?;
+                if has_data {
+                    return Ok(insert);
+                }
             }
             Statement::CreateView { view, on_conflict, written } if self.takes_effect(on_conflict)? => {
+                // Bind it here first, so that errors point into the user's statement.
                 Binder::new(self.catalog).view(&view)?;
                 self.put(format!("CREATE VIEW {} {written}", sql_syntax::quoted_name(&name.text)))?;
             }
@@ -72,22 +79,10 @@ impl PersistentStatement<'_> {
                 self.alter_table(change)?
             }
             Statement::AlterMaterialized { change, .. } if self.exists("ALTER", false)? => match change {
-                MaterializedChange::Suspend => self.persistent.note(CatalogChange::Suspend(key)),
-                MaterializedChange::Resume => self.persistent.note(CatalogChange::Resume(key)),
-                MaterializedChange::Swap => self.persistent.note(CatalogChange::Swap(key)),
-                MaterializedChange::Query(query) => {
-                    let old = self.persistent.entry(&key).map(|entry| only_statement(name.at.file, &entry.statement));
-                    let Some(Ok(Statement::CreateMaterialized { mut table, .. })) = old else {
-                        return name.at.fail(
-                            "the materialized table's saved definition cannot be read; replace it with CREATE OR \
-                             ALTER MATERIALIZED TABLE",
-                        );
-                    };
-                    table.primary_key.iter_mut().for_each(|column| column.at = name.at);
-                    table.name = name;
-                    table.query = *query;
-                    materialized::define(&table, self.persistent, self.catalog, self.session)?;
-                }
+                MaterializedChange::Suspend => self.persistent.record_change(CatalogChange::Suspend(key)),
+                MaterializedChange::Resume => self.persistent.record_change(CatalogChange::Resume(key)),
+                MaterializedChange::Swap => self.persistent.record_change(CatalogChange::Swap(key)),
+                MaterializedChange::Query(query) => self.replace_query(*query)?,
             },
             Statement::Drop { if_exists, .. } if self.exists("DROP", if_exists)? => {
                 self.persistent.remove(self.kind, &name, self.catalog)?;
@@ -97,34 +92,55 @@ impl PersistentStatement<'_> {
         Ok(None)
     }
 
+    /// Redefines a materialized table with a new query and the rest of its saved definition.
+    fn replace_query(&mut self, query: WrittenQuery) -> Result<()> {
+        let at = self.name.at;
+        let saved = self.persistent.entry(&self.name.text).map(|entry| parse_statement(at.file, &entry.statement));
+        let Some(Ok(Statement::CreateMaterialized { mut table, .. })) = saved else {
+            return at.fail(
+                "the materialized table's saved definition cannot be read; replace it with CREATE OR ALTER \
+                     MATERIALIZED TABLE",
+            );
+        };
+
+        // Positions in the saved text mean nothing in this script.
+        for column in &mut table.primary_key {
+            column.at = at;
+        }
+        table.name = self.name.clone();
+        table.query = query;
+        materialized::define(&table, self.persistent, self.catalog, self.session)
+    }
+
     fn exists(&mut self, verb: &str, if_exists: bool) -> Result<bool> {
-        self.persistent.entry(&entry_name(self.kind, &self.name.text));
+        self.persistent.record_use(&entry_name(self.kind, &self.name.text));
         let persistent = self.catalog.persistent.as_deref().unwrap_or(self.catalog);
         persistent.check_kind(verb, self.kind, &self.name, if_exists)
     }
 
+    /// Returns whether a `CREATE` should proceed.
     fn takes_effect(&mut self, on_conflict: OnConflict) -> Result<bool> {
-        let is_stored =
-            self.persistent.entry(&entry_name(self.kind, &self.name.text)).map(|entry| entry.stored.is_some());
-        if !takes_effect(&self.name, is_stored.is_some(), on_conflict)? {
+        let name = &self.name;
+        let Some(existing) = self.persistent.entry(&entry_name(self.kind, &name.text)) else { return Ok(true) };
+        if !takes_effect(name, true, on_conflict)? {
             return Ok(false);
         }
-        // Rows and their job must not go because a statement has the wrong name.
-        let is_materialized = self.kind == ObjectKind::MaterializedTable;
-        match is_stored {
-            Some(_) if is_materialized => self.exists("DROP", false),
-            Some(true) => self
-                .name
-                .at
-                .fail(format!("'{}' is a stored table and cannot be replaced; DROP it first", self.name.text)),
-            _ => Ok(true),
+
+        // Only a materialized table replaces a materialized table, so that a mistyped name cannot delete stored rows.
+        if self.kind == ObjectKind::MaterializedTable {
+            return self.exists("DROP", false);
         }
+        if existing.stored.is_some() {
+            return name.at.fail(format!("'{}' is a stored table and cannot be replaced; DROP it first", name.text));
+        }
+        Ok(true)
     }
 
+    /// Saves the object's `CREATE` statement as its entry.
     fn put(&mut self, statement: String) -> Result<()> {
         let entry = Entry { name: entry_name(self.kind, &self.name.text), statement, uses: Vec::new(), stored: None };
         let entry = self.persistent.define(self.kind, &self.name, entry, self.catalog)?;
-        self.persistent.note(CatalogChange::Put(self.kind, entry));
+        self.persistent.record_change(CatalogChange::Put(self.kind, entry));
         Ok(())
     }
 
@@ -140,15 +156,18 @@ impl PersistentStatement<'_> {
                 .at
                 .fail("a stored table cannot be altered; change the job that writes it, which defines its columns");
         }
+
+        // Alter a copy, in a catalog without views. Saving the result checks the entries that depend on it.
         let new_name = if let Alteration::Rename(new) = &change { new.clone() } else { name.clone() };
         let persistent = self.catalog.persistent.as_deref().unwrap_or(self.catalog);
         let mut scratch = Catalog {
-            numbered: persistent.numbered.clone(),
+            all_functions: persistent.all_functions.clone(),
             functions: persistent.functions.clone(),
             ..Catalog::default()
         };
         scratch.objects.insert(name.text.clone(), Object::Table(self.catalog.table(&name)?.clone().into()));
         scratch.alter_table(&name, false, change)?;
+
         if new_name.text != name.text {
             self.persistent.remove(self.kind, &name, self.catalog)?;
             self.name = new_name;

@@ -21,10 +21,10 @@ impl Catalog {
         let key = entry_name(kind, name);
         Definition {
             object: self.objects.get(&key).cloned(),
-            function: self.own_function(name).filter(|_| kind == ObjectKind::Function),
+            function: if kind == ObjectKind::Function { self.own_function(name) } else { None },
             view: self.views.iter().position(|view| view.view.name.text == key).map(|at| (at, self.views[at].clone())),
             statement: self.statements.get(&key).cloned(),
-            fault: self.broken.get(&key).cloned(),
+            error: self.broken.get(&key).cloned(),
         }
     }
 
@@ -40,14 +40,14 @@ impl Catalog {
             self.views.insert(position.min(self.views.len()), view);
         }
         self.statements.extend(new.statement.map(|statement| (key.clone(), statement)));
-        self.broken.extend(new.fault.map(|fault| (key, fault)));
+        self.broken.extend(new.error.map(|error| (key, error)));
         old
     }
 
     /// Returns whether a temporary or a permanent table of this name would conflict with an existing one.
     pub(super) fn has_table(&self, name: &str, is_temporary: bool) -> bool {
         match self.temporary.get(name) {
-            Some(hidden) => is_temporary || hidden.object.is_some() || hidden.fault.is_some(),
+            Some(hidden) => is_temporary || hidden.object.is_some() || hidden.error.is_some(),
             None => !is_temporary && self.has(ObjectKind::Table, name),
         }
     }
@@ -120,7 +120,10 @@ impl Catalog {
     fn execute(&mut self, statement: Statement) -> Result<Option<Insert>> {
         match statement {
             Statement::CreateTable { table, on_conflict, query, has_data } => {
-                return Ok(self.create_table(*table, on_conflict, query)?.filter(|_| has_data));
+                let insert = self.create_table(*table, on_conflict, query)?;
+                if has_data {
+                    return Ok(insert);
+                }
             }
             Statement::AlterTable { name, if_exists, change } => self.alter_table(&name, if_exists, change)?,
             Statement::CreateView { view, on_conflict, written } => self.create_view(&view, &written, on_conflict)?,
