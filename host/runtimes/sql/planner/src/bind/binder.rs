@@ -137,8 +137,10 @@ impl<'a> Binder<'a> {
         bind: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<(T, Vec<Expr>)> {
         self.outer_scopes.push(OuterScope { scope: scope.clone(), captured: Vec::new() });
-        let bound = bind(self)?;
+        let bound = bind(self);
+
+        // Leave the scope even after an error, because ORDER BY and QUALIFY retry with another scope.
         let captured = self.outer_scopes.pop().map(|outer| outer.captured).unwrap_or_default();
-        Ok((bound, captured))
+        Ok((bound?, captured))
     }
 }
