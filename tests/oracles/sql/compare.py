@@ -110,7 +110,9 @@ def main() -> None:
     parser.add_argument("--seed", type=int, default=0, help="the first query; a failure's name ends with its seed")
     parser.add_argument("--count", type=int, default=200, help="the number of queries that give rows")
     parser.add_argument("--flink", action="store_true", help="compare with Flink, whose answers are cached")
-    parser.add_argument("--run", type=Path, default=ROOT / "host/runtimes/sql/target/debug/examples/run", help="the native runner")
+    parser.add_argument(
+        "--run", type=Path, default=ROOT / "host/runtimes/sql/target/debug/examples/run", help="the native runner"
+    )
     parser.add_argument("--millrace", type=Path, help="use a cluster and `millrace sql` of this binary instead")
     parser.add_argument("--stored", action="store_true", help="with --millrace: query materialized copies of the tables")
     parser.add_argument("--failures", type=Path, default=WORK / "failures", help="the folder for failures")
