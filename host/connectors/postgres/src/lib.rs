@@ -10,6 +10,7 @@ mod error;
 mod from_json;
 mod lookup;
 mod names;
+mod oids;
 mod sink;
 mod source;
 mod to_json;

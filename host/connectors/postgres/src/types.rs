@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use crate::client::{Connection, Money};
 use crate::error::Result;
+use crate::oids;
 use millrace_formats::typed::{self, check_pair};
 
 /// Maximum number of domains and arrays around a type. Anything deeper counts as text.
@@ -100,22 +101,22 @@ impl Kind {
 
     fn built_in(oid: u32, money: Money) -> Option<Self> {
         Some(match oid {
-            16 => Self::Boolean,
-            17 => Self::Bytes,
-            20 | 21 | 23 | 26 => Self::Integer,
-            25 | 1043 => Self::Text,
-            1042 => Self::Char,
-            700 => Self::Real,
-            701 => Self::Float,
-            790 => Self::Money(money),
-            1560 | 1562 => Self::Bits,
-            1700 => Self::Numeric,
-            2950 => Self::Uuid,
-            1082 => Self::Date,
-            1083 => Self::TimeOfDay,
-            1186 | 1266 => Self::OtherTime,
-            1114 => Self::Timestamp,
-            1184 => Self::TimestampWithZone,
+            oids::BOOLEAN => Self::Boolean,
+            oids::BYTEA => Self::Bytes,
+            oids::BIGINT | oids::SMALLINT | oids::INTEGER | oids::OID => Self::Integer,
+            oids::TEXT | oids::VARCHAR => Self::Text,
+            oids::CHARACTER => Self::Char,
+            oids::REAL => Self::Real,
+            oids::DOUBLE => Self::Float,
+            oids::MONEY => Self::Money(money),
+            oids::BIT | oids::VARBIT => Self::Bits,
+            oids::NUMERIC => Self::Numeric,
+            oids::UUID => Self::Uuid,
+            oids::DATE => Self::Date,
+            oids::TIME => Self::TimeOfDay,
+            oids::INTERVAL | oids::TIMETZ => Self::OtherTime,
+            oids::TIMESTAMP => Self::Timestamp,
+            oids::TIMESTAMPTZ => Self::TimestampWithZone,
             _ => return None,
         })
     }

@@ -8,15 +8,16 @@ use millrace_formats::typed::RowType;
 use tokio::time::Instant;
 
 use super::options::{Options, RecordFormat, Rejected};
-use super::validity::{CHARACTER, VARCHAR, is_certainly_valid};
+use super::validity::is_certainly_valid;
 use crate::catalog::{Column, Table, TableName};
 use crate::client::Connection;
 use crate::error::{Error, Result, shortened};
 use crate::from_json::{Name, Object, Text, to_text};
+use crate::oids;
 use crate::types::{FIRST_OWN_OID, Kind, Kinds};
 
 /// The modifier of these types is their length and a header.
-const LIMITED_TEXTS: [u32; 2] = [CHARACTER, VARCHAR];
+const LIMITED_TEXTS: [u32; 2] = [oids::CHARACTER, oids::VARCHAR];
 const HEADER_BYTES: i32 = 4;
 
 pub struct Target {

@@ -2,21 +2,7 @@
 
 use millrace_formats::calendar::days_in_month;
 
-const BOOLEAN: u32 = 16;
-const BYTEA: u32 = 17;
-const BIGINT: u32 = 20;
-const SMALLINT: u32 = 21;
-const INTEGER: u32 = 23;
-const TEXT: u32 = 25;
-const REAL: u32 = 700;
-const DOUBLE: u32 = 701;
-pub const CHARACTER: u32 = 1042;
-pub const VARCHAR: u32 = 1043;
-const DATE: u32 = 1082;
-const TIMESTAMP: u32 = 1114;
-const TIMESTAMPTZ: u32 = 1184;
-const NUMERIC: u32 = 1700;
-const UUID: u32 = 2950;
+use crate::oids;
 
 /// Far below what the server takes.
 const NUMBER_BYTES_MAX: usize = 1_000;
@@ -24,19 +10,19 @@ const NUMBER_BYTES_MAX: usize = 1_000;
 /// `text` is a result of `to_text`. False means that only the server can tell.
 pub fn is_certainly_valid(type_oid: u32, text: &str, is_utf8: bool) -> bool {
     match type_oid {
-        BOOLEAN => matches!(text, "true" | "false"),
-        BYTEA => true,
-        SMALLINT => text.parse::<i16>().is_ok(),
-        INTEGER => text.parse::<i32>().is_ok(),
-        BIGINT => text.parse::<i64>().is_ok(),
-        TEXT | CHARACTER | VARCHAR => is_utf8 || text.is_ascii(),
-        REAL => text == "0" || text.parse().is_ok_and(f32::is_normal),
-        DOUBLE => text == "0" || text.parse().is_ok_and(f64::is_normal),
-        NUMERIC => {
+        oids::BOOLEAN => matches!(text, "true" | "false"),
+        oids::BYTEA => true,
+        oids::SMALLINT => text.parse::<i16>().is_ok(),
+        oids::INTEGER => text.parse::<i32>().is_ok(),
+        oids::BIGINT => text.parse::<i64>().is_ok(),
+        oids::TEXT | oids::CHARACTER | oids::VARCHAR => is_utf8 || text.is_ascii(),
+        oids::REAL => text == "0" || text.parse().is_ok_and(f32::is_normal),
+        oids::DOUBLE => text == "0" || text.parse().is_ok_and(f64::is_normal),
+        oids::NUMERIC => {
             let unsigned = text.strip_prefix('-').unwrap_or(text);
             text.len() <= NUMBER_BYTES_MAX && unsigned.splitn(2, '.').all(is_number)
         }
-        UUID => {
+        oids::UUID => {
             let is_dash = |at| matches!(at, 8 | 13 | 18 | 23);
             text.len() == 36
                 && text
@@ -44,8 +30,10 @@ pub fn is_certainly_valid(type_oid: u32, text: &str, is_utf8: bool) -> bool {
                     .enumerate()
                     .all(|(at, it)| if is_dash(at) { it == b'-' } else { it.is_ascii_hexdigit() })
         }
-        DATE => is_date(text),
-        TIMESTAMP | TIMESTAMPTZ => text.split_once('T').is_some_and(|(date, time)| is_date(date) && is_time(time)),
+        oids::DATE => is_date(text),
+        oids::TIMESTAMP | oids::TIMESTAMPTZ => {
+            text.split_once('T').is_some_and(|(date, time)| is_date(date) && is_time(time))
+        }
         _ => false,
     }
 }

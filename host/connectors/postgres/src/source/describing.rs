@@ -11,6 +11,7 @@ use super::source_table::{Declared, SourceTable};
 use crate::catalog::Table;
 use crate::client::Connection;
 use crate::error::{Error, Result};
+use crate::oids;
 use crate::types::{Kind, Kinds, NESTING_MAX, numeric_digits};
 
 /// Maximum number of types that are remembered.
@@ -23,7 +24,7 @@ const TYPE: &str = "\
         THEN format_type(oid, $2) END \
     FROM pg_type WHERE oid = $1";
 
-const INTEGERS: [u32; 2] = [21, 23];
+const INTEGERS: [u32; 2] = [oids::SMALLINT, oids::INTEGER];
 
 #[derive(Default)]
 pub struct Describer {

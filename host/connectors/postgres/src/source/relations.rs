@@ -12,11 +12,11 @@ use super::source_table::{SourceTable, columns_hash};
 use crate::catalog::Column;
 use crate::client::Session;
 use crate::error::{Error, Result};
+use crate::oids;
 use crate::to_json::Member;
 use crate::types::Kinds;
 
-/// The ids of `text` and `varchar`.
-const TEXT_TYPES: [u32; 2] = [25, 1043];
+const TEXT_TYPES: [u32; 2] = [oids::TEXT, oids::VARCHAR];
 
 pub struct Relation {
     /// The position in the lists of tables.
