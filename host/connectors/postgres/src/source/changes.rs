@@ -10,7 +10,7 @@ use super::chunks::Chunks;
 use super::copying;
 use super::discovery::{self, Match};
 use super::events::{Events, Operation, Origin};
-use super::gaps::{Gaps, PAUSE_FACTOR, PAUSE_MIN};
+use super::gaps::{GapDetector, PAUSE_FACTOR, PAUSE_MIN};
 use super::monitor::Gauges;
 use super::offset::{Log, Lsn, Offset, START_ANEW};
 use super::options::{OnGap, Options};
@@ -44,7 +44,7 @@ pub struct Changes<'a> {
     offset: Offset,
     chunks: &'a mut Chunks,
     relations: Relations<'a>,
-    gaps: Gaps<'a>,
+    gaps: GapDetector<'a>,
     /// The hash of the columns in each table's last description.
     described: Vec<u64>,
     /// The columns that have come since, by their tables. They are described between two transactions.
@@ -78,7 +78,7 @@ impl<'a> Changes<'a> {
             offset,
             chunks,
             relations: Relations::new(options, tables),
-            gaps: Gaps::new(options, tables, log),
+            gaps: GapDetector::new(options, tables, log),
             added: Vec::new(),
             unfit: None,
             open: None,
@@ -295,7 +295,7 @@ impl<'a> Changes<'a> {
             let progress = &self.offset.tables[at];
             let snapshots = &self.offset.snapshots;
             if !(Overlap { table: &self.tables[at], progress, snapshots, transaction }).had_all() {
-                self.gaps.note((at, &mut self.offset.tables[at]), transaction, change, partition);
+                self.gaps.record_change(at, &mut self.offset.tables[at], transaction, change, partition);
             }
         }
     }

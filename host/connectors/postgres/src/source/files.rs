@@ -38,7 +38,7 @@ const HISTORY: &str = "\
                 AND a.attnum > 0 AND first.attname = 'ctid' AND a.xmin = first.xmin AND a.cmin = first.cmin)), c.cmin \
     FROM pg_class c WHERE c.oid = $1";
 
-/// The condition that a row's transaction had ended at a look, whose `next` and `running` are the first parameters.
+/// The condition that a row's transaction had ended at a probe, whose `next` and `running` are the first parameters.
 const HAD_ENDED: &str = "age(xmin) NOT BETWEEN 0 AND age($1::xid) AND xmin <> ALL ($2::xid[])";
 
 /// Returns the storage of each table. No file is known to have had rows.
@@ -86,7 +86,7 @@ pub struct Evidence {
     pub is_empty: bool,
     /// Whether the user may read its rows. If not, nothing is known about them.
     pub is_readable: bool,
-    /// Whether it has a row from before the last look.
+    /// Whether it has a row from before the last probe.
     pub has_old_row: bool,
     /// Whether it has a row that was written no later than the file became the table's. Rows come after a truncate's file.
     pub has_rewritten_row: bool,
@@ -94,7 +94,7 @@ pub struct Evidence {
     pub is_born_partition: bool,
     /// Whether it is a new partition with a row that was written before it was last attached.
     pub has_brought_row: bool,
-    /// Whether a column that the job reads was altered since the last look.
+    /// Whether a column that the job reads was altered since the last probe.
     pub has_altered_column: bool,
 }
 

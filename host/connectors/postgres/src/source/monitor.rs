@@ -62,7 +62,7 @@ impl Gauges {
         let mut tables = tables.to_vec();
         loop {
             let lag = match session.connection().await {
-                Ok(connection) => match look(connection, log, &mut tables).await {
+                Ok(connection) => match poll(connection, log, &mut tables).await {
                     Err(error @ Error::Unusable { .. }) => return Err(error),
                     lag => lag.ok(),
                 },
@@ -77,7 +77,7 @@ impl Gauges {
     }
 }
 
-async fn look(connection: &mut Connection, log: &Log, tables: &mut [Progress]) -> Result<(i64, i64)> {
+async fn poll(connection: &mut Connection, log: &Log, tables: &mut [Progress]) -> Result<(i64, i64)> {
     let members = connection.query(MEMBERS, &[&log.publication]).await?;
     let members: HashMap<u32, _> = members.iter().map(|row| Ok((row.get(0)?, row))).collect::<Result<_>>()?;
     for table in tables {

@@ -109,7 +109,7 @@ pub struct Shape {
     pub ids: Option<Ids>,
 }
 
-/// These show a change that was taken back between two looks. Each is 0 if the table has no such thing.
+/// These show a change that was taken back between two probes. Each is 0 if the table has no such thing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ids {
     pub file: u32,
@@ -205,7 +205,7 @@ pub struct Membership {
 }
 
 impl Membership {
-    /// Returns whether the table was published in this way ever since an earlier look. A new owner does no harm.
+    /// Returns whether the table was published in this way ever since an earlier probe. A new owner does no harm.
     pub fn continues(self, earlier: Self) -> bool {
         self.hash == earlier.hash && (self.altered_by == earlier.altered_by || self.owner != earlier.owner)
     }
@@ -249,26 +249,26 @@ impl Offset {
         if bytes.is_empty() {
             return Ok(Self::default());
         }
-        let (mut offset, looks) = match postcard::from_bytes::<Stored<Self>>(bytes).map_err(|_| UNREADABLE)? {
+        let (mut offset, probes) = match postcard::from_bytes::<Stored<Self>>(bytes).map_err(|_| UNREADABLE)? {
             Stored::V1(offset) => (offset, Vec::new()),
             Stored::V2(offset, storages) => (offset, storages.into_iter().map(|storage| (storage, None)).collect()),
-            Stored::V3(offset, looks, stale) => (Self { stale, ..offset }, looks),
-            Stored::V4(offset, mut looks, stale, ids) => {
-                for ((_, shape), ids) in looks.iter_mut().zip(ids) {
+            Stored::V3(offset, probes, stale) => (Self { stale, ..offset }, probes),
+            Stored::V4(offset, mut probes, stale, ids) => {
+                for ((_, shape), ids) in probes.iter_mut().zip(ids) {
                     *shape = shape.map(|shape| Shape { ids, ..shape });
                 }
-                (Self { stale, ..offset }, looks)
+                (Self { stale, ..offset }, probes)
             }
         };
-        offset.tables.iter_mut().zip(looks).for_each(|(table, look)| (table.storage, table.shape) = look);
+        offset.tables.iter_mut().zip(probes).for_each(|(table, probe)| (table.storage, table.shape) = probe);
         let mut ranges = offset.tables.iter().flat_map(|table| &table.ranges);
         if ranges.all(|range| range.snapshot < offset.snapshots.len()) { Ok(offset) } else { Err(UNREADABLE) }
     }
 
     pub fn encode(&self) -> Result<Vec<u8>, ConnectorError> {
-        let looks = self.tables.iter().map(|table| (table.storage.clone(), table.shape)).collect();
+        let probes = self.tables.iter().map(|table| (table.storage.clone(), table.shape)).collect();
         let ids = self.tables.iter().map(|table| table.shape?.ids).collect();
-        postcard::to_stdvec(&Stored::V4(self, looks, self.stale.clone(), ids)).map_err(|_| UNREADABLE)
+        postcard::to_stdvec(&Stored::V4(self, probes, self.stale.clone(), ids)).map_err(|_| UNREADABLE)
     }
 
     /// Notes that a truncate has to precede the next snapshot of a table with this name. If it is forgotten, the sink

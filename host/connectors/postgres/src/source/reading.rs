@@ -100,7 +100,7 @@ impl Reading {
         drop(connection);
         self.status.is_streaming.store(true, Ordering::Relaxed);
         let (input, output) = replication.into_parts();
-        // With patterns, the stream's own looks notice this, and tables may go.
+        // With patterns, the stream's own probes notice this, and tables may go.
         let published = if self.options.discovers() { Vec::new() } else { offset.tables.clone() };
         let reports = (&*self.context.log, &*self.gauges);
         let changes = Changes::new(&self.options, reports, self.session(), (&tables, &matches), offset, chunks);

@@ -6,7 +6,7 @@ use super::source_table::SourceTable;
 use crate::client::Connection;
 use crate::error::Result;
 
-/// For each table, given its last column and its last label at an earlier look: its shape within those, its whole shape, and
+/// For each table, given its last column and its last label at an earlier probe: its shape within those, its whole shape, and
 /// its new columns. A longer text or more digits change no value. It takes no locks.
 const SHAPES: &str = "\
     WITH RECURSIVE known AS (SELECT * FROM unnest($1::oid[], $2::int2[], $3::oid[]) WITH ORDINALITY AS k(root, last, label, position)), \
