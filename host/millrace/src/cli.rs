@@ -447,7 +447,8 @@ pub(crate) struct Stop {
     /// The directory to create the savepoint in. Defaults to execution.checkpointing.savepoint-dir.
     #[arg(short = 'p', long, value_name = "DIR")]
     pub(crate) savepoint_path: Option<String>,
-    /// Signal the end of input before the savepoint, so that all windows fire. Do not resume a drained job.
+    /// Signal the end of input before the savepoint, so that all open windows fire. A resumed job continues where
+    /// its sources stopped, and such a window fires again with only its new records.
     #[arg(long)]
     pub(crate) drain: bool,
     #[command(flatten)]

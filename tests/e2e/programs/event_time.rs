@@ -79,9 +79,32 @@ fn a_query_recovers_from_a_future_timestamp_and_its_closed_windows_stay_closed()
 }
 
 #[test]
-fn a_drained_job_resumes_with_a_new_source_and_its_last_real_watermark() -> Result<()> {
+fn a_drained_query_continues_its_files_with_its_last_real_watermark() -> Result<()> {
     let shell = Shell::start(&[])?;
-    // The window has a task of its own, which finishes before the savepoint is taken.
+    let files = "'connector' = 'filesystem', 'path' = 'in', 'source.monitor-interval' = '100 ms', 'format' = 'csv'";
+    shell.write("query.sql", QUERY.replace("'connector' = 'stream', 'stream' = 'in', 'format' = 'json'", files))?;
+    let wait_for = |row: &str| shell.run(&format!("until curl -s $URL/streams/out | grep {row}; do sleep 0.1; done"));
+
+    // Only the drain reads the last line, which has no line ending.
+    shell.run(r"mkdir in; printf 'a,10000\na,11000\na,20000\na,21000' > in/first")?;
+    let job = start(&shell, "sql -f query.sql", "-p 2")?;
+    wait_for("a,10000")?;
+    let resume = stop(&shell, &job, "--drain")?;
+
+    shell.run(r"printf 'a,12000\na,22000\na,30000\na,40000\n' > in/second")?;
+    let job = start(&shell, "sql -f query.sql", &resume)?;
+    wait_for("a,30000")?;
+    assert_eq!(shell.run("curl -s $URL/streams/out")?, "a,10000,2\na,20000,2\na,22000,1\na,30000,1\n");
+
+    let printed = shell.run(&format!("millrace cancel {job} 2>&1"))?;
+    assert!(printed.contains("numLateRecordsDropped = 1"), "{printed}");
+    Ok(())
+}
+
+#[test]
+fn a_drained_job_resumes_with_the_same_or_a_new_source_and_its_last_real_watermark() -> Result<()> {
+    let shell = Shell::start(&[])?;
+    // The window has a task of its own, with no sink that would make it wait for the savepoint.
     let manifest = r#"
         application = { name = "counts", version = "1" }
         components.probe.path = "probe.wasm"
@@ -107,12 +130,13 @@ fn a_drained_job_resumes_with_a_new_source_and_its_last_real_watermark() -> Resu
     post(&shell, "first", &[10, 11, 20], 10)?;
     let resume = stop(&shell, &job, "--drain")?;
 
-    let printed = shell.run(&format!("millrace {command} {resume} 2>&1"))?;
-    assert!(printed.contains("reads no new records"), "{printed}");
+    let job = start(&shell, command, &resume)?;
+    post(&shell, "first", &[12, 30, 31, 40], 30)?;
+    let resume = stop(&shell, &job, "--drain")?;
 
     build("second")?;
     start(&shell, command, &format!("{resume} -D execution.state-recovery.ignore-unclaimed-state=true"))?;
-    post(&shell, "second", &[12, 30, 31, 40], 30)?;
-    assert_eq!(shell.run("curl -s $URL/streams/out")?, "a,10000,2\na,20000,1\na,30000,2\n");
+    post(&shell, "second", &[32, 50, 60], 50)?;
+    assert_eq!(shell.run("curl -s $URL/streams/out")?, "a,10000,2\na,20000,1\na,30000,2\na,40000,1\na,50000,1\n");
     Ok(())
 }

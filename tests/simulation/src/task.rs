@@ -260,6 +260,7 @@ impl Task {
                 Err(EarlyReturn::On)
             }
             Phase::Concluding(true) => {
+                self.chain.end_outputs(env)?;
                 self.chain.publish(env)?;
                 // The end is reported only after all acknowledgements.
                 Ok(self.uploads.is_idle().then_some(ExecutionState::Finished))

@@ -57,6 +57,10 @@ pub struct StateSegment {
     pub blob: StateBlob,
 }
 
+/// A note among the fingerprints of a source's subtask: `stop --drain` has ended it before the end of its input. Its
+/// positions are stored, so a new job can continue from them.
+pub const DRAINED_NOTE: &str = "#drained";
+
 /// A split that a reader has started and not finished.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SplitPosition {

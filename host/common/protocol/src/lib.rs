@@ -23,8 +23,8 @@ mod upgrade;
 mod watermarks;
 
 pub use checkpoint::{
-    CheckpointAck, CheckpointDecline, InFlight, OperatorRestore, OperatorSnapshot, ReaderSnapshot, Rerouting,
-    SnapshotStats, SplitPosition, StateBlob, StateSegment, SubtaskSnapshot, TaskRestore, WatermarkLimit,
+    CheckpointAck, CheckpointDecline, DRAINED_NOTE, InFlight, OperatorRestore, OperatorSnapshot, ReaderSnapshot,
+    Rerouting, SnapshotStats, SplitPosition, StateBlob, StateSegment, SubtaskSnapshot, TaskRestore, WatermarkLimit,
 };
 pub use data_counters::{DataCounter, DataCounts};
 pub use deployment::{

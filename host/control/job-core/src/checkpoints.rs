@@ -30,7 +30,7 @@
 //! **Savepoints** are self-contained in their own folder, so that they can be moved. A plain savepoint commits nothing.
 //! *Stop with savepoint*: after the barrier a task processes nothing; it commits and finishes when the savepoint is
 //! complete, and continues if it is aborted. *Drain* first ends the sources as if they had been read to the end, so
-//! that windows fire.
+//! that windows fire. A new job can continue them (`drained.rs`).
 //!
 //! **Moves** (`../moving.rs`). After the barrier a task processes nothing. When the checkpoint is complete, the job restarts
 //! from it in other slots or at another parallelism. If it is aborted, the tasks continue.
@@ -51,6 +51,7 @@ mod completing;
 mod coordinator;
 mod default_uids;
 mod deleting;
+mod drained;
 mod garbage;
 mod id_block;
 mod ids;

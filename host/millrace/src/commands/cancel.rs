@@ -7,7 +7,7 @@ use millrace_types::Timestamp;
 use serde_json::json;
 
 use crate::cli::Cancel;
-use crate::commands::{POLL, client, print_json, resolve_job};
+use crate::commands::{POLL, client, data_warnings, print_json, resolve_job};
 use crate::progress::{Progress, println_stdout};
 
 pub(crate) async fn run(options: Cancel) -> Result<()> {
@@ -35,8 +35,9 @@ pub(crate) async fn run(options: Cancel) -> Result<()> {
         );
         None
     });
+    let warnings = data_warnings::report(&client, &job).await;
     if options.cluster.json {
-        let mut printed = json!({ "jobid": job, "status": status });
+        let mut printed = json!({ "jobid": job, "status": status, "data-warnings": warnings });
         if let Some(kept) = kept {
             printed["kept-checkpoint"] = kept.location.into();
         }

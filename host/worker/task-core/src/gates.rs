@@ -199,6 +199,8 @@ async fn execute<B: GatedBody>(
                     }
                     // A producer that stays for the savepoint keeps its channels open, but has sent all its records.
                     // The operators here have to finish, or those after them would never get the last watermark.
+                    protocol.stay_for_savepoint();
+                    body.apply(Input::Drain).await?;
                     for gate in 0..gates {
                         body.apply(Input::GateEnded { gate }).await?;
                     }

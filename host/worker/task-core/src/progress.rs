@@ -55,6 +55,10 @@ pub enum Input {
     SourceStatus { node: NodeId, idle: bool },
     /// No input is queued, so held generators with idle inputs may forward their watermarks.
     Release,
+    /// The job is drained, and the inputs are about to end one by one. The watermarks in between would make the unread
+    /// records of the slower inputs late in a resumed job. So operators get only the final watermark from now on, and
+    /// other tasks get none: the savepoint's barrier ends all their inputs.
+    Drain,
     /// A source has read its last split.
     SourceFinished { node: NodeId },
     /// A guest called `emit-watermark`, or an asynchronous operator emitted all rows before a watermark that it
@@ -112,6 +116,7 @@ pub struct ChainProgress {
     /// Index of the first operator that may need a command.
     first_changed: usize,
     outputs_ended: bool,
+    is_draining: bool,
 }
 
 impl ChainProgress {
@@ -123,7 +128,7 @@ impl ChainProgress {
             .iter()
             .map(|&node| topology::add_gate(&mut operators, node).ok_or(ProgressError::UnknownNode { node }))
             .collect::<Result<_, _>>()?;
-        Ok(Self { operators, gates, first_changed: 0, outputs_ended: false })
+        Ok(Self { operators, gates, first_changed: 0, outputs_ended: false, is_draining: false })
     }
 
     /// Holds back the watermarks of these generators until an [`Input::Release`], or until they finish.
@@ -160,6 +165,7 @@ impl ChainProgress {
                 }
                 self.mark_changed(0);
             }
+            Input::Drain => self.is_draining = true,
             Input::SourceFinished { node } => {
                 let operator = self.position(node)?;
                 if !self.operators[operator].source {
@@ -197,12 +203,12 @@ impl ChainProgress {
                     let target = self.operators[self.first_changed].targets[at];
                     self.set_idle(target, idle);
                 }
-                if feeds_outputs {
+                if feeds_outputs && !(idle && self.is_draining) {
                     return Some(Command::ForwardStatus { node, idle });
                 }
                 continue;
             }
-            if let Some(command) = operator.serve() {
+            if let Some(command) = operator.serve(self.is_draining) {
                 return Some(command);
             }
             let Some(watermark) = operator.pass() else {
@@ -216,7 +222,7 @@ impl ChainProgress {
                 let target = self.operators[self.first_changed].targets[at];
                 self.raise(target, watermark, finished);
             }
-            if feeds_outputs {
+            if feeds_outputs && !self.is_draining {
                 return Some(Command::ForwardWatermark { node, watermark });
             }
         }
@@ -282,10 +288,10 @@ impl ChainProgress {
 
 impl Operator {
     /// Returns the next command that the operator must execute before its watermark may be forwarded.
-    fn serve(&mut self) -> Option<Command> {
+    fn serve(&mut self, is_draining: bool) -> Option<Command> {
         let node = self.id;
         let watermark = self.input_watermark();
-        if watermark > self.fired {
+        if watermark > self.fired && (watermark == MAX_EVENT_TIME || !is_draining) {
             self.fired = watermark;
             if self.guest {
                 return Some(Command::FireTimers { node, upto: watermark });

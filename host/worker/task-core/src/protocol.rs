@@ -7,6 +7,7 @@
 //! Invariants:
 //! - A task commits prepared output only when the JobMaster says so. A task with transactional sinks ends only after it
 //!   has committed a snapshot taken after the end of its input.
+//! - A task whose input a drain has ended stays until the savepoint is complete, so that a new job gets its state.
 //! - After the barrier of a savepoint that stops the job, or of a move, nothing is processed unless it is aborted.
 
 use std::sync::Arc;
@@ -55,7 +56,7 @@ pub trait TaskBody: Send {
 
 /// A task that reads a source.
 pub trait SourceBody: TaskBody {
-    /// Ends the source as if all splits were read. Does nothing if the source has already ended.
+    /// Ends a source that is still reading. Later snapshots have the positions at which it stopped.
     fn drain(&mut self) -> impl Future<Output = Result<(), Self::Error>> + Send;
 }
 
@@ -74,6 +75,8 @@ pub struct TaskProtocol {
     committed: Option<CheckpointId>,
     /// The task has stopped after a savepoint.
     has_stopped: bool,
+    /// A drain has ended the task's input.
+    is_drained: bool,
     /// Orders that arrived while the task was paused. The task executes them when it resumes.
     put_aside: Orders,
 }
@@ -164,18 +167,32 @@ impl TaskProtocol {
             // Drains only at the stop savepoint, so that earlier checkpoints in the same orders see the source at its
             // current position.
             if orders.drain && barrier.kind == (SnapshotKind::Savepoint { stop: true }) {
-                body.drain().await?;
+                self.drain(body).await?;
             }
-            if self.is_new(barrier.checkpoint) && (!body.has_ended() || body.ends_by_checkpoint()) {
+            if self.is_new(barrier.checkpoint) && (!body.has_ended() || self.awaits_checkpoint(body)) {
                 self.take(&Arc::new(barrier), Alignment::default(), body).await?;
             }
         }
-        if orders.drain { body.drain().await } else { Ok(()) }
+        if orders.drain { self.drain(body).await } else { Ok(()) }
     }
 
-    /// Returns whether the task must wait for a final checkpoint to commit its output after the end of input.
+    async fn drain<B: SourceBody>(&mut self, body: &mut B) -> Result<(), B::Error> {
+        if body.has_ended() {
+            return Ok(());
+        }
+
+        self.stay_for_savepoint();
+        body.drain().await
+    }
+
+    /// Keeps a drained task from ending before a savepoint has its state, even if the first attempt is aborted.
+    pub(crate) fn stay_for_savepoint(&mut self) {
+        self.is_drained = true;
+    }
+
+    /// Returns whether the task must wait for a final snapshot after the end of input.
     pub fn awaits_checkpoint<B: TaskBody>(&self, body: &B) -> bool {
-        body.ends_by_checkpoint() && !self.has_stopped
+        (body.ends_by_checkpoint() || self.is_drained) && !self.has_stopped
     }
 
     /// Executes orders after the end of all input. Returns whether the task may end now.

@@ -283,12 +283,13 @@ impl SplitQueue {
         ReaderSnapshot { received: self.received, held: held.collect() }
     }
 
-    /// Ends the source as if all splits were read. Returns the abandoned splits.
-    pub fn drain(&mut self) -> Vec<SplitId> {
-        self.no_more = true;
-        self.has_caught_up = true;
-        self.grows = false;
-        self.active.drain(..).map(|split| split.id).collect()
+    /// Records the last read of a split before a drain, which need not be the split at the front.
+    pub fn read_last(&mut self, id: SplitId, offset: Bytes, status: ReadStatus) {
+        if status == ReadStatus::Finished {
+            self.active.retain(|split| split.id != id);
+        } else if let Some(split) = self.active.iter_mut().find(|split| split.id == id) {
+            split.offset = offset;
+        }
     }
 }
 
@@ -449,8 +450,6 @@ mod tests {
             assert_eq!((queue.next_step(0, NEVER), queue.awaits_discovery()), (Step::Wait(None), true));
             queue.assign(vec![split(2)], true, 9_000);
             assert!(!queue.awaits_discovery());
-            queue.drain();
-            assert_eq!(queue.next_step(9_000, NEVER), Step::Done);
         }
     }
 

@@ -59,7 +59,7 @@ impl TaskBody for Operators<'_, '_> {
     }
 
     async fn stop(&mut self, savepoint: CheckpointId) -> Result<(), TaskError> {
-        self.chain.stop(self.env)?;
+        self.chain.stop();
         self.env.ledger.stopped(self.attempt, savepoint);
         Ok(())
     }

@@ -51,6 +51,7 @@ pub(crate) struct Chain {
     chained: Vec<Vec<usize>>,
     outputs: Vec<Output>,
     ended: bool,
+    outputs_ended: bool,
     /// Whether the job takes periodic checkpoints.
     periodic: bool,
     /// Whether the disk with the counter's state is gone. The next seal notices.
@@ -107,6 +108,7 @@ impl Chain {
             chained,
             outputs,
             ended: false,
+            outputs_ended: false,
             has_lost_disk: false,
             periodic,
             code,
@@ -247,7 +249,8 @@ impl Chain {
                     self.push_all(Some(node), &Item::Watermark(watermark), env)?;
                 }
                 Command::ForwardStatus { node, idle } => self.push_all(Some(node), &Item::Idle(idle), env)?,
-                Command::EndOutputs => self.end_outputs(env)?,
+                // The outputs stay open until the task ends, for the barrier of its last snapshot.
+                Command::EndOutputs => self.ended = true,
             }
         }
         Ok(())
@@ -369,12 +372,14 @@ impl Chain {
     }
 
     /// Ends a task after a savepoint that stops the job.
-    pub(crate) fn stop(&mut self, env: &mut Env<'_>) -> Result<(), TaskError> {
-        if self.ended { Ok(()) } else { self.end_outputs(env) }
+    pub(crate) fn stop(&mut self) {
+        self.ended = true;
     }
 
     pub(crate) fn end_outputs(&mut self, env: &mut Env<'_>) -> Result<(), TaskError> {
-        self.push_all(None, &Item::End, env)?;
+        if !std::mem::replace(&mut self.outputs_ended, true) {
+            self.push_all(None, &Item::End, env)?;
+        }
         self.ended = true;
         Ok(())
     }

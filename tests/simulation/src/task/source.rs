@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_protocol::{SplitAssignment, SplitRequest, ToJobManager, UpgradeOrder};
+use millrace_protocol::{DRAINED_NOTE, SplitAssignment, SplitRequest, ToJobManager, UpgradeOrder};
 use millrace_task_core::split_queue::{ReadStatus, Reading, SplitQueue, Step};
 use millrace_task_core::{Alignment, Input, Orders, SourceBody, TaskBody, TaskProtocol};
 use millrace_types::{AttemptId, Barrier, CheckpointId, Failure, FailureKind, NodeId};
@@ -20,6 +20,7 @@ pub(crate) struct SourceDriver {
     node: NodeId,
     uid: String,
     queue: SplitQueue,
+    is_drained: bool,
     pub(crate) assignments: Vec<SplitAssignment>,
 }
 
@@ -31,7 +32,14 @@ pub(crate) struct SourceTask<'a, 'e> {
 
 impl SourceDriver {
     pub(crate) fn new(attempt: AttemptId, node: NodeId, uid: String) -> Self {
-        Self { attempt, node, uid, queue: SplitQueue::new(Reading::InTurns), assignments: Vec::new() }
+        Self {
+            attempt,
+            node,
+            uid,
+            queue: SplitQueue::new(Reading::InTurns),
+            is_drained: false,
+            assignments: Vec::new(),
+        }
     }
 
     /// Takes one step. Returns whether there was anything to do.
@@ -137,7 +145,11 @@ impl TaskBody for SourceTask<'_, '_> {
     async fn snapshot(&mut self, barrier: &Arc<Barrier>, _: Alignment) -> Result<(), TaskError> {
         let mut snapshot = self.operators.take(barrier)?;
         let reader = self.source.queue.snapshot();
-        snapshot.operators.entry(self.source.uid.clone()).or_default().reader = Some(reader);
+        let source = snapshot.operators.entry(self.source.uid.clone()).or_default();
+        source.reader = Some(reader);
+        if self.source.is_drained {
+            source.fingerprints.insert(DRAINED_NOTE.to_owned(), String::new());
+        }
         self.operators.uploads.take(snapshot, self.operators.env);
         Ok(())
     }
@@ -145,10 +157,8 @@ impl TaskBody for SourceTask<'_, '_> {
 
 impl SourceBody for SourceTask<'_, '_> {
     async fn drain(&mut self) -> Result<(), TaskError> {
-        if self.has_ended() {
-            return Ok(());
-        }
-        self.source.queue.drain();
+        self.source.is_drained = true;
+        self.operators.chain.apply(Input::Drain, self.operators.env)?;
         self.operators.chain.apply(Input::SourceFinished { node: self.source.node }, self.operators.env)
     }
 }

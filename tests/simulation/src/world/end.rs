@@ -28,16 +28,20 @@ impl World {
             at.is_some_and(|at| recorded(at) == attempt.attempt)
         });
         match stop {
-            Some(location) if !self.draining.contains(&location) => {
+            Some(location) => {
                 let checkpoint = self.store.description(&location);
                 let mut checkpoint = checkpoint.unwrap_or_else(|| panic!("a savepoint is damaged"));
                 Arc::make_mut(&mut checkpoint).folder = Some(location.clone());
+                Arc::make_mut(&mut checkpoint).reopen_drained_sources();
+                // The next job has to read the rest of the input.
+                self.drained = false;
+
                 let from = StoredCheckpoint { checkpoint, location };
                 let claim = self.scenario.claim;
                 let start = StartFrom { from, allow_non_restored_state: false, claim };
                 self.next = Some(start);
             }
-            _ => self.output.check_end(&self.scenario, self.drained),
+            None => self.output.check_end(&self.scenario, self.drained),
         }
     }
 

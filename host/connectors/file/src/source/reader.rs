@@ -64,6 +64,8 @@ pub struct FileReader {
     woken: HashMap<Vec<u8>, Patience>,
     /// Whether the job ends with the input that exists.
     is_ending: bool,
+    /// The job is drained. A split with an incomplete record stays unfinished, for a job that resumes.
+    is_drained: bool,
     errors: u64,
     counts: Counts,
     logged_skips: u32,
@@ -107,6 +109,7 @@ impl FileReader {
             waiting,
             woken,
             is_ending,
+            is_drained: false,
             errors: 0,
             counts: Counts::default(),
             logged_skips: 0,
@@ -235,7 +238,7 @@ impl FileReader {
             Stopped::End => PollStatus::Finished,
             Stopped::Waits(wait) if self.is_ending => {
                 self.give_up(&format!("\"{}\" is truncated: only its complete records were read", wait.path.display()));
-                PollStatus::Finished
+                if self.is_drained { PollStatus::Idle { wait_ms: 0 } } else { PollStatus::Finished }
             }
             Stopped::Waits(wait) => {
                 let wait_ms = wait.poll_ms();
@@ -269,7 +272,11 @@ impl FileReader {
                 let of_once = move |file: &Found| systems.of(&file.path).shows_loss(file);
                 blocking(move || Ok(split.once.as_ref().map_or_else(|| sees_removal(&split), of_once))).await?
             }
-            // A drain leaves the rest of a split unread anyway. It must not fail for a line that is being written.
+            // A drain must not fail for a line that is being written.
+            (ConnectorError::BadRecord { .. }, _) if self.is_drained && split.once.is_none() => {
+                self.give_up(&format!("{error}; the drained job stops before this record"));
+                return Ok(PollStatus::Idle { wait_ms: 0 });
+            }
             (ConnectorError::BadRecord { .. }, _) => is_monitored && self.is_ending && split.once.is_none(),
             _ => false,
         };
@@ -350,6 +357,7 @@ impl SourceReader for FileReader {
 
     fn drain(&mut self) {
         self.is_ending = true;
+        self.is_drained = true;
         self.current = None;
         self.waiting.clear();
     }

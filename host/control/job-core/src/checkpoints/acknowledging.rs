@@ -198,7 +198,7 @@ fn assembled(job: &Job, sources: &Sources, pending: &Pending) -> CompletedCheckp
             debug_assert_eq!(operator.parallelism, job.spec.graph.vertices[vertex].parallelism);
             let none = BTreeMap::new();
             let positions = readers.get(&*source.uid).unwrap_or(&none);
-            operator.source = Some(assigner.state(positions, &operator.finished));
+            operator.source = Some(assigner.state(positions, &operator.ended_subtasks()));
         }
     }
     note_finished_tasks(job, pending, &mut operators);

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use millrace_graph::{GuestCode, JobGraph, JobVertex, NodeKind};
-use millrace_protocol::{DataCounts, InFlight, OperatorRestore, Rerouting, StateSegment, TaskRestore};
+use millrace_protocol::{DRAINED_NOTE, DataCounts, InFlight, OperatorRestore, Rerouting, StateSegment, TaskRestore};
 use millrace_types::{ExecutionState, Failure, FailureKind, KeyGroupRange};
 
 use super::completed::{CompletedCheckpoint, OperatorState, StoredCheckpoint};
@@ -49,13 +49,17 @@ impl CompletedCheckpoint {
         }
     }
 
-    /// Returns whether a source that this checkpoint does not know feeds a vertex. The vertex then has to run even if it
+    /// Returns whether a new source, or one that continues after a drain, feeds a vertex. The vertex then has to run even if it
     /// had finished, because a finished task discards its input.
     pub fn has_new_input(&self, graph: &JobGraph, vertex: usize) -> bool {
         let new_sources = graph.sources().filter(|(_, _, source)| !self.operators.contains_key(&source.uid));
         let mut reached: BTreeSet<usize> = new_sources.map(|(vertex, ..)| vertex).collect();
 
         let mut unvisited: Vec<usize> = reached.iter().copied().collect();
+        // The vertex of a reopened source is not counted, since some of its subtasks may really have ended.
+        let is_reopened = |uid: &str| self.operators.get(uid).is_some_and(OperatorState::is_reopened);
+        unvisited.extend(graph.sources().filter(|(_, _, source)| is_reopened(&source.uid)).map(|(vertex, ..)| vertex));
+
         while let Some(producer) = unvisited.pop() {
             let outputs = graph.edges.iter().filter(|edge| edge.source_vertex == producer);
             unvisited.extend(outputs.map(|edge| edge.target_vertex).filter(|consumer| reached.insert(*consumer)));
@@ -115,6 +119,7 @@ fn operator_restore(state: &OperatorState, subtask: u32, parallelism: u32, range
             counts.add_notes(&snapshot.fingerprints);
         }
     }
+    restore.fingerprints.remove(DRAINED_NOTE);
     counts.write_notes(&mut restore.fingerprints);
     restore
 }

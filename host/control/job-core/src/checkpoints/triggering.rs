@@ -105,13 +105,15 @@ impl Coordinator {
             alignment: alignment_at(job, kind),
             folder: request.as_ref().and_then(|request| request.folder.clone()),
         };
+        // Tasks that an aborted savepoint has drained no longer read their input, so no barrier would reach them.
+        let repeats_drain = barrier.drain && self.stop.as_ref().is_some_and(|stop| stop.drained);
         if barrier.drain {
             self.drain(job, out);
         }
         let finished = |task: &Task| job.subtask(*task).state == ExecutionState::Finished;
         let (finished, awaited): (BTreeSet<_>, BTreeSet<_>) = job.all_tasks().into_iter().partition(finished);
         for task in &awaited {
-            if producers_finished(job, *task, &finished) {
+            if repeats_drain || producers_finished(job, *task, &finished) {
                 job.order(*task, TaskOrder::TriggerCheckpoint(barrier.clone()), out);
             }
         }

@@ -195,7 +195,19 @@ fn restarted_operators(graph: &JobGraph, checkpoint: &CompletedCheckpoint) -> Ve
         let is_keyed =
             graph.edges.iter().any(|edge| edge.target_vertex == at && edge.partitioning == Partitioning::Hash);
 
-        if had_finished && is_keyed && checkpoint.has_new_input(graph, at) {
+        if !had_finished || !is_keyed || !checkpoint.has_new_input(graph, at) {
+            continue;
+        }
+
+        let state = checkpoint.operators.get(&head.uid);
+        let stored_subtasks = checkpoint.stats.get(&vertex.id).map(|stats| stats.subtasks.len() as u32);
+        if stored_subtasks == state.map(|state| state.parallelism) {
+            warnings.push(format!(
+                "\"{}\" had ended or was drained, so its open windows and timers have fired early. Such a window \
+                 emits again if it gets new records, with only those. To keep windows open, stop without --drain",
+                head.name
+            ));
+        } else {
             warnings.push(format!(
                 "\"{}\" had ended or was drained, so its windows have fired and its state may be gone: new results \
                  may cover only the new records. To continue with all state, use a savepoint from before the end",
@@ -216,8 +228,9 @@ async fn revise(
 ) -> Result<Option<Saved>, Failure> {
     if is_finished && source.is_endless() {
         all_notes.push(format!(
-            "source \"{}\" had ended or was drained, so it reads no new records. Resume from an earlier savepoint, or \
-             {START_ANEW}. In SQL, renaming the table changes the uid",
+            "source \"{}\" had ended, or was drained by a release before 0.5, so it reads no new records. To process \
+             new input, run the job without the savepoint. That starts with empty state and repeats the output of \
+             any input that it reads again, so limit the source to the new input or write to an empty destination",
             node.name
         ));
     }

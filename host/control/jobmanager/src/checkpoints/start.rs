@@ -69,7 +69,9 @@ pub(crate) async fn start_from(
 ) -> Result<Option<(StartFrom, JobId)>, DispatcherError> {
     let recovery = settings.recovery();
     let Some(path) = recovery.path.as_deref() else { return Ok(None) };
-    let (folder, description) = named(options, tenant, path).await?;
+    let (folder, mut description) = named(options, tenant, path).await?;
+    description.checkpoint.reopen_drained_sources();
+
     let location = folder.to_string().into();
     let start = StartFrom {
         from: StoredCheckpoint { checkpoint: Arc::new(description.checkpoint), location },

@@ -66,6 +66,18 @@ fn each_operator_finishes_before_the_last_watermark_passes_it() {
 }
 
 #[test]
+fn a_drain_does_not_advance_to_the_watermark_of_the_faster_input() {
+    let mut progress = chain(&[Kind::Guest], &[], &[0, 0], &[0]);
+    after(&mut progress, gate(0, 5));
+    after(&mut progress, gate(1, 90));
+
+    assert!(after(&mut progress, Input::Drain).is_empty());
+    assert!(after(&mut progress, Input::GateEnded { gate: 0 }).is_empty());
+    let commands = after(&mut progress, Input::GateEnded { gate: 1 });
+    assert_eq!(commands, ["fire 0 max", "watermark 0 max", "finish 0", "end"]);
+}
+
+#[test]
 fn the_end_of_a_gate_is_its_last_watermark() {
     let mut progress = chain(&[Kind::Guest], &[], &[0, 0], &[0]);
     assert!(after(&mut progress, Input::GateEnded { gate: 1 }).is_empty());

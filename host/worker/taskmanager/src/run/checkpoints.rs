@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_protocol::{CheckpointDecline, DataCounts, ReaderSnapshot, SnapshotStats, ToJobManager, UpgradeOrder};
+use millrace_protocol::{
+    CheckpointDecline, DRAINED_NOTE, DataCounts, ReaderSnapshot, SnapshotStats, ToJobManager, UpgradeOrder,
+};
 use millrace_task_core::{Orders, TaskBody, TaskProtocol};
 use millrace_types::{Alignment, Barrier, CheckpointId, CrashPoints, Failure, FailureKind, NodeId, SnapshotKind};
 use tokio::sync::mpsc;
@@ -44,6 +46,8 @@ pub(crate) struct Snapshots {
 pub(crate) struct SnapshotExtras {
     /// The source's uid and the position of its reader.
     pub reader: Option<(String, ReaderSnapshot)>,
+    /// Whether a drain has ended the reader before the end of its input.
+    pub is_drained: bool,
     /// The barrier alignment before the snapshot, if there was any.
     pub begun: Option<Begun>,
     pub unaligned: bool,
@@ -112,7 +116,11 @@ impl Operators<'_> {
         let guests = self.chain.segments_in_order().filter_map(|segment| segment.guest().ok());
         guests.for_each(|guest| guest.sign(&mut operators));
         if let Some((uid, reader)) = extras.reader {
-            operators.entry(uid).or_default().reader = Some(reader);
+            let source = operators.entry(uid).or_default();
+            source.reader = Some(reader);
+            if extras.is_drained {
+                source.fingerprints.insert(DRAINED_NOTE.to_owned(), String::new());
+            }
         }
         for (node, accumulators) in self.shared.metrics.accumulators() {
             let counts = DataCounts::of(&accumulators);
@@ -191,7 +199,7 @@ impl Participation {
         Ok(())
     }
 
-    /// Waits for the final checkpoint after the end of input, if the sinks need it to commit their output.
+    /// Waits for the final checkpoint after the end of input, if the sinks or a drain need it.
     pub(crate) async fn await_last_checkpoint<B: TaskBody<Error = TaskError>>(
         &mut self,
         body: &mut B,

@@ -271,7 +271,12 @@ impl TaskBody for InputTask<'_> {
             intake.gate.abandon_capture(open);
             intake.give_up_capture(operators.snapshots, "a newer checkpoint has started").await?;
         }
-        let extras = SnapshotExtras { begun: intake.alignments.taken(barrier.checkpoint), unaligned, reader: None };
+        let extras = SnapshotExtras {
+            begun: intake.alignments.taken(barrier.checkpoint),
+            unaligned,
+            reader: None,
+            is_drained: false,
+        };
         if in_flight.is_empty() {
             return operators.snapshot(barrier, extras).await;
         }

@@ -82,6 +82,8 @@ struct Reader {
     began: Instant,
     /// The chain was told that all splits were read.
     is_finished: bool,
+    /// A drain has ended the source before the end of its input.
+    is_drained: bool,
     status: Status,
     holds: WatermarkHolds,
     lookahead: LookaheadSchedule,
@@ -139,6 +141,7 @@ impl SourceDriver {
             poll_size,
             began,
             is_finished: false,
+            is_drained: false,
             status: Status::OwnSplits,
             holds: holds.clone(),
             lookahead: LookaheadSchedule::default(),
@@ -423,6 +426,7 @@ impl Reader {
                 let (offset, status) = chain.read(self.node, &split, self.poll_size.bytes()).await?;
                 split.offset = offset;
                 if status != ReadStatus::More || !split.is_parked {
+                    self.queue.read_last(split.id, split.offset, status);
                     break;
                 }
             }
@@ -480,18 +484,19 @@ impl TaskBody for SourceTask<'_> {
 
     async fn snapshot(&mut self, barrier: &Arc<Barrier>, _: task_core::Alignment) -> Result<(), TaskError> {
         let reader = Some((self.reader.uid.clone(), self.reader.queue.snapshot()));
-        self.operators.snapshot(barrier, SnapshotExtras { reader, ..SnapshotExtras::default() }).await
+        let extras = SnapshotExtras { reader, is_drained: self.reader.is_drained, ..SnapshotExtras::default() };
+        self.operators.snapshot(barrier, extras).await
     }
 }
 
 impl SourceBody for SourceTask<'_> {
     async fn drain(&mut self) -> Result<(), TaskError> {
         let chain = &mut *self.operators.chain;
-        if chain.has_ended() {
-            return Ok(());
-        }
+        self.reader.is_drained = !self.reader.is_finished;
+        chain.apply(Input::Drain).await?;
         self.reader.read_parked(chain).await?;
-        let splits = self.reader.queue.drain();
+
+        let splits: Vec<_> = self.reader.queue.snapshot().held.iter().map(|split| split.id).collect();
         chain.drop_splits(splits.into_iter().chain([EXPECTED_SPLITS])).await?;
         self.reader.finish(chain).await?;
         // The task stops after the next savepoint, so it must emit its asynchronous results first.

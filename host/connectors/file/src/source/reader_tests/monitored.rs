@@ -118,9 +118,7 @@ impl Monitored {
 
     pub fn drain(&mut self) -> Vec<String> {
         self.reader.drain();
-        let rows = self.read();
-        assert_eq!(self.splits, []);
-        rows
+        self.read()
     }
 }
 

@@ -87,6 +87,10 @@ fn a_drain_names_what_is_incomplete_and_does_not_fail() {
     assert_eq!(job.drain(), NONE);
     let logged = job.case.logged();
     assert!(logged[0].contains("/a\" at byte 2") && logged[1].contains("/b.gz\" is truncated"), "{logged:?}");
+
+    job.append("a", "\":4}\n5\n");
+    job.restart();
+    assert_eq!(job.scan_and_read(), ["{\"half\":4}", "5"], "a resumed job reads the completed record");
 }
 
 #[test]

@@ -101,7 +101,7 @@ impl TenantDispatcher {
         })?;
         let mut sources = state.operators.values().filter(|operator| operator.source.is_some());
         if state.kind == (SnapshotKind::Savepoint { stop: true }) && sources.all(|source| source.is_finished()) {
-            let why = "the job was stopped with --drain or at the end of its input, so it would read nothing more";
+            let why = "the job was stopped with --drain or at the end of its input, so its results are final";
             return Err(refused(why.to_owned(), "an earlier savepoint if there is one"));
         }
         for other in self.job_records() {
