@@ -30,6 +30,7 @@ const SEEN_MAX: usize = 64;
 
 /// An event that a handler recorded.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a test records few events")]
 enum Seen {
     Connected(TaskManagerLink),
     Received(ToJobManager),

@@ -64,10 +64,9 @@ fn warning(name: &str, count: u64) -> Option<DataWarning> {
             format!("{} read with a space after each delimiter, which is part of the text", were("CSV file")),
             "Set 'csv.trim-spaces' to 'true' to remove the spaces, or to 'false' to keep them",
         ),
-        DataCounter::EmptyRows => (
-            format!("{} skipped", were("empty CSV row")),
-            "Set 'csv.empty-rows' to 'keep' if such rows are data",
-        ),
+        DataCounter::EmptyRows => {
+            (format!("{} skipped", were("empty CSV row")), "Set 'csv.empty-rows' to 'keep' if such rows are data")
+        }
         DataCounter::PathConflicts => (
             format!("{} read with a field that differs from its NAME=VALUE directory", were("CSV file")),
             "The field's value was used. If the files should not contain that column, declare it in PARTITIONED BY",
