@@ -30,8 +30,8 @@ fn warning(name: &str, count: u64) -> Option<DataWarning> {
         ),
         DataCounter::DroppedDeletes => (
             format!("{} dropped because the query's state had no such row", were("retraction")),
-            "Read the changelog from its beginning or from a snapshot. If the state has expired, increase \
-             'table.exec.state.ttl'",
+            "Read the changelog from its beginning or from a snapshot. Files are read in the order of their names, so \
+             pad any numbers in the names with zeros. If the state has expired, increase 'table.exec.state.ttl'",
         ),
         DataCounter::NullRows => (
             format!("{} dropped for having NULL in a key or NOT NULL column of the sink", were("row")),

@@ -107,6 +107,11 @@ impl JsonColumns {
     }
 
     fn note_names(&mut self, record: &[u8]) {
+        // SQL also reads records that the strict reader below rejects, such as those with `NaN`.
+        if !self.has_events {
+            self.unseen.retain(|column| !column.is_surely_in(record));
+        }
+
         for object in objects(record, self.has_events) {
             self.unseen.retain(|column| !object.names.contains(&column.name));
         }

@@ -89,17 +89,17 @@ impl JsonDocument {
         // The next record keeps its indentation.
         let own = text[..found.length].trim_ascii_end();
         self.record.clear();
-        tidy(own, &mut self.record);
+        let has_stray_quote = tidy(own, &mut self.record);
+
+        let is_next_on_own_line = found.length < text.len() && indentation(&text[own.len()..found.length]).is_some();
+        let is_end_unclear = if found.is_closed { has_stray_quote } else { !is_next_on_own_line };
+        if is_end_unclear && may_hide_records(own) {
+            let reason = "a bracket or a quote is not closed, so it is not clear where the next record begins";
+            let remedy = "correct the record; it cannot be skipped without losing the records after it";
+            return Err(ConnectorError::bad_record(path, position, reason, remedy));
+        }
 
         let element = if !found.is_closed {
-            let is_next_on_own_line =
-                found.length < text.len() && indentation(&text[own.len()..found.length]).is_some();
-            if !is_next_on_own_line && may_hide_records(own) {
-                let reason = "a bracket or a quote is not closed, so it is not clear where the next record begins";
-                let remedy = "correct the record; it cannot be skipped without losing the records after it";
-                return Err(ConnectorError::bad_record(path, position, reason, remedy));
-            }
-
             // A truncated file is one error, not a second one for its array.
             self.is_in_array &= found.length < text.len();
             let reason = "it is not one JSON value (a bracket or a quote is not closed)";

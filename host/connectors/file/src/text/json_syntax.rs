@@ -159,7 +159,10 @@ pub fn is_untidy(line: &[u8]) -> bool {
 }
 
 /// Appends a value without the white space between its tokens, its comments and its trailing commas.
-pub fn tidy(text: &[u8], out: &mut Vec<u8>) {
+///
+/// Returns whether other text directly follows a string. That shows a stray quote, which turns all later strings inside out.
+pub fn tidy(text: &[u8], out: &mut Vec<u8>) -> bool {
+    let mut has_stray_quote = false;
     let is_separator = |byte: &u8| matches!(byte, b'{' | b'[' | b',' | b':');
     let mut at = 0;
 
@@ -188,7 +191,9 @@ pub fn tidy(text: &[u8], out: &mut Vec<u8>) {
             out.extend_from_slice(&rest[..length]);
         }
         at += length;
+        has_stray_quote |= byte == b'"' && text.get(at).is_some_and(|next| *next > b' ' && !b":,]}/".contains(next));
     }
+    has_stray_quote
 }
 
 /// Returns the layout of a file that begins with `head`, and its first record, which is empty if there is none.

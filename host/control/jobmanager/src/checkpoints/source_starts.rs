@@ -204,7 +204,8 @@ fn restarted_operators(graph: &JobGraph, checkpoint: &CompletedCheckpoint) -> Ve
         if stored_subtasks == state.map(|state| state.parallelism) {
             warnings.push(format!(
                 "\"{}\" had ended or was drained, so its open windows and timers have fired early. Such a window \
-                 emits again if it gets new records, with only those. To keep windows open, stop without --drain",
+                 emits again if it gets new records, with only those. Time ranges in OVER windows and interval joins \
+                 start empty too. To keep all of these, stop without --drain",
                 head.name
             ));
         } else {
