@@ -64,9 +64,10 @@ struct Tracer {
     last_text: Option<String>,
 }
 
-/// Returns the name of a type with its parameters, and without modules.
-fn name_of<T>() -> String {
-    let parts = std::any::type_name::<T>().split_inclusive(['<', '>', ',', '(', ')', '[']);
+/// Returns the serialized name of a type, followed by its parameters without their modules.
+fn name_of<T>(serialized: &str) -> String {
+    let parameters = std::any::type_name::<T>().trim_start_matches(|letter| letter != '<');
+    let parts = std::iter::once(serialized).chain(parameters.split_inclusive(['<', '>', ',', '(', ')', '[']));
     parts.map(|part| part.rsplit("::").next().unwrap_or(part).trim()).collect()
 }
 
@@ -82,8 +83,8 @@ impl Tracer {
     }
 
     /// Reads a struct or an enum.
-    fn within<T>(&mut self, read: impl FnOnce(&mut Self, &str) -> Result<T, Error>) -> Result<T, Error> {
-        let (name, place, was_recursing) = (name_of::<T>(), self.place.clone(), self.is_recursing);
+    fn within<T>(&mut self, name: &str, read: impl FnOnce(&mut Self, &str) -> Result<T, Error>) -> Result<T, Error> {
+        let (name, place, was_recursing) = (name_of::<T>(name), self.place.clone(), self.is_recursing);
         self.is_recursing |= self.open.contains(&name);
         self.open.push(name.clone());
         let value = read(self, &name)?;
@@ -206,12 +207,12 @@ impl<'de> Deserializer<'de> for &mut Tracer {
         self.deserialize_tuple(len, visitor)
     }
 
-    fn deserialize_struct<V: Visitor<'de>>(self, _: &str, names: &[&str], visitor: V) -> Result<V::Value, Error> {
-        self.within(|tracer, name| tracer.fields(name, names, visitor))
+    fn deserialize_struct<V: Visitor<'de>>(self, name: &str, names: &[&str], visitor: V) -> Result<V::Value, Error> {
+        self.within(name, |tracer, name| tracer.fields(name, names, visitor))
     }
 
-    fn deserialize_enum<V: Visitor<'de>>(self, _: &str, variants: &[&str], visitor: V) -> Result<V::Value, Error> {
-        self.within(|tracer, name| {
+    fn deserialize_enum<V: Visitor<'de>>(self, name: &str, variants: &[&str], visitor: V) -> Result<V::Value, Error> {
+        self.within(name, |tracer, name| {
             if variants.is_empty() {
                 tracer.impossible.insert(tracer.place.clone());
             }

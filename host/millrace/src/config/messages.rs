@@ -99,6 +99,8 @@ fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
             && path.file_name() != Some("messages.rs".as_ref())
             // A build script names the flags of compilers.
             && !path.ends_with("millrace/build.rs")
+            // These are the arguments of the SQL runtime, which is a guest.
+            && !path.ends_with("sql/runtime/src/input.rs")
             // This file lists the properties of Kafka's clients, some of which begin like our options.
             && !path.ends_with("connectors/kafka/src/pasted/known.rs")
         {
