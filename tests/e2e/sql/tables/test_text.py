@@ -106,7 +106,8 @@ def test_every_unambiguous_variant_gives_the_clean_rows(sql: Sql, local: Store, 
         local.put(f"variant={name}/b.gz", gzip.compress(text.lstrip("\ufeff").encode("utf-16")))
 
     expected = sorted(([name, *row] for name in VARIANTS[form] for row in ROWS * 2), key=str)
-    assert select(sql, f"`variant` STRING, {COLUMNS}", f"{local.options} format={form}") == (expected, {})
+    warnings = {"numEmptyRowsSkipped": 2} if form.startswith("csv") else {}
+    assert select(sql, f"`variant` STRING, {COLUMNS}", f"{local.options} format={form}") == (expected, warnings)
 
 
 AMBIGUOUS = {
