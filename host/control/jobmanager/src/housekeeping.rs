@@ -19,7 +19,7 @@ const EXPIRY_INTERVAL: Duration = Duration::from_secs(5);
 const FIRST_MEASUREMENT_DELAY: Duration = Duration::from_secs(10);
 const MEASURING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Every so many measurements, the leftovers of streams are looked for.
+/// Number of measurements between two clean-ups of the objects that streams no longer need.
 const MEASUREMENTS_PER_CLEAN_UP: u64 = 60;
 
 /// Number of tenants whose records expire at the same time.

@@ -15,8 +15,8 @@ use crate::source::split::FileSplit;
 /// The default `last-line-timeout` of files that no program writes line by line with long pauses.
 pub const WHOLE_FILE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A file that took longer to write than the slowest copy is a log. Such a copy needs this time, in milliseconds, and one
-/// more for each so many bytes.
+/// A file counts as a log if it took longer to write than a slow copy would. These two constants give the start-up time
+/// and the speed of such a copy.
 const COPY_START_MS: u64 = 500;
 const COPY_BYTES_PER_MS: u64 = 100;
 
