@@ -17,6 +17,15 @@ pub fn fingerprint(systems: &FileSystems, file: &Found, length: u64) -> Result<F
     Ok(Fingerprint { head, end })
 }
 
+/// Returns what stands in for a fingerprint that could not be read. Empty files are never planned, so no real one equals it.
+pub fn placeholder() -> Fingerprint {
+    Fingerprint { head: Mark::bare(0), end: Mark::bare(0) }
+}
+
+pub fn is_placeholder(fingerprint: &Fingerprint) -> bool {
+    fingerprint.end.position == 0
+}
+
 /// Returns whether a file is longer than an earlier version, and begins with it.
 pub fn extends(systems: &FileSystems, file: &Found, earlier: &Fingerprint) -> Result<bool, ConnectorError> {
     let length = earlier.end.position;

@@ -12,7 +12,7 @@ use millrace_connector_api::{ConnectorError, FileRoots, Listing, OWN_FOLDER_SCHE
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::appended::{extends, fingerprint};
+use super::appended::{extends, fingerprint, is_placeholder, placeholder};
 use super::options::FileSourceOptions;
 use super::reader::wanted;
 use super::split::{FileSplit, Marks, OnceSplit, Origin, unreadable};
@@ -132,11 +132,13 @@ impl Lister {
         Ok(files)
     }
 
-    fn plan(&self, mut files: Vec<Found>, before: Seen, readers: u32) -> Result<Listing, ConnectorError> {
+    fn plan(&self, mut files: Vec<Found>, mut before: Seen, readers: u32) -> Result<Listing, ConnectorError> {
         let (now_ms, is_monitored) = (now_ms(), self.options.monitor_interval.is_some());
         // A file that is being written keeps its fingerprint until its next version is planned.
         let busy: HashSet<u128> =
             files.iter().filter(|file| file.is_fresh).map(|file| xxh3_128(file.path.as_bytes())).collect();
+
+        self.retry_fingerprints(&files, &mut before)?;
 
         let mut known = BTreeMap::new();
         files.retain(|file| {
@@ -169,10 +171,33 @@ impl Lister {
         Ok(Listing { splits: self.cut(files, readers)?, seen: Some(seen.into()) })
     }
 
+    /// Takes the fingerprints that earlier listings could not read. Without one, an append would repeat the file's rows.
+    fn retry_fingerprints(&self, files: &[Found], seen: &mut Seen) -> Result<(), ConnectorError> {
+        let unread = seen.fingerprints.values_mut().filter(|(_, fingerprint)| is_placeholder(fingerprint));
+        let mut by_version: BTreeMap<u128, &mut Fingerprint> = unread.map(|(version, it)| (*version, it)).collect();
+        if by_version.is_empty() {
+            return Ok(());
+        }
+
+        let mut retries = Vec::new();
+        for file in files {
+            if let Some(placeholder) = by_version.remove(&version_key(&file.path, file.bytes, &file.version)) {
+                retries.push((file, placeholder));
+            }
+        }
+        in_parallel(retries.into_iter(), |(file, placeholder)| {
+            if let Ok(read) = fingerprint(&self.systems, file, file.bytes) {
+                *placeholder = read;
+            }
+            Ok(())
+        })
+    }
+
     /// Finds the files that extend their earlier versions, and remembers the fingerprints of the new versions.
     fn find_appended(&self, files: &mut Vec<NewFile>, seen: &mut Seen) -> Result<(), ConnectorError> {
         in_parallel(files.iter_mut(), |new| {
             let earlier = seen.fingerprints.get(&xxh3_128(new.file.path.as_bytes())).map(|(_, earlier)| earlier);
+            let earlier = earlier.filter(|earlier| !is_placeholder(earlier));
             // A fingerprint costs up to two requests, which a partition that nobody reads does not need.
             let is_filtered_out = matches!(wanted(&self.options, &new.file.path), Ok(None));
             if earlier.is_none() && is_filtered_out {
@@ -182,7 +207,7 @@ impl Lister {
             match self.compare(new, earlier) {
                 Err(ConnectorError::FileLost { .. }) => new.is_outdated = true,
                 // The file's reader reports why it cannot be read.
-                Err(_) if earlier.is_none() => {}
+                Err(_) if earlier.is_none() => new.fingerprint = Some(placeholder()),
                 compared => compared?,
             }
             Ok(())
@@ -243,6 +268,7 @@ impl Lister {
             if count.saturating_add(splits.len() as u64) > FILES_MAX {
                 return Err(too_many("splits", "increase \"split-size\""));
             }
+            let fingerprint = fingerprint.filter(|it| !is_placeholder(it));
             let origin = Origin {
                 marks: fingerprint.map(|fingerprint| Marks { start: Mark::bare(start), fingerprint }),
                 pause_ms: (start > 0).then_some(u64::MAX),
@@ -271,7 +297,8 @@ impl Lister {
                 let own_bytes = file.content().with_codec(Codec::None);
                 own_bytes.fingerprint(listed.stamp.length).map_err(ConnectorError::io("read", &listed.path))?
             } else {
-                seen.fingerprints.get(&xxh3_128(path.as_bytes())).map(|(_, fingerprint)| *fingerprint)
+                let earlier = seen.fingerprints.get(&xxh3_128(path.as_bytes())).map(|(_, fingerprint)| *fingerprint);
+                earlier.filter(|it| !is_placeholder(it))
             };
             followed.extend(planned.map(|fingerprint| Known::new(&file.found, file.codec, fingerprint, now_ms())));
         }
@@ -307,5 +334,47 @@ impl Lister {
         let listing = self.plan(files, seen, 1)?;
         splits.extend(listing.splits.into_iter().map(|split| (split, Vec::new())));
         Ok(Some(Revision { saved: Saved { splits, seen: listing.seen }, notes }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::{self, File};
+    use std::time::UNIX_EPOCH;
+
+    use millrace_connector_api::AccessPolicy;
+    use serde_json::json;
+
+    use super::*;
+    use crate::source::FileSource;
+
+    #[tokio::test]
+    async fn an_append_is_recognised_although_the_file_was_unreadable_at_first() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a");
+        let write = |text: &str| {
+            fs::write(&path, text).unwrap();
+            File::open(&path).unwrap().set_modified(UNIX_EPOCH).unwrap();
+        };
+        let options = json!({ "paths": [path], "monitor-interval": "1 s", "follow": false });
+        let lister = FileSource::parse(&options.to_string()).unwrap().lister(&AccessPolicy::unrestricted());
+
+        write("1\n");
+        let found = lister.find(Need::Nothing).unwrap();
+
+        // Not even root can open a link to itself.
+        fs::remove_file(&path).unwrap();
+        std::os::unix::fs::symlink(&path, &path).unwrap();
+        let first = lister.plan(found, Seen::default(), 1).unwrap();
+        assert_eq!(first.splits.len(), 1);
+
+        fs::remove_file(&path).unwrap();
+        write("1\n");
+        let second = lister.list(first.seen.as_deref(), 1).unwrap();
+        assert!(second.splits.is_empty());
+
+        write("1\n2\n");
+        let third = lister.list(second.seen.as_deref(), 1).unwrap();
+        assert_eq!(FileSplit::decode(&third.splits[0]).unwrap().start, 2);
     }
 }
