@@ -1,16 +1,29 @@
 //! Creates and checks the publication, which says whose changes the server sends.
 
 use std::collections::HashMap;
+use std::time::Duration;
 
+use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::identity::{self, GENERATED_VERSION};
+use super::locks::{GIVE_WAY_AFTER, LOCK_NOT_AVAILABLE};
 use super::offset::Membership;
 use super::options::Options;
 use super::source_table::Selection;
 use crate::catalog::Table;
 use crate::client::{Connection, Row, identifier};
 use crate::error::{Error, Result};
+
+/// The pause between two attempts to lock a table, in which its writers run undisturbed.
+const LOCK_PAUSE: Duration = Duration::from_millis(500);
+
+const NOT_OWNER_REMEDY: &str = "\
+    to create a publication, the user must own the tables and have CREATE on the database. Alternatively, have the owner \
+    create one, and set \"publication\" (SQL: 'debezium.publication.name'; mirror: --source publication=NAME)";
+
+const SLOT_AND_VERSION: &str =
+    "SELECT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1), current_setting('server_version_num')";
 
 const IS_COMPLETE: &str =
     "SELECT pubinsert AND pubupdate AND pubdelete AND pubtruncate FROM pg_publication WHERE pubname = $1";
@@ -59,12 +72,50 @@ pub async fn check(connection: &mut Connection, options: &Options, tables: &[Tab
     Ok(())
 }
 
-/// Creates the source's own publication, or adds these tables to it.
-pub async fn publish(connection: &mut Connection, name: &str, tables: &[&Table]) -> Result<()> {
-    let remedy = "to create a publication, the user must own the tables and have CREATE on the database. \
-                  Alternatively, have the owner create one, and set \"publication\" (SQL: \
-                  'debezium.publication.name'; mirror: --source publication=NAME)";
-    add_tables(connection, name, tables).await.map_err(|error| error.if_denied(remedy))
+/// Creates the source's own publication, unless it exists.
+pub async fn create(connection: &mut Connection, name: &str) -> Result<()> {
+    add_tables(connection, name, &[], Writers::Allowed).await.map_err(|error| error.if_denied(NOT_OWNER_REMEDY))
+}
+
+/// Creates the source's own publication, or adds these tables to it, so that `slot` gets all their later changes.
+pub async fn publish(
+    connection: &mut Connection,
+    name: &str,
+    tables: &[&Table],
+    slot: &str,
+    timeout: Duration,
+) -> Result<()> {
+    let server = connection.query_one(SLOT_AND_VERSION, &[slot]).await?;
+    let has_slot = server.is(0);
+    if !has_slot || !needs_idle_tables(server.get(1)?) {
+        let added = add_tables(connection, name, tables, Writers::Allowed).await;
+        return added.map_err(|error| error.if_denied(NOT_OWNER_REMEDY));
+    }
+
+    // Busy tables may never all be idle at the same time.
+    create(connection, name).await?;
+    for table in tables {
+        add_when_idle(connection, name, table, timeout).await?;
+    }
+    Ok(())
+}
+
+async fn add_when_idle(connection: &mut Connection, name: &str, table: &Table, timeout: Duration) -> Result<()> {
+    let deadline = Instant::now() + timeout;
+    while Instant::now() < deadline {
+        match add_tables(connection, name, &[table], Writers::LockedOut).await {
+            Err(error) if error.has_code(LOCK_NOT_AVAILABLE) => connection.execute("ROLLBACK").await?,
+            added => return added.map_err(|error| error.if_denied(NOT_OWNER_REMEDY)),
+        };
+        tokio::time::sleep(LOCK_PAUSE).await;
+    }
+
+    let message = format!(
+        "transactions have been writing to {} for {timeout:?}, and this version of PostgreSQL can lose the changes of a \
+         table that is published meanwhile",
+        table.name
+    );
+    Err(Error::unusable(message, "let those transactions finish, or update the server to at least 15.13, 16.9 or 17.5"))
 }
 
 /// Returns whether a server with this `server_version_num` can silently omit the later changes of a table that is
@@ -79,7 +130,14 @@ pub fn settings(version: u32) -> String {
     format!("(publish = 'insert, update, delete, truncate', publish_via_partition_root = true{generated})")
 }
 
-async fn add_tables(connection: &mut Connection, name: &str, tables: &[&Table]) -> Result<()> {
+/// Whether transactions may write to a table while it is added to the publication.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Writers {
+    Allowed,
+    LockedOut,
+}
+
+async fn add_tables(connection: &mut Connection, name: &str, tables: &[&Table], writers: Writers) -> Result<()> {
     // Jobs that start together take turns.
     connection.execute("BEGIN; SELECT pg_advisory_xact_lock(hashtext('millrace publication'))").await?;
     let quoted = identifier(name);
@@ -93,7 +151,15 @@ async fn add_tables(connection: &mut Connection, name: &str, tables: &[&Table]) 
         connection.query(MEMBERS, &[name]).await?.iter().map(|row| row.get(0)).collect::<Result<_>>()?;
     let added: Vec<String> = tables.iter().filter(|it| !members.contains(&it.oid)).map(|it| it.alone()).collect();
     if !added.is_empty() {
-        connection.execute(&format!("ALTER PUBLICATION {quoted} ADD TABLE {}", added.join(", "))).await?;
+        let list = added.join(", ");
+        connection.execute(&format!("ALTER PUBLICATION {quoted} ADD TABLE {list}")).await?;
+
+        if writers == Writers::LockedOut {
+            let limit_ms = GIVE_WAY_AFTER.as_millis();
+            connection
+                .execute(&format!("SET LOCAL lock_timeout = {limit_ms}; LOCK TABLE {list} IN SHARE MODE"))
+                .await?;
+        }
     }
     connection.execute("COMMIT").await.map(drop)
 }

@@ -216,7 +216,8 @@ impl Reading {
             }
             // It has to be older than the slot: the server looks it up as it was at the time of each change.
             if options.publication.is_none() {
-                publication::publish(connection, &publication, &new).await?;
+                let reading_slot = offset.log.as_ref().map_or(&slot, |log| &log.slot);
+                publication::publish(connection, &publication, &new, reading_slot, options.timeout.0).await?;
             }
         }
         if let Some(log) = &offset.log {

@@ -64,7 +64,7 @@ impl Plan {
 /// tables, so no server version needs them to be idle.
 pub async fn publish_before_slot(connection: &mut Connection, reading: &Reading, offset: &mut Offset) -> Result<()> {
     let name = reading.slot_name();
-    publication::publish(connection, &name, &[]).await?;
+    publication::create(connection, &name).await?;
 
     let (_, mut difference) = begin_survey(connection, reading, offset, &name).await?;
     connection.execute("COMMIT").await?;
