@@ -275,3 +275,21 @@ def test_no_advice_concerns_the_foreign_keys_of_the_source_or_the_sink(sql: Sql,
     until(mirror.states, {"t": "streaming"})
     assert run(copy, shop, "-d") != 0
     assert [run(shop, copy, flag) for flag in ["--stop", "-d", "--remove"]] == [0, 0, 0]
+
+
+def test_a_generated_column_is_copied_or_reported(sql: Sql, postgres: Postgres) -> None:
+    shop = database(postgres, "generated_columns")
+    copy = database(postgres, "generated_columns_copy")
+    generated = "int GENERATED ALWAYS AS (id * 2) STORED"
+    psql(shop, f"CREATE TABLE t (id int PRIMARY KEY, doubled {generated}, unwanted {generated}); INSERT INTO t VALUES (1)")
+    mirror = Mirror(sql, shop, copy)
+    selection = "--exclude-column=t.unwanted"
+    mirror.run(selection, "-d")
+    until(mirror.states, {"t": "streaming"})
+
+    is_copied = psql(copy, "TABLE t") == ["1|2"]
+    verify = [str(BINARY), "mirror", "--from", shop, "--to", copy, selection, "--verify"]
+    for report in mirror.run("--status"), subprocess.run(verify, capture_output=True, text=True, check=True).stderr:
+        assert ("not copied: doubled" in report) != is_copied
+        assert "unwanted" not in report
+    mirror.run("--remove")

@@ -324,6 +324,10 @@ impl Reading {
                     column.continues = description.continues;
                 }
                 chunks.push_description(&events, &description)?;
+
+                if let Some(warning) = table.missing_columns_warning() {
+                    self.context.log.warn(&format!("{}: {warning}", progress.name));
+                }
             }
             if truncates {
                 let lsn = offset.log.as_ref().map(|log| log.lsn).unwrap_or_default();

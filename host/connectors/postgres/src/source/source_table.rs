@@ -111,6 +111,8 @@ pub struct SourceTable {
     pub key: Vec<Column>,
     /// The excluded columns, each with its position among the published ones.
     pub excluded: Vec<(usize, Column)>,
+    /// The generated columns that the server does not send, and that the user has not excluded.
+    unpublished_generated: Vec<String>,
     pub fills: Vec<Fill>,
     pub description: Option<Description>,
     /// The types to which the values of the snapshot are converted.
@@ -126,6 +128,9 @@ impl SourceTable {
             columns.iter().cloned().enumerate().filter(|(_, it)| is_excluded(&table.name, &it.name)).collect();
         columns.retain(|column| !is_excluded(&table.name, &column.name));
 
+        let unpublished = table.columns.iter().filter(|it| !is_selected(it) && !is_excluded(&table.name, &it.name));
+        let unpublished_generated = unpublished.filter(|it| it.is_generated).map(|it| it.name.clone()).collect();
+
         let names = table.identity_key().or(table.primary_key()).unwrap_or_default();
         let key: Option<_> =
             names.iter().map(|name| columns.iter().find(|column| column.name == *name).cloned()).collect();
@@ -135,10 +140,21 @@ impl SourceTable {
             selection,
             columns,
             excluded,
+            unpublished_generated,
             fills: Vec::new(),
             description: None,
             row_type: None,
         }
+    }
+
+    /// Returns a warning if a copy lacks columns that the user would expect.
+    pub fn missing_columns_warning(&self) -> Option<String> {
+        if self.unpublished_generated.is_empty() {
+            return None;
+        }
+
+        let names = self.unpublished_generated.join(", ");
+        Some(format!("PostgreSQL does not publish these generated columns, so they are not copied: {names}"))
     }
 
     pub fn new_progress(&self) -> Progress {

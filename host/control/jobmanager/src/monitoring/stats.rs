@@ -69,9 +69,12 @@ impl ClusterStats {
 
         // A sink does not learn that a table was dropped or excluded, so only the source decides which tables exist.
         for (name, status) in sink_reports {
-            if let Some(known) = tables.get_mut(name)
-                && (status.state > known.state || status.state == known.state && known.detail.is_empty())
-            {
+            let Some(known) = tables.get_mut(name) else { continue };
+
+            // A source's warning about a streaming table is permanent, and must not hide that of a sink.
+            let is_warning = status.state == TableState::Streaming && !status.detail.is_empty();
+            let says_more = known.detail.is_empty() || is_warning;
+            if status.state > known.state || status.state == known.state && says_more {
                 *known = status;
             }
         }

@@ -90,20 +90,26 @@ impl Reader {
     }
 }
 
-struct Silent;
+/// Collects the source's warnings, which are about tables and columns that it leaves out.
+#[derive(Default)]
+struct Warnings(Mutex<BTreeSet<String>>);
 
-impl TaskLog for Silent {
+impl TaskLog for Warnings {
     fn line(&self, _: &str) {}
+
+    fn warn(&self, text: &str) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(text.to_owned());
+    }
 }
 
 /// Reads a snapshot, until it ends or `each` returns false.
-async fn read_source(options: &Value, mut each: impl FnMut(Event<'_>) -> bool) -> Result<()> {
+async fn read_source(options: &Value, log: Arc<Warnings>, mut each: impl FnMut(Event<'_>) -> bool) -> Result<()> {
     let source = millrace_connector_registry::source(&NativeConnector {
         connector: "postgres".to_owned(),
         options: options.to_string(),
     })?;
     source.probe(&AccessPolicy::unrestricted()).await?;
-    let mut reader = source.reader(SourceContext::alone(AccessPolicy::unrestricted(), Arc::new(Silent)))?;
+    let mut reader = source.reader(SourceContext::alone(AccessPolicy::unrestricted(), log))?;
     let arrived = reader.arrived().context("the source cannot wake its reader")?;
     let mut offset = Vec::new();
     loop {
@@ -130,9 +136,10 @@ struct Sides {
 }
 
 impl Sides {
-    async fn tables(&self) -> Result<Vec<Table>> {
+    async fn tables(&self, progress: &Progress) -> Result<Vec<Table>> {
         let mut tables = Vec::new();
-        read_source(&self.source, |Event { source, change }| {
+        let warnings = Arc::new(Warnings::default());
+        read_source(&self.source, Arc::clone(&warnings), |Event { source, change }| {
             let Change::Describe(description) = change else { return false };
             let source =
                 Source { db: None, schema: source.schema.into_owned().into(), table: source.table.into_owned().into() };
@@ -140,6 +147,10 @@ impl Sides {
             true
         })
         .await?;
+
+        for warning in warnings.0.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+            progress.warn(&format!("Warning: {warning}."));
+        }
         Ok(tables)
     }
 
@@ -159,7 +170,7 @@ impl Sides {
         options["include"] = json!([]);
         options["exclude"] = json!([]);
 
-        read_source(&options, |event| {
+        read_source(&options, Arc::default(), |event| {
             if let Change::Insert(row) = event.change {
                 original.add(row.as_bytes());
             }
@@ -259,7 +270,7 @@ pub(super) async fn run(options: &Mirror, plan: &Plan) -> Result<()> {
     let sides = Sides { source, sink: millrace_connector_registry::sink(&plan.sink())?, hasher: RandomState::new() };
     let progress = Progress::new(options.cluster.json);
 
-    let tables = sides.tables().await?;
+    let tables = sides.tables(&progress).await?;
     let name = |table: &Table| format!("{}.{}", table.source.schema, table.source.table);
     let mut findings = Vec::new();
     for table in &tables {

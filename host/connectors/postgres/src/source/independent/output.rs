@@ -110,6 +110,11 @@ impl<'a> Output<'a> {
         self.reported.insert(name.clone(), status);
     }
 
+    pub fn report_streaming(&mut self, table: &SourceTable) {
+        let warning = table.missing_columns_warning().unwrap_or_default();
+        self.report(&table.table.name, TableState::Streaming, &warning);
+    }
+
     pub fn report_failed(&mut self, name: &TableName, reason: &str) {
         let detail = format!("{reason}. Resync the table to resume it (mirror: --resync)");
         self.report(name, TableState::Paused, &detail);
@@ -203,8 +208,8 @@ impl<'a> Output<'a> {
         Ok(())
     }
 
-    pub fn end_snapshot(&mut self, table: usize) -> Result<()> {
-        let progress = &mut self.offset.tables[table];
+    pub fn end_snapshot(&mut self, index: usize, table: &SourceTable) -> Result<()> {
+        let progress = &mut self.offset.tables[index];
         let name = progress.name.clone();
         progress.ranges.clear();
         if std::mem::take(&mut progress.tracking.is_marked) {
@@ -212,7 +217,7 @@ impl<'a> Output<'a> {
         }
 
         self.offset.stale.retain(|stale| *stale != name);
-        self.report(&name, TableState::Streaming, "");
+        self.report_streaming(table);
         Ok(())
     }
 

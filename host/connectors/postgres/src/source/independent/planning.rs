@@ -97,7 +97,7 @@ pub async fn plan(connection: &mut Connection, output: &mut Output<'_>) -> Resul
         table.fills.clone_from(&output.offset.tables[index].tracking.fills);
         match output.phase(index) {
             Phase::Paused => {}
-            Phase::Streaming => output.report(&table.table.name, TableState::Streaming, ""),
+            Phase::Streaming => output.report_streaming(table),
             _ => output.report(&table.table.name, TableState::Snapshotting, ""),
         }
     }

@@ -340,7 +340,7 @@ impl<'a, 'o> Stream<'a, 'o> {
 
         for table in &self.catching_up {
             if self.output.step(*table, Input::Passed(position)) == Some(Command::EndSnapshot) {
-                self.output.end_snapshot(*table)?;
+                self.output.end_snapshot(*table, &self.plan.tables[*table])?;
             }
         }
         self.catching_up.retain(|table| self.output.phase(*table).replays_from().is_some());
