@@ -274,3 +274,28 @@ async fn array_keys_that_differ_only_in_their_bounds_stay_apart() -> Result<()> 
     assert_eq!(reading.events(1).await?, json!([["d", { "k": "[0:0]={7}" }, null]]));
     Ok(())
 }
+
+/// Servers before 15.13, 16.9 and 17.5 lose the third row unless the source waits. The suite `postgres` runs one.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_table_that_is_added_during_a_write_gets_its_later_changes() -> Result<()> {
+    let (server, mut psql) = server(&[], &format!("{ONE_ROW}; CREATE TABLE added (k int PRIMARY KEY)"))?;
+    let mut reading = Reading::start(on(&server, json!({ "tables": ["t"] })))?;
+    reading.events(1).await?;
+
+    let mut writer = server.psql("postgres")?;
+    writer.run("BEGIN; INSERT INTO added VALUES (1)")?;
+    reading.options["tables"] = json!(["t", "added"]);
+    reading.restore(&reading.offset.clone())?;
+
+    let commit = async {
+        let has_tried = "SELECT EXISTS (SELECT FROM pg_publication_rel WHERE prrelid = 'added'::regclass)
+                         OR EXISTS (SELECT FROM pg_locks WHERE relation = 'added'::regclass AND NOT granted)";
+        until(&mut psql, has_tried, async || Ok(())).await?;
+        writer.run("INSERT INTO added VALUES (2); COMMIT")
+    };
+    tokio::try_join!(reading.events(2), commit)?;
+
+    psql.run("INSERT INTO added VALUES (3); INSERT INTO t VALUES (9)")?;
+    assert_eq!(reading.events(1).await?[0], json!(["c", null, { "k": 3 }]));
+    Ok(())
+}
