@@ -13,6 +13,7 @@ mod names;
 mod oids;
 mod sink;
 mod source;
+mod standby;
 mod survey;
 mod to_json;
 mod types;

@@ -4,7 +4,8 @@
 //! (`reading.rs`), or with `table-states` run side by side (`independent.rs`).
 //!
 //! Invariants:
-//! - Each change is either part of the snapshot or an event of its own, never both (`overlap.rs`).
+//! - Each change is either part of the snapshot or an event of its own, never both (`overlap.rs`). The exception is
+//!   `keep-deletes` (`independent/deletes.rs`).
 //! - The source confirms only positions that a completed checkpoint has.
 //! - Where the server would skip changes, the source fails (`slot.rs`, `publication.rs`), or copies the table again (`gaps.rs`, `shapes.rs`).
 

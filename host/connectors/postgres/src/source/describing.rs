@@ -84,7 +84,9 @@ impl Describer {
         let continues = options.snapshot == SnapshotMode::Initial;
         let columns = self.columns(connection, &table.table, columns).await?;
         let description = Description { columns, key, first: false, continues, origin, snapshot: SnapshotPhase::None };
-        let row_type = options.typed.then(|| row_type_of(&table.table, &description)).transpose()?;
+        // The stream may still have changes from a time when the table had no columns.
+        let is_typed = options.typed && !description.columns.is_empty();
+        let row_type = is_typed.then(|| row_type_of(&table.table, &description)).transpose()?;
         Ok((Some(description), row_type))
     }
 

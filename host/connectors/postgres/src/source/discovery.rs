@@ -30,7 +30,8 @@ const MATCHING: &str = "\
         concat_ws(' ', p.xmin, r.oid, ARRAY( \
             SELECT indexrelid FROM pg_index WHERE indrelid = f.oid AND (indisprimary OR indisreplident) ORDER BY 1), ( \
             SELECT sum(hashtextextended(concat_ws(' ', attname, atttypid, atttypmod), attnum)) FROM pg_attribute \
-            WHERE $5 AND attrelid = f.oid AND attnum > 0)), \
+            WHERE $5 AND attrelid = f.oid AND attnum > 0), \
+            EXISTS (SELECT FROM pg_attribute WHERE attrelid = f.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = '')), \
         f.oid IN (SELECT coalesce(pg_partition_root(prrelid)::oid, prrelid) FROM pg_publication_rel \
             JOIN pg_publication o ON o.oid = prpubid WHERE pubname <> $3::text OR prqual IS NOT NULL OR prattrs IS NOT NULL) \
         OR EXISTS (SELECT FROM pg_publication o WHERE pubname <> $3::text \
@@ -50,7 +51,7 @@ pub struct Match {
     pub other_owner: Option<String>,
     pub is_owned_by_superuser: bool,
     pub is_published: bool,
-    /// Changes with its publication and its key, and with `table-states` also with its columns.
+    /// Changes with its publication, its key and whether it has columns, and with `table-states` with each column.
     pub fingerprint: String,
     /// Whether another publication, a row filter or a column list may rely on its replica identity.
     pub is_identity_in_use: bool,

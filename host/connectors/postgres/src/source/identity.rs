@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use super::locks::PARTITION_TREE;
 use super::options::Options;
-use crate::catalog::Table;
+use crate::catalog::{Column, Table};
 use crate::client::{Connection, number_array};
 use crate::error::{Error, Result};
 
@@ -145,4 +145,9 @@ pub fn fault(options: &Options, table: &Table, version: u32) -> Option<Fault> {
     } else {
         return None;
     })
+}
+
+/// Returns whether a server of this version can send the changes of a column.
+pub fn is_publishable(column: &Column, version: u32) -> bool {
+    !column.is_virtual && (!column.is_generated || version >= GENERATED_VERSION)
 }

@@ -7,6 +7,7 @@
 
 mod copier;
 mod defaults;
+mod deletes;
 mod output;
 mod planning;
 mod publishing;
@@ -23,7 +24,7 @@ use self::output::Output;
 use self::stream::Stream;
 use super::chunks::Chunks;
 use super::offset::{Log, Offset};
-use super::phase::Position;
+use super::phase::{Phase, Position};
 use super::reading::Reading;
 use super::{patterns, slot};
 use crate::catalog::TableName;
@@ -70,7 +71,7 @@ async fn read(reading: &Arc<Reading>, mut offset: Offset, chunks: &mut Chunks) -
     };
     tokio::select! {
         failed = rounds => failed,
-        Err(error) = reading.gauges.watch(reading.session(), &log, &[]) => Err(error),
+        Err(error) = reading.gauges.watch(reading.session(), &log, &[], &*reading.context.log) => Err(error),
     }
 }
 
@@ -82,7 +83,8 @@ async fn round(reading: &Arc<Reading>, session: &mut Session, output: &mut Outpu
     output.send().await?;
 
     let replays = output.offset.tables.iter().filter_map(|table| table.tracking.phase.replays_from());
-    let start = replays.fold(output.head(), Position::min);
+    let deletes = output.offset.tables.iter().filter_map(|table| table.tracking.deletes_from);
+    let start = replays.chain(deletes).fold(output.head(), Position::min);
     output.transcoder.take_over(&mut replication, &output.log.publication).await?;
     let timeout = slot::start(&mut replication, &Log { lsn: start.lsn, ..output.log.clone() }).await?;
     // Only now is it certain that nobody else moves the slot.
@@ -149,7 +151,7 @@ async fn skip_changes(session: &mut Session, output: &mut Output<'_>) -> Result<
     }
 }
 
-/// Forgets the tables that the option `resync` names, so that they are found and copied like new ones.
+/// Has the tables that the option `resync` names copied again. Most are forgotten, and then found like new ones.
 async fn resync(
     reading: &Reading,
     connection: &mut Connection,
@@ -158,7 +160,8 @@ async fn resync(
 ) -> Result<()> {
     if let Some(log) = offset.log.clone() {
         // If no table needs the slot's changes, a new slot also gets past any that cannot be decoded.
-        let mut starts_over = offset.states.has_lost_publication || reading.options.resync.iter().any(|it| it == "*");
+        let needs_changes = reading.options.keep_deletes || !reading.options.resync.iter().any(|it| it == "*");
+        let mut starts_over = offset.states.has_lost_publication || !needs_changes;
         match check_resumable(connection, replication, offset, &log).await {
             Err(Error::Unusable { message, .. }) => {
                 reading.context.log.warn(&format!("{message}. The source starts over with a new replication slot"));
@@ -182,7 +185,20 @@ async fn resync(
     }
 
     let is_named = |name: &TableName| reading.options.resync.iter().any(|it| patterns::matches_table(it, name));
-    let mut names: Vec<TableName> = offset.tables.extract_if(.., |it| is_named(&it.name)).map(|it| it.name).collect();
+    let mut names = Vec::new();
+    for mut table in offset.tables.extract_if(.., |it| is_named(&it.name)).collect::<Vec<_>>() {
+        names.push(table.name.clone());
+
+        // A table that is in the middle of a snapshot has to remember which deletes it has missed.
+        if let Some(log) = &offset.log
+            && reading.options.keep_deletes
+            && !matches!(table.tracking.phase, Phase::Streaming | Phase::Paused)
+        {
+            table.discard(log.position(), &reading.options);
+            offset.tables.push(table);
+        }
+    }
+
     names.extend(offset.states.paused.extract_if(.., |(name, _)| is_named(name)).map(|(name, _)| name));
     for name in names {
         offset.note_stale(&name);

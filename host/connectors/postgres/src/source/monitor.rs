@@ -1,11 +1,11 @@
 //! Watches what the stream does not show: how far the source is behind, how much log the slot keeps, and whether the tables are still published.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use millrace_connector_api::{Backlog, now_ms};
+use millrace_connector_api::{Backlog, TaskLog, now_ms};
 use millrace_protocol::PendingRecords;
 
 use super::lsn::Lsn;
@@ -14,6 +14,7 @@ use super::publication::{MEMBERS, membership};
 use crate::catalog::TableName;
 use crate::client::{Connection, Session};
 use crate::error::{Error, Result};
+use crate::standby;
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
@@ -40,6 +41,8 @@ pub struct Gauges {
     read: AtomicU64,
     /// Where the log ended at earlier times, oldest first. They show the lag of a stream that stands still.
     samples: Mutex<Vec<(Lsn, i64)>>,
+    /// Whether the server counted the source as a synchronous standby at the last poll.
+    is_standby: AtomicBool,
 }
 
 impl Backlog for Gauges {
@@ -92,12 +95,18 @@ impl Gauges {
     }
 
     /// Runs until changes may be missing.
-    pub async fn watch(&self, mut session: Session, log: &Log, tables: &[Progress]) -> Result<()> {
+    pub async fn watch(
+        &self,
+        mut session: Session,
+        log: &Log,
+        tables: &[Progress],
+        task_log: &dyn TaskLog,
+    ) -> Result<()> {
         let mut tables = tables.to_vec();
         self.note_read(log.lsn);
         loop {
             let lag = match session.connection().await {
-                Ok(connection) => match poll(connection, self, log, &mut tables).await {
+                Ok(connection) => match poll(connection, self, log, &mut tables, task_log).await {
                     Err(error @ Error::Unusable { .. }) => return Err(error),
                     lag => lag.ok(),
                 },
@@ -112,7 +121,19 @@ impl Gauges {
     }
 }
 
-async fn poll(connection: &mut Connection, gauges: &Gauges, log: &Log, tables: &mut [Progress]) -> Result<(i64, i64)> {
+async fn poll(
+    connection: &mut Connection,
+    gauges: &Gauges,
+    log: &Log,
+    tables: &mut [Progress],
+    task_log: &dyn TaskLog,
+) -> Result<(i64, i64)> {
+    let warning = standby::warning(connection).await?;
+    let has_warned = gauges.is_standby.swap(warning.is_some(), Ordering::Relaxed);
+    if !has_warned && let Some(warning) = warning {
+        task_log.warn(&warning);
+    }
+
     let members = if tables.is_empty() { Vec::new() } else { connection.query(MEMBERS, &[&log.publication]).await? };
     let members: HashMap<u32, _> = members.iter().map(|row| Ok((row.get(0)?, row))).collect::<Result<_>>()?;
     for table in tables {

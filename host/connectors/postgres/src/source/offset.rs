@@ -7,7 +7,7 @@ use super::excluded_tables::ExcludedTables;
 use super::exclusions::Exclusions;
 use super::lsn::Lsn;
 use super::options::{Options, SchemaChanges, SnapshotMode, TABLES_MAX};
-use super::phase::{Phase, Position};
+use super::phase::{Input, Phase, Position};
 use crate::catalog::TableName;
 use crate::error::{Error, Result};
 
@@ -71,6 +71,29 @@ pub struct Tracking {
     pub key: Option<Vec<i16>>,
     pub excluded: Vec<i16>,
     pub fills: Vec<Fill>,
+    /// With `keep-deletes`, while the table needs rows: the first change that has not been searched for a removed key.
+    pub deletes_from: Option<Position>,
+}
+
+impl Tracking {
+    /// Returns the first change that the slot has to keep for this table, unless that is the head of the stream.
+    fn retains_from(&self) -> Option<Position> {
+        self.phase.retains_from().into_iter().chain(self.deletes_from).min()
+    }
+
+    /// Asks for the deletes among all changes that the table has not received. Call it before resetting the phase.
+    pub fn rewind_deletes(&mut self, head: Position) {
+        self.deletes_from = Some(self.retains_from().unwrap_or(head));
+    }
+
+    /// Returns whether `deletes_from` was before this position.
+    pub fn advance_deletes(&mut self, position: Position) -> bool {
+        let is_behind = self.deletes_from.is_some_and(|next| next < position);
+        if is_behind {
+            self.deletes_from = Some(position);
+        }
+        is_behind
+    }
 }
 
 /// The value that a column with a constant default has in the changes from before it was added.
@@ -97,6 +120,10 @@ pub struct Log {
 }
 
 impl Log {
+    pub fn position(&self) -> Position {
+        Position { lsn: self.lsn, changes: self.changes }
+    }
+
     /// Checks that the server does not skip the rest of the transaction in which the position lies.
     pub fn check_not_skipped(&self, next: Lsn) -> Result<()> {
         if self.changes > 0 && next > self.lsn {
@@ -203,6 +230,18 @@ impl Progress {
     /// Returns whether readers of the target may see rows of the table's latest snapshot.
     pub fn has_visible_rows(&self) -> bool {
         !self.tracking.is_marked && !matches!(self.tracking.phase, Phase::Waiting { .. })
+    }
+
+    /// Makes the table wait for a new snapshot. `head` is the position of the stream.
+    pub fn discard(&mut self, head: Position, options: &Options) {
+        if options.keep_deletes {
+            self.tracking.rewind_deletes(head);
+        }
+
+        self.tracking.phase.step(head, Input::NeedsSnapshot);
+        self.tracking.fills.clear();
+        self.ranges.clear();
+        self.is_copied = false;
     }
 
     pub fn add_rows(&mut self, added: i64) {
@@ -367,8 +406,8 @@ impl Offset {
 
     /// Returns the position from which the slot has to keep changes, given that of the stream.
     pub fn retained(&self, log: &Log) -> Log {
-        let needed = self.tables.iter().filter_map(|table| table.tracking.phase.retains_from());
-        let Position { lsn, changes } = needed.fold(Position { lsn: log.lsn, changes: log.changes }, Position::min);
+        let needed = self.tables.iter().filter_map(|table| table.tracking.retains_from());
+        let Position { lsn, changes } = needed.fold(log.position(), Position::min);
         Log { lsn, changes, ..log.clone() }
     }
 

@@ -64,6 +64,10 @@ pub struct Options {
     /// a new snapshot.
     #[serde(default)]
     pub fill_defaults: bool,
+    /// With `table-states`: whether to [emit the deletes](postgres.md#deletes-before-a-new-snapshot) that a new snapshot
+    /// would replace, as a compacted Kafka topic requires.
+    #[serde(default)]
+    pub keep_deletes: bool,
     /// With `table-states`: [columns to leave out](postgres.md#excluding-columns), each `TABLE.COLUMN` or
     /// `SCHEMA.TABLE.COLUMN`, with `*` as a wildcard.
     #[serde(default)]
@@ -207,6 +211,8 @@ impl Options {
         } else if needs_table_states && !options.table_states {
             "\"mark-snapshots\", \"fill-defaults\", \"exclude-columns\" and \"resync\" need table-states = true"
                 .to_owned()
+        } else if options.keep_deletes && (!options.table_states || options.mark_snapshots) {
+            "\"keep-deletes\" needs table-states = true, and cannot be combined with \"mark-snapshots\"".to_owned()
         } else if options.has_independent_tables() && !(options.discovers() && options.describe) {
             "\"table-states\" needs \"include\" and describe = true".to_owned()
         } else if !options.resync.is_empty() && options.resync_id.is_empty() {

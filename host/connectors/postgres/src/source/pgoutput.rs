@@ -7,7 +7,7 @@ use crate::client::{take, take_text};
 use crate::error::{Error, Result};
 
 /// PostgreSQL counts time from the year 2000.
-const EPOCH_MS: i64 = 946_684_800_000;
+pub const EPOCH_MS: i64 = 946_684_800_000;
 
 /// The length of a row's change or a table's description up to and including the table's id.
 pub const TABLE_HEADER_BYTES: usize = 30;

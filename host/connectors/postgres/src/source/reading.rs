@@ -10,12 +10,12 @@ use super::chunks::Chunks;
 use super::describing::Describer;
 use super::discovery::{self, Match};
 use super::events::{Events, Operation, Origin};
-use super::identity::GENERATED_VERSION;
+use super::identity::is_publishable;
 use super::lsn::Lsn;
 use super::monitor::{Gauges, no_longer_published};
 use super::offset::{Log, Offset, Progress, START_ANEW, Storage};
 use super::options::{OnGap, Options, SnapshotMode};
-use super::requirements::{self, Candidate};
+use super::requirements::{self, Candidate, Obstacle};
 use super::retracting::Retracting;
 use super::shapes::Reshaped;
 use super::source_table::{self, Selection, SourceTable};
@@ -123,7 +123,7 @@ impl Reading {
         // The snapshot may take hours, in which the slot keeps all of the log.
         let tables = tokio::select! {
             tables = self.copy(&mut connection, &names, &mut offset, retracts, chunks) => tables?,
-            Err(error) = self.gauges.watch(self.session(), &log, &[]) => return Err(error),
+            Err(error) = self.gauges.watch(self.session(), &log, &[], &*self.context.log) => return Err(error),
         };
 
         let timeout = slot::start(&mut replication, &log).await?;
@@ -141,7 +141,7 @@ impl Reading {
             biased;
             ended = changes.run(input, &self.status) => ended.map(Some),
             ended = self.status.send(output, timeout) => ended.map(|()| None),
-            ended = self.gauges.watch(self.session(), &log, &published) => ended.map(|()| None),
+            ended = self.gauges.watch(self.session(), &log, &published, &*self.context.log) => ended.map(|()| None),
         }
     }
 
@@ -176,6 +176,11 @@ impl Reading {
         }
         let mut names = Vec::new();
         for Candidate { found, obstacle, .. } in &candidates {
+            if matches!(obstacle, Some(Obstacle::NoColumns)) && offset.knows_name(&found.name) {
+                offset.tables.retain(|known| !is_same(found, known));
+                offset.note_stale(&found.name);
+            }
+
             let is_known = offset.tables.iter().any(|known| is_same(found, known));
             if let Some(obstacle) = obstacle {
                 let consequence = if is_known { "needs attention" } else { "is left out for now" };
@@ -234,7 +239,11 @@ impl Reading {
             if was_there || !options.table_states {
                 copying::await_running_transactions(connection, options.timeout.0).await?;
             }
-            lsn = lsn.max(connection.query_one("SELECT pg_current_wal_flush_lsn()", &[]).await?.get(0)?);
+            // The sink may have kept rows of an attempt that failed before its first checkpoint.
+            let needs_deletes = options.keep_deletes && context.has_at_least_once_sink && context.attempt > 0;
+            if !needs_deletes {
+                lsn = lsn.max(connection.query_one("SELECT pg_current_wal_flush_lsn()", &[]).await?.get(0)?);
+            }
             if context.has_at_least_once_sink && context.checkpointed && context.attempt == 0 {
                 // A later attempt reads the slot from its position on.
                 connection.query("SELECT pg_replication_slot_advance($1, $2)", &[&slot, &lsn.to_string()]).await?;
@@ -461,7 +470,6 @@ impl Reading {
 
 /// Selects the columns whose changes the server can send.
 fn publishable(table: &Table, version: u32) -> Selection {
-    let columns =
-        table.columns.iter().filter(|it| !it.is_virtual && (!it.is_generated || version >= GENERATED_VERSION));
+    let columns = table.columns.iter().filter(|column| is_publishable(column, version));
     Selection { columns: Some(columns.map(|column| column.name.clone()).collect()), ..Selection::default() }
 }

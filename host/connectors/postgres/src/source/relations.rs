@@ -25,6 +25,8 @@ pub struct Relation {
     pub names: Vec<String>,
     /// The positions of the key's columns.
     pub key: Vec<usize>,
+    /// Whether the key's columns had the names that they have now.
+    has_whole_key: bool,
     /// Whether the replica identity lacked a column of the key, so that a change of the key does not show.
     pub has_other_identity: bool,
     /// Whether a column had another type than the table has, other than another one for text.
@@ -74,6 +76,7 @@ impl<'a> Relations<'a> {
             self.options.excludes(&table.table.name, column.name)
                 || table.excluded.iter().any(|(_, it)| it.name == column.name)
         };
+        let has_whole_key = has_whole_key(table, columns);
         let excluded = (0..columns.len()).filter(|position| is_excluded(&columns[*position])).collect();
         let columns: &Vec<_> = &columns.iter().copied().filter(|column| !is_excluded(column)).collect();
 
@@ -108,6 +111,7 @@ impl<'a> Relations<'a> {
             at,
             names,
             excluded,
+            has_whole_key,
             has_other_identity,
             has_other_types: table.columns.iter().zip(columns).any(is_retyped),
             key: key.collect(),
@@ -162,7 +166,37 @@ impl<'a> Relations<'a> {
     }
 }
 
+/// Returns whether the stream has all columns of a table's key, and no excluded column under one of their names.
+fn has_whole_key(table: &SourceTable, sent: &[RelationColumn<'_>]) -> bool {
+    let position_of = |column: &Column| sent.iter().position(|it| it.name == column.name);
+    table.key.iter().all(|key| {
+        let Some(position) = position_of(key) else { return false };
+        // An excluded column also moves up to the key's former position if a column before both is dropped.
+        let may_be_swapped = |(now, excluded): &(usize, Column)| {
+            *now == position && position_of(excluded).is_none_or(|then| then < position)
+        };
+        !table.excluded.iter().any(may_be_swapped)
+    })
+}
+
 impl Relation {
+    /// Returns the key that a delete or an update removes, as a row without other values. Those may not fit the table
+    /// any more.
+    pub fn removed_key<'v>(&self, (old, new): Rows<'v>) -> Option<Tuple<'v>> {
+        let old = old?;
+        let is_logged = self.has_whole_key && self.key.iter().all(|at| matches!(old.get(*at), Some(Value::Text(_))));
+        let is_kept = new.is_some_and(|new| self.key.iter().all(|at| old.get(*at) == new.get(*at)));
+        if !is_logged || is_kept {
+            return None;
+        }
+
+        let mut row = vec![Value::NotSent; old.len()];
+        for at in &self.key {
+            row[*at] = old[*at];
+        }
+        Some(row)
+    }
+
     /// Returns whether its columns are the table's, except for some that were added later.
     pub fn fits(&self, table: &SourceTable) -> bool {
         let leading = table.columns.iter().take(self.names.len()).map(|column| &column.name);

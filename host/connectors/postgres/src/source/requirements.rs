@@ -48,6 +48,8 @@ pub enum Obstacle {
     Sql(Script),
     /// A problem that no harmless statement solves: what follows the table's name in a message, and the remedy.
     Fault(identity::Fault),
+    /// No sink can create such a table. It has no values to lose, so it does not keep a job from starting.
+    NoColumns,
 }
 
 impl Obstacle {
@@ -55,6 +57,9 @@ impl Obstacle {
         match self {
             Self::Sql(script) => format!("it requires this SQL to be run: {}", script.short_lines().join(" ")),
             Self::Fault((fault, remedy)) => format!("it {fault}: {remedy}"),
+            Self::NoColumns => {
+                "it has no columns to copy: add one, or exclude the table (mirror: --exclude)".to_owned()
+            }
         }
     }
 }
@@ -114,6 +119,7 @@ pub async fn survey(connection: &mut Connection, options: &Options, publication:
         // Otherwise it has just been dropped.
         let Some(table) = table else { continue };
         let obstacle = match adviser.script(&found, &table) {
+            Ok(_) if options.describe && !adviser.has_columns(&table) => Some(Obstacle::NoColumns),
             Ok(script) if script.is_empty() => None,
             Ok(script) => Some(Obstacle::Sql(script)),
             Err(fault) => Some(Obstacle::Fault(fault)),
@@ -136,6 +142,11 @@ pub async fn survey(connection: &mut Connection, options: &Options, publication:
 }
 
 impl Adviser<'_> {
+    fn has_columns(&self, table: &Table) -> bool {
+        let mut published = table.columns.iter().filter(|column| identity::is_publishable(column, self.version));
+        published.any(|column| !self.options.excludes(&table.name, &column.name))
+    }
+
     /// Membership in the owner's role is a last resort, and a new owner could lock the application out.
     fn is_published_by_administrator(&self, found: &Match) -> bool {
         let needs_membership = self.publication.is_empty() && !found.is_owned_by_superuser;
@@ -292,7 +303,7 @@ pub async fn setup_script(connection: &mut Connection, options: &Options) -> Res
             Some(Obstacle::Fault((fault, remedy))) => {
                 lines.push(format!("-- The table {} {fault}: {remedy}.", table.name.to_string().escape_debug()));
             }
-            None => {}
+            Some(Obstacle::NoColumns) | None => {}
         }
     }
 
@@ -319,6 +330,7 @@ pub async fn check(connection: &mut Connection, options: &Options) -> Result<Vec
         match obstacle {
             None => names.push(table.name.quoted()),
             Some(_) if is_resuming => {}
+            Some(Obstacle::NoColumns) => {}
             Some(Obstacle::Sql(needed)) => script.append(needed),
             Some(Obstacle::Fault(fault)) => faults.push((table.name.to_string().escape_debug().to_string(), fault)),
         }

@@ -5,8 +5,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::BufMut;
+use millrace_connector_api::now_ms;
 
 use super::lsn::Lsn;
+use super::pgoutput::EPOCH_MS;
 use crate::client::Output;
 use crate::error::Result;
 
@@ -56,8 +58,10 @@ impl Status {
 /// Returns a standby status update in its `CopyData`.
 fn message(received: u64, flushed: u64) -> Vec<u8> {
     let mut message = vec![b'd', 0, 0, 0, 38, b'r'];
-    let (applied, time) = (0, 0);
-    [received, flushed, applied, time].into_iter().for_each(|number| message.put_u64(number));
+    let applied = 0;
+    [received, flushed, applied].into_iter().for_each(|position| message.put_u64(position));
+    let time_us = (now_ms() - EPOCH_MS) * 1_000;
+    message.put_i64(time_us);
     // Asks for a keepalive, which has the server's position and shows that it lives.
     message.put_u8(1);
     message

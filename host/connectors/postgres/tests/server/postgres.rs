@@ -15,4 +15,5 @@ mod sink_tables;
 mod sink_targets;
 mod sinks;
 mod slots;
+mod standby;
 mod values;

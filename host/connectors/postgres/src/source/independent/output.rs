@@ -46,7 +46,7 @@ impl<'a> Output<'a> {
     }
 
     pub fn head(&self) -> Position {
-        Position { lsn: self.log.lsn, changes: self.log.changes }
+        self.log.position()
     }
 
     pub fn advance(&mut self, position: Position) {
@@ -65,6 +65,9 @@ impl<'a> Output<'a> {
         let progress = &mut self.offset.tables[table];
         let command = progress.tracking.phase.step(head, input);
         progress.is_copied = !progress.tracking.phase.needs_rows();
+        if progress.is_copied {
+            progress.tracking.deletes_from = None;
+        }
         command
     }
 
@@ -182,16 +185,19 @@ impl<'a> Output<'a> {
             self.offset.note_stale(&name);
         }
 
-        self.step(table, Input::NeedsSnapshot);
-        self.offset.tables[table].ranges.clear();
-        self.offset.tables[table].tracking.fills.clear();
+        self.offset.tables[table].discard(self.log.position(), &self.reading.options);
         self.report(&name, TableState::Snapshotting, "");
+    }
+
+    /// Returns whether the sink may have rows from before a table's snapshot.
+    pub fn replaces_rows(&self, name: &TableName) -> bool {
+        self.reading.options.truncate_first || self.offset.stale.contains(name)
     }
 
     pub fn begin_snapshot(&mut self, index: usize, table: &SourceTable) -> Result<()> {
         let options = &self.reading.options;
         let name = &table.table.name;
-        let replaces = options.truncate_first || self.offset.stale.contains(name);
+        let replaces = self.replaces_rows(name);
         self.offset.tables[index].tracking.is_marked = options.mark_snapshots;
 
         if let Some(mut description) = table.description.clone() {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use millrace_connector_api::TableState;
 
 use super::defaults::Defaults;
+use super::deletes;
 use super::output::Output;
 use super::publishing::{self, Difference};
 use crate::catalog::TableName;
@@ -93,6 +94,7 @@ pub async fn plan(connection: &mut Connection, output: &mut Output<'_>) -> Resul
 
     leave_out_uncopyable(&candidates, &mut tables, output);
     for (index, table) in tables.iter_mut().enumerate() {
+        deletes::plan(index, table, output)?;
         output.step(index, Input::StreamStarts);
         table.fills.clone_from(&output.offset.tables[index].tracking.fills);
         match output.phase(index) {
@@ -217,7 +219,7 @@ async fn select_tables(
 
 /// Other obstacles, such as a revoked privilege, only prevent a snapshot.
 fn stops_changes(candidate: &Candidate) -> bool {
-    matches!(candidate.obstacle, Some(Obstacle::Fault(_)))
+    matches!(candidate.obstacle, Some(Obstacle::Fault(_) | Obstacle::NoColumns))
         || !candidate.found.is_published
         || candidate.rejects_updates_if_published()
 }
@@ -244,6 +246,8 @@ fn add_progress(table: &SourceTable, earlier: Option<Progress>, output: &mut Out
     {
         output.copy_again(index, "a sink may have kept outdated rows of its interrupted snapshot");
         output.offset.note_stale(&table.table.name);
+        // Even a table that was still waiting at the checkpoint may have emitted rows after it.
+        output.offset.tables[index].discard(output.log.position(), &output.reading.options);
     }
 }
 

@@ -13,6 +13,7 @@ use tokio::sync::mpsc::error::TryRecvError;
 use tokio::time::Instant;
 
 use super::copier::{Copier, Message};
+use super::deletes;
 use super::output::Output;
 use super::planning::Plan;
 use crate::client::{self, MESSAGE_BYTES_MAX, Session};
@@ -22,7 +23,7 @@ use crate::source::describing::Describer;
 use crate::source::events::Operation;
 use crate::source::gaps::{GapDetector, PAUSE_MIN};
 use crate::source::lsn::Lsn;
-use crate::source::offset::{Range, Storage};
+use crate::source::offset::{Range, Snapshot, Storage};
 use crate::source::options::OnGap;
 use crate::source::overlap::Overlap;
 use crate::source::pgoutput::{self, Change, Frame, Transaction, Value};
@@ -58,6 +59,9 @@ pub struct Stream<'a, 'o> {
     polled_at: Lsn,
     /// The tables in [`Phase::CatchingUp`].
     catching_up: Vec<usize>,
+    deletes: deletes::Receivers,
+    /// A snapshot and its tables, whose rows wait until the stream has emitted the deletes that it sees.
+    postponed: Option<(Snapshot, Vec<(usize, Storage)>)>,
     /// The open transaction, and the position of its next change.
     open: Option<(Transaction, Position)>,
     /// The last position between transactions that this round has reached.
@@ -81,6 +85,8 @@ impl<'a, 'o> Stream<'a, 'o> {
             gaps: GapDetector::new(&reading.options, &plan.tables, &*reading.context.log, Some(reading.session())),
             catalog_due: Instant::now() + PAUSE_MIN,
             catching_up: (0..plan.tables.len()).filter(|table| output.phase(*table).replays_from().is_some()).collect(),
+            deletes: deletes::Receivers::new(&output.offset),
+            postponed: None,
             reading,
             session,
             plan,
@@ -107,6 +113,14 @@ impl<'a, 'o> Stream<'a, 'o> {
 
             let is_between_transactions = self.open.is_none() && self.output.log.changes == 0;
             if is_between_transactions
+                && let Some((snapshot, tables)) = self.postponed.take_if(|(snapshot, _)| snapshot.lsn <= self.passed)
+            {
+                self.begin_copies(snapshot, tables).await?;
+                continue;
+            }
+
+            let accepts_rows = is_between_transactions && self.postponed.is_none();
+            if accepts_rows
                 && std::mem::take(&mut has_read)
                 && let Some(copier) = &mut self.copier
             {
@@ -137,7 +151,7 @@ impl<'a, 'o> Stream<'a, 'o> {
             tokio::task::yield_now().await;
             has_read = true;
             match &mut self.copier {
-                Some(copier) if is_between_transactions => tokio::select! {
+                Some(copier) if accepts_rows => tokio::select! {
                     biased;
                     filled = input.fill() => filled?,
                     message = copier.messages.recv() => self.handle_copier(message).await?,
@@ -192,14 +206,10 @@ impl<'a, 'o> Stream<'a, 'o> {
                 }
             }
             Some(Message::Began { snapshot, tables: locked }) => {
-                // The tables may have changed before the copier locked them.
-                self.poll_catalog().await?;
-                if self.end == End::Now {
-                    return Ok(());
-                }
-                self.output.offset.snapshots.push(snapshot);
-                for (table, storage) in locked {
-                    self.begin_copy(table, storage)?;
+                if locked.iter().any(|(table, _)| self.deletes.contains(*table)) {
+                    self.postponed = Some((snapshot, locked));
+                } else {
+                    self.begin_copies(snapshot, locked).await?;
                 }
             }
             Some(Message::Rows { table, events, last }) => {
@@ -215,6 +225,21 @@ impl<'a, 'o> Stream<'a, 'o> {
                     self.end = End::AfterReplay;
                 }
             }
+        }
+        Ok(())
+    }
+
+    async fn begin_copies(&mut self, snapshot: Snapshot, tables: Vec<(usize, Storage)>) -> Result<()> {
+        // The tables may have changed before the copier locked them.
+        self.poll_catalog().await?;
+        if self.end == End::Now {
+            return Ok(());
+        }
+
+        self.output.offset.snapshots.push(snapshot);
+        for (table, storage) in tables {
+            self.deletes.remove(table);
+            self.begin_copy(table, storage)?;
         }
         Ok(())
     }
@@ -338,6 +363,11 @@ impl<'a, 'o> Stream<'a, 'o> {
             self.output.chunks.transaction_room = None;
         }
 
+        // A gap that ends the round may have moved a table's deletes back, for the next round to read.
+        if self.end != End::Now {
+            self.deletes.pass(position, &mut self.output.offset);
+        }
+
         for table in &self.catching_up {
             if self.output.step(*table, Input::Passed(position)) == Some(Command::EndSnapshot) {
                 self.output.end_snapshot(*table, &self.plan.tables[*table])?;
@@ -362,6 +392,15 @@ impl<'a, 'o> Stream<'a, 'o> {
         for number in 0..change.tables().len() {
             let oid = change.tables()[number];
             let Some(table) = self.relations.get(oid).map(|relation| relation.at) else { continue };
+            if self.deletes.accept(table, position, &mut self.output.offset) {
+                let Self { relations, plan, session, output, .. } = self;
+                if let Err(error) =
+                    deletes::emit(&mut change, transaction, relations, &plan.tables, session, output).await
+                {
+                    return self.pause(table, error);
+                }
+            }
+
             if self.output.step(table, Input::Change(position)) != Some(Command::Deliver)
                 || Overlap::of(&self.plan.tables, &self.output.offset, table, transaction).had_all()
             {

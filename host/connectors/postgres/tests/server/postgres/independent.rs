@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::drivers::{Reading, error, first_seed, on, server, source, until};
-use super::replica::{Replica, options};
+use super::replica::{Replica, options, topic_options};
 
 const TABLES: &str = "SET lock_timeout = '60s';
     CREATE TABLE a (k int PRIMARY KEY, v int); INSERT INTO a VALUES (1, 1);
@@ -257,6 +257,78 @@ async fn a_migration_that_refills_its_table_is_not_shown_halfway() -> Result<()>
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_compacted_topic_gets_the_deletes_before_and_during_a_new_snapshot() -> Result<()> {
+    let create =
+        "CREATE TABLE t (dropped int, k int PRIMARY KEY, v int); INSERT INTO t SELECT 0, generate_series(1, 500)";
+    let (server, mut psql) = server(&[], create)?;
+    let mut replica = Replica::start(topic_options(&server))?;
+    replica.reading.bytes = 2_000;
+    replica.until_equal(&mut psql, "t").await?;
+
+    replica.restore()?;
+    psql.run("DELETE FROM t WHERE k IN (2, 3); UPDATE t SET k = 600 WHERE k = 4; INSERT INTO t VALUES (0, 3)")?;
+    psql.run("ALTER TABLE t DROP dropped")?;
+    replica.until_equal(&mut psql, "t").await?;
+
+    for (number, interruption) in ["resume", "alter", "resync"].into_iter().enumerate() {
+        replica.resync("*", number)?;
+        psql.run(&format!("UPDATE t SET v = {number}; DELETE FROM t WHERE k = 300 + {number}"))?;
+        replica.until(&mut psql, |it, _| Ok(it.tables["t"].visible[&30][0]["v"] == number)).await?;
+
+        // The lower keys are already copied. The stream skips these changes, and goes past them.
+        psql.run(&format!(
+            "DELETE FROM t WHERE k IN (10 + {number}, 20, 480 + {number}, 490); INSERT INTO t VALUES (20), (490)"
+        ))?;
+        replica.until(&mut psql, |it, _| Ok(it.tables["t"].visible[&400][0]["v"] == number)).await?;
+        replica.restore()?;
+        match interruption {
+            "alter" => drop(psql.run("ALTER TABLE t ADD w int DEFAULT 1")?),
+            "resync" => replica.resync("t", 9)?,
+            _ => {}
+        }
+        replica.until_equal(&mut psql, "t").await.context(interruption)?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_table_without_columns_stops_no_other() -> Result<()> {
+    let (server, mut psql) = server(&[], TABLES)?;
+    psql.run("CREATE TABLE e (); ALTER TABLE e REPLICA IDENTITY FULL; INSERT INTO e DEFAULT VALUES")?;
+
+    let mut plain = Reading::start(on(&server, json!({ "include": ["e"] })))?;
+    assert_eq!(plain.events(1).await?, json!([["r", null, {}]]));
+    psql.run("DELETE FROM e; INSERT INTO e DEFAULT VALUES")?;
+    assert_eq!(plain.events(2).await?, json!([["d", {}, null], ["c", null, {}]]));
+    drop(plain);
+
+    let described = on(&server, json!({ "include": ["*"], "describe": true, "gaps": "copy" }));
+    for mut options in [options(&server), described] {
+        options["typed"] = json!(true);
+        source(&options)?.probe(&AccessPolicy::unrestricted()).await?;
+        let mut replica = Replica::start(options.clone())?;
+        replica.until_equal(&mut psql, "b").await?;
+        psql.run("ALTER TABLE e ADD k serial")?;
+        replica.until_equal(&mut psql, "e").await?;
+
+        psql.run("ALTER TABLE e DROP k; INSERT INTO e DEFAULT VALUES; UPDATE b SET v = v + 1")?;
+        replica.until_equal(&mut psql, "b").await?;
+        replica.restore()?;
+        psql.run("ALTER TABLE e ADD k serial")?;
+        replica.until_equal(&mut psql, "e").await?;
+        drop(replica);
+
+        // This is how a mirror is verified.
+        psql.run("ALTER TABLE e DROP k")?;
+        options["snapshot"] = json!("initial-only");
+        let mut once = Reading::start(options)?;
+        assert_eq!(once.texts(usize::MAX).await?.len(), 4);
+        assert!(once.log.text().contains("public.e is left out for now: it has no columns"));
+    }
+    Ok(())
+}
+
 /// None of these changes the number of rows. `@` is a table, and `#` a number that is new in each step.
 const MIGRATIONS: [&str; 7] = [
     "ALTER TABLE @ ADD c# int",
@@ -268,7 +340,13 @@ const MIGRATIONS: [&str; 7] = [
     "BEGIN; CREATE TEMP TABLE kept ON COMMIT DROP AS TABLE @; TRUNCATE @; INSERT INTO @ TABLE kept; COMMIT",
 ];
 
-async fn migrate_through_failures(seed: u64) -> Result<()> {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Target {
+    Tables,
+    CompactedTopics,
+}
+
+async fn migrate_through_failures(seed: u64, target: Target) -> Result<()> {
     const ROWS: usize = 200;
     let rng = &mut StdRng::seed_from_u64(seed);
     let create = "SET lock_timeout = '60s'; CREATE TABLE keyed (k int PRIMARY KEY, v int, large text);
@@ -276,19 +354,33 @@ async fn migrate_through_failures(seed: u64) -> Result<()> {
         ALTER TABLE heap REPLICA IDENTITY FULL; CREATE TABLE parted (k int PRIMARY KEY, v int) PARTITION BY RANGE (k);
         CREATE TABLE low PARTITION OF parted FOR VALUES FROM (MINVALUE) TO (0); CREATE TABLE high PARTITION OF parted DEFAULT";
     let (server, mut psql) = server(&["wal_writer_delay=10ms"], create)?;
-    let names = ["keyed", "heap", "parted"];
+    let is_topic = target == Target::CompactedTopics;
+    let names: &[&str] = if is_topic { &["keyed", "parted"] } else { &["keyed", "heap", "parted"] };
     for name in names {
         psql.run(&format!("INSERT INTO {name} SELECT generate_series(1, {ROWS}), 0"))?;
     }
-    psql.run("UPDATE keyed SET large = repeat(k::text, 2000) WHERE k % 20 = 0")?;
 
-    let mut replica = Replica::start(options(&server))?;
+    let mut replica = Replica::start(if is_topic { topic_options(&server) } else { options(&server) })?;
+    if is_topic && rng.random_bool(0.3) {
+        // This case has no large values, because a repeated key change would not find them.
+        replica.reading.context.has_at_least_once_sink = true;
+        replica.reading.restore(&[])?;
+    } else {
+        psql.run("UPDATE keyed SET large = repeat(k::text, 2000) WHERE k % 20 = 0")?;
+    }
+
     replica.reading.bytes = rng.random_range(2_000..20_000);
     for step in 0..120 {
         let name = names.choose(rng).unwrap();
         let key = rng.random_range(1..=ROWS);
         let assignment = if rng.random_bool(0.3) { "k = -k" } else { "v = v + 1" };
         psql.run(&format!("UPDATE {name} SET {assignment} WHERE abs(k) % 67 = {key} % 67"))?;
+        if is_topic {
+            psql.run(&format!("DELETE FROM {name} WHERE abs(k) = {key}"))?;
+            if rng.random_bool(0.5) {
+                psql.run(&format!("INSERT INTO {name} VALUES ({key}, {step})"))?;
+            }
+        }
         if rng.random_bool(0.08) {
             let migration = MIGRATIONS.choose(rng).unwrap();
             psql.run(&migration.replace('@', name).replace('#', &step.to_string()))?;
@@ -305,6 +397,8 @@ async fn migrate_through_failures(seed: u64) -> Result<()> {
             0 => replica.restore()?,
             _ if replica.reading.reader.is_within_transaction() => {}
             1..8 => replica.checkpoint(),
+            8 if is_topic => replica.resync(if rng.random_bool(0.5) { name } else { "*" }, step)?,
+            _ if is_topic => {}
             _ => ensure!(replica.tables.values().all(|table| [0, ROWS].contains(&table.visible.len()))),
         }
     }
@@ -315,12 +409,21 @@ async fn migrate_through_failures(seed: u64) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn no_table_is_partly_filled_and_all_end_equal_through_migrations_and_failures() -> Result<()> {
+async fn migrate_with_each_seed(target: Target) -> Result<()> {
     for seed in (first_seed()..).take(if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 20 } else { 1 }) {
-        migrate_through_failures(seed).await.with_context(|| format!("MILLRACE_SEED={seed}"))?;
+        migrate_through_failures(seed, target).await.with_context(|| format!("MILLRACE_SEED={seed}"))?;
     }
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn no_table_is_partly_filled_and_all_end_equal_through_migrations_and_failures() -> Result<()> {
+    migrate_with_each_seed(Target::Tables).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn compacted_topics_end_equal_through_migrations_resyncs_and_failures() -> Result<()> {
+    migrate_with_each_seed(Target::CompactedTopics).await
 }
 
 /// Relays a connection, and counts how often the server says that it is ready for the next request.

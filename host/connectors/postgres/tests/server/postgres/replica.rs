@@ -1,4 +1,5 @@
 //! A copy in memory that follows the events of a source with `table-states`, and rejects any that do not fit.
+//! With `keep-deletes`, it is a compacted topic instead.
 
 use std::collections::BTreeMap;
 
@@ -19,6 +20,8 @@ pub struct Table {
     pub visible: Rows,
     hidden: Option<Rows>,
     has_key: bool,
+    /// Whether this attempt has described the table.
+    is_described: bool,
     pub snapshots: usize,
 }
 
@@ -36,6 +39,15 @@ pub fn options(server: &PostgresServer) -> Value {
     on(server, options)
 }
 
+/// Returns the options of a mirror into Kafka.
+pub fn topic_options(server: &PostgresServer) -> Value {
+    let mut options = options(server);
+    options["mark-snapshots"] = json!(false);
+    options["fill-defaults"] = json!(false);
+    options["keep-deletes"] = json!(true);
+    options
+}
+
 fn without_nulls(row: &Value) -> Value {
     let mut row = row.clone();
     if let Some(members) = row.as_object_mut() {
@@ -45,6 +57,22 @@ fn without_nulls(row: &Value) -> Value {
 }
 
 impl Table {
+    /// Keeps the last value of each key, and ignores truncates.
+    fn compact(&mut self, event: &Value) -> Result<()> {
+        self.is_described |= event["op"] == "s";
+        ensure!(self.is_described, "the sink does not know the key");
+
+        let Some(key) = event["before"]["k"].as_i64().or(event["after"]["k"].as_i64()) else { return Ok(()) };
+        let old = self.visible.remove(&key).unwrap_or_default();
+        if let Value::Object(mut new) = without_nulls(&event["after"]) {
+            for (name, value) in new.iter_mut().filter(|(_, value)| **value == UNAVAILABLE) {
+                *value = old.first().context("the row is missing")?[name].clone();
+            }
+            self.visible.insert(new["k"].as_i64().unwrap(), vec![new.into()]);
+        }
+        Ok(())
+    }
+
     fn apply(&mut self, event: &Value) -> Result<()> {
         if event["snapshot"] == "begins" {
             self.hidden = Some(Rows::new());
@@ -108,7 +136,9 @@ impl Replica {
         for text in texts {
             let event: Value = serde_json::from_str(&text)?;
             let table = self.tables.entry(event["source"]["table"].as_str().unwrap().to_owned()).or_default();
-            table.apply(&event).with_context(|| format!("{text:.500}\n{}", self.reading.log.text()))?;
+            let is_topic = self.reading.options["keep-deletes"] == true;
+            let applied = if is_topic { table.compact(&event) } else { table.apply(&event) };
+            applied.with_context(|| format!("{text:.500}\n{}", self.reading.log.text()))?;
         }
         Ok(())
     }
@@ -118,8 +148,19 @@ impl Replica {
     }
 
     pub fn restore(&mut self) -> Result<()> {
-        self.tables = self.checkpoint.1.clone();
+        if self.reading.context.has_at_least_once_sink {
+            self.reading.context.attempt += 1;
+        } else {
+            self.tables = self.checkpoint.1.clone();
+        }
+        self.tables.values_mut().for_each(|table| table.is_described = false);
         self.reading.restore(&self.checkpoint.0)
+    }
+
+    pub fn resync(&mut self, pattern: &str, id: usize) -> Result<()> {
+        self.reading.options["resync"] = json!([pattern]);
+        self.reading.options["resync-id"] = json!(id.to_string());
+        self.restore()
     }
 
     pub async fn until(
