@@ -21,6 +21,18 @@ use crate::settings::Settings;
 /// The pauses between attempts.
 const BACKOFF: Backoff = Backoff::from_ms(50, 1_000);
 
+/// How long brokers must deny that a topic exists. They also do so while they create it, and just after their start.
+const TOPIC_WAIT: Duration = Duration::from_secs(20);
+
+/// The shorter wait after one that was in vain, since a cluster that creates no topics may lack hundreds of them.
+const FURTHER_TOPIC_WAIT: Duration = Duration::from_secs(1);
+
+/// How long the shorter wait applies.
+const FURTHER_TOPICS_FOR: Duration = Duration::from_secs(120);
+
+/// The pause between two requests for a missing topic.
+const TOPIC_POLL: Duration = Duration::from_millis(50);
+
 /// A partition of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
@@ -67,6 +79,8 @@ struct Known {
     coordinators: BTreeMap<Coordinated, String>,
     /// Selects the broker that gets the next request that any broker can answer.
     turn: usize,
+    /// When a full wait for a topic was last in vain.
+    topic_missed_at: Option<Instant>,
 }
 
 /// The time limit and backoff of an action that is retried.
@@ -148,6 +162,39 @@ impl Client {
                 Err(error) => patience.after(error).await?,
             }
         }
+    }
+
+    /// Returns a topic with at least one partition. Unlike [`Self::topics`], this tells a missing topic from an outage.
+    ///
+    /// # Errors
+    /// [`KafkaError::NoTopic`] if the brokers keep answering that the topic does not exist.
+    pub async fn await_topic(&self, name: &str, create: bool) -> Result<Topic, KafkaError> {
+        let is_further = self.known().topic_missed_at.is_some_and(|at| at.elapsed() < FURTHER_TOPICS_FOR);
+        let wait = if is_further { FURTHER_TOPIC_WAIT } else { TOPIC_WAIT.min(self.0.settings.patience) };
+
+        let mut patience = self.patience(format!("describe {name}"));
+        let mut missing_since = None;
+        loop {
+            let answer = self.ask_metadata(Some(vec![name.to_owned()]), create).await;
+            match answer.and_then(|answer| Ok(topics_of(&answer)?.pop())) {
+                Ok(Some(topic)) if !topic.partitions.is_empty() => return Ok(topic),
+                Ok(_) | Err(KafkaError::NoTopic { .. }) => {
+                    if missing_since.get_or_insert_with(Instant::now).elapsed() >= wait {
+                        break;
+                    }
+                    tokio::time::sleep(TOPIC_POLL).await;
+                }
+                Err(error) => {
+                    missing_since = None;
+                    patience.after(error).await?;
+                }
+            }
+        }
+
+        if !is_further {
+            self.known().topic_missed_at = Some(Instant::now());
+        }
+        Err(KafkaError::NoTopic { topic: name.to_owned() })
     }
 
     /// Returns those of these topics that exist. Without names, returns all topics that this client may see.

@@ -150,6 +150,23 @@ impl KafkaError {
         }
     }
 
+    /// Returns whether one topic is missing or refuses records, while others may work.
+    pub fn is_about_topic(&self) -> bool {
+        matches!(
+            self,
+            Self::NoTopic { .. }
+                | Self::Refused {
+                    code: ResponseError::UnknownTopicOrPartition
+                        | ResponseError::TopicAuthorizationFailed
+                        | ResponseError::InvalidTopicException
+                        | ResponseError::MessageTooLarge
+                        | ResponseError::RecordListTooLarge
+                        | ResponseError::InvalidRecord,
+                    ..
+                }
+        )
+    }
+
     /// Returns whether another producer has taken over the transactional id.
     pub fn is_fenced(&self) -> bool {
         let Self::Refused { code, .. } = self else { return false };

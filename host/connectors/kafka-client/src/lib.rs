@@ -23,6 +23,7 @@ mod route;
 mod sasl;
 mod settings;
 mod stream;
+mod topics;
 mod transactions;
 
 pub use client::{Client, Topic, TopicPartition};

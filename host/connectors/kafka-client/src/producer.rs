@@ -11,6 +11,7 @@ mod refusals;
 mod sender;
 mod settings;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, MutexGuard};
 
 use tokio::task::JoinHandle;
@@ -97,6 +98,19 @@ impl Producer {
     /// in the future.
     pub fn take_replaced_timestamps(&self) -> u64 {
         std::mem::take(&mut self.sender.outgoing().replaced_timestamps)
+    }
+
+    /// From now on, an error [of one topic](KafkaError::is_about_topic) does not fail the producer. It discards that
+    /// topic's unsent records instead, until [`take_refused_topics`](Self::take_refused_topics) has returned the topic.
+    pub fn isolate_topics(&self) {
+        self.sender.outgoing().isolates_topics = true;
+    }
+
+    /// Returns the topics whose records were discarded since the last call. The list is complete after a flush.
+    pub fn take_refused_topics(&self) -> BTreeMap<Arc<str>, KafkaError> {
+        let mut outgoing = self.sender.outgoing();
+        outgoing.discard_refused();
+        std::mem::take(&mut outgoing.refused)
     }
 
     async fn wait(&self, is_done: impl Fn(&Outgoing) -> bool) -> Result<(), KafkaError> {

@@ -66,6 +66,6 @@ impl SinkConnector for KafkaSink {
 
     async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
         self.options.properties.log_notes(&*context.log);
-        Ok(Box::new(Box::pin(KafkaWriter::open(self.options, &context)).await?))
+        Ok(Box::new(Box::pin(KafkaWriter::open(self.options, context)).await?))
     }
 }

@@ -85,6 +85,10 @@ pub struct SinkOptions {
     /// `PREFIX.SCHEMA.TABLE`, keyed by the row's key. The source must have
     /// [`describe`](postgres.md#following-a-database) enabled.
     pub topic_prefix: Option<String>,
+    /// Whether to [pause a table](mirror-reference.md#consuming-a-kafka-mirror) whose topic cannot take its records,
+    /// instead of failing the job, and to repair invalid topic names. Requires `topic-prefix` and parallelism 1.
+    #[serde(default)]
+    pub pause_tables: bool,
     /// Kafka client properties, as a table or as the contents of a properties file. In addition to those below, you can
     /// [paste the configuration](kafka-access.md#pasting-a-configuration) of another Kafka client.
     pub properties: Properties,
@@ -219,6 +223,7 @@ impl SinkOptions {
             (self.format == WrittenFormat::ProtobufConfluent, self.format == WrittenFormat::JsonConfluent);
         let is_wrong = |timeout: u64| !(1_000..=i32::MAX as u64).contains(&timeout);
         first_fault([
+            (self.pause_tables && self.topic_prefix.is_none(), "pause-tables", "it needs \"topic-prefix\""),
             (!is_protobuf && self.message.is_some(), "message", "it needs \"format\": \"protobuf-confluent\""),
             (!is_json && self.validate.is_some(), "validate", "it needs \"format\": \"json-confluent\""),
             (self.fields.contains(&Column::Offset), "fields", "a sink cannot set offsets, because Kafka assigns them"),

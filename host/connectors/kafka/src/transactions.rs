@@ -154,7 +154,8 @@ impl Transactions {
     /// Marks the current transaction, whose records are stored at `spans`, as prepared. Returns all uncommitted
     /// transactions. Fails if Kafka has aborted the current one: no checkpoint covers it yet, so a restart loses nothing.
     pub async fn prepare(&mut self, spans: Vec<Span>) -> Result<Vec<Bytes>, ConnectorError> {
-        // A batch may yield no record, for example if all its rows are skipped. Kafka has then opened no transaction.
+        // A batch may yield no record, for example if all its rows are skipped or refused. There is then nothing to
+        // commit. If partitions were added, the next use of the id aborts the empty transaction.
         if spans.is_empty()
             && let Some(unused) = self.current.take()
         {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -13,16 +12,16 @@ use millrace_types::{CheckpointId, EventTime, SnapshotKind};
 use millrace_wire::{BatchView, Row};
 use tokio::time::Instant;
 
-use crate::change_topics::{ChangeTopics, NO_KEY, Route};
+use crate::change_topics::ChangeTopics;
 use crate::columns::{self, Parts};
 use crate::losses::Loss;
 use crate::remedies::explain;
 use crate::rewriting::rewrite;
 use crate::sink_options::{Guarantee, Partitioner, SinkOptions};
+use crate::table::PARTITIONS_KNOWN_FOR;
+use crate::table_states;
+use crate::tables::Tables;
 use crate::transactions::Transactions;
-
-/// How long the partitions of a topic are cached; Kafka's `metadata.max.age.ms`.
-const PARTITIONS_KNOWN_FOR: Duration = Duration::from_secs(300);
 
 /// Maximum number of cached topics, since records may name any number of them.
 const TOPICS_MAX: usize = 10_000;
@@ -47,15 +46,31 @@ pub struct KafkaWriter {
     /// Buffers for the encoded key and value.
     encoded: [Vec<u8>; 2],
     change_topics: ChangeTopics,
+    /// With `pause-tables`, this replaces `topics` and `change_topics`.
+    tables: Option<Tables>,
     bad_records: BadRecords,
     log: Arc<dyn TaskLog>,
 }
 
 impl KafkaWriter {
-    pub async fn open(options: SinkOptions, context: &SinkContext) -> Result<Self, ConnectorError> {
+    pub async fn open(options: SinkOptions, mut context: SinkContext) -> Result<Self, ConnectorError> {
+        let saved_tables = match &mut context.restored {
+            Some(restored) => table_states::take(&mut restored.committables)?,
+            None => Vec::new(),
+        };
+        let context = &context;
+
         let encoders = options.encoders(&context.policy, true).await?;
         let client = options.properties.connect(&context.policy).await?;
         let producer = Producer::new(client.clone(), options.producer_settings());
+
+        // Turning the option off must not resume a table that has missed changes.
+        let pauses_tables = options.pause_tables || saved_tables.iter().any(|saved| saved.problems.pause.is_some());
+        let tables = match options.topic_prefix.clone() {
+            Some(prefix) if pauses_tables => Some(Tables::new(prefix, saved_tables, client.clone(), context)?),
+            _ => None,
+        };
+
         let (transactions, aborted) = match options.guarantee {
             Guarantee::ExactlyOnce => {
                 let (transactions, aborted) = Transactions::open(client.clone(), options.clone(), context).await?;
@@ -87,6 +102,7 @@ impl KafkaWriter {
             encoders,
             encoded: Default::default(),
             change_topics: ChangeTopics::default(),
+            tables,
             bad_records: BadRecords::default(),
             log: Arc::clone(&context.log),
         };
@@ -105,6 +121,12 @@ impl KafkaWriter {
             rewrite(&self.client, &self.producer, loss).await?;
             self.log.line(&format!("wrote these {} records again", loss.written.records));
         }
+
+        // The tables of these records are not known yet, so a refusal of them still has to fail the job.
+        if self.tables.is_some() {
+            self.flush().await?;
+            self.producer.isolate_topics();
+        }
         Ok(())
     }
 
@@ -120,7 +142,11 @@ impl KafkaWriter {
 
     /// Waits until all records are stored.
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        self.producer.flush().await.map_err(explain)?;
+        match &mut self.tables {
+            Some(tables) => tables.flush(&self.producer).await?,
+            None => self.producer.flush().await.map_err(explain)?,
+        }
+
         let replaced = self.producer.take_replaced_timestamps();
         if replaced > 0 {
             self.log.line(&format!(
@@ -191,19 +217,7 @@ impl KafkaWriter {
             self.learn(&topic).await?;
             let all = self.topics.get(&topic).filter(|all| !all.is_empty());
             let all = all.ok_or_else(|| bad_record(&format!("topic \"{topic}\" has no partitions")))?;
-            let (numbers, key) = match &route {
-                Route::Keyed { key, .. } => (&all[partition_of_key(key, all.len())..][..1], &key[..]),
-                Route::First => (&all[..1], NO_KEY),
-                Route::All => (&all[..], NO_KEY),
-            };
-
-            let mut writer = self.producer.writer();
-            for number in numbers {
-                writer.append(*number, now, Some(key), Some(payload), [].into_iter());
-            }
-            if let Route::Keyed { removed_key: Some(key), .. } = &route {
-                writer.append(all[partition_of_key(key, all.len())], now, Some(&key[..]), None, [].into_iter());
-            }
+            route.append(&mut self.producer.writer(), all, now, payload);
         }
         Ok(())
     }
@@ -287,6 +301,9 @@ impl Sink for KafkaWriter {
             return Ok(());
         }
         self.begin().await?;
+        if let Some(tables) = &mut self.tables {
+            return Box::pin(tables.write(&self.producer, batch, &self.bad_records)).await;
+        }
         if self.topics_since.elapsed() >= PARTITIONS_KNOWN_FOR {
             self.topics.clear();
             self.topics_since = Instant::now();
@@ -327,13 +344,16 @@ impl Sink for KafkaWriter {
 
     async fn prepare(&mut self, _checkpoint: CheckpointId, _kind: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
         self.flush().await?;
-        match &mut self.transactions {
-            Some(transactions) => {
-                transactions.sweep(false).await;
-                transactions.prepare(self.producer.spans()).await
-            }
-            None => Ok(Vec::new()),
+
+        let mut committables = Vec::new();
+        if let Some(transactions) = &mut self.transactions {
+            transactions.sweep(false).await;
+            committables = transactions.prepare(self.producer.spans()).await?;
         }
+        if let Some(tables) = &self.tables {
+            committables.extend(tables.committable()?);
+        }
+        Ok(committables)
     }
 
     async fn commit(&mut self, committables: &[Bytes]) -> Result<(), ConnectorError> {

@@ -1,9 +1,13 @@
 """`millrace mirror` into Kafka, read with librdkafka."""
 
 import json
+from dataclasses import dataclass
+from typing import Any
 
+import clients
 from clients import BINARY, Kafka, Postgres, Sql
-from services import run, until
+from confluent_kafka.admin import AdminClient, NewTopic
+from services import WAIT_S_MAX, run, until
 from test_mirror import database, psql
 
 # Both `name`, which is part of the key, and `body` are stored out of line (TOAST).
@@ -19,6 +23,102 @@ CASES = [
     ("whole", "", "ALTER TABLE whole REPLICA IDENTITY FULL"),
     ("parted", "PARTITION BY LIST (id)", PARTITIONS),
 ]
+
+
+@dataclass
+class Mirror:
+    """Mirrors a database into the topics that begin with its name."""
+
+    sql: Sql
+    source: str
+    kafka: Kafka
+    options: tuple[str, ...] = ()
+
+    def arguments(self) -> list[str]:
+        return ["mirror", "-m", self.sql.address, "--from", self.source, "--to", f"kafka://{self.kafka.address}", *self.options]
+
+    def run(self, *flags: str) -> str:
+        return run(BINARY, *self.arguments(), *flags)
+
+    def tables(self) -> dict[str, Any]:
+        return {table["name"].removeprefix("public."): table for table in json.loads(self.run("--status", "--json"))["tables"]}
+
+    def paused(self) -> set[str]:
+        return {name for name, table in self.tables().items() if table["state"] == "paused"}
+
+    def detail(self, table: str) -> str:
+        return str(self.tables().get(table, {}).get("detail", ""))
+
+    def failures(self) -> list[Any]:
+        (job,) = self.sql.jobs()
+        return list(json.loads(self.sql.rest(f"jobs/{job}/exceptions"))["exceptionHistory"]["entries"])
+
+    def topic(self, table: str) -> str:
+        return f"{self.source.rsplit('/', 1)[1]}.public.{table}"
+
+    def create_topics(self, tables: list[str], settings: dict[str, str]) -> None:
+        admin = AdminClient({"bootstrap.servers": self.kafka.address})
+        topics = [NewTopic(self.topic(table), clients.PARTITIONS, config=settings) for table in tables]
+        for created in admin.create_topics(topics).values():
+            created.result(WAIT_S_MAX)
+
+    def ids(self, table: str) -> list[int]:
+        """Replays inserts and truncates as the manual says. A repeated insert shows twice."""
+        rows: dict[int, list[int]] = {}
+        for record in self.kafka.read(self.topic(table)):
+            event = json.loads(record.value() or "{}")
+            if event.get("op") == "t":
+                rows[record.partition()] = []
+            elif event.get("op") in ("r", "c"):
+                rows.setdefault(record.partition(), []).append(event["after"]["id"])
+        return sorted(key for keys in rows.values() for key in keys)
+
+
+def create_tables(url: str, names: list[str]) -> None:
+    for name in names:
+        psql(url, f'CREATE TABLE "{name}" (id int PRIMARY KEY, v text); ALTER TABLE "{name}" ALTER v SET STORAGE EXTERNAL')
+
+
+def test_problem_tables_pause_alone_until_they_are_resynced(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
+    shop = database(postgres, "troubled")
+    create_tables(shop, ["healthy", "large", "toasted", "warned", "reused", "Order Details", "Order_Details"])
+    psql(shop, "CREATE TABLE keyless (id int); ALTER TABLE keyless REPLICA IDENTITY FULL")
+    mirror = Mirror(sql, shop, kafka, ("-Dparallelism.default=2",))
+    mirror.create_topics(["healthy", "toasted", "keyless"], {"cleanup.policy": "compact"})
+    kafka.send(mirror.topic("reused"), {"key": '{"id":9}', "value": '{"op":"r","after":{"id":9}}'})
+    mirror.run("-d")
+    until(lambda: "must not be compacted" in mirror.detail("keyless"))
+
+    changes = """
+        BEGIN;
+        INSERT INTO healthy VALUES (1); INSERT INTO large VALUES (1, repeat('x', 1100000)); INSERT INTO healthy VALUES (2);
+        INSERT INTO toasted VALUES (1, repeat('x', 9000)); UPDATE toasted SET id = id;
+        INSERT INTO warned VALUES (1, repeat('x', 9000)); UPDATE warned SET id = id;
+        INSERT INTO keyless VALUES (1); INSERT INTO "Order Details" VALUES (1); INSERT INTO "Order_Details" VALUES (2);
+        COMMIT;
+    """
+    psql(shop, changes)
+    until(lambda: [mirror.ids(table) for table in ["healthy", "Order_Details-292a789758de", "Order_Details"]], [[1, 2], [1], [2]])
+    until(mirror.paused, {"large", "toasted", "keyless"})
+    assert mirror.failures() == []
+
+    # Neither a restart, even without the option, nor a TRUNCATE resumes a table or removes a warning.
+    mirror.run("--stop")
+    psql(shop, "TRUNCATE large; INSERT INTO large VALUES (2); INSERT INTO healthy VALUES (3)")
+    mirror.options = ("--sink=pause-tables=false",)
+    mirror.run("-d")
+    until(lambda: mirror.ids("healthy"), [1, 2, 3])
+    until(mirror.paused, {"large", "toasted", "keyless"})
+    assert mirror.ids("large") == []
+    advice = {"large": "max.message.bytes", "keyless": "Add a primary key", "reused": "--overwrite"}
+    advice |= dict.fromkeys(["toasted", "warned"], "REPLICA IDENTITY FULL")
+    until(lambda: [table for table, words in advice.items() if words not in mirror.detail(table)], [])
+
+    psql(shop, "ALTER TABLE toasted REPLICA IDENTITY FULL; ALTER TABLE keyless ADD PRIMARY KEY (id)")
+    mirror.run(*(f"--resync={table}" for table in advice))
+    until(lambda: [mirror.ids(table) for table in ["large", "keyless", "reused", "healthy"]], [[2], [1], [], [1, 2, 3]])
+    until(lambda: [name for name, table in mirror.tables().items() if table.get("detail")], ["Order Details"])
+    mirror.run("--remove")
 
 
 def test_a_key_change_sends_a_tombstone_also_with_toasted_values(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
@@ -50,6 +51,9 @@ pub(super) struct Outgoing {
     pub is_flushing: bool,
     pub replaced_timestamps: u64,
     pub failed: Option<KafkaError>,
+    pub isolates_topics: bool,
+    /// The topics whose records are discarded, each with its first error.
+    pub refused: BTreeMap<Arc<str>, KafkaError>,
 }
 
 struct Partition {
@@ -110,6 +114,8 @@ impl Outgoing {
             is_flushing: false,
             replaced_timestamps: 0,
             failed: None,
+            isolates_topics: false,
+            refused: BTreeMap::new(),
         }
     }
 
@@ -186,6 +192,8 @@ impl Outgoing {
 
     /// Takes the next batch of each partition that has one. Returns `None` if there is nothing to send.
     pub(super) fn next_round(&mut self) -> Option<Round> {
+        self.discard_refused();
+
         let mut round = Round { identity: self.identity.clone()?, new: BTreeSet::new(), bytes: 0, batches: Vec::new() };
         for (number, partition) in self.partitions.iter_mut().enumerate() {
             let writer = match partition.full.pop_front() {
@@ -254,6 +262,21 @@ impl Outgoing {
         for batch in batches.into_iter().rev() {
             self.bytes += batch.len();
             partition.full.push_front(batch);
+        }
+    }
+
+    pub(super) fn refuse(&mut self, topic: &str, error: KafkaError) {
+        self.refused.entry(topic.into()).or_insert(error);
+    }
+
+    /// Drops the waiting records of refused topics, so that no partition continues after a missing record.
+    pub(super) fn discard_refused(&mut self) {
+        if self.refused.is_empty() {
+            return;
+        }
+        for partition in self.partitions.iter_mut().filter(|partition| self.refused.contains_key(&partition.of.topic)) {
+            let open = std::mem::replace(&mut partition.open, BatchWriter::new(self.settings.compression, Vec::new()));
+            self.bytes -= open.len() + partition.full.drain(..).map(|batch| batch.len()).sum::<usize>();
         }
     }
 

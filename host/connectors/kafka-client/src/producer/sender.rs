@@ -1,6 +1,6 @@
 //! The task of a producer, which sends its batches until their leaders have stored them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -76,6 +76,9 @@ impl Sender {
                     return;
                 }
             }
+
+            // The last records may have been discarded instead of sent.
+            self.stored.notify_waiters();
         }
     }
 
@@ -97,15 +100,27 @@ impl Sender {
         let mut batches =
             finished.map_err(|error| KafkaError::Settings(format!("a batch cannot be compressed: {error}")))?;
         let identity = &round.identity;
+        let isolates_topics = self.outgoing().isolates_topics;
         if let Some(id) = identity.transactional_id.clone().filter(|_| !round.new.is_empty()) {
             let transaction = Transaction { id, producer: identity.producer, epoch: identity.epoch };
-            self.client.add_partitions(&transaction, &round.new).await?;
+            if isolates_topics {
+                self.add_usable_partitions(&transaction, &mut round.new, &mut batches).await?;
+            } else {
+                self.client.add_partitions(&transaction, &round.new).await?;
+            }
         }
         let mut request_bytes = self.settings.request_bytes;
         loop {
             let last = match self.send(identity, &mut batches, request_bytes).await {
                 Ok(()) if batches.is_empty() => return Ok(()),
                 Ok(()) => None,
+                Err(error) if isolates_topics && error.is_about_topic() => {
+                    let topics: BTreeSet<_> = batches.keys().map(|of| Arc::clone(&of.topic)).collect();
+                    for topic in topics {
+                        self.drop_if_unusable(&topic, &mut batches).await?;
+                    }
+                    Some(Box::new(error))
+                }
                 Err(error) if error.is_transient() => Some(Box::new(error)),
                 Err(error) => return Err(error),
             };
@@ -117,6 +132,47 @@ impl Sender {
             request_bytes = request_bytes.min(RETRY_REQUEST_BYTES);
             tokio::time::sleep(PAUSE).await;
         }
+    }
+
+    /// Adds partitions to a transaction, and drops the batches of the topics that its coordinator refuses.
+    async fn add_usable_partitions(
+        &self,
+        transaction: &Transaction,
+        new: &mut BTreeSet<TopicPartition>,
+        batches: &mut Unstored,
+    ) -> Result<(), KafkaError> {
+        let mut patience = self.client.patience("add partitions to a transaction");
+        while !new.is_empty()
+            && let Some((topic, error)) = self.client.try_add_partitions(transaction, new).await?
+        {
+            if error.is_transient() {
+                self.drop_if_unusable(&topic, batches).await?;
+            } else {
+                self.drop_topic(&topic, error.clone(), batches);
+            }
+
+            let count_before = new.len();
+            new.retain(|of| batches.contains_key(of));
+            if new.len() == count_before {
+                patience.after(error).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Drops the batches of a topic that is deleted or forbidden, rather than unknown to one broker for a moment.
+    async fn drop_if_unusable(&self, topic: &str, batches: &mut Unstored) -> Result<(), KafkaError> {
+        match self.client.await_topic(topic, false).await {
+            Ok(_) => {}
+            Err(error) if error.is_about_topic() => self.drop_topic(topic, error, batches),
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    fn drop_topic(&self, topic: &str, error: KafkaError, batches: &mut Unstored) {
+        batches.retain(|of, _| *of.topic != *topic);
+        self.outgoing().refuse(topic, error);
     }
 
     /// Sends the batches once, and removes those that are done. Returns the error for the others.
@@ -190,8 +246,17 @@ impl Sender {
             Some(code) if self.put_back(&batch, code, answer)? => {}
             Some(code) => {
                 let error = refusals::error(of, &batch, code, answer);
-                batches.insert(of.clone(), batch);
-                return Err(error);
+                let mut outgoing = self.outgoing();
+                if !outgoing.isolates_topics || !error.is_about_topic() || error.is_transient() {
+                    batches.insert(of.clone(), batch);
+                    return Err(error);
+                }
+
+                // Later records reuse the batch's sequence numbers, unless an earlier attempt may have stored it.
+                if code != ResponseError::TopicAuthorizationFailed {
+                    outgoing.put_back(&batch, Vec::new());
+                }
+                outgoing.refuse(&of.topic, error);
             }
         }
         Ok(())

@@ -86,6 +86,28 @@ fn registration(id: &str, timeout: Duration) -> InitProducerIdRequest {
         .with_producer_epoch(-1)
 }
 
+fn addition(transaction: &Transaction, partitions: &BTreeSet<TopicPartition>) -> AddPartitionsToTxnRequest {
+    let topics = by_topic(partitions.iter().map(|partition| (partition.clone(), ()))).into_iter();
+    let topics = topics.map(|(topic, partitions)| {
+        let partitions = partitions.into_iter().map(|(partition, ())| partition).collect();
+        AddPartitionsToTxnTopic::default().with_name(topic_name(&topic)).with_partitions(partitions)
+    });
+    AddPartitionsToTxnRequest::default()
+        .with_v3_and_below_transactional_id(transactional_id(&transaction.id))
+        .with_v3_and_below_producer_id(ProducerId(transaction.producer))
+        .with_v3_and_below_producer_epoch(transaction.epoch)
+        .with_v3_and_below_topics(topics.collect())
+}
+
+/// Returns each topic's own errors. If there are any, the coordinator has added no partition.
+fn addition_errors(answer: &AddPartitionsToTxnResponse) -> impl Iterator<Item = (&str, ResponseError)> {
+    let errors = answer.results_by_topic_v3_and_below.iter().flat_map(|topic| {
+        let codes = topic.results_by_partition.iter().map(|result| result.partition_error_code);
+        codes.filter_map(ResponseError::try_from_code).map(|code| (&**topic.name, code))
+    });
+    errors.filter(|(_, code)| *code != ResponseError::OperationNotAttempted)
+}
+
 impl Client {
     /// Registers a producer for a transactional id. Fences earlier producers, and aborts their open transaction.
     ///
@@ -138,26 +160,32 @@ impl Client {
         transaction: &Transaction,
         partitions: &BTreeSet<TopicPartition>,
     ) -> Result<(), KafkaError> {
-        let topics = by_topic(partitions.iter().map(|partition| (partition.clone(), ()))).into_iter();
-        let topics = topics.map(|(topic, partitions)| {
-            let partitions = partitions.into_iter().map(|(partition, ())| partition).collect();
-            AddPartitionsToTxnTopic::default().with_name(topic_name(&topic)).with_partitions(partitions)
-        });
-        let request = AddPartitionsToTxnRequest::default()
-            .with_v3_and_below_transactional_id(transactional_id(&transaction.id))
-            .with_v3_and_below_producer_id(ProducerId(transaction.producer))
-            .with_v3_and_below_producer_epoch(transaction.epoch)
-            .with_v3_and_below_topics(topics.collect());
+        let request = addition(transaction, partitions);
         let action = format!("add partitions to the transaction \"{}\"", transaction.id);
         let of = Coordinated::Transaction(transaction.id.clone());
-        let first_error = |answer: &AddPartitionsToTxnResponse| {
-            let topics = answer.results_by_topic_v3_and_below.iter();
-            let mut codes =
-                topics.flat_map(|topic| &topic.results_by_partition).map(|result| result.partition_error_code);
-            codes.find(|code| *code != 0 && *code != ResponseError::OperationNotAttempted.code()).unwrap_or_default()
-        };
+        let first_error = |answer: &_| addition_errors(answer).next().map_or(0, |(_, code)| code.code());
         self.call_coordinator(&of, &action, &request, first_error).await?;
         Ok(())
+    }
+
+    /// Like [`Self::add_partitions`], but if a topic is unknown or forbidden, adds nothing and returns it with its error.
+    pub(crate) async fn try_add_partitions(
+        &self,
+        transaction: &Transaction,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Result<Option<(String, KafkaError)>, KafkaError> {
+        const OF_TOPICS: [ResponseError; 2] =
+            [ResponseError::UnknownTopicOrPartition, ResponseError::TopicAuthorizationFailed];
+
+        let action = format!("add partitions to the transaction \"{}\"", transaction.id);
+        let of = Coordinated::Transaction(transaction.id.clone());
+        let other_error = |answer: &_| {
+            addition_errors(answer).find(|(_, code)| !OF_TOPICS.contains(code)).map_or(0, |(_, code)| code.code())
+        };
+        let answer = self.call_coordinator(&of, &action, &addition(transaction, partitions), other_error).await?;
+
+        let refused = addition_errors(&answer).next();
+        Ok(refused.map(|(topic, code)| (topic.to_owned(), KafkaError::refused(format!("write to \"{topic}\""), code))))
     }
 
     pub(super) async fn request_commit(&self, transaction: &Transaction) -> Result<(), KafkaError> {

@@ -59,9 +59,11 @@ impl Plan {
                 ("iceberg", iceberg(to, &database)?)
             }
             Some(("kafka", rest)) => {
+                source["keep-deletes"] = json!(true);
                 let (brokers, prefix) = rest.split_once('/').unwrap_or((rest, ""));
                 let prefix = if prefix.is_empty() { &database } else { prefix };
-                ("kafka", json!({ "topic-prefix": prefix, "properties": { "bootstrap.servers": brokers } }))
+                let properties = json!({ "bootstrap.servers": brokers });
+                ("kafka", json!({ "topic-prefix": prefix, "properties": properties, "pause-tables": true }))
             }
             _ => bail!("unsupported destination in --to: expected postgres://…, iceberg+https://… or kafka://…"),
         };
@@ -106,7 +108,10 @@ impl Plan {
             self.source["exclude-columns"] == json!([]) && self.source["resync"].is_null(),
             "the cluster runs Millrace 0.4, which supports neither --exclude-column nor --resync\nUpgrade the cluster first."
         );
-        remove(&mut self.source, &["table-states", "exclude-columns", "mark-snapshots", "fill-defaults"]);
+        remove(
+            &mut self.source,
+            &["table-states", "exclude-columns", "mark-snapshots", "fill-defaults", "keep-deletes"],
+        );
         remove(&mut self.sink, &["pause-tables", "owner", "source"]);
         Ok(())
     }
@@ -159,7 +164,7 @@ impl Plan {
     }
 
     pub fn bundle(&self) -> Result<Vec<u8>> {
-        let manifest = json!({
+        let mut manifest = json!({
             "application": { "name": "mirror", "version": "1" },
             "graph": {
                 "name": self.job_name,
@@ -170,6 +175,14 @@ impl Plan {
                 "edges": [{ "from": "changes", "to": "copy", "partitioning": "forward", "format": "json" }],
             },
         });
+
+        // Kafka's table states need a single subtask. Further ones would be idle, since one reads the whole database.
+        if self.connector == "kafka" && self.has_sink_states() {
+            for node in ["changes", "copy"] {
+                manifest["graph"]["nodes"][node]["parallelism"] = json!(1);
+                manifest["graph"]["nodes"][node]["max-parallelism"] = json!(1);
+            }
+        }
         Ok(write_bundle(&Manifest::parse(toml::to_string(&manifest)?.as_bytes())?, &BTreeMap::new())?)
     }
 }
