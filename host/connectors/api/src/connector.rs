@@ -360,11 +360,12 @@ pub trait SinkConnector: Send + Sync {
     }
 
     /// Gives up the ownership of the target tables, once the sink's job has ended for good. Their rows stay.
+    /// Returns whether the sink has owned a table.
     ///
     /// # Errors
     /// If the target cannot be changed.
-    async fn release(&self, _policy: &AccessPolicy) -> Result<(), ConnectorError> {
-        Ok(())
+    async fn release(&self, _policy: &AccessPolicy) -> Result<bool, ConnectorError> {
+        Ok(false)
     }
 
     /// Creates a writer. Commits the prepared output of the restored checkpoint. Then removes the output that earlier

@@ -30,7 +30,7 @@ const COLUMNS: &str = "\
         (SELECT opcnamespace::regnamespace FROM pg_opclass JOIN pg_am ON pg_am.oid = opcmethod \
          WHERE amname = 'btree' AND opcdefault AND opcintype = base.oid), \
         ARRAY(SELECT enumlabel FROM pg_enum WHERE enumtypid = base.oid ORDER BY enumsortorder), base.modifier, a.attndims, \
-        a.attrelid \
+        a.attrelid, (SELECT json_agg(enumlabel) FROM pg_enum WHERE enumtypid IN (base.oid, t.typelem)) \
     FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid, LATERAL ( \
         WITH RECURSIVE types (oid, next, modifier) AS ( \
             SELECT t.oid, t.typbasetype, greatest(a.atttypmod, t.typtypmod) UNION \
@@ -81,6 +81,8 @@ pub struct Column {
     operators: Option<String>,
     /// The labels of an enum, in their order.
     pub labels: String,
+    /// The labels of an enum or of the enum in an array, as JSON. Unlike `labels`, no checkpoint depends on this.
+    pub accepted_labels: Option<String>,
     pub kind: Kind,
     pub is_not_null: bool,
     pub has_default: bool,
@@ -217,6 +219,7 @@ impl Table {
                 is_virtual: row.is(10),
                 operators: row.optional(12)?,
                 labels: row.get(13)?,
+                accepted_labels: row.optional(17)?,
                 declared_type: row.get(11)?,
             });
         }

@@ -40,9 +40,21 @@ pub struct ServerError {
     pub code: String,
     pub message: String,
     pub detail: Option<String>,
-    pub names_table: bool,
     /// Whether a publication does not exist, or did not when a change was made.
     pub lacks_publication: bool,
+    pub objects: Box<Objects>,
+}
+
+/// The names that the server reports with a violated constraint.
+#[derive(Debug, Clone, Default)]
+pub struct Objects {
+    pub schema: Option<String>,
+    pub table: Option<String>,
+    pub column: Option<String>,
+    pub domain: Option<String>,
+    pub constraint: Option<String>,
+    /// Whether the error has a call stack, as it does within a function or a `COPY`.
+    pub has_context: bool,
 }
 
 impl ServerError {
@@ -52,7 +64,7 @@ impl ServerError {
         let is_refused =
             ["22", "23", "44", "P0"].iter().any(|class| self.code.starts_with(class)) && self.code != "2200H";
         // An index entry that is too large, but not a database that must be vacuumed.
-        is_refused || (self.code == "54000" && self.names_table)
+        is_refused || (self.code == "54000" && self.objects.table.is_some())
     }
 
     /// Returns whether the transaction lost against another one, and may be repeated.

@@ -23,6 +23,7 @@ mod options;
 mod part;
 mod records;
 mod registry;
+mod repairs;
 mod replacing;
 mod restoring;
 mod routing;
@@ -75,6 +76,23 @@ impl PostgresSink {
             let Some(registry) = Registry::of(&mut connection, &self.0).await? else { return Ok(None) };
             let is_denied = registry.access(&mut connection).await? == registry::Access::Denied;
             Ok(is_denied.then(|| in_place::warning(&registry.schema)))
+        };
+        database.probe(ask).await
+    }
+
+    /// Returns the tables that have an identity column or a default from a sequence, as `SCHEMA.TABLE`.
+    pub async fn tables_with_sequences(&self, policy: &AccessPolicy) -> Result<Vec<String>, ConnectorError> {
+        const TABLES: &str = "\
+            SELECT nspname || '.' || relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace \
+            WHERE NOT relispartition AND NOT starts_with(relname, 'millrace_sink_') AND c.oid IN ( \
+                SELECT attrelid FROM pg_attribute WHERE attidentity <> '' AND NOT attisdropped UNION \
+                SELECT adrelid FROM pg_attrdef d JOIN pg_depend ON (classid, objid) = (d.tableoid, d.oid) \
+                    JOIN pg_sequence ON (refclassid, refobjid) = ('pg_class'::regclass, seqrelid)) ORDER BY 1";
+
+        let database = self.0.database();
+        let ask = async {
+            let rows = database.connect(policy, Mode::Sql).await?.query(TABLES, &[]).await?;
+            rows.iter().map(|row| row.get(0)).collect()
         };
         database.probe(ask).await
     }
@@ -163,12 +181,12 @@ impl SinkConnector for PostgresSink {
         Ok(mirroring::compare_columns(table.as_ref(), description))
     }
 
-    async fn release(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+    async fn release(&self, policy: &AccessPolicy) -> Result<bool, ConnectorError> {
         let release = async {
             let mut connection = self.0.database().connect(policy, Mode::Sql).await?;
             match Registry::of(&mut connection, &self.0).await? {
                 Some(registry) => registry.release(&mut connection).await,
-                None => Ok(()),
+                None => Ok(false),
             }
         };
         release.await.map_err(|error| error.at(&self.0.url))

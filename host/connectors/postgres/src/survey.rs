@@ -9,6 +9,7 @@ use millrace_connector_api::{AccessPolicy, ConnectorError};
 use crate::catalog::TableName;
 use crate::client::{Connection, Database, Mode, Row};
 use crate::error::{Error, Result};
+use crate::standby;
 
 /// By default, a mirror's replication slot is named with this prefix and the mirror's name.
 pub const MIRROR_SLOT_PREFIX: &str = "millrace_mirror_";
@@ -57,6 +58,8 @@ pub struct Survey {
     pub(crate) instance: String,
     /// The database's replication slots.
     pub slots: Vec<Slot>,
+    /// A warning if the server would count a mirror of this database as a synchronous standby.
+    pub standby_warning: Option<String>,
     /// Whether a sink has created its staging tables here.
     pub has_sink_tables: bool,
     /// The ids of the jobs that have written here.
@@ -90,7 +93,8 @@ impl Survey {
     async fn read(connection: &mut Connection) -> Result<Self> {
         let instance = connection.query_one(INSTANCE, &[]).await?.get(0)?;
         let id = query_if_allowed(connection, ID).await?.first().map(|row| row.get(0)).transpose()?;
-        let mut survey = Self { id, instance, ..Self::default() };
+        let standby_warning = standby::warning(connection).await?;
+        let mut survey = Self { id, instance, standby_warning, ..Self::default() };
 
         for row in query_if_allowed(connection, SLOTS).await? {
             survey.slots.push(Slot {

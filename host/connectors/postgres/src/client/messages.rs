@@ -150,7 +150,12 @@ fn server_error(body: &[u8]) -> ServerError {
             b'C' => error.code = text,
             b'M' => error.message = text,
             b'D' => error.detail = Some(text),
-            b't' => error.names_table = true,
+            b't' => error.objects.table = Some(text),
+            b's' => error.objects.schema = Some(text),
+            b'c' => error.objects.column = Some(text),
+            b'd' => error.objects.domain = Some(text),
+            b'n' => error.objects.constraint = Some(text),
+            b'W' => error.objects.has_context = true,
             _ => {}
         }
     }

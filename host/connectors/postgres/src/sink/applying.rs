@@ -7,6 +7,7 @@ use millrace_connector_api::TaskLog;
 
 use super::options::Rejected;
 use super::part::{Change, Part};
+use super::repairs::{self, MATCH_SOURCE};
 use super::table_errors::in_statement;
 use super::target::MISFIT;
 use crate::catalog::{Table, TableName};
@@ -29,9 +30,7 @@ const COPIED_ROWS_MIN: usize = 100;
 
 /// What to do about a row that a checkpoint has, so that no new code can change it.
 const STUCK: &str = "fix the target table so that the job can resume; or run the job from its checkpoint with \
-                     rejected = \"skip\" (SQL: 'sink.rejected' = 'skip'; mirror: --sink rejected=skip)";
-
-const PAUSED: &str = "fix the target table, and take a new snapshot of it (mirror: --resync TABLE)";
+                     rejected = \"skip\" (SQL: 'sink.rejected' = 'skip')";
 
 /// What happens to changes that fail.
 #[derive(Clone, Copy)]
@@ -47,6 +46,12 @@ pub struct Rules<'a> {
     pub mirrored: Option<&'a HashSet<TableName>>,
     pub combining: Combining,
     pub log: &'a dyn TaskLog,
+}
+
+impl Rules<'_> {
+    fn is_mirror(self) -> bool {
+        self.pauses_tables || self.mirrored.is_some()
+    }
 }
 
 /// Which rows may share a statement. If such a statement fails, the transaction is repeated with the next way.
@@ -68,6 +73,8 @@ pub struct Prepared<'a> {
     combined: Vec<usize>,
     /// The part's tables as they are now, by the names in its statements.
     pub tables: HashMap<&'a TableName, Table>,
+    /// The table that errors name for each statement. The statement itself may write to a snapshot table.
+    pub targets: Vec<TableName>,
 }
 
 impl<'a> Prepared<'a> {
@@ -105,18 +112,18 @@ impl<'a> Prepared<'a> {
         match (error, positions.get(parsed)) {
             (Some(error), Some(at)) => Err(in_statement(*at, Error::Server(error))),
             (Some(error), None) => Err(Error::Server(error)),
-            (None, _) => Ok(Self { connection, part, texts, combined, tables }),
+            (None, _) => Ok(Self { connection, part, texts, combined, tables, targets: names }),
         }
     }
 
     /// Has the server parse the values, without changing a row.
-    pub async fn check(mut self) -> Result<()> {
+    pub async fn check(mut self, is_mirror: bool) -> Result<()> {
         let changes = &self.part.changes;
         if self.run_combined(changes, None).await?.0.error.is_none() {
             return Ok(());
         }
         let Outcome { bound, error, .. } = self.run(changes, false).await?;
-        error.map_or(Ok(()), |error| Err(self.refused(changes.get(bound), error, MISFIT)))
+        error.map_or(Ok(()), |error| Err(self.refused(changes.get(bound), error, is_mirror, MISFIT)))
     }
 
     /// Applies changes of the part within the connection's transaction.
@@ -130,15 +137,12 @@ impl<'a> Prepared<'a> {
         let (Outcome { changed, error, .. }, sizes) = self.run_combined(changes, Some(rules.combining)).await?;
         let is_combined = sizes.get(changed.len()) > Some(&1);
         let changed: Vec<u64> = changed.into_iter().zip(sizes).flat_map(|(rows, size)| repeat_n(rows, size)).collect();
-        let stuck = if rules.pauses_tables { PAUSED } else { STUCK };
+        let stuck = if rules.is_mirror() { MATCH_SOURCE } else { STUCK };
         match error {
             Some(error) if is_combined && !error.is_conflict() => return Err(Error::InCombinedRows(error)),
             Some(error) => {
-                return Err(self.refused(
-                    changes.get(changed.len()),
-                    error,
-                    if rules.is_staged { stuck } else { MISFIT },
-                ));
+                let remedy = if rules.is_staged { STUCK } else { MISFIT };
+                return Err(self.refused(changes.get(changed.len()), error, rules.is_mirror(), remedy));
             }
             None => {}
         }
@@ -151,7 +155,9 @@ impl<'a> Prepared<'a> {
         faults.next().map_or(Ok(()), |(at, fault)| Err(in_statement(at, Error::unusable(fault, stuck))))
     }
 
-    async fn apply_or_skip(&mut self, mut rest: &[Change<'_>], Rules { log, .. }: Rules<'_>) -> Result<()> {
+    async fn apply_or_skip(&mut self, mut rest: &[Change<'_>], rules: Rules<'_>) -> Result<()> {
+        let log = rules.log;
+
         // A deferred constraint would fail the commit, where no row can be skipped.
         self.connection.execute("SET CONSTRAINTS ALL IMMEDIATE").await?;
         let mut count = CHANGES_PER_SAVEPOINT;
@@ -166,7 +172,7 @@ impl<'a> Prepared<'a> {
                 continue;
             };
             if !error.is_about_row() || changed.len() >= changes.len() {
-                return Err(self.refused(changes.get(changed.len()), error, MISFIT));
+                return Err(self.refused(changes.get(changed.len()), error, rules.is_mirror(), MISFIT));
             }
             self.connection.execute("ROLLBACK TO millrace; RELEASE millrace").await?;
             if changed.is_empty() {
@@ -242,19 +248,33 @@ impl<'a> Prepared<'a> {
         changes.iter().zip(changed).filter(|(_, rows)| **rows == 0).filter_map(move |(change, _)| fault(change))
     }
 
-    fn refused(&self, change: Option<&Change<'_>>, error: ServerError, remedy: &'static str) -> Error {
+    /// Explains why the server has refused a change. A mirror gets its own advice instead of `remedy`.
+    fn refused(&self, change: Option<&Change<'_>>, error: ServerError, is_mirror: bool, remedy: &'static str) -> Error {
         let Some(change) = change else { return Error::Server(error) };
-        let error = if error.is_about_row() {
-            Error::unusable(self.describe(change, &error.to_string()), remedy)
-        } else {
+        let error = if !error.is_about_row() {
             Error::Server(error)
+        } else if is_mirror && let Some(sql) = self.repair_sql(change, &error) {
+            repairs::refusal(&self.targets[change.statement], &error, &sql)
+        } else {
+            Error::unusable(self.describe(change, &error.to_string()), if is_mirror { MATCH_SOURCE } else { remedy })
         };
         in_statement(change.statement, error)
     }
 
+    fn repair_sql(&self, change: &Change<'_>, error: &ServerError) -> Option<String> {
+        let statement = &self.part.statements[change.statement];
+        repairs::drop_constraint(&self.targets[change.statement], error)
+            .or_else(|| repairs::add_enum_values(self.tables.get(&statement.table)?, statement, &change.values))
+    }
+
     fn describe(&self, change: &Change<'_>, reason: &str) -> String {
-        let (table, sql) = (&self.part.statements[change.statement].table, shortened(&self.texts[change.statement]));
+        let table = &self.targets[change.statement];
         let values = shortened(&serde_json::json!(change.values).to_string());
+        if *table != self.part.statements[change.statement].table {
+            return format!("the snapshot of {table} failed: {reason}. The values were {values}");
+        }
+
+        let sql = shortened(&self.texts[change.statement]);
         format!("a change of {table} failed: {reason}. The statement was {sql} with {values}")
     }
 }

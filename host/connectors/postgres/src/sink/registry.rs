@@ -284,11 +284,15 @@ impl Registry {
         connection.execute(&format!("DROP TABLE IF EXISTS {}", snapshot.quoted())).await.map(drop)
     }
 
-    /// Forgets all tables of this owner, and drops its unfinished snapshots.
-    pub async fn release(&self, connection: &mut Connection) -> Result<()> {
-        match connection.query(&format!("DELETE FROM {} WHERE owner = $1", self.table()), &[&self.owner]).await {
-            Ok(_) => self.drop_leftovers(connection, None).await,
-            Err(error) if error.has_code("42P01") => Ok(()),
+    /// Forgets all tables of this owner, and drops its unfinished snapshots. Returns whether it has owned a table.
+    pub async fn release(&self, connection: &mut Connection) -> Result<bool> {
+        let delete = format!("DELETE FROM {} WHERE owner = $1 RETURNING owns", self.table());
+        match connection.query(&delete, &[&self.owner]).await {
+            Ok(rows) => {
+                self.drop_leftovers(connection, None).await?;
+                Ok(rows.iter().any(|row| row.is(0)))
+            }
+            Err(error) if error.has_code("42P01") => Ok(false),
             Err(error) => Err(error),
         }
     }

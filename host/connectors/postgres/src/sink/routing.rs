@@ -13,7 +13,7 @@ use super::part::{Part, Step, Stored};
 use super::registry::{Registry, State};
 use super::table_errors::pause_reason;
 use super::triggers::TriggerCheck;
-use super::{foreign_keys, replacing};
+use super::{foreign_keys, repairs, replacing};
 use crate::catalog::TableName;
 use crate::client::Connection;
 use crate::error::{Error, Result};
@@ -126,6 +126,7 @@ impl Router {
 
         let apply = async {
             let mut prepared = Prepared::new(connection, kinds, &part).await?;
+            prepared.targets.clone_from(&targets);
             self.cascades.apply(&mut prepared, kinds, rules).await?;
             self.triggers.add(&mut prepared).await
         };
@@ -159,6 +160,7 @@ impl Router {
             (Step::EndSnapshot, Some(snapshot)) => {
                 self.registry.check_snapshot(&snapshot).inspect_err(|error| self.note_error(name, error))?;
                 let published = replacing::publish(connection, kinds, &snapshot, name, rules.mirrored).await;
+                let published = published.map_err(|error| repairs::explain(name, error));
                 published.inspect_err(|error| self.note_error(name, error))?;
                 self.cascades.forget(name);
                 self.triggers.restart(connection, &self.registry, name).await?;

@@ -53,18 +53,20 @@ pub enum Match<C> {
     Equal(Vec<C>),
 }
 
-impl Action<usize> {
+impl<C: Clone> Action<C> {
     /// Returns the column of each parameter.
-    pub fn parameters(&self) -> impl Iterator<Item = usize> {
+    pub fn parameters(&self) -> impl Iterator<Item = C> {
         let (columns, row) = match self {
             Self::Insert { columns } | Self::Upsert { columns, .. } => (&columns[..], None),
             Self::Update { columns, row } => (&columns[..], Some(row)),
             Self::Delete { row } | Self::DeleteMoved { row } => (&[][..], Some(row)),
             Self::DeleteAll => (&[][..], None),
         };
-        columns.iter().chain(row.into_iter().flat_map(|(Match::Key(columns) | Match::Equal(columns))| columns)).copied()
+        columns.iter().chain(row.into_iter().flat_map(|(Match::Key(columns) | Match::Equal(columns))| columns)).cloned()
     }
+}
 
+impl Action<usize> {
     /// Replaces the positions of columns by their names.
     pub fn named(&self, names: impl Fn(&[usize]) -> Vec<String>) -> Action<String> {
         let of_match = |row: &Match<usize>| match row {

@@ -9,6 +9,7 @@ use millrace_formats::typed::RowType;
 use tokio::time::Instant;
 
 use super::options::{Options, RecordFormat, Rejected};
+use super::repairs::{self, MATCH_SOURCE};
 use super::validity::is_certainly_valid;
 use crate::catalog::{Column, Table, TableName};
 use crate::client::Connection;
@@ -175,14 +176,19 @@ impl Target {
         // A trigger may fill them in.
         for (at, column) in required.filter(|_| !self.table.has_triggers) {
             if values.get(at).map_or(is_new && !column.has_default, Option::is_none) {
-                return Err(self.misfit(&column.name, "is NOT NULL, but the record has no value for it"));
+                let error = self.misfit(&column.name, "is NOT NULL, but the record has no value for it");
+                if self.is_mirrored {
+                    return Err(repairs::advise(&error.to_string(), &repairs::drop_not_null(&self.name, &column.name)));
+                }
+                return Err(error);
             }
         }
         Ok(())
     }
 
     fn misfit(&self, column: &str, fault: &str) -> Error {
-        Error::unusable(format!("the column \"{column}\" of {} {fault}", self.name), MISFIT)
+        let remedy = if self.is_mirrored { MATCH_SOURCE } else { MISFIT };
+        Error::unusable(format!("the column \"{column}\" of {} {fault}", self.name), remedy)
     }
 }
 
@@ -191,8 +197,7 @@ pub fn check_types(targets: &HashMap<TableName, Target>, tables: &HashMap<&Table
 }
 
 /// What to do about a record that does not fit.
-pub const MISFIT: &str = "correct the record or the table, or set rejected = \"skip\" (SQL: 'sink.rejected' = 'skip'; \
-                          mirror: --sink rejected=skip)";
+pub const MISFIT: &str = "correct the record or the table, or set rejected = \"skip\" (SQL: 'sink.rejected' = 'skip')";
 
 fn check_key<'a>(column: &Column, text: Text<'a>) -> Result<Text<'a>, String> {
     if column.kind != Kind::Integer && text.as_ref().is_some_and(|text| is_rounded(column, text)) {

@@ -231,7 +231,7 @@ impl Writer {
             let prepared = Prepared::new(connection, &mut self.kinds, &part).await?;
             check_types(&self.targets, &prepared.tables)?;
             if needs_check && self.options.rejected == Rejected::Fail {
-                prepared.check().await?;
+                prepared.check(self.mirrored.is_some()).await?;
             }
         }
         staging.store(connection, self.stored, &encoded).await?;
