@@ -109,14 +109,14 @@ async fn no_change_of_destination_hides_missed_changes() -> Result<()> {
 
 /// Makes the events of a source table.
 #[derive(Clone)]
-struct Source {
+pub struct Source {
     name: String,
     columns: Vec<Value>,
     key: Value,
 }
 
 impl Source {
-    fn new(name: &str, columns: &[(&str, &str)]) -> Self {
+    pub fn new(name: &str, columns: &[(&str, &str)]) -> Self {
         let columns = columns.iter().map(|(name, typed)| json!({ "name": name, "type": "", "typed": typed }));
         Self { name: name.to_owned(), columns: columns.collect(), key: json!(["id"]) }
     }
@@ -125,16 +125,16 @@ impl Source {
         with(fields, &json!({ "source": { "schema": "public", "table": self.name } })).to_string()
     }
 
-    fn describe(&self, snapshot: &str) -> String {
+    pub fn describe(&self, snapshot: &str) -> String {
         let continues = snapshot != "begins";
         self.event(&json!({ "op": "s", "columns": self.columns, "key": self.key, "snapshot": snapshot, "continues": continues }))
     }
 
-    fn insert(&self, row: &Value) -> String {
+    pub fn insert(&self, row: &Value) -> String {
         self.event(&json!({ "op": "c", "after": row }))
     }
 
-    fn snapshot(&self, row: &Value) -> [String; 3] {
+    pub fn snapshot(&self, row: &Value) -> [String; 3] {
         [self.describe("begins"), self.insert(row), self.event(&json!({ "op": "e" }))]
     }
 
@@ -147,7 +147,7 @@ impl Source {
     }
 
     /// Returns the arguments for an oracle.
-    fn copy(&self) -> Value {
+    pub fn copy(&self) -> Value {
         json!([format!("copies.{}", self.name)])
     }
 
@@ -158,7 +158,7 @@ impl Source {
         Ok(())
     }
 
-    fn expect_status(&self, job: &Job, words: &str) -> Result<()> {
+    pub fn expect_status(&self, job: &Job, words: &str) -> Result<()> {
         let log = job.log.text();
         let prefix = format!("public.{} is ", self.name);
         ensure!(
@@ -169,7 +169,7 @@ impl Source {
     }
 }
 
-async fn start(lake: &Lake) -> Result<Job> {
+pub async fn start(lake: &Lake) -> Result<Job> {
     let options = json!({
         "table": null, "namespace": "copies", "format": "debezium-json", "evolve": true, "commit-interval": "100000 h",
         "pause-tables": true, "owner": "first",
@@ -337,7 +337,7 @@ async fn a_forbidden_location_pauses_only_its_table(lake: &mut Lake) -> Result<(
     let tables = names.map(|name| Source::new(name, &[("id", "INT")]));
     let [forbidden @ .., open] = &tables;
     lake.oracle.call("relays.deny", json!(["/no_access/"]))?;
-    for table in &tables {
+    for table in tables.iter().rev() {
         job.write(0, &table.snapshot(&json!({ "id": 1 }))).await?;
     }
     job.complete(ROLLING).await?;
@@ -450,13 +450,15 @@ async fn a_table_has_one_owner(lake: &mut Lake) -> Result<()> {
     first.complete(SnapshotKind::Checkpoint).await?;
 
     let mut second = start(lake).await?;
-    for (takes_over, status) in [(false, "belongs to the mirror"), (true, "None")] {
-        second.options = with(&second.options, &json!({ "owner": "second", "take-over": takes_over }));
-        second.start(1, None).await?;
-        second.write(0, &table.snapshot(&json!({ "id": 2 }))).await?;
-        second.complete(SnapshotKind::Checkpoint).await?;
-        table.expect_status(&second, status)?;
-    }
+    second.options = with(&second.options, &json!({ "owner": "second" }));
+    second.start(1, None).await?;
+    refused(second.write(0, &table.snapshot(&json!({ "id": 2 }))).await, "belongs to the mirror")?;
+
+    second.options = with(&second.options, &json!({ "take-over": true }));
+    second.start(1, None).await?;
+    second.write(0, &table.snapshot(&json!({ "id": 2 }))).await?;
+    second.complete(SnapshotKind::Checkpoint).await?;
+    table.expect_status(&second, "None")?;
 
     first.write(0, &[table.insert(&json!({ "id": 3 }))]).await?;
     first.complete(ROLLING).await?;

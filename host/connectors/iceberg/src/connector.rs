@@ -111,7 +111,7 @@ impl SinkConnector for Iceberg {
         blocking(move || Ok(reading::compare_columns(&mut catalog, &name, &description)?)).await
     }
 
-    async fn release(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
+    async fn release(&self, policy: &AccessPolicy) -> Result<bool, ConnectorError> {
         let options = Arc::clone(&self.0);
         let mut catalog = Catalog::new(&options, policy)?;
         blocking(move || Ok(catalog.release(&options)?)).await

@@ -24,6 +24,8 @@ pub struct Wanted<'a> {
     /// The columns that the subtask has staged before.
     pub staged: &'a [StagedColumn],
     pub must_be_empty: bool,
+    /// Whether the job is new, and none of its checkpoints has a table yet.
+    pub is_first_start: bool,
 }
 
 impl Wanted<'_> {

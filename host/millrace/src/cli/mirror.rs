@@ -62,7 +62,8 @@ pub(crate) struct Mirror {
     /// Take a new snapshot of these tables, which also resumes paused ones. Same format as --table; may be repeated.
     #[arg(long, value_name = "PATTERN", conflicts_with_all = ["overwrite", "verify", "remove", "status", "stop"])]
     pub(crate) resync: Vec<String>,
-    /// Print the state of each table, the replication lag and the retained WAL.
+    /// Print the state of each table, the replication lag and the retained WAL. Exits with status 0 even if tables are
+    /// paused or the job is restarting.
     #[arg(long, group = "action")]
     pub(crate) status: bool,
     /// Commit what the mirror has read, and stop it. Its replication slot stays.

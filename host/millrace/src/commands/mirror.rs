@@ -88,16 +88,18 @@ async fn run_action(options: Mirror) -> Result<()> {
     let name = &found.name;
     let mut plan = Plan::new(&options, name.clone())?;
     if options.status {
-        let Some(job) = found.running_job() else { bail!(status::not_running(&plan, &found)) };
-        return status::print(&client, name, &job.id, options.cluster.json).await;
+        let Some(job) = found.running_job() else { bail!(status::not_running(&options, &plan, &found)) };
+        return status::print(&client, &plan, &job.id, options.cluster.json).await;
     }
 
+    plan.settings.source.identify(found.databases.source.as_ref());
+    plan.settings.target.identify(found.databases.target.as_ref());
     let progress = Progress::new(options.cluster.json);
     if options.remove {
         return stopping::remove(&client, &options, &plan, &found, &progress).await;
     }
     if options.stop {
-        let Some(job) = found.running_job() else { bail!(status::not_running(&plan, &found)) };
+        let Some(job) = found.running_job() else { bail!(status::not_running(&options, &plan, &found)) };
         if let Some(declaration) = &job.declaration {
             progress.warn(&format!(
                 "Warning: the next `millrace apply` resumes this mirror, unless its file has stopped = true for {declaration}."
@@ -106,8 +108,6 @@ async fn run_action(options: Mirror) -> Result<()> {
         return stopping::stop(&client, &options, &job.id, &progress).await;
     }
 
-    plan.settings.source.identify(found.databases.source.as_ref());
-    plan.settings.target.identify(found.databases.target.as_ref());
     plan.settings.has_chosen_name |= found.settings().is_some_and(|earlier| earlier.has_chosen_name);
     for earlier in [found.settings(), found.last_settings(&plan)].into_iter().flatten() {
         plan.keep_widened_exclusions(earlier, &options);
@@ -119,6 +119,10 @@ async fn run_action(options: Mirror) -> Result<()> {
         }
         plan.omit_table_states()?;
         progress.warn("Warning: the cluster runs Millrace 0.4, so the mirror has no table states or atomic snapshots.");
+    }
+
+    if let Some(source) = &found.databases.source {
+        status::warn_about_source(source, &progress);
     }
 
     let (job, launch) = launch(&client, &options, &plan, &found, &progress).await?;
@@ -168,9 +172,10 @@ async fn launch(
         return overwrite(client, options, plan, found, job, progress).await;
     }
 
+    let name = &plan.name;
     ensure!(
         !options.detached,
-        "this mirror is already running as job {job}\n\
+        "the mirror {name} is already running as job {job}\n\
          Use --status to see its progress, or --resync to copy tables again. To change the mirror, use --stop and \
          then rerun this command. To start another mirror, choose another --name."
     );
@@ -272,7 +277,9 @@ async fn overwrite(
     let has_paused_table = Status::of(client, job).await?.tables_in(MirroredState::Paused).next().is_some();
     let running = match found.settings() {
         Some(running) if has_paused_table => running,
-        _ => bail!("this mirror is already running as job {job}\nUse --stop, and then rerun this command."),
+        _ => {
+            bail!("the mirror {} is already running as job {job}\nUse --stop, and then rerun this command.", plan.name)
+        }
     };
 
     plan.settings.check_restart("--overwrite", running, found.may_be_elsewhere)?;
@@ -347,10 +354,18 @@ async fn attend(
         }
         Start::Failed(failure) => bail!("{failure}\nJob {job} is restarting and will resume once the cause is fixed."),
         Start::Accepted(status) if options.detached || launch == Launch::Restarted => {
+            for table in status.tables_in(MirroredState::Streaming).filter(|table| !table.detail.is_empty()) {
+                progress.warn(&table_line(table));
+            }
+
             let paused: Vec<String> = status.tables_in(MirroredState::Paused).map(table_line).collect();
             if !paused.is_empty() {
-                let report =
-                    format!("{}\nThe mirror keeps running for its other tables. {RESYNC_ADVICE}", paused.join("\n"));
+                let report = format!(
+                    "{}\nThe mirror keeps running, and keeps its replication slot. {RESYNC_ADVICE} If you do not want \
+                     this mirror, use --name {} --remove.",
+                    paused.join("\n"),
+                    plan.name
+                );
                 ensure!(launch != Launch::Created, report);
                 progress.warn(&report);
             }
@@ -424,7 +439,8 @@ async fn start(client: &Client, options: &Mirror, plan: &Plan, progress: &Progre
     } else {
         ensure!(
             options.resync.is_empty(),
-            "this mirror has no checkpoint to resume from\nCheck its --name, or use --overwrite to copy all tables."
+            "the mirror {} has no checkpoint to resume from\nCheck its --name, or use --overwrite to copy all tables.",
+            plan.name
         );
         Launch::Created
     };

@@ -152,7 +152,7 @@ def test_removing_a_mirror_commits_before_its_interval(sql: Sql, postgres: Postg
 
 
 def test_a_mirror_enters_another_namespace_only_with_all_rows(
-    sql: Sql, postgres: Postgres, s3: dict[str, str], lake: Catalog
+    sql: Sql, postgres: Postgres, s3: dict[str, str], lake: Catalog, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shop = database(postgres, "moving")
     psql(shop, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
@@ -172,12 +172,23 @@ def test_a_mirror_enters_another_namespace_only_with_all_rows(
     until(lambda: lines(lake, "moving.t", "id"), ["1", "2"])
     run(*mirror, default, "--remove")
 
-    # The command fails only if the table pauses before it returns.
-    with contextlib.suppress(RuntimeError):
-        run(*mirror, chosen, "-d")
-    until(lambda: "--overwrite" in run(*mirror, chosen, "--status"))
+    monkeypatch.setenv("MILLRACE_SECRET_LAKE_ID", s3["access_key"])
+    monkeypatch.setenv("MILLRACE_SECRET_LAKE", s3["secret_key"])
+    assert 'its tables in the namespace "chosen"' in run(*mirror, chosen, "--remove")
+
+    # Without a checkpoint, the refused job leaves nothing to resume from.
+    no_checkpoint = "-Dexecution.checkpointing.interval=1000h"
+    with pytest.raises(RuntimeError, match="(?s)has rows already.*The job was cancelled"):
+        run(*mirror, chosen, no_checkpoint, "-d")
     run(*mirror, chosen, "--overwrite", "-d")
     until(lambda: lines(lake, "chosen.t", "id"), ["1", "2"])
+
+    second = [argument.replace("--name=moving", "--name=moving_too") for argument in mirror]
+    with pytest.raises(RuntimeError, match='(?s)belongs to the mirror "moving".*retains no WAL'):
+        run(*second, chosen, no_checkpoint, "--overwrite", "-d")
+    assert len(sql.jobs()) == 1
+    assert psql(shop, "SELECT slot_name FROM pg_replication_slots WHERE database = 'moving'") == ["millrace_mirror_moving"]
+
     with pytest.raises(RuntimeError, match="already running"):
         run(*mirror, chosen, "--overwrite", "-d")
     run(*mirror, chosen, "--remove")
@@ -259,5 +270,4 @@ def test_requests_to_a_catalog_are_signed_as_botocore_signs_them(tmp_path: Path)
             Sql(address, tmp_path).run(
                 table("o", "n INT", f"{options} s3.region=eu-west-1 {' '.join(KEYS)}") + "INSERT INTO o VALUES (1)"
             )
-    # After a 403, the sink reads the configuration again to tell a forbidden table from rejected credentials.
-    assert Glue.signed == [True, True, True]
+    assert Glue.signed == [True, True]

@@ -143,11 +143,11 @@ def test_a_mirror_resumes_with_a_wider_exclusion_but_not_into_another_database(s
     mirror = Mirror(sql, shop, copy)
     mirror.run("--name=widened", "--exclude-column=t.email", "-d")
     mirror.run("--stop")
-    with pytest.raises(RuntimeError, match="Its name is widened. To resume it"):
+    with pytest.raises(RuntimeError, match="(?s)the mirror widened is not running.*To resume it"):
         mirror.run("--status")
     with pytest.raises(RuntimeError, match="must be a URL"):
         Mirror(sql, "host=127.0.0.1 dbname=shop", copy).run("-d")
-    with pytest.raises(RuntimeError, match="last wrote to another database"):
+    with pytest.raises(RuntimeError, match='last wrote to another destination, the database "widened_copy"'):
         Mirror(sql, shop, other).run("--name=widened", "--exclude-column=t.email", "-d")
     with pytest.raises(RuntimeError, match="last ran with --exclude-column"):
         mirror.run("--exclude-column=u.email", "-d")

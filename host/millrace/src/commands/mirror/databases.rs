@@ -16,7 +16,7 @@ pub(super) struct Databases {
 
 impl Databases {
     pub async fn ask(plan: &Plan) -> Self {
-        let (source, target) = tokio::join!(if_reachable(slot::survey_source(plan)), ask_target(plan));
+        let (source, target) = tokio::join!(ask_source(plan), ask_target(plan));
         Self { source, target }
     }
 
@@ -39,6 +39,10 @@ impl Databases {
         }
         Some(format!("The source database has other mirrors, which --name selects: {}.", names.join(", ")))
     }
+}
+
+pub(super) async fn ask_source(plan: &Plan) -> Option<Survey> {
+    if_reachable(slot::survey_source(plan)).await
 }
 
 async fn ask_target(plan: &Plan) -> Option<Survey> {

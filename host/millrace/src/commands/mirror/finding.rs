@@ -123,7 +123,8 @@ pub(super) async fn find(client: &Client, options: &Mirror, plan: &Plan) -> Resu
         ensure!(
             settings.databases == plan.settings.databases,
             "the mirror {name} (job {id}) connects other databases than --from and --to\n\
-             Pass the URLs that it was started with, or correct --name."
+             It writes to {}. Pass the URLs that it was started with, or correct --name.",
+            settings.destination_label()
         );
     }
 

@@ -80,6 +80,18 @@ pub(super) fn destination(sink: &Value) -> String {
     short_hash(&format!("{database} {warehouse} {} {}", sink["namespace"], sink["topic-prefix"]))
 }
 
+/// Names where a sink writes, for messages. It omits the server and the warehouse, which viewers of the job should not see.
+pub(super) fn destination_label(sink: &Value) -> String {
+    if let Some(url) = sink["url"].as_str() {
+        let (_, database) = normalized(url, "");
+        format!("the database {database:?}")
+    } else if let Some(prefix) = sink["topic-prefix"].as_str() {
+        format!("the topic prefix {prefix:?}")
+    } else {
+        format!("the namespace {}", sink["namespace"])
+    }
+}
+
 /// Returns a hash of the source and one of the target, each with its servers.
 pub(super) fn addresses(from: &str, to: &str) -> (String, String) {
     let (source_server, database) = normalized(from, "");

@@ -1,7 +1,7 @@
 //! What a mirror was started with, so that later commands notice a forgotten or mistyped flag.
 //!
-//! The cluster stores this as the only argument of the mirror's job. It has no URLs and no values of connector options,
-//! because every viewer can read it.
+//! The cluster stores this as the only argument of the mirror's job. Every viewer can read it, so it has no URLs, and no
+//! values of connector options except the name of the target database, namespace or topic prefix.
 
 use std::collections::BTreeSet;
 
@@ -46,6 +46,8 @@ pub(super) struct Settings {
     pub databases: String,
     /// See [`identity::destination`].
     destination: Option<String>,
+    /// See [`identity::destination_label`].
+    destination_label: Option<String>,
     /// A hash of the replication slot's name.
     pub slot: String,
     /// Whether any start of the mirror has had `--name`.
@@ -72,6 +74,7 @@ impl Settings {
             target: Side { address: target_address, id: None },
             databases: identity::databases(&options.from, &options.to),
             destination: Some(identity::destination(sink)),
+            destination_label: Some(identity::destination_label(sink)),
             slot: identity::short_hash(source["slot"].as_str().unwrap_or_default()),
             has_chosen_name: options.name.is_some(),
             tables: patterns("include"),
@@ -93,10 +96,24 @@ impl Settings {
         self.source.address == other.source.address && self.target.address == other.target.address
     }
 
-    fn has_destination_of(&self, earlier: &Self) -> bool {
+    pub fn has_destination_of(&self, earlier: &Self) -> bool {
         // A database keeps its id if it is renamed, or if a connection pool gives it another name.
         let is_same_database = self.target.id.is_some() && self.target.id == earlier.target.id;
         is_same_database || earlier.destination.is_none() || self.destination == earlier.destination
+    }
+
+    pub fn destination_label(&self) -> &str {
+        self.destination_label.as_deref().unwrap_or("its original target")
+    }
+
+    /// Names this destination so that the user can tell it from a different one, which may have the same name.
+    pub fn destination_unlike(&self, other: &Self) -> String {
+        let label = self.destination_label();
+        if label == other.destination_label() {
+            format!("{label} of another server or warehouse")
+        } else {
+            label.to_owned()
+        }
     }
 
     /// Returns whether both copy the same tables to the same place.
@@ -113,8 +130,9 @@ impl Settings {
     pub fn check_destination(&self, earlier: &Self, options: &Mirror) -> Result<()> {
         ensure!(
             options.overwrite || self.has_destination_of(earlier),
-            "this mirror last wrote to another database, warehouse, namespace or topic prefix\n\
-             Repeat the --to and --sink that it was started with. To move it and copy all tables again, pass --overwrite."
+            "this mirror last wrote to another destination, {}\n\
+             Repeat the --to and --sink that it was started with. To move it and copy all tables again, pass --overwrite.",
+            earlier.destination_unlike(self)
         );
         Ok(())
     }
@@ -124,8 +142,12 @@ impl Settings {
         let advice =
             format!("Add {flag} to the command that started the mirror. To change the mirror, use --stop first.");
 
+        ensure!(
+            self.has_destination_of(running),
+            "the running mirror writes to another destination, {}\n{advice}",
+            running.destination_unlike(self)
+        );
         ensure!(!may_be_elsewhere, "--from or --to differ from those of the running mirror\n{advice}");
-        ensure!(self.has_destination_of(running), "the destination differs from that of the running mirror\n{advice}");
         let has_same_tables = self.tables == running.tables && self.excluded_tables == running.excluded_tables;
         ensure!(
             has_same_tables && self.excluded_columns == running.excluded_columns,
@@ -161,7 +183,8 @@ impl Settings {
             bail!(
                 "--overwrite would copy a column that {pattern:?} has excluded, if it or its table was renamed since\n\
                  Use --resync '*', which keeps such columns excluded. Or check that --exclude-column covers the current \
-                 names, and confirm that by also passing each earlier pattern to --include-column."
+                 names, and add --include-column {pattern:?} to forget the renames. Columns that match --exclude-column \
+                 still stay excluded."
             );
         }
         Ok(())
@@ -203,10 +226,23 @@ impl Settings {
         for option in earlier.options.difference(&self.options) {
             warnings.push(format!("this mirror last ran with {option}, which now has its default value"));
         }
-        if !self.has_addresses_of(earlier) {
+        if self.source.address != earlier.source.address {
+            let advice = if options.overwrite { "" } else { ", and this one needs --overwrite" };
+            warnings.push(format!(
+                "this mirror last ran with another --from. If that was a different database, it keeps its replication \
+                 slot{advice}"
+            ));
+        }
+
+        if !self.has_destination_of(earlier) {
+            warnings.push(format!(
+                "this mirror moves away from {}, which keeps its data. Another mirror needs --overwrite --sink \
+                 take-over=true to replace tables there",
+                earlier.destination_unlike(self)
+            ));
+        } else if self.target.address != earlier.target.address && !options.overwrite {
             warnings.push(
-                "this mirror last ran with another --from or --to. If more than an address has changed, it needs \
-                 --overwrite, and the previous source database keeps its replication slot"
+                "this mirror last ran with another --to. If that was a different target, this one needs --overwrite"
                     .to_owned(),
             );
         }

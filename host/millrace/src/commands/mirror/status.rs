@@ -5,13 +5,16 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 use millrace_client::Client;
 use millrace_client::api::{MirroredState, MirroredTable};
+use millrace_connector_postgres::Survey;
 use millrace_types::{JobStatus, format_bytes};
 use serde_json::json;
 
+use super::databases::ask_source;
 use super::finding::Found;
 use super::plan::Plan;
+use crate::cli::Mirror;
 use crate::commands::print_json;
-use crate::progress::{grouped, plural, print_lines, println_stdout, span};
+use crate::progress::{Progress, grouped, plural, print_lines, println_stdout, span};
 
 pub(super) const RESYNC_ADVICE: &str =
     "To resume a paused table, fix the cause and rerun this command with --resync TABLE.";
@@ -76,7 +79,23 @@ pub(super) fn table_line(MirroredTable { name, state, detail }: &MirroredTable) 
     if detail.is_empty() { format!("{name}: {state}") } else { format!("{name}: {state}: {detail}") }
 }
 
-pub(super) async fn print(client: &Client, name: &str, job: &str, is_json: bool) -> Result<()> {
+pub(super) fn warn_about_source(source: &Survey, progress: &Progress) {
+    if let Some(warning) = &source.standby_warning {
+        progress.warn(&format!("Warning: {warning}."));
+    }
+}
+
+pub(super) async fn print(client: &Client, plan: &Plan, job: &str, is_json: bool) -> Result<()> {
+    print_job(client, &plan.name, job, is_json).await?;
+
+    // This comes last, so that a database that is down does not delay the job's state.
+    if let Some(source) = ask_source(plan).await {
+        warn_about_source(&source, &Progress::new(true));
+    }
+    Ok(())
+}
+
+async fn print_job(client: &Client, name: &str, job: &str, is_json: bool) -> Result<()> {
     let state = client.status(job).await?.status;
     let mut status = Status::of(client, job).await?;
     if state != JobStatus::Running {
@@ -116,7 +135,7 @@ pub(super) async fn print(client: &Client, name: &str, job: &str, is_json: bool)
 }
 
 /// Describes a mirror that has no running job.
-pub(super) fn not_running(plan: &Plan, Found { name, job, databases, .. }: &Found) -> String {
+pub(super) fn not_running(options: &Mirror, plan: &Plan, Found { name, job, databases, .. }: &Found) -> String {
     let advice = match job {
         Some(job) if job.declaration.is_some() => "To resume it, apply its jobs file.",
         Some(_) => "To resume it, rerun the command that started it.",
@@ -124,20 +143,34 @@ pub(super) fn not_running(plan: &Plan, Found { name, job, databases, .. }: &Foun
     };
     let detail = match databases.source.as_ref().map(|source| source.slot(plan.slot())) {
         Some(Some(slot)) if slot.is_active => format!(
-            "Its name is {name}. {advice} Its replication slot retains {} of WAL and is in use, perhaps by another \
+            "{advice} Its replication slot retains {} of WAL and is in use, perhaps by another \
              cluster.",
             format_bytes(slot.retained_bytes)
         ),
         Some(Some(slot)) => format!(
-            "Its name is {name}. {advice} Its replication slot retains {} of WAL; if you no longer need the mirror, \
+            "{advice} Its replication slot retains {} of WAL; if you no longer need the mirror, \
              use --remove.",
             format_bytes(slot.retained_bytes)
         ),
-        _ if job.is_some() => format!("Its name is {name}. {advice} Its replication slot may still retain WAL."),
-        Some(None) => databases
-            .other_mirrors(name)
-            .unwrap_or_else(|| "The source database has no replication slot with its name.".to_owned()),
-        None => format!("{advice} If a host name has changed, pass --name. A stopped mirror's slot still retains WAL."),
+        _ if job.is_some() => format!("{advice} Its replication slot may still retain WAL."),
+        Some(None) => {
+            let others = databases.other_mirrors(name);
+            let advice = others.as_deref().unwrap_or("Check --name, --from and --to.");
+            return format!("there is no mirror {}\n{advice}", sought(options, plan));
+        }
+        None => {
+            return format!(
+                "this cluster has no mirror {}\n\
+                 If it ran on another cluster, pass that address with -m. If a host name has changed, pass --name. A \
+                 stopped mirror's slot still retains WAL.",
+                sought(options, plan)
+            );
+        }
     };
-    format!("this mirror is not running\n{detail}")
+    format!("the mirror {name} is not running\n{detail}")
+}
+
+/// Says how the command has looked for a mirror. A name generated from mistyped URLs would mean nothing to the user.
+fn sought(options: &Mirror, plan: &Plan) -> String {
+    if options.name.is_some() { format!("named {}", plan.name) } else { format!("from {}", plan.title) }
 }

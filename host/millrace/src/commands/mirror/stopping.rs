@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, ensure};
 use millrace_client::Client;
 use millrace_client::api::{MirroredState, StopRequest};
-use millrace_connector_api::AccessPolicy;
+use millrace_connector_api::{AccessPolicy, SinkConnector};
 use millrace_types::JobStatus;
 use serde_json::json;
 
 use super::finding::Found;
 use super::plan::Plan;
 use super::status::{Status, table_line};
-use super::{jobs, slot};
+use super::{jobs, slot, target};
 use crate::cli::Mirror;
 use crate::commands::{POLL, print_done};
 use crate::progress::Progress;
@@ -112,9 +112,7 @@ pub(super) async fn remove(
     removed.extend(dropped.context("cannot drop the replication slot and the publication")?);
 
     // Releasing the WAL must not depend on the destination.
-    if let Err(error) = sink.release(&policy).await {
-        progress.warn(&format!("Warning: the target tables may still be marked as this mirror's: {error}"));
-    }
+    let had_tables = release_tables(&*sink, plan, found, progress).await;
 
     // Without the slot, no job can resume from them.
     let saved = jobs::savepoints(client, &plan.name).await?;
@@ -126,6 +124,15 @@ pub(super) async fn remove(
         removed.push(stored.location);
     }
 
+    // Only the ownership is left if the mirror had moved away, or was removed with another --to.
+    if removed.is_empty() && had_tables {
+        removed.push(format!("the mirror's ownership of its tables in {}", plan.settings.destination_label()));
+    }
+    if !removed.is_empty() {
+        target::warn_about_sequences(plan, progress).await;
+    }
+
+    // Without --name, finding nothing is no error, as in release 0.4.
     progress.done();
     ensure!(
         options.name.is_none() || !removed.is_empty(),
@@ -135,9 +142,36 @@ pub(super) async fn remove(
     let sentence = if removed.is_empty() {
         let others = found.databases.other_mirrors(&plan.name);
         let advice = others.as_deref().unwrap_or("Pass its --name, or the --from and --to that it was started with.");
-        format!("No mirror found. {advice}")
+        format!("No mirror found from {}, so nothing was removed. {advice}", plan.title)
     } else {
         format!("Removed {}.", removed.join(", "))
     };
     print_done(&options.cluster, &json!({ "removed": removed }), &sentence)
+}
+
+/// Ends the mirror's ownership of the tables in `--to`. Returns whether it has owned any there.
+async fn release_tables(sink: &dyn SinkConnector, plan: &Plan, found: &Found, progress: &Progress) -> bool {
+    let name = &plan.name;
+    let had_tables = match sink.release(&AccessPolicy::unrestricted()).await {
+        Ok(had_tables) => had_tables,
+        Err(error) => {
+            progress.warn(&format!(
+                "Warning: the target tables may still belong to the mirror {name}: {error}\n\
+                 To release them, fix the cause and rerun this command with --name {name}."
+            ));
+            return false;
+        }
+    };
+
+    let Some(earlier) = found.settings() else { return had_tables };
+    let is_other_server =
+        !had_tables && earlier.target.address != plan.settings.target.address && found.may_be_elsewhere;
+    if is_other_server || !plan.settings.has_destination_of(earlier) {
+        progress.warn(&format!(
+            "Warning: the mirror {name} last wrote to {}. To release any tables that it owns there, rerun this command \
+             with that --to and --name {name}.",
+            earlier.destination_unlike(&plan.settings)
+        ));
+    }
+    had_tables
 }

@@ -1,4 +1,4 @@
-//! Warns about the privileges, triggers and foreign keys of a PostgreSQL target, if this machine can reach it.
+//! Warns about the privileges, triggers, foreign keys and sequences of a PostgreSQL target, if this machine can reach it.
 
 use millrace_connector_api::AccessPolicy;
 use millrace_connector_postgres::PostgresSink;
@@ -28,7 +28,9 @@ pub(super) async fn warn(plan: &Plan, progress: &Progress) {
         sink.tables_with_triggers(&policy).await
     };
     let Ok(Ok(mut tables)) = tokio::time::timeout(LOOKUP_TIMEOUT, Box::pin(lookup)).await else {
-        progress.note("The target's privileges, triggers and foreign keys could not be checked from this machine.");
+        progress.note(
+            "The target's privileges, triggers, foreign keys and sequences could not be checked from this machine.",
+        );
         return;
     };
     tables.retain(|(name, _)| plan.selects(name));
@@ -40,5 +42,23 @@ pub(super) async fn warn(plan: &Plan, progress: &Progress) {
         if !names.is_empty() {
             progress.warn(&format!("Warning: the target has {what} on {}. {advice}.", names.join(", ")));
         }
+    }
+    warn_about_sequences(plan, progress).await;
+}
+
+pub(super) async fn warn_about_sequences(plan: &Plan, progress: &Progress) {
+    let sink = plan.sink();
+    if sink.connector != "postgres" {
+        return;
+    }
+
+    let lookup =
+        async { PostgresSink::parse(&sink.options)?.tables_with_sequences(&AccessPolicy::unrestricted()).await };
+    let Ok(Ok(tables)) = tokio::time::timeout(LOOKUP_TIMEOUT, Box::pin(lookup)).await else { return };
+    if let Some(table) = tables.iter().find(|name| plan.selects(name)) {
+        progress.warn(&format!(
+            "Warning: a mirror does not advance the target's sequences, such as that of {table}. Set them before an \
+             application writes to the target; see \"Switching to the copy\" in docs/connect/mirror.md."
+        ));
     }
 }
