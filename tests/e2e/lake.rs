@@ -9,6 +9,7 @@ mod in_s3;
 mod interleavings;
 mod job;
 mod matrix;
+mod outages;
 mod refusals;
 mod replicas;
 mod specification;

@@ -2,11 +2,15 @@
 
 import http.client
 import json
+import re
 import threading
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
 
+from iceberg import set_properties
 from servers import server
 
 Answer = tuple[int, dict[str, str], bytes]
@@ -120,6 +124,53 @@ def restricted_bucket(request: Request) -> Answer:
     if any(part in request.path for part in denied_paths):
         return 403, {}, b"" if request.command == "HEAD" else b"<Error><Code>AccessDenied</Code></Error>"
     return request.forward("endpoint")
+
+
+@dataclass
+class Fault:
+    """The answer to the next `count` requests whose method and path match the pattern `requests`."""
+
+    requests: str
+    count: int
+    status: int
+    body: str
+    # The table to which another writer commits before each answer.
+    changes_table: str | None = None
+    answered: int = 0
+
+
+faults: list[Fault] = []
+
+
+def inject(fields: dict[str, Any]) -> None:
+    faults.append(Fault(**fields))
+
+
+def repair() -> int:
+    """Ends the last fault, and returns the number of requests that it has answered."""
+    return faults.pop().answered
+
+
+def faulty_answer(request: Request) -> Answer | None:
+    for fault in faults:
+        if fault.answered < fault.count and re.search(fault.requests, f"{request.command} {request.path}"):
+            fault.answered += 1
+            if fault.changes_table:
+                set_properties(fault.changes_table, {"conflict": str(fault.answered)})
+            body = b"" if request.command == "HEAD" else fault.body.encode()
+            return fault.status, {"Content-Length": str(len(fault.body))}, body
+    return None
+
+
+def faulty_catalog(request: Request) -> Answer:
+    if answer := faulty_answer(request):
+        return answer
+    status, headers, body = request.forward("catalog")
+    return (404, {}, b"") if status == 404 else (status, headers, body)
+
+
+def faulty_bucket(request: Request) -> Answer:
+    return faulty_answer(request) or request.forward("endpoint")
 
 
 def start(rule: str) -> str:

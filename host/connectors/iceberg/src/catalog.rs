@@ -1,28 +1,32 @@
 //! A client of Iceberg's REST catalog. All functions block.
 //!
-//! Invariant: a request that changes something is sent once. Its caller looks at the table before it tries again.
+//! Invariants:
+//! - A request that changes something is sent once. Its caller looks at the table before it tries again.
+//! - No single response proves that a table was dropped or is refused, because a gateway may have sent it.
 
-mod denials;
 mod search;
+mod storage;
+mod tries;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use http::{Method, Request, StatusCode};
+use http::{Method, Request, Response, StatusCode};
 use millrace_connector_api::{AccessPolicy, ConnectorError, Secrets};
 use millrace_connector_file::file_system::s3_options::with_s3_scheme;
 use millrace_connector_file::file_system::{FileSystems, Key};
 use millrace_connector_net::http_client::{HttpClient, NoResponse, escaped, retry_after};
 use millrace_connector_net::http_headers::Headers;
 use millrace_connector_net::oauth::{ClientCredentials, Tokens};
-use millrace_types::Backoff;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
-use super::error::{TryError, unfit, unusable};
+use self::tries::{BACKOFF, Next, Tries};
+use super::error::{TryError, missing_file, unusable};
 use super::options::{CatalogOptions, Options};
 use super::schema::{PartitionSpec, Schema};
 use super::table::{FORMAT_VERSION, Table};
@@ -34,10 +38,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const RESPONSE_BYTES_MAX: usize = 128 * 1024 * 1024;
 const MESSAGE_CHARS_MAX: usize = 500;
 
-/// Limits of the tries of one operation. The pauses double, and add up to about half a minute.
-const TRIES_MAX: u32 = 14;
-/// The pauses between attempts.
-const BACKOFF: Backoff = Backoff::from_ms(50, 5_000);
+const NOT_FROM_CATALOG: &str = "its response is not that of an Iceberg catalog";
 
 /// The longest pause that a catalog can ask for with `Retry-After`.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
@@ -62,6 +63,8 @@ pub struct Catalog {
     new_names: BTreeMap<String, String>,
     /// The pause that the last response has asked for.
     retry_after: Option<Duration>,
+    /// How often the bucket has denied access to all tables before their first commit.
+    denials_of_new_tables: u32,
 }
 
 /// A request about a table.
@@ -97,6 +100,23 @@ fn short_json(body: &[u8]) -> Value {
     serde_json::from_slice(&body[..body.len().min(BYTES_MAX)]).unwrap_or_default()
 }
 
+/// Returns whether an error has the form that the specification or AWS prescribes. A gateway's error page does not.
+fn is_catalog_error(response: &Response<Bytes>) -> bool {
+    short_json(response.body())["error"]["message"].is_string() || response.headers().contains_key("x-amzn-errortype")
+}
+
+fn has_metadata(body: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct Answer {
+        metadata: Option<IgnoredAny>,
+    }
+    serde_json::from_slice::<Answer>(body).is_ok_and(|answer| answer.metadata.is_some())
+}
+
+fn body_if_successful(response: Response<Bytes>) -> Option<Bytes> {
+    response.status().is_success().then(|| response.into_body())
+}
+
 impl Catalog {
     /// Must be called in the runtime.
     pub fn new(
@@ -118,34 +138,43 @@ impl Catalog {
             config: None,
             new_names: BTreeMap::new(),
             retry_after: None,
+            denials_of_new_tables: 0,
         })
     }
 
-    /// Tries until there is a result, or a limit is reached.
+    /// Tries until there is a result, or a limit is reached. Fails with [`TryError::Unfit`] or [`TryError::Final`].
     pub fn retry<T>(
         &mut self,
         table: &str,
         mut attempt: impl FnMut(&mut Self) -> Result<T, TryError>,
     ) -> Result<T, TryError> {
-        let mut tries = 1;
+        let mut tries = Tries::default();
         let mut backoff = BACKOFF;
         loop {
-            match attempt(self) {
-                Err(TryError::Retryable(reason)) if tries == TRIES_MAX => {
-                    return Err(self.failed(table, &reason).into());
-                }
-                Err(TryError::MissingFile(path)) if tries == TRIES_MAX => {
-                    return Err(unusable(table, format!("\"{path}\" does not exist")));
-                }
-                // Writers that conflict must not try again at the same time.
-                Err(TryError::Retryable(_) | TryError::MissingFile(_)) => {
-                    let wait = backoff.pause().mul_f64(0.5 + rand::random::<f64>() / 2.0);
-                    let requested = self.retry_after.take().unwrap_or_default().min(RETRY_AFTER_MAX);
-                    self.runtime.block_on(async { tokio::time::sleep(requested + wait).await });
-                }
-                outcome => return outcome,
+            let mut error = match attempt(self) {
+                Ok(result) => return Ok(result),
+                Err(error) => error,
+            };
+
+            // An outage, or bad credentials at AWS, fail every request with the same status.
+            if matches!(error, TryError::Refused { .. })
+                && let Err(outage) = self.fetch_config(table)
+            {
+                error = outage;
             }
-            tries += 1;
+
+            match (tries.after(&error), error) {
+                (Next::Retry, _) => {}
+                (Next::Confirm, error) => return Err(TryError::Unfit(error.into())),
+                (Next::GiveUp, TryError::Retryable(reason)) => return Err(self.failed(table, &reason).into()),
+                (Next::GiveUp, TryError::MissingFile(path)) => return Err(missing_file(table, &path).into()),
+                (Next::GiveUp, error) => return Err(TryError::Final(error.into())),
+            }
+
+            // Writers that conflict must not try again at the same time.
+            let wait = backoff.pause().mul_f64(0.5 + rand::random::<f64>() / 2.0);
+            let requested = self.retry_after.take().unwrap_or_default().min(RETRY_AFTER_MAX);
+            self.runtime.block_on(async { tokio::time::sleep(requested + wait).await });
         }
     }
 
@@ -174,8 +203,13 @@ impl Catalog {
 
         let url = format!("{}?snapshots={snapshots}", self.table_url(table)?);
         let Some(body) = self.get(table, &url)? else { return Ok(None) };
-        let Loaded { mut metadata, config } = serde_json::from_slice(&body)
-            .map_err(|error| unusable(table, format!("cannot parse the table metadata: {error}")))?;
+        let Loaded { mut metadata, config } = match serde_json::from_slice(&body) {
+            Ok(loaded) => loaded,
+            Err(error) if has_metadata(&body) => {
+                return Err(unusable(table, format!("cannot parse the table metadata: {error}")));
+            }
+            Err(_) => return Err(TryError::Retryable(NOT_FROM_CATALOG.to_owned())),
+        };
         let version = metadata.format_version;
         if version != FORMAT_VERSION {
             let reason =
@@ -227,20 +261,21 @@ impl Catalog {
         }
 
         let url = format!("{namespace_url}/tables");
-        let refusal = match self.post(table, &url, &body, None) {
-            Err(TryError::Unfit(refusal)) if self.location.is_none() => refusal,
+        let (refusal, is_credible) = match self.post(table, &url, &body, None) {
+            Err(TryError::Refused { error, is_credible }) if self.location.is_none() => (error, is_credible),
             outcome => return outcome.map(drop),
         };
 
         // Most catalogs choose the location, and some insist on that. Glue leaves it to the client.
         let described = short_json(&described.unwrap_or_default());
         let Some(parent) = described["properties"]["location"].as_str().filter(|parent| !parent.is_empty()) else {
-            return Err(TryError::Unfit(ConnectorError::Service {
+            let error = ConnectorError::Service {
                 message: refusal.to_string(),
                 remedy: "check that the job may create tables, and that the catalog accepts the names of the table and its \
                          columns. If it needs a location, as AWS Glue does, give the namespace one or set the sink's \
                          option \"location\"",
-            }));
+            };
+            return Err(TryError::Refused { error, is_credible });
         };
         body["location"] = json!(directory_in(parent, name));
         self.post(table, &url, &body, None).map(drop)
@@ -249,14 +284,37 @@ impl Catalog {
     /// Sends a request once. A conflict with another writer is retryable.
     pub fn update(&mut self, table: &Table, request: &UpdateRequest) -> Result<(), TryError> {
         let url = self.table_url(&table.name)?;
-        let answer = self.post(&table.name, &url, &json!(request), table.token.as_deref())?;
-        answer
-            .map(drop)
-            .ok_or_else(|| TryError::Retryable("the commit keeps conflicting with other writers".to_owned()))
+        match self.post(&table.name, &url, &json!(request), table.token.as_deref()) {
+            Ok(Some(body)) if has_metadata(&body) => Ok(()),
+            Ok(Some(_)) => Err(TryError::Retryable(NOT_FROM_CATALOG.to_owned())),
+            Ok(None) => Err(TryError::Retryable("the commit keeps conflicting with other writers".to_owned())),
+            // Some catalogs report a conflict with status 400.
+            Err(TryError::Refused { error, .. }) if self.has_changed(table)? => {
+                Err(TryError::Retryable(format!("other writers keep changing the table, and {error}")))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn has_changed(&mut self, loaded: &Table) -> Result<bool, TryError> {
+        let Some(current) = self.load(&loaded.name)? else { return Ok(true) };
+        Ok(current.last_sequence_number != loaded.last_sequence_number
+            || current.last_updated_ms != loaded.last_updated_ms)
     }
 
     /// Returns `None` if the resource does not exist.
     fn get(&mut self, table: &str, url: &str) -> Result<Option<Bytes>, TryError> {
+        let mut response = self.get_once(table, url)?;
+
+        // A gateway without a route answers like this, but so do some catalogs.
+        if response.status() == StatusCode::NOT_FOUND && !is_catalog_error(&response) {
+            self.fetch_config(table)?;
+            response = self.get_once(table, url)?;
+        }
+        Ok(body_if_successful(response))
+    }
+
+    fn get_once(&mut self, table: &str, url: &str) -> Result<Response<Bytes>, TryError> {
         self.send(&Call { table, url, body: None, table_token: None, expected: Some(StatusCode::NOT_FOUND) })
     }
 
@@ -269,16 +327,32 @@ impl Catalog {
         table_token: Option<&str>,
     ) -> Result<Option<Bytes>, TryError> {
         self.send(&Call { table, url, body: Some(body), table_token, expected: Some(StatusCode::CONFLICT) })
+            .map(body_if_successful)
+    }
+
+    /// Fetches the catalog's configuration, which also shows that it is available and accepts the credentials.
+    fn fetch_config(&mut self, table: &str) -> Result<(), TryError> {
+        let query = self.options.warehouse.as_ref().map(|warehouse| format!("?warehouse={}", escaped(warehouse)));
+        let url = &format!("{}/v1/config{}", self.options.url.trim_end_matches('/'), query.unwrap_or_default());
+
+        match self.send(&Call { table, url, body: None, table_token: None, expected: None }) {
+            Ok(response) => {
+                self.config = Some(short_json(response.body()));
+                Ok(())
+            }
+            Err(TryError::Refused { error, is_credible: false }) if self.config.is_some() => {
+                Err(TryError::Retryable(format!("it has become unavailable ({error})")))
+            }
+            Err(TryError::Refused { error, .. }) => Err(TryError::Final(error)),
+            Err(error) => Err(error),
+        }
     }
 
     /// Returns the URL that all paths follow. The first call fetches the catalog's configuration.
     fn root(&mut self, table: &str) -> Result<String, TryError> {
         let root = format!("{}/v1", self.options.url.trim_end_matches('/'));
         if self.config.is_none() {
-            let query = self.options.warehouse.as_ref().map(|warehouse| format!("?warehouse={}", escaped(warehouse)));
-            let url = &format!("{root}/config{}", query.unwrap_or_default());
-            let config = self.send(&Call { table, url, body: None, table_token: None, expected: None })?;
-            self.config = Some(short_json(&config.unwrap_or_default()));
+            self.fetch_config(table)?;
         }
 
         // A prefix is a part of a URL already.
@@ -308,7 +382,7 @@ impl Catalog {
     fn send(
         &mut self,
         &Call { table, url, body, table_token, expected }: &Call<'_>,
-    ) -> Result<Option<Bytes>, TryError> {
+    ) -> Result<Response<Bytes>, TryError> {
         let method = if body.is_some() { Method::POST } else { Method::GET };
         let mut request = Request::builder().method(method).uri(url).header(CONTENT_TYPE, "application/json");
         let token = match table_token {
@@ -332,9 +406,15 @@ impl Catalog {
             }
         };
         let status = response.status();
-        if status.is_success() || Some(status) == expected {
-            return Ok(status.is_success().then(|| response.into_body()));
+
+        // A maintenance page or a login page can have status 200.
+        if status.is_success() && body.is_none() && !response.body().trim_ascii_start().starts_with(b"{") {
+            return Err(TryError::Retryable(NOT_FROM_CATALOG.to_owned()));
         }
+        if status.is_success() || Some(status) == expected {
+            return Ok(response);
+        }
+
         let answer: Value = short_json(response.body());
         let words: String =
             answer["error"]["message"].as_str().unwrap_or_default().chars().take(MESSAGE_CHARS_MAX).collect();
@@ -353,19 +433,16 @@ impl Catalog {
             return Err(TryError::Retryable(reason));
         }
 
-        let error = self.failed(table, &reason);
+        let mut error = self.failed(table, &reason);
         if status == StatusCode::FORBIDDEN && self.config.is_some() {
-            // AWS also answers bad credentials with 403. Those fail this request too, and must not pause any table.
-            self.config = None;
-            self.root(table)?;
-            return Err(unfit(
-                error.to_string(),
-                "give the job's catalog user permission to read and write this table",
-            ));
+            let remedy = "check the job's catalog credentials, and their permission to read and write this table";
+            error = ConnectorError::Service { message: error.to_string(), remedy };
         }
 
-        let concerns_table = self.config.is_some() && matches!(status.as_u16(), 400 | 422);
-        Err(if concerns_table { TryError::Unfit(error) } else { TryError::Final(error) })
+        if matches!(status.as_u16(), 400 | 403 | 404 | 422) {
+            return Err(TryError::Refused { error, is_credible: is_catalog_error(&response) });
+        }
+        Err(TryError::Final(error))
     }
 
     async fn token(&self, table: &str) -> Result<Option<String>, TryError> {

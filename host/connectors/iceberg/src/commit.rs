@@ -66,8 +66,7 @@ impl Tables {
         let mut outcome = Ok(());
         for (name, sets) in ready {
             for sets in by_uuid(sets) {
-                let committed = self.commit_table(&sets);
-                match committed.map_err(|error| self.catalog.isolate_denial(&self.options, &name, error)) {
+                match self.commit_table(&sets) {
                     Ok(None) => {}
                     // This table's commit has succeeded, so the other tables get theirs before the job fails.
                     Ok(Some(outdated)) => outcome = Err(outdated),
@@ -99,7 +98,7 @@ impl Tables {
     pub fn pause_outdated(&mut self) -> Result<(), ConnectorError> {
         for (name, uuid, batch) in self.states.last_commits() {
             let found = self.catalog.retry(&name, |catalog| catalog.load_by_known_names(&name, &uuid));
-            let table = match found.map_err(|error| self.catalog.isolate_denial(&self.options, &name, error)) {
+            let table = match found {
                 Ok(Some(table)) => table,
                 // The subtask that opens such a table deals with it.
                 Ok(None) | Err(TryError::Unfit(_)) => continue,
@@ -148,8 +147,8 @@ impl Tables {
             };
             let next = &check_table(catalog, table, &changes.sets, options)?;
 
-            let request =
-                SnapshotWriter { name, table, changes, systems: &catalog.systems, next, options }.write(live)?;
+            let written = SnapshotWriter { name, table, changes, systems: &catalog.systems, next, options }.write(live);
+            let request = written.map_err(|error| catalog.classify_file_error(options, table, error))?;
             catalog.update(table, &request)?;
 
             // A replayed change set has the schema of its journal, which says nothing about the running writers.

@@ -7,8 +7,11 @@ use millrace_connector_api::{ConnectorError, TaskLog};
 pub enum TryError {
     /// Another try may succeed. A change may or may not have happened.
     Retryable(String),
-    /// The file with this path does not exist. Its snapshot may have expired just now; otherwise the table is unfit.
+    /// The file with this path does not exist. Its snapshot may have expired just now, or the store may be unavailable.
     MissingFile(String),
+    /// The table is unfit if further tries end in the same way. A refusal is credible if there is evidence that it
+    /// concerns this table, such as the catalog's own error body. Any other may come from a gateway during an outage.
+    Refused { error: ConnectorError, is_credible: bool },
     /// This table cannot take its rows until somebody intervenes. Other tables are not affected.
     Unfit(ConnectorError),
     /// The task has to fail. A restart may help.
@@ -24,7 +27,7 @@ impl From<ConnectorError> for TryError {
 impl From<TryError> for ConnectorError {
     fn from(error: TryError) -> Self {
         match error {
-            TryError::Unfit(error) | TryError::Final(error) => error,
+            TryError::Refused { error, .. } | TryError::Unfit(error) | TryError::Final(error) => error,
             TryError::MissingFile(path) => Self::from(TryError::Retryable(format!("\"{path}\" does not exist"))),
             TryError::Retryable(reason) => {
                 Self::Service { message: format!("cannot read an Iceberg table: {reason}"), remedy: "try again" }
@@ -44,6 +47,10 @@ pub fn unusable(table: &str, reason: impl std::fmt::Display) -> TryError {
         "check the table and the catalog options. To discard the checkpoint's uncommitted files, give the sink a new \
          uid and run the job with --allow-non-restored-state (SQL: start a new job; mirror: --resync)",
     )
+}
+
+pub fn missing_file(table: &str, path: &str) -> ConnectorError {
+    unusable(table, format!("\"{path}\" does not exist")).into()
 }
 
 /// The reason for a table that is gone.

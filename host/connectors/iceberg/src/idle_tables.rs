@@ -109,7 +109,13 @@ impl IdleTables {
 fn check_all(catalog: &mut Catalog, due: Vec<Watched>, options: &Options) -> Vec<Watched> {
     let mut checked = Vec::new();
     for table in due {
-        match check(catalog, &table, options) {
+        let mut outcome = check(catalog, &table, options);
+        if matches!(outcome, Err(TryError::Refused { .. })) && table.problem.is_none() {
+            outcome = catalog.retry(&table.expected.target.name, |catalog| check(catalog, &table, options));
+        }
+
+        match outcome {
+            Err(TryError::Refused { .. }) => checked.push(table),
             Ok(()) => checked.push(Watched { problem: None, ..table }),
             Err(TryError::Unfit(error)) => checked.push(Watched { problem: Some(with_remedy(&error)), ..table }),
             // An unavailable catalog says nothing about the table, and must not get further requests now.

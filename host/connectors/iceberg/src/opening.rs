@@ -41,6 +41,10 @@ impl Opening<'_> {
 
     fn find(&self, catalog: &mut Catalog) -> Result<Option<Table>, TryError> {
         let named = catalog.load(self.name)?;
+        if named.is_none() && self.known_uuid.is_none() && self.wanted.needs_earlier_rows() {
+            return catalog.load_expected(self.name);
+        }
+
         let Some(uuid) = self.known_uuid else { return Ok(named) };
         match named {
             // A new snapshot goes to the table with the name, wherever the old rows are.
@@ -79,17 +83,23 @@ impl Opening<'_> {
     fn claim(&self, catalog: &mut Catalog, table: &Table) -> Result<(), TryError> {
         let Self { options, name, wanted, .. } = *self;
 
+        // A new job probably has the wrong destination, so it fails instead of running with paused tables.
+        let refuse = |error: TryError| if wanted.is_first_start { TryError::Final(error.into()) } else { error };
+
         // Taking a table back in mid-stream would mix the rows of two sources.
         if !options.take_over || wanted.needs_earlier_rows() {
-            table.check_owner(options.owner.as_deref())?;
+            table.check_owner(options.owner.as_deref()).map_err(refuse)?;
         }
 
-        if wanted.must_be_empty && has_rows(name, table, &catalog.systems)? {
-            return Err(unfit(
+        if wanted.must_be_empty
+            && has_rows(name, table, &catalog.systems)
+                .map_err(|error| catalog.classify_file_error(options, table, error))?
+        {
+            return Err(refuse(unfit(
                 format!("cannot write the initial snapshot: the Iceberg table \"{name}\" has rows already"),
                 "drop or empty the target table, or replace its rows by setting truncate-first = true in the source \
                  (`millrace mirror --overwrite`)",
-            ));
+            )));
         }
 
         if options.owner.is_some() && table.properties.get(OWNER) != options.owner.as_ref() {

@@ -39,6 +39,8 @@ pub struct Table {
     pub location: String,
     #[serde(default)]
     pub last_sequence_number: i64,
+    #[serde(default, skip_serializing)]
+    pub last_updated_ms: Value,
     pub current_schema_id: i64,
     #[serde(deserialize_with = "skip_malformed")]
     pub schemas: Vec<Schema>,
@@ -109,8 +111,8 @@ impl Table {
         match (own, self.properties.get(OWNER)) {
             (Some(own), Some(other)) if own != other => Err(unfit(
                 format!("the Iceberg table \"{}\" belongs to the mirror {other:?}", self.name),
-                "write to another namespace, remove the other mirror, or take a new snapshot with the sink option \
-                 take-over = true",
+                "write to another namespace. If that mirror was removed or should no longer write here, replace the \
+                 table's rows by a new snapshot with take-over = true (mirror: --overwrite --sink take-over=true)",
             )),
             _ => Ok(()),
         }

@@ -57,7 +57,7 @@ impl Destination {
         // The same catalog may have a new address.
         for (name, uuid) in tables {
             let found = catalog.retry(name, |catalog| catalog.load_by_known_names(name, uuid));
-            match found.map_err(|error| catalog.isolate_denial(options, name, error)) {
+            match found {
                 Ok(Some(_)) => return Ok(()),
                 Ok(None) | Err(TryError::Unfit(_)) => {}
                 Err(error) => return Err(error.into()),

@@ -218,7 +218,8 @@ impl Writer {
 
     /// Drops a table's changes until its next snapshot, if the error and the options allow that. Otherwise fails.
     fn pause(&mut self, name: &str, error: TryError) -> Result<(), ConnectorError> {
-        let error = match self.catalog.isolate_denial(&self.options, name, error) {
+        let uuid = self.states.known.get(name).map(|known| known.uuid.as_str());
+        let error = match self.catalog.confirm_denial(&self.options, name, uuid, error) {
             TryError::Unfit(error) if self.options.pause_tables => error,
             other => return Err(other.into()),
         };
@@ -283,8 +284,9 @@ impl Writer {
 
         let known = self.states.known.get(name);
         let staged = known.map_or(&[][..], |known| &known.staged);
-        let wanted =
-            Wanted { schema: options.schema.as_ref().or(described.as_ref()), key, description, staged, must_be_empty };
+        let is_first_start = self.context.restored.is_none() && self.states.destination.is_none();
+        let schema = options.schema.as_ref().or(described.as_ref());
+        let wanted = Wanted { schema, key, description, staged, must_be_empty, is_first_start };
         let phase = wanted.phase();
         let known_uuid = (self.tables.get(name).map(|table| table.target.uuid.as_str()))
             .or(known.map(|known| known.uuid.as_str()))
