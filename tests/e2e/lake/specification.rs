@@ -19,6 +19,7 @@ async fn the_sink_follows_the_rules_of_tables_and_catalogs() -> Result<()> {
         identifier_fields_follow_the_key(lake).await.context("identifiers"),
         missing_columns_are_projected(lake).await.context("projection"),
         manifest_lists_summarize_partitions(lake).await.context("summaries"),
+        removed_equality_deletes_keep_their_ids(lake).await.context("equality deletes"),
         locations_may_have_hadoop_schemes(lake).await.context("s3a"),
         survives_a_restart(lake, Some("glue"), None).await.context("Glue"),
         survives_a_restart(lake, None, Some("table_bucket")).await.context("S3 Tables"),
@@ -116,6 +117,19 @@ async fn manifest_lists_summarize_partitions(lake: &mut Lake) -> Result<()> {
     Job::write_all(&lake.table("rules.summaries", &options), &lake.policy, &rows).await?;
 
     lake.oracle.call("iceberg.check_summaries", json!(["rules.summaries"])).map(drop)
+}
+
+async fn removed_equality_deletes_keep_their_ids(lake: &mut Lake) -> Result<()> {
+    let name = "rules.equality";
+    let mut job = job(lake, name, &json!({ "format": "debezium-json" }));
+    job.start(1, None).await?;
+    lake.oracle.call("iceberg.add_equality_deletes", json!([name]))?;
+
+    job.write(0, &[r#"{"op":"t"}"#, r#"{"op":"c","after":{"id":1}}"#]).await?;
+    job.finish().await?;
+
+    expect(lake, "iceberg.equality_ids", name, &json!({ "DATA": null, "EQUALITY_DELETES": [1] }))?;
+    expect(lake, "iceberg.lines", name, &json!(["1"]))
 }
 
 async fn locations_may_have_hadoop_schemes(lake: &mut Lake) -> Result<()> {

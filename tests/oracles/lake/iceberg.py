@@ -173,6 +173,31 @@ def create_with_missing_columns(name: str) -> None:
     catalog().load_table(name).update_schema().add_column("added", IntegerType()).commit()
 
 
+def add_equality_deletes(name: str) -> None:
+    """Lists a file of equality deletes, without writing it. PyIceberg can put it only into a manifest of data files."""
+    table = catalog().load_table(name)
+    file = DataFile.from_args(
+        content=DataFileContent.EQUALITY_DELETES,
+        file_path=f"{table.location()}/data/equality.parquet",
+        file_format=FileFormat.PARQUET,
+        partition=Record(),
+        record_count=1,
+        file_size_in_bytes=1,
+        equality_ids=[1],
+    )
+    file.spec_id = table.spec().spec_id
+    with table.transaction() as transaction, transaction.update_snapshot().fast_append() as snapshot:
+        snapshot.append_data_file(file)
+
+
+def equality_ids(name: str) -> dict[str, list[int] | None]:
+    """Returns the equality ids of the current snapshot's files, including removed ones, by their content."""
+    table = catalog().load_table(name)
+    manifests = table.current_snapshot().manifests(table.io)
+    files = [entry.data_file for it in manifests for entry in it.fetch_manifest_entry(table.io, discard_deleted=False)]
+    return {file.content.name: file.equality_ids for file in files}
+
+
 def replace_column(name, column):
     catalog().load_table(name).update_schema().delete_column(column).commit()
     catalog().load_table(name).update_schema().add_column(column, StringType()).commit()

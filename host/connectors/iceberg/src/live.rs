@@ -38,6 +38,7 @@ pub struct LiveFile {
     pub file: DataFile,
     pub content: i64,
     pub format: String,
+    pub equality_ids: Vec<i32>,
     /// Its data sequence number, and its file sequence number.
     pub numbers: [i64; 2],
 }
@@ -223,6 +224,7 @@ struct Described {
     file_size_in_bytes: u64,
     lower_bounds: Option<Vec<Bound>>,
     upper_bounds: Option<Vec<Bound>>,
+    equality_ids: Option<Vec<i32>>,
 }
 
 #[derive(Deserialize)]
@@ -282,6 +284,7 @@ fn read_manifest(
             },
             content: file.content,
             format: file.file_format,
+            equality_ids: file.equality_ids.unwrap_or_default(),
             numbers: [sequence_number, file_sequence_number].map(|number| number.unwrap_or(inherited)),
         })
     };

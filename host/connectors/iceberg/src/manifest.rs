@@ -30,13 +30,15 @@ pub struct Listed<'a> {
     pub file: &'a DataFile,
     pub content: i64,
     pub format: &'a str,
+    /// The fields by which a file of equality deletes matches rows. Empty for other files.
+    pub equality_ids: &'a [i32],
     /// If the snapshot removes the file: its data sequence number and its file sequence number.
     pub removed: Option<[i64; 2]>,
 }
 
 impl<'a> Listed<'a> {
     pub fn added(file: &'a DataFile, content: i64) -> Self {
-        Self { file, content, format: PARQUET, removed: None }
+        Self { file, content, format: PARQUET, equality_ids: &[], removed: None }
     }
 }
 
@@ -87,6 +89,7 @@ pub fn manifest(table: &Table, target: &Target, snapshot_id: i64, files: &[Liste
         by_column("null_value_counts", 110, 121, "long"),
         by_column("lower_bounds", 125, 126, "bytes"),
         by_column("upper_bounds", 128, 129, "bytes"),
+        optional("equality_ids", 135, json!({ "type": "array", "element-id": 136, "items": "int" })),
     ];
     let entry = vec![
         required("status", 0, "int"),
@@ -118,7 +121,7 @@ pub fn manifest(table: &Table, target: &Target, snapshot_id: i64, files: &[Liste
     file_of(&record("manifest_entry", entry), &metadata, files.len(), &values)
 }
 
-fn put_data_file(out: &mut Vec<u8>, Listed { file, content, format, .. }: &Listed<'_>) {
+fn put_data_file(out: &mut Vec<u8>, Listed { file, content, format, equality_ids, .. }: &Listed<'_>) {
     put_long(out, *content);
     put_bytes(out, file.path.as_bytes());
     put_bytes(out, format.as_bytes());
@@ -133,6 +136,15 @@ fn put_data_file(out: &mut Vec<u8>, Listed { file, content, format, .. }: &Liste
     let bounds: Vec<_> = file.columns.iter().filter_map(|column| Some((column.id, column.bounds.as_ref()?))).collect();
     put_map(out, &bounds, |out, (lower, _)| put_bytes(out, lower));
     put_map(out, &bounds, |out, (_, upper)| put_bytes(out, upper));
+
+    if equality_ids.is_empty() {
+        put_long(out, ABSENT);
+    } else {
+        put_long(out, PRESENT);
+        put_long(out, equality_ids.len() as i64);
+        equality_ids.iter().for_each(|id| put_long(out, (*id).into()));
+        put_long(out, 0);
+    }
 }
 
 fn put_map<T>(out: &mut Vec<u8>, entries: &[(i32, T)], put: impl Fn(&mut Vec<u8>, &T)) {

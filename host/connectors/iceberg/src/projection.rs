@@ -98,12 +98,14 @@ impl<'a> Projection<'a> {
             return value.map(Some).ok_or_else(|| "its partition value cannot be read".to_owned());
         }
 
-        let initial_default = || {
-            let field = self.table.schemas.iter().rev().find_map(|schema| schema.find(id))?;
-            Some(typed_json(field.initial_default()?, kind))
-        };
-        let default = self.source_defaults.get(&id).map(|json| (*json).to_owned()).or_else(initial_default);
-        default.map(|json| parse_value(&json, kind)).transpose()
+        if let Some(json) = self.source_defaults.get(&id) {
+            return parse_value(json, kind).map(Some);
+        }
+
+        let field = self.table.schemas.iter().rev().find_map(|schema| schema.find(id));
+        let Some(default) = field.and_then(|field| field.initial_default()) else { return Ok(None) };
+        let typed = typed_json(default, kind).ok_or("its default does not match its type")?;
+        parse_value(&typed.to_string(), kind).map(Some)
     }
 }
 
@@ -128,15 +130,35 @@ fn partition_value(stored: StoredFile<'_>, position: usize, kind: &Kind) -> Opti
     column.push(cell).ok().map(|()| column)
 }
 
-/// Iceberg writes binary defaults in hexadecimal, and typed rows use base64.
-fn typed_json(default: &Value, kind: &Kind) -> String {
-    if let (Value::String(hex), Kind::Bytes | Kind::Binary(_)) = (default, kind) {
-        let byte = |at: usize| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
-        if let Some(bytes) = (0..hex.len()).step_by(2).map(byte).collect::<Option<Vec<_>>>() {
-            return format!("\"{}\"", STANDARD.encode(bytes));
+/// Converts Iceberg's JSON for a single value to that of typed rows. Iceberg writes bytes in hexadecimal, a struct by
+/// field ids, and a map as two arrays.
+fn typed_json(value: &Value, kind: &Kind) -> Option<Value> {
+    match kind {
+        _ if value.is_null() => Some(Value::Null),
+        Kind::Bytes | Kind::Binary(_) => {
+            let hex = value.as_str()?;
+            let byte = |at: usize| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
+            let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect::<Option<_>>()?;
+            Some(STANDARD.encode(bytes).into())
         }
+        Kind::Array(element) => value.as_array()?.iter().map(|item| typed_json(item, &element.kind)).collect(),
+        Kind::Row(row) => {
+            let member = |field: &Field| {
+                let stated = &value[field.of.id?.to_string()];
+                Some((field.name.clone(), typed_json(stated, &field.of.kind)?))
+            };
+            row.fields().iter().map(member).collect()
+        }
+        Kind::Map(key_type, value_type) => {
+            let entry = |(key, value)| {
+                let key = typed_json(key, &key_type.kind)?;
+                let name = key.as_str().map_or_else(|| key.to_string(), str::to_owned);
+                Some((name, typed_json(value, &value_type.kind)?))
+            };
+            value["keys"].as_array()?.iter().zip(value["values"].as_array()?).map(entry).collect()
+        }
+        _ => Some(value.clone()),
     }
-    default.to_string()
 }
 
 pub fn parse_value(json: &str, kind: &Kind) -> Result<Column, String> {
@@ -153,5 +175,38 @@ fn fill(column: &mut Column, of: &Type, constants: &HashMap<i32, Column>) {
     }
     for (part, child) in of.kind.parts().into_iter().zip(&mut column.children) {
         fill(child, part, constants);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::types::row_of;
+
+    #[test]
+    fn defaults_are_read_in_the_json_form_of_the_specification() {
+        let list = json!({ "type": "list", "element-id": 2, "element": "binary" });
+        let map = json!({ "type": "map", "key-id": 2, "key": "int", "value-id": 3, "value": "fixed[2]" });
+        let record = json!({ "type": "struct", "fields": [{ "id": 2, "name": "x", "type": "int" }] });
+
+        for (of, default, expected) in [
+            (json!("decimal(4, 2)"), json!("-1.50"), r#""-1.50""#),
+            (json!("timestamptz"), json!("2026-01-31T08:00:00.000001+00:00"), r#""2026-01-31T08:00:00.000001Z""#),
+            (list, json!(["00FF", null]), r#"["AP8=",null]"#),
+            (map, json!({ "keys": [7], "values": ["00ff"] }), r#"{"7":"AP8="}"#),
+            (record, json!({ "2": 7 }), r#"{"x":7}"#),
+        ] {
+            let schema = json!({ "fields": [{ "id": 1, "name": "v", "type": of }] });
+            let row = row_of(&serde_json::from_value(schema).unwrap()).unwrap();
+            let kind = &row.fields()[0].of.kind;
+
+            let column = parse_value(&typed_json(&default, kind).unwrap().to_string(), kind).unwrap();
+
+            let mut found = Vec::new();
+            column.get(0).put_json(kind, &mut found);
+            assert_eq!(String::from_utf8(found).unwrap(), expected);
+        }
     }
 }

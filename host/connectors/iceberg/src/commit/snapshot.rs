@@ -143,7 +143,13 @@ impl SnapshotWriter<'_> {
             manifests.push(target, Listed::added(file, POSITION_DELETES));
         }
         for (old, file) in &removed_files {
-            let removed = Listed { file, content: old.content, format: &old.format, removed: Some(old.numbers) };
+            let removed = Listed {
+                file,
+                content: old.content,
+                format: &old.format,
+                equality_ids: &old.equality_ids,
+                removed: Some(old.numbers),
+            };
             manifests.push(&old.target, removed);
         }
 
