@@ -33,7 +33,7 @@ impl Tables {
         client: Client,
         context: &SinkContext,
     ) -> Result<Self, ConnectorError> {
-        // After a restore, a table's events could reach another subtask than its state.
+        // A table's events have to reach the subtask that has its state, whatever the partitioning of the input is.
         if context.parallelism > 1 {
             let reason = "option \"pause-tables\": it needs a sink with parallelism 1".to_owned();
             return Err(ConnectorError::Options { kind: "sink", connector: "kafka", reason });

@@ -420,9 +420,10 @@ impl SplitAssigner {
             return Handout { splits: Vec::new(), no_more: true, unknown, waits: true, release: None };
         }
 
+        let is_kept = attempt.subtask != 0 && self.keeps_only_split_for_first_subtask(reading);
         let ids = match self.dealt.remove(&attempt.subtask) {
             Some(dealt) => dealt,
-            None if gets_none => Vec::new(),
+            None if gets_none || is_kept => Vec::new(),
             None => {
                 let count = if held == 0 || is_late { 1 } else { self.left_to(held, reading) };
                 let count = count.min(SPLITS_PER_HANDOUT_MAX).min(self.waiting.len());
@@ -437,7 +438,7 @@ impl SplitAssigner {
             self.assigned += 1;
             splits.push((*id, split.split.to_vec(), split.offset.clone()));
         }
-        let no_more = self.waiting.len() <= self.reserved(reading);
+        let no_more = is_kept || self.waiting.len() <= self.reserved(reading);
         let reader = self.readers.entry(attempt).or_default();
         reader.first_unread = ids.iter().copied().chain(reader.first_unread).min();
         reader.given.extend(ids);
@@ -445,6 +446,14 @@ impl SplitAssigner {
         reader.has_caught_up = no_more;
         reader.released.clone_from(&release);
         Handout { splits, no_more, unknown, waits: false, release }
+    }
+
+    /// A restore gives a source's only split to subtask 0, so the split starts there too. Otherwise its records would
+    /// move away from the state of the sink that they are forwarded to, such as a mirror's paused tables.
+    fn keeps_only_split_for_first_subtask(&self, reading: &[u32]) -> bool {
+        let has_one_split = !self.grows() && self.splits.len() == 1 && self.finished_before == 0;
+        let has_stopped_asking = |(attempt, reader): (&AttemptId, &Reader)| attempt.subtask == 0 && reader.no_more;
+        has_one_split && reading.contains(&0) && !self.readers.iter().any(has_stopped_asking)
     }
 
     /// Returns how many more splits to give a reader that holds `held`: enough to double them, up to an even share. If

@@ -48,6 +48,19 @@ fn each_reader_gets_the_next_split() {
 }
 
 #[test]
+fn an_only_split_goes_to_the_first_subtask_even_if_another_asks_earlier() {
+    let mut harness = Harness::new(crate::graphs::word_count());
+    harness.step(Input::Start);
+    harness.splits(0, 1);
+    harness.step(Input::SlotsOffered(vec![crate::harness::offer("a", 0, 1), crate::harness::offer("b", 0, 2)]));
+
+    let first = harness.attempt(0, 0);
+    let second = harness.attempt(0, 1);
+    assigned(&ask(&mut harness, second, &[]), "b", None, true);
+    assigned(&ask(&mut harness, first, &[]), "a", Some(0), true);
+}
+
+#[test]
 fn a_source_without_splits_ends_its_readers() {
     let mut harness = Harness::new(crate::graphs::word_count());
     harness.step(Input::Start);
