@@ -152,13 +152,13 @@ async fn job(
     }))
 }
 
-fn mirrored_table((name, status): (&str, &TableStatus)) -> MirroredTable {
+fn mirrored_table((name, status): (&str, TableStatus)) -> MirroredTable {
     let state = match status.state {
         TableState::Snapshotting => MirroredState::Snapshotting,
         TableState::Streaming => MirroredState::Streaming,
         TableState::Paused => MirroredState::Paused,
     };
-    MirroredTable { name: name.to_owned(), state, detail: status.detail.clone() }
+    MirroredTable { name: name.to_owned(), state, detail: status.detail }
 }
 
 /// `GET /jobs/:id/vertices/:vertex/accumulators`.

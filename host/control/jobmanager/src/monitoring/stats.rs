@@ -49,7 +49,7 @@ impl ClusterStats {
     }
 
     /// Returns the tables that a job replicates, each with the greatest state that an operator reports.
-    pub fn tables(&self, job: &JobView) -> BTreeMap<&str, &TableStatus> {
+    pub fn tables(&self, job: &JobView) -> BTreeMap<&str, TableStatus> {
         let mut tables = BTreeMap::new();
         let mut sink_reports = Vec::new();
         for (vertex, tasks) in job.graph.vertices.iter().zip(&job.vertices) {
@@ -57,7 +57,7 @@ impl ClusterStats {
             for (subtask, task) in (0..).zip(&tasks.subtasks).filter(|(_, task)| !task.state.is_terminal()) {
                 let attempt = AttemptId { job: job.job, vertex: vertex.id, subtask, attempt: task.attempt };
                 for operator in self.task(attempt).into_iter().flat_map(|detail| &detail.operators) {
-                    let reports = operator.tables.iter().map(|(name, status)| (name.as_str(), status));
+                    let reports = operator.tables.iter().map(|(name, status)| (name.as_str(), status.clone()));
                     if source.is_some_and(|(id, _)| *id == operator.node) {
                         tables.extend(reports);
                     } else {
@@ -70,18 +70,18 @@ impl ClusterStats {
         // A sink does not learn that a table was dropped or excluded, so only the source decides which tables exist.
         for (name, status) in sink_reports {
             let Some(known) = tables.get_mut(name) else { continue };
-
-            // A source's warning about a streaming table is permanent, and must not hide that of a sink.
             let is_warning = status.state == TableState::Streaming && !status.detail.is_empty();
-            let says_more = known.detail.is_empty() || is_warning;
-            if status.state > known.state || status.state == known.state && says_more {
+
+            if status.state > known.state || status.state == known.state && known.detail.is_empty() {
                 *known = status;
+            } else if is_warning && known.state == TableState::Streaming && !known.detail.contains(&status.detail) {
+                known.detail = format!("{}; {}", known.detail, status.detail);
             }
         }
         tables
     }
 
-    pub fn paused_tables(&self, job: &JobView) -> BTreeMap<&str, &TableStatus> {
+    pub fn paused_tables(&self, job: &JobView) -> BTreeMap<&str, TableStatus> {
         let mut tables = self.tables(job);
         tables.retain(|_, status| status.state == TableState::Paused);
         tables
