@@ -101,6 +101,9 @@ async fn only_a_lasting_problem_pauses_a_table() -> Result<()> {
         fault("POST .*/tables/", 5, 403, ""),
         with(&fault("POST .*/tables/", 5, 400, CATALOG_ERROR), &json!({ "changes_table": "copies.brief_a" })),
         fault("PUT .*/metadata/", 1, 403, ""),
+        fault("PUT .*/metadata/", 2, 200, "<html>maintenance</html>"),
+        fault("PUT .*/metadata/", 1, 200, ""),
+        fault("POST .*uploadId", 1, 200, "<html>maintenance</html>"),
         fault("HEAD .*/metadata/", 1, 404, ""),
         fault("(HEAD|GET) .*/metadata/", 2, 200, "<html>maintenance</html>"),
     ] {

@@ -11,6 +11,7 @@ mod s3_client;
 mod s3_key;
 pub mod s3_options;
 mod s3_pattern;
+mod s3_response;
 pub mod sink_order;
 pub mod stamp;
 

@@ -16,6 +16,7 @@ use tokio::runtime::Handle;
 
 use super::s3_key::Key;
 use super::s3_options::{S3_SCHEME, S3Options};
+use super::s3_response::is_success;
 
 /// Maximum length of a response, in bytes.
 pub const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -125,18 +126,18 @@ impl Client {
             let may_hang = std::mem::take(&mut is_first);
             let has_time = || may_hang || began.elapsed() < RETRY_TIMEOUT;
             match self.runtime.block_on(self.attempt(request))? {
-                // A server that has begun to answer a slow request can report its failure only in the body.
-                Ok(response)
-                    if response.status().is_success()
-                        && (request.method == Method::GET && !request.key.is_empty() || !is_error(response.body())) =>
-                {
-                    return Ok(Ok(response));
-                }
+                Ok(response) if is_success(&request.method, request.key, &response) => return Ok(Ok(response)),
                 Ok(response) => {
-                    let Complaint { code, message } =
+                    let Complaint { code, mut message } =
                         quick_xml::de::from_reader(&response.body()[..]).unwrap_or_default();
                     let status = response.status();
-                    let is_transient = status.is_server_error()
+                    let is_from_gateway = status.is_success() && code.is_empty();
+                    if is_from_gateway {
+                        message = "but the response is not that of an S3 server".into();
+                    }
+
+                    let is_transient = is_from_gateway
+                        || status.is_server_error()
                         || matches!(status.as_u16(), 408 | 429)
                         || matches!(code.as_str(), "InternalError" | "SlowDown" | "RequestTimeout");
                     if !is_transient || !has_time() {
@@ -170,8 +171,4 @@ impl Client {
         let unsigned = builder.body(body.clone()).map_err(|error| self.failed(request, &error.to_string()))?;
         Ok(self.http.send_within(Ok(self.key.sign("s3", unsigned).await?), REQUEST_TIMEOUT).await)
     }
-}
-
-fn is_error(body: &[u8]) -> bool {
-    memchr::memmem::find(body, b"<Error>").is_some()
 }
