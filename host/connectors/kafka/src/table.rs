@@ -21,6 +21,8 @@ pub struct Table {
     pub key: Option<Vec<String>>,
     topic: String,
     known: Option<KnownTopic>,
+    /// Whether partitions were added to the topic after the table's first record.
+    has_unused_partitions: bool,
     client: Client,
     log: Arc<dyn TaskLog>,
     reported: Option<TableStatus>,
@@ -35,7 +37,7 @@ struct KnownTopic {
 
 impl Table {
     pub fn new(saved: SavedTable, topic: String, client: Client, log: Arc<dyn TaskLog>) -> Self {
-        Self { saved, key: None, topic, known: None, client, log, reported: None }
+        Self { saved, key: None, topic, known: None, has_unused_partitions: false, client, log, reported: None }
     }
 
     pub fn is_paused(&self) -> bool {
@@ -74,7 +76,10 @@ impl Table {
         };
         let known = match &self.known {
             Some(known) if known.since.elapsed() < PARTITIONS_KNOWN_FOR => known,
-            _ => self.known.insert(Box::pin(self.look_up(producer)).await?),
+            _ => {
+                let found = Box::pin(self.look_up(producer)).await?;
+                self.known.insert(found)
+            }
         };
 
         let has_placeholder = matches!(change, Change::Update { after, .. } if has_unavailable(after));
@@ -100,7 +105,7 @@ impl Table {
         Ok(())
     }
 
-    async fn look_up(&self, producer: &Producer) -> Result<KnownTopic, KafkaError> {
+    async fn look_up(&mut self, producer: &Producer) -> Result<KnownTopic, KafkaError> {
         // Creating a topic again would hide that its records were deleted.
         let found = self.client.await_topic(&self.topic, self.known.is_none()).await?;
         let is_compacted = match self.client.is_compacted(&self.topic).await {
@@ -109,10 +114,17 @@ impl Table {
             answer => answer?,
         };
 
+        // With more partitions, a key's changes and tombstone would no longer follow its earlier records.
+        let available = found.partitions.len();
+        let used = self.saved.partitions.unwrap_or(available).min(available);
+        self.saved.partitions = Some(used);
+        self.has_unused_partitions = used < available;
+        self.report();
+
         let topic: Arc<str> = Arc::from(self.topic.as_str());
         let mut writer = producer.writer();
         let number = |partition| writer.number(&TopicPartition { topic: Arc::clone(&topic), partition });
-        let partitions = found.partitions.into_iter().map(number).collect();
+        let partitions = found.partitions.into_iter().take(used).map(number).collect();
         Ok(KnownTopic { partitions, is_compacted, since: Instant::now() })
     }
 
@@ -120,7 +132,10 @@ impl Table {
     pub fn pause_for(&mut self, error: &KafkaError) {
         let usual_remedy = explain(error.clone()).remedy().unwrap_or_default();
         let remedy = match error {
-            KafkaError::NoTopic { .. } => "create the topic",
+            KafkaError::NoTopic { .. } => {
+                "create the topic. If Kafka refuses because another topic's name differs only in dots and underscores, \
+                 rename or exclude the table"
+            }
             KafkaError::Refused { code: ResponseError::TopicAuthorizationFailed, .. } => {
                 "grant the Kafka user Write on the topic, and create the topic if it is missing"
             }
@@ -174,6 +189,9 @@ impl Table {
                 "updates have {UNAVAILABLE} in place of large (TOAST) values, which compaction would lose (to get whole \
                  rows, set the table's REPLICA IDENTITY FULL and resync it)"
             ));
+        }
+        if self.has_unused_partitions {
+            notes.push("the topic's added partitions stay empty, so that no key moves to another partition".to_owned());
         }
         if self.key.as_ref().is_some_and(Vec::is_empty) {
             notes.push("the table has no key, so its topic must not be compacted".to_owned());

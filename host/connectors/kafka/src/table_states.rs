@@ -23,6 +23,8 @@ pub struct SavedTable {
     pub schema: String,
     pub table: String,
     pub problems: Problems,
+    /// The number of partitions over which the keys are spread, from the table's first record on.
+    pub partitions: Option<usize>,
 }
 
 fn bad_committable() -> ConnectorError {
@@ -54,8 +56,8 @@ mod tests {
     #[test]
     fn the_first_version_keeps_its_bytes() {
         let problems = Problems { pause: Some("p".to_owned()), has_older_records: false, has_placeholders: true };
-        let saved = SavedTable { schema: "s".to_owned(), table: "t".to_owned(), problems };
-        let bytes = Bytes::from_static(b"topics 1\x01\x01s\x01t\x01\x01p\x00\x01");
+        let saved = SavedTable { schema: "s".to_owned(), table: "t".to_owned(), problems, partitions: Some(3) };
+        let bytes = Bytes::from_static(b"topics 1\x01\x01s\x01t\x01\x01p\x00\x01\x01\x03");
         assert_eq!(encode(&[&saved]).unwrap(), Some(bytes.clone()));
 
         let transaction = Bytes::from_static(b"\x00\x01a\x0e\x06\x09");

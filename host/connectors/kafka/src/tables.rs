@@ -96,6 +96,7 @@ impl Tables {
             schema: source.schema.to_string(),
             table: source.table.to_string(),
             problems: Problems::default(),
+            partitions: None,
         });
         if !check_owner(table, source) {
             return Ok(());
@@ -159,8 +160,8 @@ impl Tables {
     /// Returns the states for a checkpoint. Call [`Self::flush`] first.
     pub fn committable(&self) -> Result<Option<Bytes>, ConnectorError> {
         let all = self.by_topic.values().map(|table| &table.saved);
-        let troubled: Vec<_> = all.filter(|saved| saved.problems != Problems::default()).collect();
-        table_states::encode(&troubled)
+        let has_state = |saved: &&SavedTable| saved.partitions.is_some() || saved.problems != Problems::default();
+        table_states::encode(&all.filter(has_state).collect::<Vec<_>>())
     }
 }
 
