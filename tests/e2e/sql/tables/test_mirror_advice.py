@@ -78,9 +78,14 @@ def test_the_copy_takes_inserts_after_the_cutover_of_the_manual(sql: Sql, postgr
     until(lambda: psql(copy, "TABLE t"), psql(shop, "TABLE t"))
     assert "Switching to the copy" in warnings(mirror, "--remove")
 
+    follow_manual(mirror, tmp_path, "mirror.md", "diff")
     follow_manual(mirror, tmp_path, "mirror.md", "setval")
     inserts = "INSERT INTO t DEFAULT VALUES RETURNING *; INSERT INTO unused DEFAULT VALUES RETURNING *"
     assert psql(copy, inserts) == ["4|4|-4", "50"]
+
+    psql(copy, "ALTER TABLE t ALTER down DROP DEFAULT")
+    with pytest.raises(RuntimeError, match="down integer DEFAULT"):
+        follow_manual(mirror, tmp_path, "mirror.md", "diff")
 
 
 def test_a_removed_mirror_can_release_the_targets_that_it_left_behind(sql: Sql, postgres: Postgres) -> None:

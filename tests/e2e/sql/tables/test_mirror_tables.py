@@ -293,3 +293,17 @@ def test_a_generated_column_is_copied_or_reported(sql: Sql, postgres: Postgres) 
         assert ("not copied: doubled" in report) != is_copied
         assert "unwanted" not in report
     mirror.run("--remove")
+
+
+def test_the_status_shows_a_failure_after_the_job_has_restarted(sql: Sql, postgres: Postgres) -> None:
+    shop = database(postgres, "restarted")
+    psql(shop, "CREATE TABLE t (id int PRIMARY KEY)")
+    mirror = Mirror(sql, shop, database(postgres, "restarted_copy"))
+    mirror.run("-d")
+    assert json.loads(mirror.run("--status", "--json"))["recentFailure"] is None
+
+    disconnect = "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE database = current_database()"
+    until(lambda: psql(shop, disconnect), ["t"])
+    until(lambda: "the target may be further behind" in mirror.run("--status"))
+    assert json.loads(mirror.run("--status", "--json"))["recentFailure"]
+    mirror.run("--remove")

@@ -87,7 +87,11 @@ pub fn add_enum_values(table: &Table, statement: &Statement, values: &[Option<&s
 
         for label in missing_labels(column, value).unwrap_or_default() {
             let literal = escape_literal(&shortened(&label));
-            let sql = format!("ALTER TYPE {} ADD VALUE {}", column.type_name.trim_end_matches("[]"), literal.trim());
+            let sql = format!(
+                "ALTER TYPE {} ADD VALUE IF NOT EXISTS {}",
+                column.type_name.trim_end_matches("[]"),
+                literal.trim()
+            );
             if !statements.contains(&sql) && statements.len() < ENUM_VALUES_MAX {
                 statements.push(sql);
             }

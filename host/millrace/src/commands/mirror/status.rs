@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 use millrace_client::Client;
 use millrace_client::api::{MirroredState, MirroredTable};
+use millrace_connector_api::now_ms;
 use millrace_connector_postgres::Survey;
 use millrace_types::{JobStatus, format_bytes};
 use serde_json::json;
@@ -15,6 +16,9 @@ use super::plan::Plan;
 use crate::cli::Mirror;
 use crate::commands::print_json;
 use crate::progress::{Progress, grouped, plural, print_lines, println_stdout, span};
+
+/// How long the status of a job that is running again includes its last failure.
+const FAILURE_SHOWN_FOR_MS: i64 = 5 * 60_000;
 
 pub(super) const RESYNC_ADVICE: &str =
     "To resume a paused table, fix the cause and rerun this command with --resync TABLE.";
@@ -103,16 +107,29 @@ async fn print_job(client: &Client, name: &str, job: &str, is_json: bool) -> Res
         status.gauges.clear();
     }
 
+    // Between two failures, a job whose target is down is running and has no lag.
+    let last_failure = client.exceptions(job).await?.exception_history.entries.into_iter().next();
+    let is_recent = |timestamp: i64| now_ms() - timestamp < FAILURE_SHOWN_FOR_MS;
+    let recent_failure = last_failure.as_ref().filter(|failure| is_recent(failure.timestamp));
+
     if is_json {
         return print_json(&json!({
             "name": name, "jobid": job, "state": state, "tables": status.tables,
             "lagMs": status.gauge("currentFetchEventTimeLag"), "retainedWalBytes": status.gauge("slotRetainedBytes"),
+            "recentFailure": recent_failure.map(|failure| &failure.stacktrace),
         }));
     }
 
     println_stdout(&format!("Mirror {name} (job {job}) is {state}."));
     if let Some(summary) = status.summary() {
         println_stdout(&summary);
+        if let Some(failure) = recent_failure {
+            let age = span((now_ms() - failure.timestamp).max(0));
+            print_lines(&format!(
+                "The job failed {age} ago, so the target may be further behind: {}",
+                failure.stacktrace
+            ));
+        }
         if status.tables.is_empty() {
             println_stdout(
                 "The job reports no table states. If release 0.4 started it, stop and resume it on an upgraded cluster.",
@@ -120,7 +137,7 @@ async fn print_job(client: &Client, name: &str, job: &str, is_json: bool) -> Res
         }
     } else {
         println_stdout("The lag and the retained WAL are unknown, because the job is not reading the source database.");
-        if let Some(failure) = client.exceptions(job).await?.exception_history.entries.first() {
+        if let Some(failure) = &last_failure {
             print_lines(&format!("Its last failure: {}", failure.stacktrace));
         }
     }
