@@ -4,11 +4,12 @@
 """
 
 import os
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from clients import PARTITIONS, Kafka, Postgres, Sql
+from clients import BINARY, PARTITIONS, Kafka, Postgres, Sql
 from confluent_kafka.admin import AclBinding, AclBindingFilter, AdminClient, NewPartitions
 from mirrors import Cluster
 from services import WAIT_S_MAX, run, server, until
@@ -145,4 +146,8 @@ def test_a_key_stays_in_its_partition_when_the_topic_grows(sql: Sql, postgres: P
 
     until(compacted_values, [None] * 40)
     until(lambda: "added partitions" in mirror.detail("t"))
+
+    mirror.run("--stop")
+    overwritten = subprocess.run([BINARY, *mirror.arguments(), "--overwrite", "-d"], capture_output=True, text=True, check=True)
+    assert "recreate its topics" in overwritten.stderr
     mirror.run("--remove")

@@ -1,4 +1,5 @@
-//! Warns about the privileges, triggers, foreign keys and sequences of a PostgreSQL target, if this machine can reach it.
+//! Warns about a target: the earlier records of Kafka topics, and the privileges, triggers, foreign keys and sequences
+//! of a PostgreSQL database, if this machine can reach it.
 
 use millrace_connector_api::AccessPolicy;
 use millrace_connector_postgres::PostgresSink;
@@ -13,8 +14,16 @@ const TRIGGERS: &str = "They fire on the mirror's writes, and can make the copy 
 const FOREIGN_KEYS: &str = "Unless the mirror can bypass them, a table pauses if it violates one, or if an ON DELETE action \
                             would lose rows. Drop them to avoid that";
 
+const EARLIER_RECORDS: &str = "\
+    Warning: --overwrite sends a truncate event, but no tombstones for a topic's earlier records. Consumers that ignore \
+    truncates keep the rows that were deleted meanwhile, and outdated rows if the topic has gained partitions. For such \
+    consumers, stop the mirror, recreate its topics, and rerun this command.";
+
 pub(super) async fn warn(plan: &Plan, progress: &Progress) {
     let sink = plan.sink();
+    if sink.connector == "kafka" && plan.source["truncate-first"] == true {
+        progress.warn(EARLIER_RECORDS);
+    }
     if sink.connector != "postgres" {
         return;
     }
