@@ -4,13 +4,12 @@
 """
 
 import os
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from clients import BINARY, PARTITIONS, Kafka, Postgres, Sql
-from confluent_kafka.admin import AclBinding, AclBindingFilter, AdminClient, NewPartitions
+from clients import Kafka, Postgres
+from confluent_kafka.admin import AclBinding, AclBindingFilter, AdminClient
 from mirrors import Cluster
 from services import WAIT_S_MAX, run, server, until
 from test_mirror import database, psql
@@ -122,32 +121,3 @@ def test_a_mirror_of_the_previous_release_resumes(postgres: Postgres, strict: Ka
         assert len(strict.read(mirror.topic("t"))) == 3
         assert mirror.detail("t") == ""
         mirror.run("--remove")
-
-
-def test_a_key_stays_in_its_partition_when_the_topic_grows(sql: Sql, postgres: Postgres, strict: Kafka) -> None:
-    shop = database(postgres, "growing_topic")
-    create_tables(shop, ["t"])
-    psql(shop, "INSERT INTO t SELECT generate_series(0, 39)")
-    mirror = Mirror(sql, shop, strict)
-    topic = mirror.topic("t")
-    mirror.create_topics(["t"], {})
-    mirror.run("-d")
-    until(lambda: mirror.ids("t"), list(range(40)))
-    mirror.run("--stop")
-
-    admin = AdminClient({"bootstrap.servers": strict.address})
-    admin.create_partitions([NewPartitions(topic, PARTITIONS + 2)])[topic].result(WAIT_S_MAX)
-    until(lambda: len(admin.list_topics(timeout=WAIT_S_MAX).topics[topic].partitions), PARTITIONS + 2)
-    psql(shop, "DELETE FROM t")
-    mirror.run("-d")
-
-    def compacted_values() -> list[bytes | None]:
-        return list({(record.partition(), record.key()): record.value() for record in strict.read(topic)}.values())
-
-    until(compacted_values, [None] * 40)
-    until(lambda: "added partitions" in mirror.detail("t"))
-
-    mirror.run("--stop")
-    overwritten = subprocess.run([BINARY, *mirror.arguments(), "--overwrite", "-d"], capture_output=True, text=True, check=True)
-    assert "recreate its topics" in overwritten.stderr
-    mirror.run("--remove")

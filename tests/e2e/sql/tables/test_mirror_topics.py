@@ -1,12 +1,13 @@
 """`millrace mirror` into Kafka, read with librdkafka."""
 
 import json
+import subprocess
 from dataclasses import dataclass
 from typing import Any
 
 import clients
 from clients import BINARY, Kafka, Postgres, Sql
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 from services import WAIT_S_MAX, run, until
 from test_mirror import database, psql
 
@@ -140,3 +141,37 @@ def test_a_key_change_sends_a_tombstone_also_with_toasted_values(sql: Sql, postg
     until(lambda: [ids_after_compaction(name) for name in names], [[3, 11, 12]] * len(names))
     assert any(b"__debezium_unavailable_value" in (record.value() or b"") for record in kafka.read("rekeyed.public.plain"))
     run(*mirror, "--remove")
+
+
+def test_a_key_stays_in_its_partition_when_the_topic_grows(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
+    shop = database(postgres, "growing_topic")
+    create_tables(shop, ["t"])
+    psql(shop, "ALTER TABLE t ADD doubled int GENERATED ALWAYS AS (id * 2) STORED")
+    psql(shop, "INSERT INTO t SELECT generate_series(0, 39)")
+    mirror = Mirror(sql, shop, kafka)
+    topic = mirror.topic("t")
+    mirror.create_topics(["t"], {})
+    mirror.run("-d")
+    until(lambda: mirror.ids("t"), list(range(40)))
+    mirror.run("--stop")
+
+    admin = AdminClient({"bootstrap.servers": kafka.address})
+    admin.create_partitions([NewPartitions(topic, clients.PARTITIONS + 2)])[topic].result(WAIT_S_MAX)
+    until(lambda: len(admin.list_topics(timeout=WAIT_S_MAX).topics[topic].partitions), clients.PARTITIONS + 2)
+    psql(shop, "DELETE FROM t")
+    mirror.run("-d")
+
+    def compacted_values() -> list[bytes | None]:
+        return list({(record.partition(), record.key()): record.value() for record in kafka.read(topic)}.values())
+
+    until(compacted_values, [None] * 40)
+    until(lambda: "added partitions" in mirror.detail("t"))
+
+    # The sink's warning does not hide the source's. Only PostgreSQL 18 and newer send the generated column.
+    is_copied = "doubled" in json.loads(kafka.read(topic)[0].value())["after"]
+    assert ("not copied: doubled" in mirror.detail("t")) != is_copied
+
+    mirror.run("--stop")
+    overwritten = subprocess.run([BINARY, *mirror.arguments(), "--overwrite", "-d"], capture_output=True, text=True, check=True)
+    assert "recreate its topics" in overwritten.stderr
+    mirror.run("--remove")
