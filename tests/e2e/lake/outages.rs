@@ -84,7 +84,7 @@ impl Mirror {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_a_lasting_problem_pauses_a_table() -> Result<()> {
+async fn only_a_persistent_problem_pauses_a_table() -> Result<()> {
     let lake = &mut Lake::start()?;
     let mut mirror = Mirror::start(lake, "brief").await?;
 
@@ -130,12 +130,12 @@ async fn only_a_lasting_problem_pauses_a_table() -> Result<()> {
 #[ignore = "waits for all retries"]
 async fn an_ambiguous_answer_pauses_a_table_if_it_persists() -> Result<()> {
     let lake = &mut Lake::start()?;
-    for (name, lasting, words) in [
+    for (name, persistent, words) in [
         ("blocked", fault("POST .*/tables/blocked_a", ALWAYS, 403, ""), "403"),
         ("lost", fault("HEAD .*/lost_a/metadata/", ALWAYS, 404, ""), "does not exist"),
     ] {
         let mut mirror = Mirror::start(lake, name).await?;
-        lake.oracle.call("relays.inject", json!([lasting]))?;
+        lake.oracle.call("relays.inject", json!([persistent]))?;
         mirror.expect_one_pause(lake, words).await.context(name)?;
     }
 
