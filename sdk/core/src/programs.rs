@@ -4,12 +4,15 @@
 //! state, timers and windows as the SDKs use, and translates between their records and the program's stdin and stdout.
 
 mod calls;
+mod encoding;
+mod envelope;
 mod fields;
 mod graph;
 mod keyed;
 mod lines;
 mod options;
 mod process;
+mod records;
 mod scan;
 mod sql;
 mod step;

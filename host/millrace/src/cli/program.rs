@@ -31,6 +31,15 @@ pub(crate) struct ProgramArgs {
     /// Pass each record to calls as a string, instead of requiring JSON.
     #[arg(long)]
     pub(crate) text: bool,
+    /// Pass records in and out as base64, for formats such as Protobuf.
+    #[arg(long)]
+    binary: bool,
+    /// Use base64 only for the input.
+    #[arg(long)]
+    binary_in: bool,
+    /// Use base64 only for the output.
+    #[arg(long)]
+    binary_out: bool,
     /// Take event time from this field, or with @record from the record's own timestamp.
     #[arg(long, value_name = "FIELD")]
     pub(crate) time: Option<String>,
@@ -91,6 +100,9 @@ impl ProgramArgs {
         let switches = [
             ("calls", self.calls),
             ("text", self.text),
+            ("binary", self.binary),
+            ("binary-in", self.binary_in),
+            ("binary-out", self.binary_out),
             ("processing-time", self.processing_time),
             ("resident", self.resident),
         ];

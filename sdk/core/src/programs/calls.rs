@@ -8,7 +8,8 @@ use serde::de::{Error as _, IgnoredAny, MapAccess, SeqAccess, Unexpected, Visito
 use serde::{Deserialize, Deserializer};
 
 use super::process::{Process, quoted};
-use crate::json::{self, Raw};
+use super::records::RecordForm;
+use crate::json::Raw;
 
 /// The largest integer that every JSON parser reads exactly. It bounds times, and stands for the final watermark.
 pub(super) const TIME_MAX: i64 = (1 << 53) - 1;
@@ -57,10 +58,9 @@ impl Calls {
     }
 }
 
-/// What a step allows in answers.
-#[derive(Clone, Copy)]
+/// What a step allows in its output.
 pub(super) struct Rules {
-    pub writes_json: bool,
+    pub form: RecordForm,
     pub writes_lines: bool,
     pub has_timers: bool,
 }
@@ -70,13 +70,13 @@ pub(super) struct Answer<'a> {
     /// `None` leaves the state unchanged.
     pub state: Option<&'a str>,
     /// The records as they leave the step, each with its timestamp if the program gave one.
-    pub records: Vec<(String, Option<i64>)>,
+    pub records: Vec<(Vec<u8>, Option<i64>)>,
     pub timers: Vec<i64>,
     pub cancel: Vec<i64>,
 }
 
 /// Reads all answers of a run, so that none is applied if one is malformed.
-pub(super) fn read_answers(output: &str, rules: Rules) -> Result<Vec<Answer<'_>>> {
+pub(super) fn read_answers<'a>(output: &'a str, rules: &Rules) -> Result<Vec<Answer<'a>>> {
     let read = |line| {
         read_answer(line, rules)
             .map_err(|error| Error::msg(format_args!("{error}\nThe answer is {}", quoted(line.as_bytes()))))
@@ -84,7 +84,7 @@ pub(super) fn read_answers(output: &str, rules: Rules) -> Result<Vec<Answer<'_>>
     output.lines().map(read).collect()
 }
 
-fn read_answer(line: &str, rules: Rules) -> Result<Answer<'_>> {
+fn read_answer<'a>(line: &'a str, rules: &Rules) -> Result<Answer<'a>> {
     // serde would also read a list as a struct.
     if !line.trim_start().starts_with('{') {
         return Err(malformed("expected a JSON object such as {\"state\": 1, \"emit\": [\"text\"]}"));
@@ -103,7 +103,11 @@ fn read_answer(line: &str, rules: Rules) -> Result<Answer<'_>> {
     let times = whole_times(&written.times)?;
     let mut records = Vec::with_capacity(written.emit.len());
     for (index, item) in written.emit.iter().enumerate() {
-        records.push((record_of(item.get(), rules)?, times.get(index).copied()));
+        let record = rules.form.parse_item(item.get())?;
+        if rules.writes_lines {
+            rules.form.check_is_one_line(&record)?;
+        }
+        records.push((record, times.get(index).copied()));
     }
 
     let state = written.state.map(|state| state.get());
@@ -112,21 +116,6 @@ fn read_answer(line: &str, rules: Rules) -> Result<Answer<'_>> {
 
 fn malformed(reason: impl Display) -> Error {
     Error::msg(format_args!("the program's answer is malformed\nReason: {reason}"))
-}
-
-fn record_of(item: &str, rules: Rules) -> Result<String> {
-    if rules.writes_json {
-        return Ok(item.to_owned());
-    }
-
-    let text = json::text_of(item)?;
-    if rules.writes_lines && text.contains('\n') {
-        return Err(Error::msg(
-            "the program emitted a string with a line feed, which would become two records in the output\n\
-             Emit each line as its own item, or put the string in a JSON object.",
-        ));
-    }
-    Ok(text.into_owned())
 }
 
 /// Some languages have only floats, and write a time as `1.7e12`.

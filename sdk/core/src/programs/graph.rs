@@ -12,11 +12,13 @@ use millrace::{
 };
 
 use super::calls::{Rules, no_timestamp};
+use super::encoding::{Encoding, Utf8};
 use super::fields;
 use super::keyed::{self, Keyed};
 use super::lines::{Lines, Output};
 use super::options::{EventTime, Mode, Options, Time};
 use super::process::{Command, Launcher, Process};
+use super::records::RecordForm;
 use super::sql::{Convention, SqlFunction};
 use super::step::Step;
 use super::unkeyed::Stateless;
@@ -38,13 +40,12 @@ pub fn build(launcher: &Launcher, env: &Environment, args: &Args) -> Result<()> 
         let step: Step = serde_json::from_str(&step)?;
         let options = Options::parse(&step.options)?;
 
-        let input = env.from_source(NativeSource::<String, Raw>::new(OUTSIDE), "Input");
-        let first = raw::node_count(env);
-        let output = Builder { step: &step, options: &options }.operators(launcher, &input)?;
+        let source = raw::node_count(env);
+        Builder { env, step: &step, options: &options }.add_nodes(launcher)?;
+        let sink = raw::node_count(env) - 1;
 
         let ids_in_job = [step.first_node].into_iter().chain(step.second_node..);
-        ids.extend((first..raw::node_count(env)).zip(ids_in_job));
-        output.sink_to(NativeSink::<Raw>::new(OUTSIDE), "Output");
+        ids.extend((source + 1..sink).zip(ids_in_job));
     }
 
     raw::renumber(env, &ids);
@@ -52,13 +53,20 @@ pub fn build(launcher: &Launcher, env: &Environment, args: &Args) -> Result<()> 
 }
 
 struct Builder<'a> {
+    env: &'a Environment,
     step: &'a Step,
     options: &'a Options,
 }
 
 impl Builder<'_> {
-    fn operators(&self, launcher: &Launcher, input: &Stream<String>) -> Result<Stream<String>> {
-        let Self { step, options } = self;
+    /// Adds the source, the operators and the sink, in this order.
+    fn add_nodes(&self, launcher: &Launcher) -> Result<()> {
+        let Self { step, options, .. } = self;
+        let is_plain = matches!(options.mode, Mode::Lines) && options.input.is_plain() && options.output.is_plain();
+        if !step.function.is_empty() && !is_plain {
+            return Err(Error::msg("a SQL function cannot have --key, --window, --calls or --binary"));
+        }
+
         let process = Process::new(launcher, self.command(), options.is_resident);
         let batch_size = options.batch_size;
         let uid = options.state_uid(&step.uid);
@@ -69,33 +77,50 @@ impl Builder<'_> {
             Time::Event(_) => Some(Clock::EventTime),
         };
         let has_timers = clock.is_some() && matches!(options.mode, Mode::Keyed);
-        let rules = Rules { writes_json: step.writes_json, writes_lines: step.writes_lines, has_timers };
+        let rules = Rules { form: self.output_form()?, writes_lines: step.writes_lines, has_timers };
         let names = ("program", step.name.as_str());
 
-        Ok(match options.mode {
-            Mode::Lines => raw::operator(input, &step.name, self.lines_or_function(process)).uid(uid),
-            _ if !step.function.is_empty() => {
-                return Err(Error::msg("a SQL function cannot have --key, --window or --calls"));
+        let sink = NativeSink::<Raw>::new(OUTSIDE);
+        let output = match options.mode {
+            Mode::Lines => {
+                let input = self.env.from_source(NativeSource::<String, Raw>::new(OUTSIDE), "Input");
+                raw::operator(&input, &step.name, self.lines_or_function(process, rules))
+                    .uid(uid)
+                    .sink_to(sink, "Output");
+                return Ok(());
             }
             Mode::Calls => {
                 let function = Stateless { process, rules, clock, batch_size };
-                self.records(input)
-                    .process_bulk(names, move |records, out| function.call_for_records(records, out))
-                    .uid(uid)
+                self.records().process_bulk(names, move |records, out| function.call_for_records(records, out)).uid(uid)
             }
             Mode::Keyed => {
                 declare_state(&uid, &[keyed::STATE], None);
                 let function = Keyed { process, rules, clock, batch_size, due: RefCell::default() };
-                self.keyed(input).process_bulk(names, function, None).uid(uid)
+                self.keyed().process_bulk(names, function, None).uid(uid)
             }
             Mode::Windows(windows) => {
                 let function = Stateless { process, rules, clock, batch_size };
-                let closed = self.windows(input, windows, &uid)?;
+                let closed = self.windows(windows, &uid)?;
                 closed
                     .process_bulk(names, move |closed, out| function.call_for_windows(closed, out))
                     .uid(self.uid("calls"))
             }
-        })
+        };
+        output.sink_to(sink, "Output");
+        Ok(())
+    }
+
+    fn output_form(&self) -> Result<RecordForm> {
+        let mut form = self.options.output.clone();
+        if self.step.writes_json {
+            if form.encoding == Encoding::Base64 {
+                return Err(Error::msg(
+                    "the output takes JSON records, so only the input can be binary: use --binary-in",
+                ));
+            }
+            form.encoding = Encoding::Json;
+        }
+        Ok(form)
     }
 
     fn uid(&self, part: &str) -> String {
@@ -103,7 +128,7 @@ impl Builder<'_> {
     }
 
     fn command(&self) -> Command {
-        let Self { step, options } = self;
+        let Self { step, options, .. } = self;
         let is_export = Convention::of(&step.function) == Convention::NumericExport;
 
         Command {
@@ -117,7 +142,7 @@ impl Builder<'_> {
         }
     }
 
-    fn lines_or_function(&self, process: Process) -> RawFactory {
+    fn lines_or_function(&self, process: Process, rules: Rules) -> RawFactory {
         let batch_size = self.options.batch_size;
         if !self.step.function.is_empty() {
             let convention = Convention::of(&self.step.function);
@@ -126,29 +151,40 @@ impl Builder<'_> {
             });
         }
 
-        let writes_json = self.step.writes_json;
+        let input = self.options.input.clone();
         Box::new(move |context| {
             let output = Output::new(&context);
             let record_bytes_max = context.limits.record_bytes_max as usize;
-            Ok(Box::new(Lines { process, output, batch_size, record_bytes_max, writes_json, stdin: Vec::new() }))
+            Ok(Box::new(Lines { process, output, batch_size, record_bytes_max, input, rules, stdin: Vec::new() }))
         })
     }
 
-    /// Returns the input as JSON values that fit on one line, with their event time.
-    fn records(&self, input: &Stream<String>) -> Stream<Json> {
-        let is_text = self.options.is_text;
+    /// Returns the input as JSON values that fit on one line.
+    fn json_input(&self) -> Stream<Json> {
+        let form = self.options.input.clone();
+        if !form.is_plain() {
+            let input = self.env.from_source(NativeSource::<Vec<u8>, Raw>::new(OUTSIDE), "Input");
+            return input.process(move |record: Vec<u8>, context| {
+                context.collect(form.to_json(&record)?);
+                Ok(())
+            });
+        }
+
         let has_key = self.options.key.is_some();
-        let records = input.process(move |record: String, context| {
-            if is_text {
-                let mut quoted = String::new();
-                json::quote(&record, &mut quoted);
-                context.collect(quoted);
+        let input = self.env.from_source(NativeSource::<String, Utf8>::new(OUTSIDE), "Input");
+        input.process(move |record: String, context| {
+            if form.encoding == Encoding::Text {
+                context.collect(form.to_json(record.as_bytes())?);
             } else if !record.trim_ascii_start().is_empty() {
                 context.collect(on_one_line(record, has_key)?);
             }
             Ok(())
-        });
-        let records = records.name("Records").uid(self.uid("records"));
+        })
+    }
+
+    /// Returns those values with their event time.
+    fn records(&self) -> Stream<Json> {
+        let records = self.json_input().name("Records").uid(self.uid("records"));
 
         match &self.options.time {
             Time::Event(EventTime { field: None, delay_ms: None, idle_ms: None, .. }) if self.step.has_watermarks => {
@@ -159,11 +195,11 @@ impl Builder<'_> {
         }
     }
 
-    fn keyed(&self, input: &Stream<String>) -> KeyedStream<Json, Json> {
+    fn keyed(&self) -> KeyedStream<Json, Json> {
         let keys = self.options.key.iter().flat_map(|key| key.split(','));
         let paths: Vec<String> = keys.map(|path| path.trim().to_owned()).collect();
 
-        self.records(input).key_by_bulk(move |records| {
+        self.records().key_by_bulk(move |records| {
             if paths.is_empty() {
                 return Ok(vec!["null".to_owned(); records.len()]);
             }
@@ -171,7 +207,7 @@ impl Builder<'_> {
         })
     }
 
-    fn windows(&self, input: &Stream<String>, windows: Windows, uid: &str) -> Result<Stream<Ended>> {
+    fn windows(&self, windows: Windows, uid: &str) -> Result<Stream<Ended>> {
         let shape = Shape::of(windows, None);
         declare_state(uid, &["window-contents", "passed"], Some(shape));
 
@@ -179,7 +215,7 @@ impl Builder<'_> {
             time_windows(windows, |record| record, |_| unreachable!("a program's sessions have a fixed gap"));
         let assigner = assigner.ok_or_else(|| json::fault("a program's windows have times"))?;
         let keep = Keep::new(None, None, shape);
-        Ok(by_time(&self.keyed(input), assigner, &Lateness::new(0, None), keep, Firing::AtItsEnd).uid(uid))
+        Ok(by_time(&self.keyed(), assigner, &Lateness::new(0, None), keep, Firing::AtItsEnd).uid(uid))
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) const RUN_BYTES: usize = 1024 * 1024;
 /// together they must stay within the call's deadline.
 const TIMER_ROUNDS_MAX: usize = 8;
 
-type Context = KeyedContext<Json, String>;
+type Context = KeyedContext<Json, Vec<u8>>;
 
 pub(super) struct Keyed {
     pub process: Process,
@@ -51,7 +51,7 @@ impl Keyed {
             }
 
             let output = input.send(&self.process)?;
-            for (call, answer) in calls.iter().zip(read_answers(&output, self.rules)?) {
+            for (call, answer) in calls.iter().zip(read_answers(&output, &self.rules)?) {
                 context.turn_to(call.key, call.timer);
                 self.apply(call.key, answer, state, context);
             }
@@ -138,7 +138,7 @@ impl Keyed {
 }
 
 impl KeyedBulkFunction<Json, Json> for Keyed {
-    type Output = String;
+    type Output = Vec<u8>;
     type States = ValueState<Json>;
 
     fn open(&self, states: &mut States) -> Result<ValueState<Json>> {

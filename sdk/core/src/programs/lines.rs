@@ -7,7 +7,10 @@ use millrace::host::Host;
 use millrace::raw::{RawContext, RawOperator};
 use millrace::{Clock, Error, Result};
 
+use super::calls::Rules;
+use super::encoding::{BINARY_ADVICE, Encoding};
 use super::process::{Process, quoted};
+use super::records::RecordForm;
 use crate::json::Raw;
 
 /// The output port of an operator that works on the host's batches.
@@ -47,7 +50,8 @@ pub(super) struct Lines {
     pub output: Output,
     pub batch_size: usize,
     pub record_bytes_max: usize,
-    pub writes_json: bool,
+    pub input: RecordForm,
+    pub rules: Rules,
     /// Reused for the input of each batch.
     pub stdin: Vec<u8>,
 }
@@ -55,8 +59,13 @@ pub(super) struct Lines {
 impl Lines {
     fn run<'a>(&mut self, records: impl Iterator<Item = &'a [u8]>) -> Result<()> {
         self.stdin.clear();
+        let is_plain = self.input.is_plain();
         for record in records {
-            append_line(&mut self.stdin, record)?;
+            if is_plain {
+                append_line(&mut self.stdin, record)?;
+            } else {
+                append_line(&mut self.stdin, self.input.to_line(record)?.as_bytes())?;
+            }
         }
 
         let mut stdout = self.process.run(&self.stdin)?;
@@ -64,8 +73,12 @@ impl Lines {
             stdout.push(b'\n');
         }
 
+        if !self.rules.form.is_plain() {
+            return self.emit_parsed(&stdout);
+        }
+
         // Nothing is emitted unless all lines are valid.
-        if self.writes_json || stdout.len() > self.record_bytes_max {
+        if self.writes_json() || stdout.len() > self.record_bytes_max {
             split_lines(&stdout).try_for_each(|line| self.check(line))?;
         }
         for line in split_lines(&stdout) {
@@ -74,12 +87,33 @@ impl Lines {
         Ok(())
     }
 
+    fn emit_parsed(&mut self, stdout: &[u8]) -> Result<()> {
+        let mut records = Vec::new();
+        for line in split_lines(stdout) {
+            let record = self.rules.form.parse_line(line)?;
+            self.check(&record)?;
+            if self.rules.writes_lines {
+                self.rules.form.check_is_one_line(&record)?;
+            }
+            records.push(record);
+        }
+
+        for record in records {
+            self.output.push(NO_TIMESTAMP, &record);
+        }
+        Ok(())
+    }
+
+    fn writes_json(&self) -> bool {
+        self.rules.form.encoding == Encoding::Json
+    }
+
     fn check(&self, line: &[u8]) -> Result<()> {
         if line.len() > self.record_bytes_max {
             let limit = self.record_bytes_max;
             return Err(Error::msg(format_args!("the program wrote a line beyond the record limit of {limit} bytes")));
         }
-        if self.writes_json && !is_json(line) {
+        if self.writes_json() && !is_json(line) {
             return Err(Error::msg(format_args!(
                 "the output takes JSON records, but the program wrote a line that is not JSON\nThe line is {}",
                 quoted(line)
@@ -100,10 +134,11 @@ fn append_line(stdin: &mut Vec<u8>, record: &[u8]) -> Result<()> {
         // In valid JSON, a line break can only be white space.
         stdin.extend(record.iter().map(|byte| if matches!(byte, b'\n' | b'\r') { b' ' } else { *byte }));
     } else {
-        return Err(Error::msg(
-            "the record contains a line feed, so the program would read it as two records\n\
-             With --calls --text, the program gets each record as a JSON string instead.",
-        ));
+        let is_text = std::str::from_utf8(record).is_ok();
+        let for_text = if is_text { " With --calls --text, it gets each record as a JSON string." } else { "" };
+        return Err(Error::msg(format_args!(
+            "the record contains a line feed, so the program would read it as two records\n{BINARY_ADVICE}{for_text}"
+        )));
     }
 
     stdin.push(b'\n');

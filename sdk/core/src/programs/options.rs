@@ -4,6 +4,8 @@ use std::num::NonZeroUsize;
 
 use millrace::{Args, Error, Result};
 
+use super::encoding::Encoding;
+use super::records::RecordForm;
 use crate::plan::Windows;
 
 const PROTOCOL_VERSION: u32 = 1;
@@ -18,7 +20,8 @@ pub(super) struct Options {
     pub mode: Mode,
     pub key: Option<String>,
     pub time: Time,
-    pub is_text: bool,
+    pub input: RecordForm,
+    pub output: RecordForm,
     pub is_resident: bool,
     pub ok_statuses: Vec<u8>,
     pub batch_size: usize,
@@ -63,11 +66,13 @@ impl Options {
 
         let key: Option<String> = args.get("key")?;
         let time = parse_time(&args)?;
+        let (input, output) = parse_forms(&args)?;
         let options = Self {
             mode: parse_mode(&args, key.is_some(), &time)?,
             key,
             time,
-            is_text: args.has("text")?,
+            input,
+            output,
             is_resident: args.has("resident")?,
             ok_statuses: args.all("ok-exit")?.iter().map(|status| parse_status(status)).collect::<Result<_>>()?,
             batch_size: parse_batch_size(&args)?,
@@ -83,13 +88,16 @@ impl Options {
 
     fn check(&self) -> Result<()> {
         let has_time = !matches!(self.time, Time::None);
+        let is_string = self.input.fields.is_empty() && self.input.encoding != Encoding::Json;
+        let is_text = is_string && self.input.encoding == Encoding::Text;
+
         let problem = match self.mode {
-            Mode::Lines if has_time || self.is_text => {
+            Mode::Lines if has_time || is_text => {
                 "--time, --processing-time and --text need --key, --window or --calls"
             }
             Mode::Windows(_) if !has_time => "--window needs a clock: add --time FIELD, or --processing-time",
-            _ if self.is_text && self.key.as_ref().is_some_and(|key| key != ".") => {
-                "text records have no fields: with --text, the key can only be the whole record, `--key .`"
+            _ if is_string && self.key.as_ref().is_some_and(|key| key != ".") => {
+                "the records have no fields: with --text or --binary, the key can only be the whole record, `--key .`"
             }
             _ if self.program_args.iter().any(|arg| arg.contains('\0')) => {
                 "a program argument contains a NUL character"
@@ -115,6 +123,24 @@ impl Options {
         let clock = if matches!(self.time, Time::Processing) { "-processing-time" } else { "" };
         format!("{step_uid}{key}{window}{clock}")
     }
+}
+
+/// Returns the forms of the input and the output. The planner derives the lists of fields from the connectors' options.
+fn parse_forms(args: &Args) -> Result<(RecordForm, RecordForm)> {
+    let is_binary = args.has("binary")?;
+    let input = match (args.has("binary-in")? || is_binary, args.has("text")?) {
+        (true, true) => return Err(Error::msg("the input cannot be both binary and text: remove --text")),
+        (true, false) => Encoding::Base64,
+        (false, true) => Encoding::Text,
+        (false, false) => Encoding::Json,
+    };
+    let output = if args.has("binary-out")? || is_binary { Encoding::Base64 } else { Encoding::Text };
+
+    let form = |encoding, option| -> Result<RecordForm> {
+        let list = args.get::<String>(option)?.unwrap_or_default();
+        Ok(RecordForm { encoding, fields: list.split_terminator(',').map(str::to_owned).collect() })
+    };
+    Ok((form(input, "input-fields")?, form(output, "output-fields")?))
 }
 
 fn parse_mode(args: &Args, has_key: bool, time: &Time) -> Result<Mode> {

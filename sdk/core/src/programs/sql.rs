@@ -6,8 +6,10 @@ use millrace::{Clock, Error, Result};
 use serde::de::IgnoredAny;
 
 use super::calls::{Calls, Rules, read_answers};
+use super::encoding::Encoding;
 use super::lines::Output;
 use super::process::Process;
+use super::records::RecordForm;
 use crate::json::{self, Json, Raw};
 
 /// How SQL calls a program.
@@ -57,12 +59,15 @@ impl SqlFunction {
         }
 
         let output = input.send(&self.process)?;
-        let answers = read_answers(&output, Rules { writes_json: true, writes_lines: false, has_timers: false })?;
+        let form = RecordForm { encoding: Encoding::Json, fields: Vec::new() };
+        let answers = read_answers(&output, &Rules { form, writes_lines: false, has_timers: false })?;
 
         let results = answers.iter().map(|answer| match &answer.records[..] {
-            rows if self.convention == Convention::Table => Ok(json::array(rows.iter().map(|(row, _)| row))),
+            rows if self.convention == Convention::Table => {
+                Ok(json::array(rows.iter().map(|(row, _)| String::from_utf8_lossy(row))))
+            }
             [] => Ok("null".to_owned()),
-            [(value, _)] => Ok(value.clone()),
+            [(value, _)] => Ok(String::from_utf8_lossy(value).into_owned()),
             _ => Err(Error::msg("a scalar function emitted several values: use RETURNS TABLE(…) AS 'COMPONENT.table'")),
         });
         results.collect()

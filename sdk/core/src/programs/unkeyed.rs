@@ -9,7 +9,7 @@ use super::process::Process;
 use crate::functions::windows::Ended;
 use crate::json::Json;
 
-type Context = ProcessContext<String>;
+type Context = ProcessContext<Vec<u8>>;
 
 pub(super) struct Stateless {
     pub process: Process,
@@ -62,7 +62,7 @@ impl Stateless {
             }
 
             let output = input.send(&self.process)?;
-            for (index, answer) in (first..).zip(read_answers(&output, self.rules)?) {
+            for (index, answer) in (first..).zip(read_answers(&output, &self.rules)?) {
                 for (record, time) in answer.records {
                     context.turn_to(time.or(items.time(index)));
                     context.collect(record);

@@ -15,6 +15,7 @@ use crate::error::DispatcherError;
 use crate::job::interface::Interface;
 use crate::job::run_settings::RunSettings;
 use crate::planning::planner::Plan;
+use crate::planning::programs::warning_of_lost_keys;
 
 impl TenantDispatcher {
     /// Returns the warnings about a submitted job.
@@ -42,6 +43,12 @@ impl TenantDispatcher {
         }
         warnings.extend(of_watermarks(&graph));
         warnings.extend(of_order(&graph, submission.default_parallelism));
+        if let Some(warning) = warning_of_lost_keys(&graph)
+            && self.runs_program(&submission.bundle).await.unwrap_or(false)
+        {
+            warnings.push(warning);
+        }
+
         // Ignores a bundle that is temporarily unreadable: the job runs, and an error would suggest that it failed.
         let manifest = self.manifest(&submission.bundle).await.ok();
         let asked =

@@ -5,11 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use millrace_graph::{Chaining, Format, GuestCode, NodeKind, Partitioning, StreamGraph, StreamNode};
+use millrace_graph::{Chaining, Format, GuestCode, NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
 use millrace_sandbox::{CompiledComponent, CompiledProgram, Sandbox};
 use millrace_types::{Failure, FailureKind, NodeId};
 use serde_json::json;
 
+use super::kafka_fields::fields_of;
 use crate::planning::arguments::split_arguments;
 
 /// The names of SQL functions that go through stdin and stdout. Any other name is a numeric export.
@@ -79,10 +80,11 @@ fn describe_step(
     // SQL has no configuration, so its options follow the function's name.
     let (function, config) = code.function.split_once(' ').unwrap_or((&code.function, &code.config));
     check_function(program, function)?;
-    let options = match serde_json::from_str::<Vec<String>>(config) {
+    let mut options = field_options(graph, id)?;
+    options.extend(match serde_json::from_str::<Vec<String>>(config) {
         Ok(list) => list,
         Err(_) => split_arguments(config).map_err(invalid)?,
-    };
+    });
 
     let accepts_failures = options.iter().take_while(|word| *word != "--").any(|word| word.starts_with("--ok-exit"));
     if accepts_failures && !program.has_exit_statuses() {
@@ -118,12 +120,33 @@ fn check_edges(graph: &StreamGraph, id: NodeId) -> Result<(), Failure> {
         if port != 0 {
             return Err(invalid("a WASI program has one input and one output").with_remedy("use port 0"));
         }
-        if !matches!(edge.format, Format::Raw | Format::Json) {
+        if !matches!(edge.format, Format::Raw | Format::Json) && kafka_fields(graph, id, edge).is_empty() {
             return Err(invalid(format!("a WASI program takes text or JSON, not the format {:?}", edge.format))
                 .with_remedy("use raw or json records. To read a CSV file as JSON, set its option `schema`"));
         }
     }
     Ok(())
+}
+
+/// Returns the `fields` of the Kafka connector at the other end of a program's edge.
+fn kafka_fields(graph: &StreamGraph, id: NodeId, edge: &StreamEdge) -> Vec<String> {
+    let other = if edge.source == id { edge.target } else { edge.source };
+    fields_of(graph, other).unwrap_or_default()
+}
+
+/// Returns the options that name those fields. As fields of the step, an older adapter would silently ignore them.
+fn field_options(graph: &StreamGraph, id: NodeId) -> Result<Vec<String>, Failure> {
+    let mut options = Vec::new();
+    for (option, is_input) in [("--input-fields", true), ("--output-fields", false)] {
+        let edges = graph.edges.iter().filter(|edge| id == if is_input { edge.target } else { edge.source });
+        let lists: BTreeSet<String> = edges.map(|edge| kafka_fields(graph, id, edge).join(",")).collect();
+        if lists.len() > 1 {
+            return Err(invalid("the connectors on one side of a WASI program have different `fields`")
+                .with_remedy("give them the same list, or use the program once for each"));
+        }
+        options.extend(lists.iter().filter(|list| !list.is_empty()).map(|list| format!("{option}={list}")));
+    }
+    Ok(options)
 }
 
 fn check_function(program: &CompiledProgram, function: &str) -> Result<(), Failure> {

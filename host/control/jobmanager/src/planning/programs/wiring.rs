@@ -5,6 +5,7 @@ use millrace_graph::{Format, GuestCode, NativeConnector, NodeKind, Partitioning,
 use millrace_types::{Failure, FailureKind, NodeId};
 
 use super::endpoints::{Side, connector_of};
+use super::kafka_fields::keep_nulls;
 
 /// Separates Millrace's options from the program's own arguments.
 const SEPARATOR: &str = "--";
@@ -34,8 +35,13 @@ impl<'a> Wiring<'a> {
         while let Some(word) = words.next_if(|word| *word != SEPARATOR) {
             let (flag, value) = word.split_once('=').map_or((word, None), |(flag, value)| (flag, Some(value)));
             if flag == "--attach" {
-                return Err(invalid("--attach is an option of the command line, not of a job")
-                    .with_remedy("list the program and its `files` in millrace.toml, and run `millrace build`"));
+                return Err(invalid("--attach is an option of the command line, not of a job").with_remedy(
+                    "upload the files together with the program, as in `curl -F jarfile=@PROGRAM -F file=@PATH`",
+                ));
+            }
+            if flag == "--env" {
+                return Err(invalid("--env is an option of the command line, not of a job")
+                    .with_remedy("put the variables in the field `env`, beside the job's arguments"));
             }
             if !ENDPOINT_FLAGS.contains(&flag) {
                 wiring.program_options.push(word);
@@ -67,7 +73,10 @@ impl<'a> Wiring<'a> {
             }
             _ => return Err(invalid(format!("{flag} is given twice, but a program has one input and one output"))),
         };
-        connector_of(side, endpoint, &self.values(&format!("{flag}-option"))).map_err(invalid)
+
+        let mut connector = connector_of(side, endpoint, &self.values(&format!("{flag}-option"))).map_err(invalid)?;
+        keep_nulls(&mut connector);
+        Ok(connector)
     }
 }
 
@@ -83,7 +92,9 @@ pub(crate) fn job_graph(name: &str, component: &str, args: &[String]) -> Result<
     }
 
     let input_format = source(&input)?.format();
-    let output_format = if sink(&output)?.accepts(Format::Raw) { Format::Raw } else { Format::Json };
+    let writer = sink(&output)?;
+    let output_format = [Format::Raw, Format::Json, Format::Fields].into_iter().find(|format| writer.accepts(*format));
+    let output_format = output_format.unwrap_or(Format::Json);
     let edge = |source: u32, format| StreamEdge {
         source: NodeId(source),
         source_port: 0,
