@@ -37,6 +37,10 @@ fn run_program(options: &str, answer: fn(&Value) -> Value, pipeline: PipelineOpt
         let calls = serde_json::Deserializer::from_slice(input).into_iter().map(Result::unwrap);
         calls.flat_map(|call| format!("{}\n", answer(&call)).into_bytes()).collect()
     });
+    run_with(options, launcher, pipeline)
+}
+
+fn run_with(options: &str, launcher: Launcher, pipeline: PipelineOptions) -> Result<Vec<String>> {
     let step = json!({
         "name": "test", "uid": "test", "options": options.split_whitespace().collect::<Vec<_>>(), "function": "",
         "writesJson": false, "writesLines": true, "hasWatermarks": false, "firstNode": 1, "secondNode": 3,
@@ -227,10 +231,28 @@ fn mistakes_in_options_and_answers_are_named() {
         ("--key k --window tumbling:1s", json!({}), "needs a clock"),
         ("--time k --window tumbling:60", json!({}), "ms, s, min, h or d"),
         ("--time k --window session:0s", json!({}), "at least 1ms"),
+        ("--key k --binary-out", json!({ "emit": ["?"] }), "not base64"),
+        ("--key k --binary-out", json!({ "emit": ["Cg=="] }), "would become two records"),
         ("--protocol 2", json!({}), "only --protocol 1"),
         ("-v", json!({}), "after `--`"),
     ] {
         let error = run_dictated(options, &[answer]).unwrap_err().to_string();
         assert!(error.contains(expected), "{options}: {error}");
     }
+}
+
+#[test]
+fn one_run_answers_a_whole_batch_of_calls_or_windows() -> Result<()> {
+    // Answers each call with the number of calls in its run.
+    let launcher: Launcher = Rc::new(|_, input, _| {
+        let calls = input.iter().filter(|byte| **byte == b'\n').count();
+        format!("{{\"emit\":[{calls}]}}\n").repeat(calls).into_bytes()
+    });
+
+    for options in ["--calls", "--key k --time k --window tumbling:1s"] {
+        let records = (0..300).map(|key| json!({ "k": key }));
+        let pipeline = PipelineOptions::new().parallelism(1).rows_per_batch(300).json("Input", records);
+        assert_eq!(run_with(options, Rc::clone(&launcher), pipeline)?, ["300"; 300], "{options}");
+    }
+    Ok(())
 }

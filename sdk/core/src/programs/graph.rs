@@ -91,7 +91,9 @@ impl Builder<'_> {
             }
             Mode::Calls => {
                 let function = Stateless { process, rules, clock, batch_size };
-                self.records().process_bulk(names, move |records, out| function.call_for_records(records, out)).uid(uid)
+                self.records()
+                    .process_gathered(names, move |records, out| function.call_for_records(records, out))
+                    .uid(uid)
             }
             Mode::Keyed => {
                 declare_state(&uid, &[keyed::STATE], None);
@@ -102,7 +104,7 @@ impl Builder<'_> {
                 let function = Stateless { process, rules, clock, batch_size };
                 let closed = self.windows(windows, &uid)?;
                 closed
-                    .process_bulk(names, move |closed, out| function.call_for_windows(closed, out))
+                    .process_gathered(names, move |closed, out| function.call_for_windows(closed, out))
                     .uid(self.uid("calls"))
             }
         };

@@ -14,10 +14,10 @@ use crate::json::Json;
 pub(super) const STATE: &str = "state";
 
 /// A run ends with the call that brings its input beyond this size, so that large states cannot exhaust the memory.
-pub(super) const RUN_BYTES: usize = 1024 * 1024;
+pub(super) const RUN_BYTES: usize = 16 * 1024 * 1024;
 
 /// Maximum number of timers of one key that fire in one call of the host. Each needs its own run of the program, and
-/// together they must stay within the call's deadline.
+/// barriers wait for all of them.
 const TIMER_ROUNDS_MAX: usize = 8;
 
 type Context = KeyedContext<Json, Vec<u8>>;

@@ -7,7 +7,7 @@ use crate::data::Data;
 use crate::error::Result;
 use crate::host::Clock;
 use crate::runtime::assembly::Control;
-use crate::runtime::receiver::Receiver;
+use crate::runtime::receiver::{BoxReceiver, Receiver};
 
 /// Several records in order.
 #[derive(Debug, Clone, Copy)]
@@ -96,4 +96,42 @@ impl<T, U: Data, F: Fn(Records<'_, T>, &mut ProcessContext<U>) -> Result<()>> Re
     {
         self.call(chunk)
     }
+}
+
+/// Holds records until the call of the host ends, and then passes them on together.
+pub(crate) struct Gathering<T> {
+    pub held: Chunk<T>,
+    pub receiver: BoxReceiver<T>,
+}
+
+impl<T> Receiver<T> for Gathering<T> {
+    fn push(&mut self, chunk: &mut Chunk<T>) -> Result<()> {
+        // A chunk cannot mix records with and without timestamps.
+        if !chunk.is_empty() && chunk.times().is_empty() != self.held.times().is_empty() {
+            self.emit_held()?;
+        }
+
+        for (value, at) in chunk.drain() {
+            self.held.push(value, at);
+        }
+        Ok(())
+    }
+}
+
+impl<T> Control for Gathering<T> {
+    fn timers(&mut self, _: Clock, _: &BatchReader<'_>) -> Result<()> {
+        Ok(())
+    }
+
+    fn watermark(&mut self, _: i64) -> Result<()> {
+        Ok(())
+    }
+
+    fn emit_held(&mut self) -> Result<()> {
+        self.receiver.push(&mut self.held)
+    }
+
+    fn end_call(&mut self) {}
+
+    fn flush(&mut self) {}
 }

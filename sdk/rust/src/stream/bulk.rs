@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use super::Stream;
 use super::keyed::KeyedStream;
+use crate::chunk::Chunk;
 use crate::data::Data;
 use crate::definition::NodeDef;
 use crate::error::Result;
 use crate::operator::broadcast::BroadcastInput;
-use crate::operator::bulk::{BulkFunction, Ending, ProcessBulk, Records};
+use crate::operator::bulk::{BulkFunction, Ending, Gathering, ProcessBulk, Records};
 use crate::operator::chain::{Linked, RunChain};
 use crate::operator::keyed::KeyedOperator;
 use crate::operator::keyed::bulk::{BulkControl, BulkInput, KeyedBulkFunction, on_end, on_timer};
@@ -38,6 +39,23 @@ impl<T: Data> Stream<T> {
         function: impl Fn(Records<'_, T>, &mut ProcessContext<U>) -> Result<()> + 'static,
     ) -> Stream<U> {
         self.process_bulk_with(names, |_| Ok(function))
+    }
+
+    /// Like [`process_bulk`](Self::process_bulk), with a function that gets all records of a call of the host at once.
+    #[doc(hidden)]
+    pub fn process_gathered<U: Data>(
+        &self,
+        (kind_name, name): (&'static str, &str),
+        function: impl Fn(Records<'_, T>, &mut ProcessContext<U>) -> Result<()> + 'static,
+    ) -> Stream<U> {
+        let assemble = |assembly: &mut Assembly<'_>| {
+            let receiver = Box::new(ProcessBulk { function, context: process_context::<U>(assembly)? });
+            let operator = Rc::new(RefCell::new(Gathering::<T> { held: Chunk::new(), receiver }));
+            assembly.accept::<T>(0, Box::new(Rc::clone(&operator)))?;
+            assembly.control(operator);
+            Ok(())
+        };
+        self.operator(NodeDef::operator(kind_name, name, Box::new(assemble)))
     }
 
     /// Like [`process_bulk`](Self::process_bulk), with a function that `open` returns after declaring its states. They
