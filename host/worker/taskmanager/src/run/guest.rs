@@ -8,6 +8,7 @@ mod examples;
 mod handover;
 mod legacy;
 mod tentative;
+mod verdict;
 mod watermarks;
 mod windows;
 
@@ -82,6 +83,10 @@ impl GuestPlan {
     /// Returns whether the component is built on `sdk/core`, as those of all SDKs but Rust's are.
     fn has_core(&self) -> bool {
         self.component.reads_stored_state() || legacy::has_core(&self.component)
+    }
+
+    pub(crate) fn is_program(&self) -> bool {
+        self.component.program().is_some()
     }
 
     fn operator(&self, node: NodeId) -> &OperatorSpec {

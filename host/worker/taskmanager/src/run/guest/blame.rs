@@ -1,26 +1,19 @@
-//! Decides whether a record has made its call fail, or the state that earlier records have left.
-//!
-//! A record is to blame if it fails in the same way without that state, or after each of several other records. The first
-//! record of a `reduce` passes no function, so it is also to blame if it fails when it comes twice, while another record
-//! that comes twice does not. A window's function sees many records, so there another record has to pass in its place.
-//!
-//! Invariant: in every other case nothing is skipped. A wrong skip loses data, and a missed one only fails the job.
+//! Runs the experiments that show whether a record has made its call fail, or the state that earlier records have left.
+//! `verdict.rs` has the rules.
 
 use bytes::Bytes;
 use millrace_state::{Journal, StateId, split_state_key};
-use millrace_types::{Failure, FailureKind, NodeId};
+use millrace_types::{Failure, NodeId};
 use millrace_wire::BatchBuilder;
 
 use super::GuestSegment;
 use super::call::Call;
 use super::examples::{EXAMPLES_MAX, Example};
 use super::tentative::Undone;
+use super::verdict::{Case, Experiments};
 use crate::run::shared::TaskError;
 use crate::run::state::Effort;
 use crate::run::state_check;
-
-/// One other record may have left the same bad state.
-const CONTROLS_MIN: usize = 2;
 
 /// An entry of a state.
 #[derive(Clone)]
@@ -38,21 +31,24 @@ impl Entry {
 
 /// A failed call with one record, which is repeated with other records and without state.
 struct Trial<'a> {
+    segment: &'a mut GuestSegment,
     node: NodeId,
     call: &'a Call,
     failure: &'a Failure,
 }
 
-impl GuestSegment {
-    /// The code's own errors are told apart only by their texts. Those of limits have measurements in them.
-    fn is_same(&self, one: &Failure, other: &Failure) -> bool {
-        // Further lines quote a program's stderr or answer, which may show its state or addresses.
-        let lines = if self.plan.component.program().is_some() { 1 } else { usize::MAX };
-        let has_same_text = one.message.lines().take(lines).eq(other.message.lines().take(lines));
+impl Experiments for Trial<'_> {
+    async fn failure_of(&mut self, records: &[&Example]) -> Result<Option<Failure>, TaskError> {
+        let segment = &mut *self.segment;
+        let call = segment.delivering(self.node, self.call, records);
 
-        one.kind == other.kind && (!matches!(one.kind, FailureKind::Trap | FailureKind::GuestError) || has_same_text)
+        segment.run_anew(segment.plan.with_window_function(self.node)).await?;
+        segment.host().hold(Journal::hiding_state());
+        segment.experiment(self.node, &call, self.failure).await
     }
+}
 
+impl GuestSegment {
     /// Returns the stored entries that a failed call has read.
     pub(super) async fn entries_read(&mut self, call: &Call, undone: &Undone) -> Result<Vec<Entry>, Failure> {
         let mut read = undone.read.clone();
@@ -114,20 +110,10 @@ impl GuestSegment {
                 others.push(example);
             }
         }
-        let trial = Trial { node, call, failure: &undone.failure };
-        let Some(alone) = self.without_state(&trial, &[&own]).await? else {
-            return Ok(!is_in_window_function && self.only_it_fails_twice(&trial, &own, &others).await?);
-        };
-        Ok(match (self.is_same(&alone, trial.failure), is_in_window_function) {
-            (true, false) => true,
-            (true, true) => !self.failures_after(&trial, &own, &others).await?.is_empty(),
-            // A record that leaves the failure as it was has not made the state that this one needs.
-            (false, false) => {
-                let failures = self.failures_after(&trial, &own, &others).await?;
-                failures.iter().filter(|failure| !self.is_same(failure, &alone)).count() >= CONTROLS_MIN
-            }
-            (false, true) => false,
-        })
+
+        let failure = &undone.failure;
+        let case = Case { own, others, failure, is_in_window_function, is_program: self.plan.is_program() };
+        case.is_to_blame(&mut Trial { segment: self, node, call, failure }).await
     }
 
     async fn fails_in_window_function(
@@ -144,41 +130,6 @@ impl GuestSegment {
         Ok(self.experiment(node, call, first).await?.is_none())
     }
 
-    /// Returns how a record fails after each of the others that pass. Returns nothing if it passes after one.
-    async fn failures_after(
-        &mut self,
-        trial: &Trial<'_>,
-        own: &Example,
-        others: &[Example],
-    ) -> Result<Vec<Failure>, TaskError> {
-        let mut failures = Vec::new();
-        for other in others.iter().map(|other| Example { key: None, payload: other.payload.clone() }) {
-            if self.without_state(trial, &[&other]).await?.is_none() {
-                let Some(failure) = self.without_state(trial, &[&other, own]).await? else { return Ok(Vec::new()) };
-                failures.push(failure);
-            }
-        }
-        Ok(failures)
-    }
-
-    /// Returns whether a record fails when it comes twice, and another one does not.
-    async fn only_it_fails_twice(
-        &mut self,
-        trial: &Trial<'_>,
-        own: &Example,
-        others: &[Example],
-    ) -> Result<bool, TaskError> {
-        if self.without_state(trial, &[own, own]).await?.is_none() {
-            return Ok(false);
-        }
-        for other in others {
-            if self.without_state(trial, &[other, other]).await?.is_none() {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
     /// Returns a call that delivers records with the timestamp of the call's own.
     pub(super) fn delivering(&self, node: NodeId, call: &Call, records: &[&Example]) -> Call {
         let Some((batch, own)) = call.batch().zip(call.row(0)) else { return call.clone() };
@@ -188,13 +139,5 @@ impl GuestSegment {
             rows.push(own.timestamp, key, &self.plan.seen_at_once(node, &record.payload));
         }
         call.with(rows.finish_view())
-    }
-
-    /// Returns how these records fail if they are the first.
-    async fn without_state(&mut self, trial: &Trial<'_>, records: &[&Example]) -> Result<Option<Failure>, TaskError> {
-        let call = self.delivering(trial.node, trial.call, records);
-        self.run_anew(self.plan.with_window_function(trial.node)).await?;
-        self.host().hold(Journal::hiding_state());
-        self.experiment(trial.node, &call, trial.failure).await
     }
 }
