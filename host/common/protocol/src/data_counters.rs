@@ -32,6 +32,9 @@ pub enum DataCounter {
     ColumnChecks,
     /// Those of them that lacked a column, whose name is the detail.
     ColumnMisses,
+    /// Notices about speed, which reach the user in the same way. Each attempt of a task counts at most once.
+    ReducedBatches,
+    SlowStarts,
 }
 
 impl DataCounter {
@@ -53,6 +56,8 @@ impl DataCounter {
         Self::FutureWatermarks,
         Self::ColumnChecks,
         Self::ColumnMisses,
+        Self::ReducedBatches,
+        Self::SlowStarts,
     ];
 
     pub const fn name(self) -> &'static str {
@@ -74,6 +79,8 @@ impl DataCounter {
             Self::FutureWatermarks => "numFutureWatermarks",
             Self::ColumnChecks => "numColumnChecks",
             Self::ColumnMisses => "numColumnMisses",
+            Self::ReducedBatches => "numTasksWithReducedBatches",
+            Self::SlowStarts => "numTasksWithSlowStarts",
         }
     }
 

@@ -20,6 +20,7 @@ use crate::error::{GuestError, GuestErrorKind};
 use crate::graph::code_to_guest;
 use crate::guest::{Guest, Outcome};
 use crate::host::OperatorHost;
+use crate::meter::CallCost;
 use crate::shared::Shared;
 
 /// Maximum number of states of an instance's operators.
@@ -349,6 +350,16 @@ impl<H: OperatorHost> OperatorInstance<H> {
     /// Returns the processor time used by the guest and the functions that it called.
     pub fn cpu_time(&self) -> Duration {
         self.guest.store.data().meter.total()
+    }
+
+    /// Returns the cost of the last call.
+    pub fn last_call_cost(&self) -> CallCost {
+        self.guest.store.data().meter.cost()
+    }
+
+    /// Returns whether a resident program is running in line mode. [`Self::pre_barrier`] would end it.
+    pub fn has_resident_filter(&self) -> bool {
+        self.guest.store.data().program_runner.as_ref().is_some_and(|runner| runner.has_resident_filter())
     }
 
     /// Returns the size of the guest's linear memories, in bytes.

@@ -87,6 +87,7 @@ pub use files::{FILES_BYTES_MAX, add_files};
 pub use host::{HostError, LogLevel, LogSource, OperatorHost};
 pub use inspect::{ComponentInfo, InspectLimits, inspect_component};
 pub use instance::{Care, OpenSpec, OperatorInstance, OperatorSpec, PollStatus, Polled, StateDescriptor};
+pub use meter::CallCost;
 pub use options::{BuilderLimits, CacheLimits, CompileLimits, CompilerCommand, SandboxOptions};
 pub use postgres::PostgresInstance;
 pub use postgres_storage::PostgresStorage;

@@ -38,6 +38,22 @@ pub(crate) struct CallBudget {
     pub blocked: Duration,
 }
 
+/// Each run of a program has its own deadline, but none starts after its call has used this many.
+const DEADLINES_PER_CALL_MAX: u64 = 3;
+
+/// What one call has cost.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct CallCost {
+    /// Running and blocked time.
+    pub time: Duration,
+    /// The part of it before new processes of a WASI program first read stdin.
+    pub startup: Duration,
+    /// How many batches it has passed to a program.
+    pub runs: u64,
+    /// Whether that program keeps running between batches.
+    pub is_resident: bool,
+}
+
 /// The call was blocked for too long.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct BlockedTooLong;
@@ -58,6 +74,13 @@ pub(crate) struct Meter {
     slice_ns: AtomicU64,
     /// Limit of the call's running time, in nanoseconds.
     budget_ns: AtomicU64,
+    /// The call's running time when a program's latest run began, in nanoseconds. The limit counts from there.
+    run_began_ns: AtomicU64,
+    /// The rest of the call's [`CallCost`].
+    blocked_ns: AtomicU64,
+    startup_ns: AtomicU64,
+    runs: AtomicU64,
+    is_resident: AtomicBool,
     /// Whether the call waits for its task: for buffers or state.
     in_task: AtomicBool,
     /// Whether the call yielded at the end of a slice.
@@ -75,6 +98,9 @@ impl Meter {
         self.past_calls_ns.fetch_add(before, Ordering::Relaxed);
         let budget_ns = u64::try_from(budget.run.as_nanos()).unwrap_or(u64::MAX);
         self.budget_ns.store(budget_ns, Ordering::Relaxed);
+        for counter in [&self.run_began_ns, &self.blocked_ns, &self.startup_ns, &self.runs] {
+            counter.store(0, Ordering::Relaxed);
+        }
         // A call that was cancelled while it waited leaves its flags set.
         self.in_task.store(false, Ordering::Relaxed);
         self.precise.store(false, Ordering::Relaxed);
@@ -124,8 +150,42 @@ impl Meter {
 
     /// Returns whether the call has used up its budget. Valid only while it is polled.
     pub(crate) fn is_exhausted(&self) -> bool {
+        self.run_ns() > self.budget_ns.load(Ordering::Relaxed)
+    }
+
+    /// Returns the running time of the call, or of its program's latest run. Valid only while the call is polled.
+    fn run_ns(&self) -> u64 {
         let ran = self.call_ns.load(Ordering::Relaxed).saturating_add(self.poll_ns());
-        ran > self.budget_ns.load(Ordering::Relaxed)
+        ran.saturating_sub(self.run_began_ns.load(Ordering::Relaxed))
+    }
+
+    /// Gives a run of a program its own deadline.
+    pub(crate) fn begin_run(&self, is_resident: bool) -> Result<(), Stop> {
+        let began_ns = self.run_began_ns.load(Ordering::Relaxed) + self.run_ns();
+        let call_ns_max = self.budget_ns.load(Ordering::Relaxed).saturating_mul(DEADLINES_PER_CALL_MAX);
+        if began_ns > call_ns_max {
+            return Err(Stop::Deadline { budget: Duration::from_nanos(call_ns_max) });
+        }
+
+        self.run_began_ns.store(began_ns, Ordering::Relaxed);
+        self.runs.fetch_add(1, Ordering::Relaxed);
+        self.is_resident.store(is_resident, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Notes that a new process reads stdin for the first time.
+    pub(crate) fn end_startup(&self) {
+        self.startup_ns.fetch_add(self.run_ns(), Ordering::Relaxed);
+    }
+
+    /// Returns the cost of the call that has just ended.
+    pub(crate) fn cost(&self) -> CallCost {
+        CallCost {
+            time: self.call_time() + Duration::from_nanos(self.blocked_ns.load(Ordering::Relaxed)),
+            startup: Duration::from_nanos(self.startup_ns.load(Ordering::Relaxed)),
+            runs: self.runs.load(Ordering::Relaxed),
+            is_resident: self.is_resident.load(Ordering::Relaxed),
+        }
     }
 
     /// Stops the guest if the call has used up its budget, and otherwise makes it yield.
@@ -173,9 +233,11 @@ struct BlockedTime {
 }
 
 impl BlockedTime {
-    fn end(&mut self) {
+    fn end(&mut self, meter: &Meter) {
         if let Some(since) = self.since.take() {
-            self.left = self.left.saturating_sub(since.elapsed());
+            let blocked = since.elapsed();
+            self.left = self.left.saturating_sub(blocked);
+            meter.blocked_ns.fetch_add(u64::try_from(blocked.as_nanos()).unwrap_or(0), Ordering::Relaxed);
         }
     }
 
@@ -207,7 +269,7 @@ pub(crate) async fn metered<F: Future>(
     let query = QueryBudget::current();
     let mut pause = query.as_ref().and_then(QueryBudget::pause);
     poll_fn(|cx| {
-        blocked.end();
+        blocked.end(&meter);
         if let Some(pause) = &mut pause {
             ready!(pause.as_mut().poll(cx));
         }
@@ -317,6 +379,20 @@ mod tests {
         }
         assert!(meter.end_slice(SLICE));
         assert!(!meter.end_slice(SLICE), "a new slice has begun");
+    }
+
+    #[test]
+    fn each_run_of_a_program_has_its_own_deadline_until_the_call_has_used_three() {
+        let meter = meter();
+        meter.begin_call(BUDGET);
+        meter.begin_poll();
+
+        for _ in 0..4 {
+            meter.begin_run(false).unwrap();
+            meter.call_ns.fetch_add(900_000_000, Ordering::Relaxed);
+            assert!(!meter.is_exhausted());
+        }
+        assert!(meter.begin_run(false).is_err());
     }
 
     #[tokio::test]

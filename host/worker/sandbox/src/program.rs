@@ -4,8 +4,8 @@
 //! host sees only the adapter. For each batch, the adapter calls the import `process.run`, which runs the program in a
 //! store of its own.
 //!
-//! Invariant: a program runs only inside a call of its adapter. That call's deadline, CPU share, meter and log limit
-//! therefore cover the program too.
+//! Invariant: a program runs only inside a call of its adapter. That call's CPU share, meter and log limit therefore
+//! cover the program too.
 
 pub(crate) mod code;
 mod component;

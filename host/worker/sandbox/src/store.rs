@@ -88,6 +88,9 @@ pub(crate) trait ProgramRunner: Send {
         input: Vec<u8>,
         is_last: bool,
     ) -> Result<Vec<u8>, GuestError>;
+
+    /// Returns whether a resident program is running in line mode.
+    fn has_resident_filter(&self) -> bool;
 }
 
 pub(crate) struct StoreData {

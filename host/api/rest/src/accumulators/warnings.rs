@@ -99,6 +99,14 @@ fn warning(name: &str, count: u64) -> Option<DataWarning> {
             "Check the spelling and the letter case of its name. Declare a nested field inside a ROW column, and a \
              changelog's partition column in PARTITIONED BY",
         ),
+        DataCounter::ReducedBatches => (
+            "A batch failed and its parts succeeded, so the job continued with smaller batches".to_owned(),
+            "No record was lost, and `millrace logs` shows the failure. For a WASI program, --batch-size avoids the retries",
+        ),
+        DataCounter::SlowStarts => (
+            "The program takes long to start, and starts again for each batch".to_owned(),
+            "To keep it running, add --resident, and make it flush stdout after each line",
+        ),
         DataCounter::ColumnChecks => return None,
     };
     Some(DataWarning { counter: name.to_owned(), count, reason, remedy: remedy.to_owned() })

@@ -8,6 +8,7 @@ use bytes::Bytes;
 
 use crate::error::Stop;
 use crate::host::LogSource;
+use crate::meter::Meter;
 use crate::store::SharedLog;
 
 /// How much of the end of stderr a failure quotes, in bytes.
@@ -21,6 +22,7 @@ const STDERR_WRITE_BYTES_MAX: usize = 64 * 1024;
 pub(crate) struct Pipes {
     buffers: Arc<Mutex<Buffers>>,
     log: SharedLog,
+    meter: Arc<Meter>,
     stdout_bytes_max: u64,
 }
 
@@ -28,6 +30,7 @@ pub(crate) struct Pipes {
 struct Buffers {
     stdin: Bytes,
     is_closed: bool,
+    has_read: bool,
     has_read_end: bool,
     is_waiting: bool,
     stdout: Vec<u8>,
@@ -35,8 +38,8 @@ struct Buffers {
 }
 
 impl Pipes {
-    pub(super) fn new(log: SharedLog, stdout_bytes_max: u64) -> Self {
-        Self { buffers: Arc::default(), log, stdout_bytes_max }
+    pub(super) fn new(log: SharedLog, meter: Arc<Meter>, stdout_bytes_max: u64) -> Self {
+        Self { buffers: Arc::default(), log, meter, stdout_bytes_max }
     }
 
     fn buffers(&self) -> MutexGuard<'_, Buffers> {
@@ -70,6 +73,10 @@ impl Pipes {
     /// Takes the available input, up to a limit. Returns `None` at the end of stdin.
     pub(super) fn read(&self, bytes_max: usize) -> Option<Bytes> {
         let mut buffers = self.buffers();
+        if !std::mem::replace(&mut buffers.has_read, true) {
+            self.meter.end_startup();
+        }
+
         if buffers.stdin.is_empty() && buffers.is_closed {
             buffers.has_read_end = true;
             return None;

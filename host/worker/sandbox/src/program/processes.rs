@@ -40,6 +40,8 @@ pub(crate) struct Processes {
 struct Process {
     running: Running,
     pipes: Pipes,
+    /// Whether it may write any number of lines.
+    is_filter: bool,
 }
 
 impl Processes {
@@ -64,10 +66,10 @@ impl Processes {
 
         let limits = &self.limits;
         let stdout_bytes_max = limits.output_bytes_per_call_max.min(limits.memory_bytes_max / MEMORY_PER_STDOUT_BYTE);
-        let pipes = Pipes::new(adapter.log.clone(), stdout_bytes_max);
+        let pipes = Pipes::new(adapter.log.clone(), Arc::clone(&adapter.meter), stdout_bytes_max);
 
         let running = self.program.start(Start { command, pipes: pipes.clone(), limits, adapter });
-        Ok(Process { running, pipes })
+        Ok(Process { running, pipes, is_filter: command.must_read_all })
     }
 }
 
@@ -80,6 +82,7 @@ impl ProgramRunner for Processes {
         input: Vec<u8>,
         is_last: bool,
     ) -> Result<Vec<u8>, GuestError> {
+        adapter.meter.begin_run(!is_last).map_err(|stop| explain(&stop.into(), &Circumstances::default()))?;
         let mut process = match self.resident.remove(&command.id) {
             Some(process) => process,
             None => self.start(adapter, command)?,
@@ -104,6 +107,10 @@ impl ProgramRunner for Processes {
             None => drop(self.resident.insert(command.id, process)),
         }
         Ok(output)
+    }
+
+    fn has_resident_filter(&self) -> bool {
+        self.resident.values().any(|process| process.is_filter)
     }
 }
 

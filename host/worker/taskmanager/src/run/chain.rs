@@ -8,6 +8,7 @@
 mod answers;
 mod bad_records;
 mod delivery;
+mod demand;
 mod periodic;
 mod previews;
 mod restored;
@@ -16,7 +17,7 @@ mod splits;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace_protocol::{SnapshotStats, SplitId, TaskCounter, TaskGauge};
+use millrace_protocol::{SnapshotStats, SplitId, TaskGauge};
 use millrace_task_core::{ChainProgress, Command, Input};
 use millrace_types::{
     Barrier, CheckpointId, CrashPoints, EventTime, Failure, FailureKind, MIN_EVENT_TIME, NodeId, SnapshotKind,
@@ -27,14 +28,12 @@ use tokio::time::Instant;
 
 use crate::metrics::TaskMetrics;
 use crate::metrics::rows_in;
+use crate::run::gathering::join;
 use crate::run::generators::Generators;
-use crate::run::outlet::Outlet;
+use crate::run::outlet::ChainTarget;
 use crate::run::segment::Segment;
 use crate::run::shared::{TaskError, wall_clock};
 use crate::run::snapshot::{OperatorParts, OvertakenRecords};
-
-/// Maximum number of timers per call.
-const TIMERS_PER_CALL: usize = 1024;
 
 /// A chain at run time.
 pub(crate) struct Chain {
@@ -114,8 +113,12 @@ impl Chain {
     /// Processes input for an operator.
     pub(crate) async fn process(&mut self, node: NodeId, port: u32, batch: &BatchView) -> Result<(), TaskError> {
         self.metrics.operator_in(node, rows_in(batch), batch.byte_len());
-        self.segment(node)?.process(node, port, batch).await?;
-        self.settle().await?;
+        let mut next_row = 0;
+        while next_row < batch.len() {
+            next_row = self.segment(node)?.process(node, port, batch, next_row).await?;
+            self.settle().await?;
+        }
+
         self.note_watermarks(false)?;
         self.advance().await
     }
@@ -140,16 +143,34 @@ impl Chain {
     /// Processes the batches queued between segments, starting with the last segment. So each batch passes down the
     /// whole chain before the next one, and the queues stay short.
     async fn settle(&mut self) -> Result<(), TaskError> {
-        'next: loop {
-            for segment in self.segments.iter_mut().rev() {
-                if let Some((target, batch)) = segment.outlet().and_then(Outlet::pop_chained) {
-                    self.metrics.operator_in(target.node, rows_in(&batch), batch.byte_len());
-                    self.segments[target.segment].process(target.node, target.port, &batch).await?;
-                    continue 'next;
-                }
+        // The batches that guests take in parts, each with its next row. A part's output comes before the next part.
+        let mut unfinished: Vec<(ChainTarget, BatchView, usize)> = Vec::new();
+        loop {
+            let first_segment = unfinished.last().map_or(0, |(target, ..)| target.segment);
+            let queued = self.pop_queued(first_segment).map(|(target, batch)| (target, batch, 0));
+            let Some((target, batch, first_row)) = queued.or_else(|| unfinished.pop()) else { break };
+
+            let next_row = self.segments[target.segment].process(target.node, target.port, &batch, first_row).await?;
+            if next_row < batch.len() {
+                unfinished.push((target, batch, next_row));
             }
-            return if self.skipping.is_some() { Box::pin(self.set_bad_records_aside()).await } else { Ok(()) };
         }
+
+        if self.skipping.is_some() { Box::pin(self.set_bad_records_aside()).await } else { Ok(()) }
+    }
+
+    /// Takes the next batch that a segment from `first_segment` on has emitted.
+    fn pop_queued(&mut self, first_segment: usize) -> Option<(ChainTarget, BatchView)> {
+        let mut emitters = (first_segment..self.segments.len()).rev();
+        let (emitter, (target, first)) =
+            emitters.find_map(|at| Some((at, self.segments[at].outlet()?.pop_chained()?)))?;
+
+        let wanted_bytes = self.segments[target.segment].demand().wanted_bytes;
+        let more = self.segments[emitter].outlet().map(|outlet| outlet.pop_alike(target, &first, wanted_bytes));
+        let batch = join(&first, more.unwrap_or_default().iter());
+
+        self.metrics.operator_in(target.node, rows_in(&batch), batch.byte_len());
+        Some((target, batch))
     }
 
     /// Reports emitted watermarks to [`ChainProgress`]. Unless `all` is set, reports only those that are due.
@@ -239,11 +260,11 @@ impl Chain {
     /// Fires some of the due timers. Returns whether there were any.
     async fn fire_chunk(&mut self, node: NodeId, clock: TimerClock, upto: EventTime) -> Result<bool, TaskError> {
         let guest = self.segment(node)?.guest()?;
-        let due = guest.host().due_timers(node, clock, upto, TIMERS_PER_CALL).await?;
+        let count_max = guest.timers_per_call(node);
+        let due = guest.host().due_timers(node, clock, upto, count_max).await?;
         if due.is_empty() {
             return Ok(false);
         }
-        self.metrics.add(TaskCounter::FiredTimers, due.len() as u64);
         let watermark = match clock {
             // Timers already see the watermark that made them due. The operator receives it afterwards.
             TimerClock::EventTime => upto,

@@ -73,6 +73,10 @@ impl Generators {
         self.may_idle
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.nodes.is_empty()
+    }
+
     /// Returns the split whose records the operators see.
     pub(crate) fn current(&self) -> Option<SplitId> {
         self.current.map(SplitId)

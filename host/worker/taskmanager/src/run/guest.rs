@@ -1,5 +1,7 @@
 //! One guest segment: operators of a component, run in an instance that may be dropped and replaced.
 
+mod batch_size;
+mod batching;
 mod blame;
 mod call;
 mod capturing;
@@ -7,6 +9,7 @@ mod careful;
 mod examples;
 mod handover;
 mod legacy;
+mod retrying;
 mod tentative;
 mod verdict;
 mod watermarks;
@@ -17,16 +20,19 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use batching::Batching;
+pub(crate) use batching::Demand;
 use bytes::Bytes;
-use call::Call;
+use call::{Call, InputKind, Outcome, part_of};
 use examples::Examples;
 use millrace_connector_api::SourceReader;
 use millrace_graph::{Format, StreamEdge};
-use millrace_protocol::{ComponentRef, OperatorCounter, SplitId, TaskCode};
+use millrace_protocol::{ComponentRef, OperatorCounter, SplitId, TaskCode, TaskCounter};
 use millrace_sandbox::{
-    Care, CompiledComponent, GuestError, GuestErrorKind, OpenSpec, OperatorInstance, OperatorSpec, Polled, Role,
-    Sandbox, StateDescriptor, StoredStateName,
+    CallCost, Care, CompiledComponent, GuestError, GuestErrorKind, OpenSpec, OperatorInstance, OperatorSpec, Polled,
+    Role, Sandbox, StateDescriptor, StoredStateName,
 };
+use millrace_state::TimerKey;
 use millrace_types::{CheckpointId, EventTime, Failure, FailureKind, NodeId, Timer, TimerClock};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use rand::RngExt;
@@ -38,6 +44,7 @@ use crate::run::host::SegmentHost;
 use crate::run::poll_size::within_output_limit;
 use crate::run::samples::RecentInput;
 use crate::run::shared::{TaskError, TaskShared};
+use crate::run::state::Effort;
 use crate::run::state_check::StoredSegment;
 use crate::run::stored_watermarks::RestoredWatermarks;
 
@@ -89,6 +96,10 @@ impl GuestPlan {
         self.component.program().is_some()
     }
 
+    pub(crate) fn deadline(&self) -> Duration {
+        Duration::from_millis(self.spec.limits.call_deadline_ms)
+    }
+
     fn operator(&self, node: NodeId) -> &OperatorSpec {
         let found = self.spec.operators.iter().find(|operator| operator.node == node);
         found.unwrap_or_else(|| unreachable!("a segment is called only for its own operators"))
@@ -115,6 +126,21 @@ impl GuestPlan {
 /// The reader whose last poll has returned a batch, if the batch comes straight from one.
 pub(crate) type Source<'a> = Option<&'a mut Box<dyn SourceReader>>;
 
+/// Where the records of a call are in the batch that the chain has passed.
+#[derive(Default)]
+struct Position<'a> {
+    whole: Option<&'a BatchView>,
+    first_row: usize,
+    source: Source<'a>,
+}
+
+impl Position<'_> {
+    /// Returns where the source has read the call's first record.
+    fn origin(&mut self) -> Option<String> {
+        self.source.as_mut()?.origin(self.first_row as u32)
+    }
+}
+
 /// A guest segment at run time.
 pub(crate) struct GuestSegment {
     plan: GuestPlan,
@@ -124,6 +150,11 @@ pub(crate) struct GuestSegment {
     opened: Vec<NodeId>,
     /// When user code last failed; `None` unless calls are made carefully.
     careful_since: Option<Instant>,
+    batching: Batching,
+    /// The cost of the last call in which user code ran.
+    last_cost: CallCost,
+    /// The size of all such calls since the host last had all state.
+    unflushed_items: usize,
     reporter: Reporter,
     examples: Examples,
     /// Records from connectors. Unlike the examples, they do not depend on the code, so they outlast an upgrade.
@@ -152,6 +183,9 @@ impl GuestSegment {
             opened: plan.nodes(),
             plan,
             careful_since,
+            batching: Batching::default(),
+            last_cost: CallCost::default(),
+            unflushed_items: 0,
             reporter,
             examples: Examples::default(),
             recent_input: RecentInput::default(),
@@ -226,6 +260,7 @@ impl GuestSegment {
         let states = instance.states().to_vec();
         self.instance = Some(instance);
         self.cpu_counted = Duration::ZERO;
+        self.unflushed_items = 0;
         let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         if let Some(operator) = self.first().and_then(|first| self.shared.metrics.operator(first)) {
             operator.add(OperatorCounter::InstantiateMs, ms);
@@ -305,27 +340,32 @@ impl GuestSegment {
         }
     }
 
-    /// Makes a call in which user code may run. Returns the result of a poll.
-    async fn call(&mut self, node: NodeId, call: Call, source: Source<'_>) -> Result<Option<Polled>, TaskError> {
-        let polled = if self.careful_since.is_some() {
-            Box::pin(self.call_carefully(node, call, source)).await?
+    /// Makes a call without records.
+    async fn call(&mut self, node: NodeId, call: Call) -> Result<Outcome, TaskError> {
+        self.call_at(node, call, Position::default()).await
+    }
+
+    /// Makes a call in which user code may run, and adjusts the size of later calls.
+    async fn call_at(&mut self, node: NodeId, call: Call, position: Position<'_>) -> Result<Outcome, TaskError> {
+        let began = Instant::now();
+        let outcome = if self.careful_since.is_some() {
+            Box::pin(self.call_carefully(node, call.clone(), position)).await?
         } else {
-            self.set_care().await?;
-            let result = call.make(self.instance(), node).await;
-            self.count(Some(node));
-            self.note_success(node, &call);
-            result.map_err(|error| {
-                let (error, is_in_user_code) = self.failed_in(error);
-                self.shared.suspects_record.store(is_in_user_code, Ordering::Relaxed);
-                error
-            })?
+            self.call_normally(node, &call).await?
         };
+
+        match (&outcome, call.input()) {
+            (Outcome::Done(_), _) => self.note_batch(node, &call),
+            (Outcome::Searched(_), Some((kind, size))) => self.input(node, kind).size.searched(size),
+            (Outcome::Undone(failure), Some((_, 2..))) => self.note_failed_batch(node, &call, failure, began.elapsed()),
+            _ => {}
+        }
 
         // A generator remembers its highest watermark, and would repeat the ignored one for ever.
         if std::mem::take(&mut self.host().has_ignored_watermark) {
             Box::pin(self.replace_instance()).await?;
         }
-        self.discard_at_random().await.map(|()| polled)
+        self.discard_at_random().await.map(|()| outcome)
     }
 
     /// Keeps a call's record as an example, and lets the next instance start with its watermark.
@@ -369,6 +409,7 @@ impl GuestSegment {
     /// Makes the operators hand over all changed state.
     pub(crate) async fn flush(&mut self) -> Result<(), TaskError> {
         let result = self.instance().flush().await;
+        self.unflushed_items = 0;
         self.count(None);
         result.map_err(|error| self.failed(error))
     }
@@ -419,6 +460,7 @@ impl GuestSegment {
         let host = self.take_host();
         self.replace(host).await?;
         self.examples = Examples::default();
+        self.batching = Batching::default();
         if is_other_code && self.plan.component.reads_stored_state() {
             Box::pin(self.read_samples()).await?;
         }
@@ -442,17 +484,28 @@ impl GuestSegment {
         Ok(())
     }
 
+    /// Processes the rows of a batch from `first_row` on, as many as one call may have. Returns the next row to pass.
     pub(crate) async fn process(
         &mut self,
         node: NodeId,
         port: u32,
         batch: &BatchView,
+        first_row: usize,
         source: Source<'_>,
-    ) -> Result<(), TaskError> {
+    ) -> Result<usize, TaskError> {
         if !self.is_replaying && self.unchecked_keys.remove(&(node, port)) && batch.flags().keyed {
             Box::pin(self.check_keys(node, batch)).await?;
         }
-        self.call(node, Call::Process { port, batch: batch.clone() }, source).await.map(drop)
+
+        let limit = self.input(node, InputKind::Records { port }).size.limit();
+        let end = batch.len().min(first_row.saturating_add(limit));
+        let call = Call::Process { port, batch: part_of(batch, first_row..end) };
+        let outcome = self.call_at(node, call, Position { whole: Some(batch), first_row, source }).await?;
+
+        if end < batch.len() {
+            self.shared.take_turns().await;
+        }
+        Ok(if matches!(outcome, Outcome::Undone(_)) { first_row } else { end })
     }
 
     pub(crate) async fn poll(
@@ -463,9 +516,13 @@ impl GuestSegment {
         max_bytes: u32,
     ) -> Result<Polled, TaskError> {
         let max_bytes = within_output_limit(max_bytes, self.plan.spec.limits.output_bytes_per_call_max);
-        let polled =
-            self.call(node, Call::Poll { split: split.clone(), offset: offset.clone(), max_bytes }, None).await?;
-        Ok(polled.unwrap_or_else(|| unreachable!("a poll is never skipped")))
+        loop {
+            let max_bytes = self.input(node, InputKind::Polls).size.limit().min(max_bytes as usize) as u32;
+            let call = Call::Poll { split: split.clone(), offset: offset.clone(), max_bytes };
+            if let Outcome::Done(polled) | Outcome::Searched(polled) = self.call(node, call).await? {
+                return Ok(polled.unwrap_or_else(|| unreachable!("a poll is never skipped")));
+            }
+        }
     }
 
     /// Fires timers of a node, whose watermark is now `watermark`. A call without timers asks the node for its periodic
@@ -482,10 +539,21 @@ impl GuestSegment {
             batch.push(Some(timer.timestamp()), Some(timer.key()), timer.namespace());
         }
         let watermark = watermark.max(self.current_watermark(node));
-        self.call(node, Call::Timers { clock, watermark, due: batch.finish_view() }, None).await.map(drop)
+        let outcome = self.call(node, Call::Timers { clock, watermark, due: batch.finish_view() }).await?;
+        if !matches!(outcome, Outcome::Undone(_)) {
+            self.shared.metrics.add(TaskCounter::FiredTimers, due.len() as u64);
+            return Ok(());
+        }
+
+        // One part may delete the timers of the next, so they all go back into the queue.
+        let due = due.to_vec();
+        let restoring = self.host().state.call(Effort::Much, move |state| {
+            due.iter().try_for_each(|timer| state.change_timer(node, TimerKey::of(timer), true))
+        });
+        Ok(restoring.await?)
     }
 
     pub(crate) async fn finish(&mut self, node: NodeId) -> Result<(), TaskError> {
-        self.call(node, Call::Finish, None).await.map(drop)
+        self.call(node, Call::Finish).await.map(drop)
     }
 }

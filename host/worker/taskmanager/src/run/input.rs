@@ -17,6 +17,7 @@ use crate::metrics::rows_in;
 use crate::run::alignment::Alignments;
 use crate::run::chain::Chain;
 use crate::run::checkpoints::{Operators, Participation, SnapshotExtras, Snapshots, end};
+use crate::run::gathering::{Gathered, gather, join};
 use crate::run::orders::OrderBox;
 use crate::run::shared::{TaskError, steady_clock};
 use crate::run::snapshot::{OvertakenRecords, Snapshot};
@@ -146,9 +147,11 @@ impl Inputs {
                 )
                 .into());
             }
-            if let Some(Received { channel, item }) = task.next(gates.next_deadline(), &participation.orders).await? {
+            let mut received = task.next(gates.next_deadline(), &participation.orders).await?;
+            let postponed = task.process_backlog(&mut received, is_local).await?;
+            for Received { channel, item } in received.into_iter().chain(postponed) {
                 match signal_of(item) {
-                    Ok(batch) => task.process(channel, &batch, is_local[channel]).await?,
+                    Ok(batch) => task.process(&[(channel, batch)], is_local).await?,
                     Err(signal) => {
                         task.barrier_arrived(&signal, protocol);
                         gates.take(channel, signal, steady_clock(), protocol, &mut task).await?;
@@ -219,13 +222,39 @@ impl InputTask<'_> {
         Ok(received?)
     }
 
-    /// Passes records to the operators.
-    async fn process(&mut self, channel: usize, batch: &BatchView, is_local: bool) -> Result<(), TaskError> {
-        let gate = self.intake.entry_of[channel];
+    /// If the chain wants more than the received batch, takes it and processes it together with further ones. Returns the
+    /// other items that have arrived meanwhile.
+    async fn process_backlog(
+        &mut self,
+        received: &mut Option<Received>,
+        is_local: &[bool],
+    ) -> Result<Vec<Received>, TaskError> {
+        let Some(Received { channel, item: Item::Batch(batch) }) = received else { return Ok(Vec::new()) };
+        let demand = self.operators.chain.demand();
+        if demand.wanted_bytes <= batch.byte_len() {
+            return Ok(Vec::new());
+        }
+
+        let first = (*channel, batch.clone());
+        *received = None;
+        let Gathered { batches, postponed } =
+            gather(&mut self.intake.gate, &self.intake.entry_of, first, demand).await?;
+        Box::pin(self.process(&batches, is_local)).await?;
+        Ok(postponed)
+    }
+
+    /// Passes batches of one gate to the operators as a single batch. Each comes with its channel.
+    async fn process(&mut self, batches: &[(usize, BatchView)], is_local: &[bool]) -> Result<(), TaskError> {
+        let [(channel, first), rest @ ..] = batches else { return Ok(()) };
+        let gate = self.intake.entry_of[*channel];
+        for (channel, batch) in batches {
+            self.operators.shared.metrics.count_in(gate, rows_in(batch), batch.byte_len(), is_local[*channel]);
+            self.intake.alignments.processed(batch.byte_len());
+        }
+
         let Entry { node, port, .. } = self.intake.entries[gate];
-        self.operators.shared.metrics.count_in(gate, rows_in(batch), batch.byte_len(), is_local);
-        self.intake.alignments.processed(batch.byte_len());
-        self.operators.chain.process(node, port, batch).await
+        let joined = join(first, rest.iter().map(|(_, batch)| batch));
+        self.operators.chain.process(node, port, &joined).await
     }
 
     /// Notes the arrival of a checkpoint's first barrier.

@@ -114,6 +114,11 @@ impl Outlet {
         Self { watermark_interval: WATERMARK_INTERVAL.min(timeout), ..self }
     }
 
+    /// Returns whether the buffer timeout is zero.
+    pub(crate) fn is_unbuffered(&self) -> bool {
+        self.watermark_interval.is_zero()
+    }
+
     /// Returns whether a port's rows leave the segment.
     pub(crate) fn has_route(&self, node: NodeId, port: u32) -> bool {
         self.routes.contains_key(&(node, port))
@@ -213,6 +218,20 @@ impl Outlet {
         self.queue.pop_front()
     }
 
+    /// Takes the next batches as long as they could be appended to one that was just taken, up to about a total size.
+    pub(crate) fn pop_alike(&mut self, target: ChainTarget, first: &BatchView, bytes_max: usize) -> Vec<BatchView> {
+        let mut bytes = first.byte_len();
+        let mut batches = Vec::new();
+        while bytes < bytes_max
+            && let Some((_, batch)) =
+                self.queue.pop_front_if(|(to, next)| *to == target && next.flags() == first.flags())
+        {
+            bytes += batch.byte_len();
+            batches.push(batch);
+        }
+        batches
+    }
+
     /// Sends an operator's watermark to all its consumers outside the chain.
     pub(crate) async fn forward_watermark(&mut self, node: NodeId, timestamp: EventTime) -> Result<(), TaskError> {
         for (source, writer) in &mut self.edges {
@@ -277,6 +296,12 @@ impl Outlet {
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let rows = self.edges.iter().filter_map(|(_, writer)| writer.next_flush_deadline());
         rows.chain(self.watermarks_due).min()
+    }
+
+    /// Sends all waiting rows.
+    pub(crate) async fn flush(&mut self) -> Result<(), TaskError> {
+        self.edges.iter_mut().for_each(|(_, writer)| writer.flush());
+        self.drain().await
     }
 
     /// Sends the rows that have waited long enough.

@@ -47,9 +47,9 @@ impl Rejected {
         self.skippable.is_some()
     }
 
-    /// Adds what the guest has rejected in a part of the batch, which begins at a row.
-    pub(crate) fn add_part(&mut self, first_row: u32, reasons: BTreeMap<u32, String>) {
-        self.reasons.extend(reasons.into_iter().map(|(row, reason)| (first_row + row, reason)));
+    /// Adds rows that [`Self::take`] has returned.
+    pub(crate) fn extend(&mut self, reasons: BTreeMap<u32, String>) {
+        self.reasons.extend(reasons);
     }
 
     /// Returns the rows that the guest has rejected since [`Self::allow`], and allows no further ones.

@@ -10,7 +10,7 @@ use millrace_types::{Barrier, CheckpointId, CrashPoint, CrashPoints, EventTime, 
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 
 use crate::run::asynchronous::AsyncSegment;
-use crate::run::guest::GuestSegment;
+use crate::run::guest::{Demand, GuestSegment};
 use crate::run::outlet::{NATIVE_PORT, Outlet};
 use crate::run::preview::Previewer;
 use crate::run::shared::{TaskError, connector_failed};
@@ -101,17 +101,26 @@ impl Segment {
         }
     }
 
-    pub(crate) async fn process(&mut self, node: NodeId, port: u32, batch: &BatchView) -> Result<(), TaskError> {
+    pub(crate) fn demand(&mut self) -> Demand {
+        if let Self::Guest(guest) = self { guest.demand() } else { Demand::ANY }
+    }
+
+    /// Processes a batch from `first_row` on, and returns the next row to pass. Only a guest may stop before the end.
+    pub(crate) async fn process(
+        &mut self,
+        node: NodeId,
+        port: u32,
+        batch: &BatchView,
+        first_row: usize,
+    ) -> Result<usize, TaskError> {
         match self {
-            Self::Guest(guest) => guest.process(node, port, batch, None).await,
-            Self::Sink(sink) => sink.write(batch).await,
-            Self::Table(store) => Box::pin(store.process(batch)).await,
-            Self::Async(operator) => {
-                operator.process(batch);
-                Ok(())
-            }
-            Self::Source(_) => Err(not_meant("a source got input")),
+            Self::Guest(guest) => return guest.process(node, port, batch, first_row, None).await,
+            Self::Sink(sink) => sink.write(batch).await?,
+            Self::Table(store) => Box::pin(store.process(batch)).await?,
+            Self::Async(operator) => operator.process(batch),
+            Self::Source(_) => return Err(not_meant("a source got input")),
         }
+        Ok(batch.len())
     }
 
     /// Reads about `bytes` more from a split, and emits the records. Returns the offset to continue from.

@@ -24,6 +24,7 @@ use crate::run::generators::EXPECTED_SPLITS;
 use crate::run::input::sleep_until;
 use crate::run::poll_size::PollSize;
 use crate::run::shared::{TaskError, TaskShared};
+use crate::run::slow_start::SlowStart;
 use crate::time_account::Activity;
 
 /// Capacity of the queue of split assignments for a source task. Each request gets one answer, and only a few are
@@ -81,6 +82,7 @@ struct Reader {
     uid: String,
     queue: SplitQueue,
     poll_size: PollSize,
+    slow_start: Option<SlowStart>,
     began: Instant,
     /// The chain was told that all splits were read.
     is_finished: bool,
@@ -143,6 +145,7 @@ impl SourceDriver {
             uid,
             queue: queue_of(kind),
             poll_size,
+            slow_start: None,
             began,
             is_finished: false,
             is_drained: false,
@@ -267,6 +270,7 @@ impl SourceDriver {
     ) -> Result<(), TaskError> {
         let shared = Arc::clone(&participation.shared);
         self.arrived = chain.arrivals(self.reader.node);
+        self.reader.slow_start = chain.slow_start();
         chain.watch_backlog(self.reader.node);
         self.reader.update_status(chain).await?;
         loop {
@@ -426,7 +430,19 @@ impl Reader {
     async fn read(&mut self, chain: &mut Chain) -> Result<(), TaskError> {
         if let Some(split) = self.queue.front() {
             let began = Instant::now();
-            let (offset, status) = chain.read(self.node, split, self.poll_size.bytes()).await?;
+            let read_before = chain.bytes_read();
+            let limit = self.slow_start.as_ref().and_then(SlowStart::limit);
+            let bytes = limit.unwrap_or_else(|| chain.demand().poll_bytes(self.poll_size.bytes()));
+            let (offset, status) = chain.read(self.node, split, bytes).await?;
+
+            self.slow_start.take_if(|_| chain.has_run_program());
+            if let Some(slow_start) = &mut self.slow_start {
+                if limit.is_some() && status == ReadStatus::More {
+                    chain.flush_outputs().await?;
+                }
+                slow_start.polled(chain.bytes_read() - read_before, began.elapsed());
+            }
+
             // An asynchronous operator only queues its input, so the time of a poll says nothing about its speed.
             if status == ReadStatus::More && !chain.awaits_answers() {
                 self.poll_size.adjust(began.elapsed());

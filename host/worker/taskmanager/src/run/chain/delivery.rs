@@ -22,21 +22,31 @@ impl Chain {
         let mut rejected = BTreeMap::new();
         for (target, batch) in deliveries {
             self.metrics.operator_in(target.node, rows_in(&batch), batch.byte_len());
-            // A source is the head of its chain.
-            let processed = match self.segments.get_disjoint_mut([0, target.segment]) {
-                Ok([Segment::Source(source), Segment::Guest(guest)]) => {
-                    if is_skipping {
-                        guest.host().rejected.allow(batch.len());
+            let mut first_row = 0;
+            while first_row < batch.len() {
+                // A source is the head of its chain.
+                let processed = match self.segments.get_disjoint_mut([0, target.segment]) {
+                    Ok([Segment::Source(source), Segment::Guest(guest)]) => {
+                        if is_skipping {
+                            guest.host().rejected.allow(batch.len() - first_row);
+                        }
+                        let reader = Some(&mut source.reader);
+                        let processed = guest.process(target.node, target.port, &batch, first_row, reader).await;
+                        if processed.is_ok() {
+                            let in_part = guest.host().rejected.take().into_iter();
+                            rejected.extend(in_part.map(|(row, reason)| (first_row as u32 + row, reason)));
+                        }
+                        processed
                     }
-                    let processed = guest.process(target.node, target.port, &batch, Some(&mut source.reader)).await;
-                    processed.map(|()| rejected.append(&mut guest.host().rejected.take()))
-                }
-                _ => self.segments[target.segment].process(target.node, target.port, &batch).await,
-            };
-            if let Err(error) = processed {
-                return Err(Box::pin(self.with_origin(node, target.segment, error)).await);
+                    _ => self.segments[target.segment].process(target.node, target.port, &batch, first_row).await,
+                };
+
+                first_row = match processed {
+                    Ok(next_row) => next_row,
+                    Err(error) => return Err(Box::pin(self.with_origin(node, target.segment, first_row, error)).await),
+                };
+                self.settle().await?;
             }
-            self.settle().await?;
         }
         // The poll may have had nothing but a bad record.
         self.settle().await?;
@@ -51,12 +61,12 @@ impl Chain {
     }
 
     /// Replaces the failure of a guest that has stopped at a row by one that names the row's record.
-    async fn with_origin(&mut self, node: NodeId, segment: usize, error: TaskError) -> TaskError {
+    async fn with_origin(&mut self, node: NodeId, segment: usize, first_row: usize, error: TaskError) -> TaskError {
         if let TaskError::Failed(failure) = &error
             && let Segment::Guest(guest) = &mut self.segments[segment]
             && let Some((row, reason)) = guest.stopped_at(failure)
             && let Ok(Segment::Source(source)) = self.segment(node)
-            && let Some(named) = source.reader.explain_rejected(row, &reason).await
+            && let Some(named) = source.reader.explain_rejected(row.saturating_add(first_row as u32), &reason).await
         {
             return connector_failed(&source.name, named);
         }

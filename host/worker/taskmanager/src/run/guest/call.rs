@@ -1,9 +1,39 @@
 //! A call of an operator in which user code may run, as a value that can be repeated.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use millrace_sandbox::{GuestError, OperatorHost, OperatorInstance, Polled};
-use millrace_types::{EventTime, NodeId, TimerClock};
-use millrace_wire::{BatchView, Row};
+use millrace_types::{EventTime, Failure, NodeId, TimerClock};
+use millrace_wire::{BatchBuilder, BatchView, Row};
+
+/// An input of an operator that can be passed in smaller parts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum InputKind {
+    Records { port: u32 },
+    Timers,
+    Polls,
+}
+
+/// How a call has ended, unless it has failed the task. A poll has a result.
+pub(super) enum Outcome {
+    Done(Option<Polled>),
+    /// It has failed, and the search for a bad record has completed it.
+    Searched(Option<Polled>),
+    /// It has failed without any effect. The caller has to offer the same input again.
+    Undone(Box<Failure>),
+}
+
+/// Returns some consecutive rows of a batch.
+pub(super) fn part_of(batch: &BatchView, rows: Range<usize>) -> BatchView {
+    if rows.len() == batch.len() {
+        return batch.clone();
+    }
+
+    let mut part = BatchBuilder::new(batch.flags());
+    rows.for_each(|row| part.push_encoded(batch.row(row).bytes));
+    part.finish_view()
+}
 
 #[derive(Clone)]
 pub(super) enum Call {
@@ -49,6 +79,21 @@ impl Call {
             Self::Finish => instance.finish(node).await?,
         }
         Ok(None)
+    }
+
+    /// Returns the input that it passes and how much of it, unless that is nothing.
+    pub fn input(&self) -> Option<(InputKind, usize)> {
+        let (kind, size) = match self {
+            Self::Process { port, batch } => (InputKind::Records { port: *port }, batch.len()),
+            Self::Timers { due, .. } => (InputKind::Timers, due.len()),
+            Self::Poll { max_bytes, .. } => (InputKind::Polls, *max_bytes as usize),
+            Self::CompleteRows { .. } | Self::Watermark(_) | Self::Finish => return None,
+        };
+        (size > 0).then_some((kind, size))
+    }
+
+    pub fn size(&self) -> usize {
+        self.input().map_or(0, |(_, size)| size)
     }
 
     /// Returns the records that it delivers.

@@ -1,6 +1,6 @@
 //! Finds the record on which a call fails, and does the rest of the call (`docs/decisions/078-failed-records.md`).
 //!
-//! A batch that fails is divided. A single record that fails, or a call without records, is then passed from operator
+//! A batch that fails is repeated in parts. A single record that fails, or a call without records, is then passed from operator
 //! to operator, each in an instance of its own. The key selectors and formats of its output come last, one record at a time.
 //!
 //! Invariants:
@@ -15,22 +15,18 @@ use millrace_rest_api::RecordContent;
 use millrace_sandbox::Polled;
 use millrace_state::Journal;
 use millrace_types::{Failure, FailureKind, NodeId};
-use millrace_wire::{BatchBuilder, BatchView};
+use millrace_wire::BatchView;
 use tokio::time::Instant;
 
-use super::call::Call;
+use super::batch_size::part_size;
+use super::call::{Call, InputKind, Outcome, part_of};
 use super::capturing::Suspect;
 use super::examples::{EXAMPLES_MAX, Example};
 use super::tentative::Undone;
-use super::{GuestSegment, Source};
+use super::{GuestSegment, Position};
 use crate::run::failed_records::{Culprit, Verdict};
 use crate::run::rejected::{Rejected, Skippable};
 use crate::run::shared::{TaskError, wall_clock_ms};
-
-/// A failure costs a new instance, and perhaps the whole deadline. So a batch is divided into as many parts as could
-/// have been tried in that time, at about this cost each.
-const PART_COST: Duration = Duration::from_micros(200);
-const PARTS_MIN: usize = 16;
 
 /// Added to the number of a port for the records that it defers (`sdk/wit/diagnostics`).
 const DEFERRED_PORTS: u32 = 1 << 31;
@@ -40,8 +36,6 @@ const DEFERRED_PORTS: u32 = 1 << 31;
 struct Step {
     node: NodeId,
     call: Call,
-    /// The row of the whole call that this one begins with, or that its rows were made from.
-    input_row: usize,
     /// Whether its rows were made by another step.
     is_derived: bool,
     /// The call that has deferred its rows.
@@ -52,7 +46,7 @@ struct Step {
 struct Search<'a> {
     node: NodeId,
     call: Call,
-    source: Source<'a>,
+    position: Position<'a>,
     /// The next step is the last.
     steps: Vec<Step>,
     rejected: Rejected,
@@ -63,17 +57,20 @@ struct Search<'a> {
     failure: Option<Undone>,
     /// The number of good records that were found waiting in windows.
     passed_in_windows: usize,
+    /// Whether the call has failed in a way that smaller parts might avoid.
+    may_divide: bool,
+    /// Whether the search has ended without any effect, so that the caller tries those parts.
+    is_undone: bool,
 }
 
 impl Search<'_> {
+    /// Repeats a failed step in parts. Its rows were all made from one record.
     fn divide(&mut self, step: &Step, cost: Duration) {
         let Some(batch) = step.call.batch() else { return };
-        let size = batch.len().div_ceil(PARTS_MIN.max(cost.div_duration_f64(PART_COST) as usize));
+        let size = part_size(batch.len(), cost);
         for first in (0..batch.len()).step_by(size).rev() {
-            let mut part = BatchBuilder::new(batch.flags());
-            (first..batch.len().min(first + size)).for_each(|row| part.push_encoded(batch.row(row).bytes));
-            let input_row = step.input_row + if step.is_derived { 0 } else { first };
-            self.steps.push(Step { call: step.call.with(part.finish_view()), input_row, ..step.clone() });
+            let part = part_of(batch, first..batch.len().min(first + size));
+            self.steps.push(Step { call: step.call.with(part), ..step.clone() });
         }
     }
 
@@ -83,6 +80,11 @@ impl Search<'_> {
             other.node == step.node
                 && matches!((&other.call, &step.call), (Call::Process { port: a, .. }, Call::Process { port: b, .. }) if a == b)
         };
+        if let Some(whole) = self.position.whole.filter(|_| !step.is_derived) {
+            let later = whole.rows().skip(self.position.first_row + 1);
+            return later.take(EXAMPLES_MAX).map(|row| Example::of(&row)).collect();
+        }
+
         let batches = self.steps.iter().rev().filter(is_alike).filter_map(|other| other.call.batch());
         batches.flat_map(BatchView::rows).take(EXAMPLES_MAX).map(|row| Example::of(&row)).collect()
     }
@@ -93,20 +95,22 @@ impl GuestSegment {
         &mut self,
         node: NodeId,
         call: Call,
-        source: Source<'_>,
-    ) -> Result<Option<Polled>, TaskError> {
-        let steps = vec![Step { node, call: call.clone(), input_row: 0, is_derived: false, made_by: None }];
+        position: Position<'_>,
+    ) -> Result<Outcome, TaskError> {
+        let steps = vec![Step { node, call: call.clone(), is_derived: false, made_by: None }];
         let rejected = std::mem::take(&mut self.host().rejected);
         let mut search = Search {
             node,
             call,
-            source,
+            position,
             steps,
             rejected,
             polled: None,
             output_bytes: 0,
             failure: None,
             passed_in_windows: 0,
+            may_divide: false,
+            is_undone: false,
         };
         while let Some(step) = search.steps.pop() {
             let is_derived = step.is_derived;
@@ -116,7 +120,14 @@ impl GuestSegment {
                 self.run_only(nodes.clone()).await?;
                 let began = Instant::now();
                 let Some(undone) = self.take_step(&step, false, &mut search).await? else { continue };
+                if !is_derived {
+                    search.may_divide = step.call.rows() > 1 || self.may_pass_in_parts(&step.call, &undone.failure);
+                    search.is_undone = search.may_divide && !self.searches_windows_first(&step);
+                }
                 search.failure = Some(undone);
+                if search.is_undone {
+                    break;
+                }
                 if step.call.rows() > 1 {
                     self.run_only(nodes).await?;
                     search.divide(&step, began.elapsed());
@@ -128,15 +139,28 @@ impl GuestSegment {
             Box::pin(self.isolate(step, &mut search)).await?;
             self.host().frozen_ms = None;
         }
-        if !self.reporter.settings.skips {
-            search.failure.map_or(Ok(()), |undone| Err(undone.failure))?;
-            if !self.plan.is_checkpointed {
-                self.relax();
-            }
+
+        let skips = self.reporter.settings.skips;
+        let outcome = match search.failure {
+            None => Outcome::Done(search.polled),
+            Some(undone) if search.is_undone => Outcome::Undone(Box::new(undone.failure)),
+            Some(_) if skips || search.may_divide => Outcome::Searched(search.polled),
+            Some(undone) => return Err(undone.failure.into()),
+        };
+        if !skips && !self.plan.is_checkpointed && matches!(outcome, Outcome::Done(_)) {
+            self.relax();
         }
+
         self.run_only(self.plan.nodes()).await?;
         self.host().rejected = search.rejected;
-        Ok(search.polled)
+        Ok(outcome)
+    }
+
+    /// Returns whether to search the windows of failed timers before dividing them. The search compares their records.
+    fn searches_windows_first(&mut self, step: &Step) -> bool {
+        matches!(step.call, Call::Timers { .. })
+            && self.plan.window_functions.contains_key(&step.node)
+            && !self.input(step.node, InputKind::Timers).size.is_reduced()
     }
 
     /// Makes a call with at most one record for its operator alone, and blames the record if that fails.
@@ -165,6 +189,10 @@ impl GuestSegment {
                 return Ok(());
             }
             Some(_) => true,
+            None if search.may_divide && !step.is_derived => {
+                search.is_undone = true;
+                return Ok(());
+            }
             None => Box::pin(self.is_to_blame(node, call, &undone, examples)).await?,
         };
         let verdict = if is_to_blame { Verdict::Skippable } else { Verdict::DependsOnState };
@@ -201,7 +229,7 @@ impl GuestSegment {
         let node = step.node;
         let call = &step.call;
         let Some(row) = call.row(0) else { return Err(undone.failure.clone().into()) };
-        let input = search.call.row(step.input_row).filter(|_| step.is_derived);
+        let input = search.call.row(0).filter(|_| step.is_derived);
         let (content, input) =
             (self.plan.show(node, call, &row), input.map(|row| self.plan.show(search.node, &search.call, &row)));
         let culprit = Culprit {
@@ -209,7 +237,7 @@ impl GuestSegment {
             content,
             key: None,
             timestamp: row.timestamp,
-            origin: search.source.as_mut().and_then(|reader| reader.origin(step.input_row as u32)),
+            origin: search.position.origin(),
         };
         // The call that has made a deferred record fails in the same way, unless the operator's state has changed since.
         let has_state = self.host().declared.values().any(|state| state.node == node);
@@ -234,7 +262,7 @@ impl GuestSegment {
             Ok(polled) => search.polled = search.polled.take().or(polled),
             Err(undone) => return Ok(Some(undone)),
         }
-        search.rejected.add_part(step.input_row as u32, rejected);
+        search.rejected.extend(rejected);
         self.note_success(step.node, &step.call);
         let output = self.host().release().await?;
         self.flush().await?;
@@ -251,7 +279,7 @@ impl GuestSegment {
         let mut next = Vec::new();
         let (mut emitted, mut deferred_bytes) = (0, 0);
         for (node, port, batch) in output.into_iter().filter(|(.., batch)| !batch.is_empty()) {
-            let (known, input_row) = (next.len(), step.input_row);
+            let known = next.len();
             if let Some(port) = port.checked_sub(DEFERRED_PORTS).filter(|_| self.host().frozen_ms.is_some()) {
                 // Or a guest could keep the search going for ever.
                 if matches!(step.call, Call::CompleteRows { .. }) && node == step.node {
@@ -260,20 +288,13 @@ impl GuestSegment {
                 }
                 deferred_bytes += batch.byte_len() as u64;
                 let made_by = Some(step.call.clone()).filter(|_| node == step.node);
-                next.push(Step {
-                    node,
-                    call: Call::CompleteRows { port, batch },
-                    input_row,
-                    is_derived: true,
-                    made_by,
-                });
+                next.push(Step { node, call: Call::CompleteRows { port, batch }, is_derived: true, made_by });
                 continue;
             }
             let edges = self.plan.edges.iter().filter(|edge| edge.source == node && edge.source_port == port);
             next.extend(edges.filter(|edge| !self.opened.contains(&edge.target)).map(|edge| Step {
                 node: edge.target,
                 call: Call::Process { port: edge.target_port, batch: batch.clone() },
-                input_row,
                 is_derived: true,
                 made_by: None,
             }));

@@ -48,7 +48,7 @@ impl GuestSegment {
         call: &Call,
     ) -> Result<Result<Option<Polled>, Undone>, TaskError> {
         self.set_care().await?;
-        let result = match call.make(self.instance(), node).await {
+        let result = match self.make(node, call).await {
             // An operator may have put off some of the work.
             Ok(polled) => self.instance().pre_barrier().await.map(|()| polled),
             failed => failed,

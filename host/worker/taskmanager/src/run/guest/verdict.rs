@@ -125,7 +125,8 @@ mod tests {
 
     #[test]
     fn a_record_that_needs_a_predecessor_must_fail_after_two_others() {
-        let model = |records: &str| if records == "x" { Some("no state") } else { records.contains('x').then_some("bad") };
+        let model =
+            |records: &str| if records == "x" { Some("no state") } else { records.contains('x').then_some("bad") };
         assert!(blames("ab", |_| (), model));
         assert!(!blames("a", |_| (), model));
         assert!(!blames("ab", |_| (), |records| records.contains('x').then_some("no state")));

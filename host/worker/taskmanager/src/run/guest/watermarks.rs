@@ -30,7 +30,7 @@ impl GuestSegment {
             return Ok(());
         }
 
-        self.call(node, Call::Watermark(timestamp), None).await?;
+        self.call(node, Call::Watermark(timestamp)).await?;
         self.keep_watermark(node, timestamp);
         Ok(())
     }
