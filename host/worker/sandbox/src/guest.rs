@@ -168,12 +168,13 @@ impl Guest {
         let data = self.store.data_mut();
         data.drain_log();
         let circumstances = Circumstances { refusal: data.limiter.take_refusal(), panic: data.panic.take() };
+        let stderr = data.program_runner.as_mut().map(|runner| runner.take_stderr()).unwrap_or_default();
         let mut failed = match outcome {
             Ok(Ok(Ok(result))) => {
                 self.alive = true;
                 return Ok(result);
             }
-            Ok(Ok(Err(message))) => explain_returned(message, &circumstances),
+            Ok(Ok(Err(message))) => explain_returned(message + &stderr, &circumstances),
             Ok(Err(error)) => explain(&error, &circumstances),
             Err(BlockedTooLong) => {
                 let blocked_ms = blocked_time_max.as_millis();

@@ -10,6 +10,7 @@
 pub(crate) mod code;
 mod component;
 pub(crate) mod detect;
+mod excerpt;
 mod module;
 mod numeric;
 mod pipes;

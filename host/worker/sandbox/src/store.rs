@@ -89,6 +89,9 @@ pub(crate) trait ProgramRunner: Send {
         is_last: bool,
     ) -> Result<Vec<u8>, GuestError>;
 
+    /// Quotes the stderr of the last run, which may explain why the adapter rejects its output.
+    fn take_stderr(&mut self) -> String;
+
     /// Returns whether a resident program is running in line mode.
     fn has_resident_filter(&self) -> bool;
 }

@@ -6,13 +6,11 @@ use std::task::Poll;
 
 use bytes::Bytes;
 
+use super::excerpt::Excerpt;
 use crate::error::Stop;
 use crate::host::LogSource;
 use crate::meter::Meter;
 use crate::store::SharedLog;
-
-/// How much of the end of stderr a failure quotes, in bytes.
-const STDERR_TAIL_BYTES: usize = 1500;
 
 /// How much of one write to stderr reaches the log, in bytes. The host cannot be interrupted while it handles a write.
 const STDERR_WRITE_BYTES_MAX: usize = 64 * 1024;
@@ -34,7 +32,7 @@ struct Buffers {
     has_read_end: bool,
     is_waiting: bool,
     stdout: Vec<u8>,
-    stderr_tail: Vec<u8>,
+    stderr: Excerpt,
 }
 
 impl Pipes {
@@ -52,7 +50,7 @@ impl Pipes {
         buffers.stdout.reserve(input.len());
         buffers.stdin = input.into();
         buffers.is_closed = is_last;
-        buffers.stderr_tail.clear();
+        buffers.stderr = Excerpt::default();
     }
 
     /// Waits for input or its end. This needs no waker, because whoever feeds the program polls it next.
@@ -113,14 +111,11 @@ impl Pipes {
     pub(super) fn write_stderr(&self, bytes: &[u8]) {
         let logged = &bytes[..bytes.len().min(STDERR_WRITE_BYTES_MAX)];
         self.log.with(|gate, now| gate.bytes(now, LogSource::Stderr, logged));
-
-        let tail = &mut self.buffers().stderr_tail;
-        tail.extend_from_slice(&bytes[bytes.len().saturating_sub(STDERR_TAIL_BYTES)..]);
-        tail.drain(..tail.len().saturating_sub(STDERR_TAIL_BYTES));
+        self.buffers().stderr.push(bytes);
     }
 
-    /// Returns the end of what the program has written to stderr during this batch.
-    pub(super) fn stderr_tail(&self) -> String {
-        String::from_utf8_lossy(&self.buffers().stderr_tail).trim().to_owned()
+    /// Quotes what the program has written to stderr during this batch, for an error.
+    pub(super) fn quoted_stderr(&self) -> String {
+        self.buffers().stderr.quoted("stderr")
     }
 }

@@ -10,6 +10,7 @@ use millrace_types::{SandboxLimits, TenantId};
 use wasmtime_wasi::I32Exit;
 
 use super::code::CompiledProgram;
+use super::excerpt::Excerpt;
 use super::pipes::Pipes;
 use super::start::{Exit, Running, Start};
 use crate::error::{GuestError, GuestErrorKind};
@@ -35,6 +36,8 @@ pub(crate) struct Processes {
     resident: BTreeMap<u32, Process>,
     /// The place of each command among the tenant's instances. It is kept between batches, so no other job can take it.
     places: BTreeMap<u32, Member>,
+    /// The quoted stderr of the last run.
+    stderr: String,
 }
 
 struct Process {
@@ -51,7 +54,15 @@ impl Processes {
         tenant: TenantId,
         limits: SandboxLimits,
     ) -> Self {
-        Self { program, shares, tenant, limits, resident: BTreeMap::new(), places: BTreeMap::new() }
+        Self {
+            program,
+            shares,
+            tenant,
+            limits,
+            resident: BTreeMap::new(),
+            places: BTreeMap::new(),
+            stderr: String::new(),
+        }
     }
 
     fn start(&mut self, adapter: &StoreData, command: &ProgramCommand) -> Result<Process, GuestError> {
@@ -71,6 +82,53 @@ impl Processes {
         let running = self.program.start(Start { command, pipes: pipes.clone(), limits, adapter });
         Ok(Process { running, pipes, is_filter: command.must_read_all })
     }
+
+    /// Fails unless the process has succeeded. The error's first line states the cause, and quotes nothing of the program's.
+    fn check_exit(
+        &self,
+        exit: Exit,
+        command: &ProgramCommand,
+        has_read_all: bool,
+        stdout: &[u8],
+    ) -> Result<(), GuestError> {
+        let circumstances = Circumstances { refusal: exit.refusal, panic: None };
+        let status = match exit.outcome {
+            Ok(()) => Ok(0),
+            Err(error) => error.downcast::<I32Exit>().map(|exit| exit.0),
+        };
+
+        // Many programs also exit with 1 after an error or without memory, which must not pass for "no line matched".
+        let is_quiet = exit.refusal.is_none() && self.stderr.is_empty();
+        let is_accepted = |status| is_quiet && command.ok_statuses.iter().any(|ok| i32::from(*ok) == status);
+
+        let mut failure = match status {
+            Ok(status) if status != 0 && !is_accepted(status) => {
+                let could_be_grep =
+                    status == 1 && command.must_read_all && has_read_all && is_quiet && stdout.is_empty();
+                let hint = if could_be_grep && self.program.has_exit_statuses() { STATUS_ONE_HINT } else { "" };
+                explain_returned(format!("the program exited with status {status}{hint}"), &circumstances)
+            }
+            Ok(_) if command.must_read_all && !has_read_all => {
+                explain_returned(UNREAD_INPUT.to_owned(), &circumstances)
+            }
+            Ok(_) => return Ok(()),
+            Err(error) => explain(&error, &circumstances),
+        };
+
+        // That kind blames an SDK, and a program has none.
+        if failure.kind == GuestErrorKind::Contract {
+            failure.kind = GuestErrorKind::Returned;
+        }
+        failure.message += &self.stderr;
+
+        // Some interpreters, such as PHP, explain their errors on stdout.
+        if failure.kind != GuestErrorKind::OutputLimit {
+            let mut excerpt = Excerpt::default();
+            excerpt.push(stdout);
+            failure.message += &excerpt.quoted("stdout");
+        }
+        Err(failure)
+    }
 }
 
 #[async_trait]
@@ -89,9 +147,11 @@ impl ProgramRunner for Processes {
         };
 
         let only_closes = input.is_empty();
+        let is_one_record = input.iter().position(|byte| *byte == b'\n').is_some_and(|end| end + 1 == input.len());
         process.pipes.feed(input, is_last);
         let exit = process.run_until_idle(&adapter.meter).await;
         let output = process.pipes.take_stdout();
+        self.stderr = process.pipes.quoted_stderr();
 
         if only_closes && !output.is_empty() {
             let message = format!("the program held back {} bytes of output until stdin was closed", output.len());
@@ -102,11 +162,20 @@ impl ProgramRunner for Processes {
         match exit {
             Some(exit) => {
                 adapter.log.with(|gate, now| gate.end_lines(now));
-                check_exit(exit, command, &process.pipes)?;
+
+                // A program for one document may stop at the end of its record, without trying to read further.
+                let has_read_record = is_one_record && matches!(process.pipes.available_bytes(), Some(0 | 1));
+                let only_complains = output.is_empty() && !self.stderr.is_empty();
+                let has_read_all = process.pipes.has_read_end() || (has_read_record && !only_complains);
+                self.check_exit(exit, command, has_read_all, &output)?;
             }
             None => drop(self.resident.insert(command.id, process)),
         }
         Ok(output)
+    }
+
+    fn take_stderr(&mut self) -> String {
+        std::mem::take(&mut self.stderr)
     }
 
     fn has_resident_filter(&self) -> bool {
@@ -129,40 +198,4 @@ impl Process {
         })
         .await
     }
-}
-
-/// Fails unless the process has succeeded. The error's first line states the cause, and quotes nothing of the program's.
-fn check_exit(exit: Exit, command: &ProgramCommand, pipes: &Pipes) -> Result<(), GuestError> {
-    let circumstances = Circumstances { refusal: exit.refusal, panic: None };
-    let status = match exit.outcome {
-        Ok(()) => Ok(0),
-        Err(error) => error.downcast::<I32Exit>().map(|exit| exit.0),
-    };
-
-    // Many programs also exit with 1 after an error or without memory, which must not pass for "no line matched".
-    let stderr = pipes.stderr_tail();
-    let is_quiet = exit.refusal.is_none() && stderr.is_empty();
-    let is_accepted = |status| is_quiet && command.ok_statuses.iter().any(|ok| i32::from(*ok) == status);
-
-    let mut failure = match status {
-        Ok(status) if status != 0 && !is_accepted(status) => {
-            let could_be_grep = status == 1 && command.must_read_all && stderr.is_empty();
-            let hint = if could_be_grep { STATUS_ONE_HINT } else { "" };
-            explain_returned(format!("the program exited with status {status}{hint}"), &circumstances)
-        }
-        Ok(_) if command.must_read_all && !pipes.has_read_end() => {
-            explain_returned(UNREAD_INPUT.to_owned(), &circumstances)
-        }
-        Ok(_) => return Ok(()),
-        Err(error) => explain(&error, &circumstances),
-    };
-
-    // That kind blames an SDK, and a program has none.
-    if failure.kind == GuestErrorKind::Contract {
-        failure.kind = GuestErrorKind::Returned;
-    }
-    if !stderr.is_empty() {
-        failure.message = format!("{}\nstderr: {stderr}", failure.message);
-    }
-    Err(failure)
 }
