@@ -1,10 +1,12 @@
 //! WASI programs as operators.
 
+mod batches;
 mod event_time;
 mod failures;
 mod filters;
 mod languages;
 mod shell;
+mod topics;
 mod wiring;
 
 use std::path::PathBuf;

@@ -15,6 +15,8 @@ fn each_fault_is_named_and_commits_nothing() -> Result<()> {
     for (arguments, expected) in [
         ("-- upper-exit", "exited with status 7\nstderr: cannot handle"),
         ("-- upper-quit", "before it had read stdin to its end"),
+        ("-- upper-fatal", "status 255\nstdout: no such function"),
+        ("--key k -- count-quit", "stderr: giving up"),
         ("-- upper-flood", "bytes to stdout for one batch"),
         ("--ok-exit 2 -- upper-hoard", "taskmanager.sandbox.memory"),
         ("--resident -- upper-unflushed", "must flush stdout"),
@@ -34,7 +36,7 @@ fn each_fault_is_named_and_commits_nothing() -> Result<()> {
         assert_eq!(shell.run("find . -path './out/part*'")?, "", "{arguments}");
     }
 
-    // By default the job restarts to find the record, and then gives up.
+    // By default the job restarts a few times, and then gives up.
     shell.fails("millrace run probe.wasm --from in --to out --key k -- count-missing", r#""bad":1"#)
 }
 

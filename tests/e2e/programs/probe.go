@@ -18,7 +18,11 @@ func misbehave(fault, line string) bool {
 	case "exit":
 		fmt.Fprintln(os.Stderr, "cannot handle", line)
 		os.Exit(7)
+	case "fatal":
+		fmt.Println("no such function")
+		os.Exit(255)
 	case "quit":
+		fmt.Fprintln(os.Stderr, "giving up")
 		os.Exit(0)
 	case "extra":
 		fmt.Println("{}")
@@ -49,6 +53,10 @@ func answer(mode, line string, seen int) string {
 	switch mode {
 	case "upper":
 		return strings.ToUpper(line)
+	case "copy":
+		return line
+	case "pad":
+		return line + strings.Repeat(" ", 100_000)
 	case "number":
 		return fmt.Sprint(seen)
 	case "system":
@@ -89,6 +97,9 @@ func main() {
 		fmt.Fprintln(output, answer(mode, line, seen))
 		if fault != "unflushed" {
 			output.Flush()
+		}
+		if fault == "single" {
+			return
 		}
 	}
 }

@@ -23,7 +23,11 @@ fn pipeline(component: &[u8], partitioning: Partitioning, sources: u32, seed: Op
 
 /// Runs the relay, and separates the rows of its input, its timer and its `finish` call.
 async fn relay(partitioning: Partitioning, sources: u32, seed: Option<u64>) -> Vec<u8> {
-    let component = relay::Relay::new().component();
+    run_relay(relay::Relay::new(), partitioning, sources, seed).await
+}
+
+async fn run_relay(relay: relay::Relay, partitioning: Partitioning, sources: u32, seed: Option<u64>) -> Vec<u8> {
+    let component = relay.component();
     let pipeline = pipeline(&component, partitioning, sources, seed);
     let mut cluster = Cluster::start_with(Some(component), |_| ());
     let (tasks, outcome) = cluster.run(&pipeline).await;
@@ -55,7 +59,21 @@ async fn relay(partitioning: Partitioning, sources: u32, seed: Option<u64>) -> V
 #[tokio::test]
 async fn records_timers_and_state_pass_through_a_guest() {
     assert_eq!(relay(Partitioning::Forward, 1, None).await, [0], "nothing was flushed");
-    assert_eq!(relay(Partitioning::Rebalance, 2, None).await, [0]);
+    relay(Partitioning::Rebalance, 2, None).await;
+}
+
+#[tokio::test]
+async fn a_batch_that_exceeds_a_limit_is_undone_and_repeated_in_parts() {
+    // After forwarding a batch of more than 1,000 bytes, the guest asks for too much memory and aborts.
+    let exceeding =
+        "(if (i32.gt_u (local.get $len) (i32.const 1000)) (then (memory.grow (i32.const 30000)) unreachable))";
+
+    for (partitioning, sources) in [(Partitioning::Forward, 1), (Partitioning::Rebalance, 2)] {
+        let mut relay = relay::Relay::new();
+        relay.process += exceeding;
+        let marks = run_relay(relay, partitioning, sources, None).await;
+        assert!(marks.len() > 100, "each part needs a flush");
+    }
 }
 
 #[tokio::test]

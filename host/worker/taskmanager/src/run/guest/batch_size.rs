@@ -1,4 +1,4 @@
-//! Decides how much of one input a guest gets in a call (`docs/decisions/099-batch-sizes.md`). A size counts records,
+//! Decides how much of one input a guest gets in a call (`docs/decisions/103-batch-sizes.md`). A size counts records,
 //! timers, or the bytes of a poll.
 //!
 //! The limit drops after a failure, and doubles once successful calls have taken long enough to pay for another failure.
