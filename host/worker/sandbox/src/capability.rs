@@ -17,9 +17,8 @@ mod sockets;
 mod stdio;
 mod stored_tables;
 
-use millrace_types::Grants;
 use wasmtime::component::Linker;
-use wasmtime_wasi::{WasiCtx, WasiCtxBuilder};
+use wasmtime_wasi::WasiCtxBuilder;
 
 use crate::store::{Phase, SharedLog, StoreData};
 
@@ -53,20 +52,7 @@ pub(crate) fn link_all(linker: &mut Linker<StoreData>) -> wasmtime::Result<()> {
     ALL.iter().try_for_each(|capability| capability.link(linker))
 }
 
-/// Creates WASI's state for one instance and phase.
-pub(crate) fn wasi_context(phase: Phase, log: &SharedLog, grants: &Grants) -> WasiCtx {
-    let mut wasi = wasi_builder(phase, log);
-    if phase == Phase::Operate {
-        for name in &grants.env {
-            if let Ok(value) = std::env::var(name) {
-                wasi.env(name, value);
-            }
-        }
-    }
-    wasi.build()
-}
-
-/// Prepares WASI's state, without environment variables.
+/// Prepares WASI's state for one instance and phase, without environment variables.
 pub(crate) fn wasi_builder(phase: Phase, log: &SharedLog) -> WasiCtxBuilder {
     let mut wasi = WasiCtxBuilder::new();
     for capability in ALL {

@@ -14,6 +14,7 @@ pub use crate::bindings::connectors::exports::millrace::connector::connector::{
 use crate::builder::{self, BuildInput};
 use crate::component::CompiledComponent;
 use crate::connector_host::ConnectorHost;
+use crate::environment::GuestEnvironment;
 use crate::error::{GuestError, GuestErrorKind};
 use crate::guest::Guest;
 use crate::host::{HostError, LogLevel, LogSource, OperatorHost};
@@ -139,6 +140,10 @@ fn refused<T>() -> Result<T, HostError> {
 
 #[async_trait]
 impl OperatorHost for WithoutOperators {
+    fn environment(&self) -> Arc<GuestEnvironment> {
+        self.0.environment()
+    }
+
     async fn emit(&mut self, _: NodeId, _: u32, _: Bytes) -> Result<(), HostError> {
         refused()
     }

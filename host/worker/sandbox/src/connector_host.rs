@@ -1,8 +1,11 @@
 //! The interface between a connector's instance and whoever has opened it: the host's half of the `outside` interface.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use crate::environment::GuestEnvironment;
 use crate::host::LogLevel;
 
 /// The bytes of a connection, with or without TLS.
@@ -27,6 +30,11 @@ pub enum Network {
 /// Decides what a connector may access. The guest gets each error as text.
 #[async_trait]
 pub trait ConnectorHost: Send + Sync {
+    /// Returns the job's variables. Called whenever an instance opens.
+    fn environment(&self) -> Arc<GuestEnvironment> {
+        Arc::default()
+    }
+
     /// Returns `None` if requests to this origin are not granted.
     fn allows_http(&self, scheme: &str, host: &str, port: u16) -> Option<Network>;
 

@@ -15,7 +15,7 @@ use wasmtime::Store;
 use wasmtime::component::Instance;
 
 use crate::capability::outgoing::Outgoing;
-use crate::capability::wasi_context;
+use crate::capability::wasi_builder;
 use crate::component::CompiledComponent;
 use crate::connector_host::ConnectorHost;
 use crate::error::{GuestError, GuestErrorKind};
@@ -102,7 +102,7 @@ impl Guest {
             ..error(GuestErrorKind::Capacity, "instantiate", None, limit.to_string())
         })?;
         let log = SharedLog::new(limits);
-        let wasi = wasi_context(Phase::Build, &log, &limits.grants);
+        let wasi = wasi_builder(Phase::Build, &log).build();
         let files = component.files();
         let mut guest = Self {
             store: new_store(&sandbox.engine, limits, member.tenant_memory(), files, host, (wasi, log)),
@@ -130,7 +130,13 @@ impl Guest {
     pub(crate) fn begin_operating(&mut self, limits: &SandboxLimits) {
         self.deadline = Duration::from_millis(limits.call_deadline_ms);
         let data = self.store.data_mut();
-        data.begin_operating(wasi_context(Phase::Operate, &data.log, &limits.grants));
+
+        let mut wasi = wasi_builder(Phase::Operate, &data.log);
+        // The variables may hold secrets, which a program's adapter has no use for.
+        if data.program_runner.is_none() {
+            wasi.envs(&data.environment.all_variables(&[], &limits.grants));
+        }
+        data.begin_operating(wasi.build());
     }
 
     /// Switches to a connector, which has the outside and may wait for it.

@@ -1,10 +1,13 @@
 //! The interface between an instance and its task: the host's half of the `host` interface.
 
 use std::any::Any;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_types::{Accumulated, NodeId, TimerClock};
+
+use crate::environment::GuestEnvironment;
 
 /// Why a host function fails the guest's call.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -56,6 +59,11 @@ pub trait OperatorHost: Any + Send {
     /// run's arguments (`docs/reference/guest-contract.md`).
     fn guest_options(&self) -> Vec<String> {
         Vec::new()
+    }
+
+    /// Returns the job's variables and resolved arguments. Called whenever an instance opens.
+    fn environment(&self) -> Arc<GuestEnvironment> {
+        Arc::default()
     }
 
     /// Takes a batch of output and waits until there is a buffer for it. The host checks the batch.

@@ -19,6 +19,7 @@ use wasmtime_wasi_http::WasiHttpCtx;
 pub(crate) use crate::bindings::programs::millrace::program::process::Command as ProgramCommand;
 use crate::capability::outgoing::{Outgoing, Unserved};
 use crate::connector_host::ConnectorHost;
+use crate::environment::GuestEnvironment;
 use crate::error::GuestError;
 use crate::files::Files;
 use crate::host::OperatorHost;
@@ -101,6 +102,7 @@ pub(crate) struct StoreData {
     pub http: WasiHttpCtx,
     pub outgoing: Outgoing,
     grants: Arc<Grants>,
+    pub environment: Arc<GuestEnvironment>,
     /// Set once a connector is opened in the instance.
     pub connector: Option<Arc<dyn ConnectorHost>>,
     /// The number of the connector's open connections.
@@ -181,6 +183,7 @@ pub(crate) fn new_store(
         connector: None,
         connections: 0,
         grants: Arc::new(limits.grants.clone()),
+        environment: host.as_ref().map(|host| host.environment()).unwrap_or_default(),
         resources,
         limiter: Limiter::new(limits, Arc::clone(tenant_memory)),
         meter: Arc::default(),

@@ -12,7 +12,7 @@ use wasmtime_wasi_io::streams::{InputStream, OutputStream, StreamError, StreamRe
 
 use super::detect::RUN_INTERFACE;
 use super::pipes::Pipes;
-use super::start::{Exit, Running, Start, environment};
+use super::start::{Exit, Running, Start};
 use crate::capability::{link_refusals, wasi_builder};
 use crate::error::ComponentError;
 use crate::inspect::{is_wasi_02, top_level_names};
@@ -48,7 +48,7 @@ impl ComponentProgram {
 
     pub(super) fn start(&self, start: Start<'_>) -> Running {
         let mut wasi = wasi_builder(Phase::Operate, &start.adapter.log);
-        wasi.args(&start.command.args).envs(&environment(&start.limits.grants));
+        wasi.args(&start.command_line()).envs(&start.variables());
         wasi.stdout(Output::Stdout(start.pipes.clone())).stderr(Output::Stderr(start.pipes.clone()));
         wasi.stdin(Stdin(start.pipes));
 

@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::pin::Pin;
 
-use millrace_types::{Grants, SandboxLimits};
+use millrace_types::SandboxLimits;
 
 use super::pipes::Pipes;
 use crate::limiter::Refusal;
@@ -21,6 +21,18 @@ pub(super) struct Start<'a> {
     pub adapter: &'a StoreData,
 }
 
+impl Start<'_> {
+    /// Returns the program's name, followed by its resolved arguments.
+    pub(super) fn command_line(&self) -> Vec<String> {
+        self.adapter.environment.command_line(&self.command.args)
+    }
+
+    /// Returns the names and values of the process's environment variables.
+    pub(super) fn variables(&self) -> Vec<(String, String)> {
+        self.adapter.environment.all_variables(&[PROTOCOL_VARIABLE], &self.limits.grants)
+    }
+}
+
 /// How a process has ended.
 pub(super) struct Exit {
     /// An explicit exit is the error `I32Exit`, even with status 0.
@@ -30,14 +42,3 @@ pub(super) struct Exit {
 
 /// A process from its instantiation to its end. The future owns the process's store.
 pub(super) type Running = Pin<Box<dyn Future<Output = Exit> + Send>>;
-
-/// Returns the names and values of a process's environment variables.
-pub(super) fn environment(grants: &Grants) -> Vec<(String, String)> {
-    let mut variables = vec![(PROTOCOL_VARIABLE.0.to_owned(), PROTOCOL_VARIABLE.1.to_owned())];
-    for name in &grants.env {
-        if let Ok(value) = std::env::var(name) {
-            variables.push((name.clone(), value));
-        }
-    }
-    variables
-}

@@ -9,7 +9,7 @@ use super::abi::{Errno, Memory, WasiResult, errno_of};
 use crate::files::Files;
 use crate::limiter::Limiter;
 use crate::program::pipes::Pipes;
-use crate::program::start::{Start, environment};
+use crate::program::start::Start;
 
 /// The descriptor of `/`, which is open from the start.
 pub(super) const ROOT_DESCRIPTOR: u32 = 3;
@@ -39,12 +39,12 @@ pub(super) enum Descriptor {
 impl ModuleData {
     pub(in crate::program) fn new(start: Start<'_>) -> Self {
         let root = Descriptor::Directory { path: String::new() };
-        let variables = environment(&start.limits.grants);
+        let variables = start.variables();
 
         Self {
             limiter: start.adapter.limiter.for_program(start.limits),
+            args: start.command_line(),
             pipes: start.pipes,
-            args: start.command.args.clone(),
             environment: variables.iter().map(|(name, value)| format!("{name}={value}")).collect(),
             files: start.adapter.files.clone(),
             descriptors: [Descriptor::Stdin, Descriptor::Stdout, Descriptor::Stderr, root].map(Some).into(),
