@@ -17,8 +17,8 @@ const SECTION: &str = "millrace-files-1";
 const HEADER_BYTES: usize = 8;
 /// The id of custom sections.
 const CUSTOM: u8 = 0;
-/// Maximum size of all files of a component, in bytes.
-pub const FILES_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// Maximum size of all files of a component, in bytes. Uploads have a lower limit, which the operator sets.
+pub const FILES_BYTES_MAX: usize = 1024 * 1024 * 1024;
 /// Maximum number of files of a component.
 const FILES_MAX: usize = 100_000;
 /// Maximum length of a file's name with its folders, in bytes. The host copies it for each file that a guest opens.
@@ -32,69 +32,93 @@ pub(crate) type Files = Arc<BTreeMap<String, Bytes>>;
 /// # Errors
 /// If the files are too large.
 pub fn add_files(component: &mut Vec<u8>, files: &BTreeMap<String, Vec<u8>>) -> Result<(), ComponentError> {
-    let mut section = Vec::new();
-    put_length(&mut section, SECTION.len());
-    section.extend_from_slice(SECTION.as_bytes());
-    for text in files.iter().flat_map(|(name, content)| [name.as_bytes(), content]) {
-        section.extend_from_slice(&u32::try_from(text.len()).unwrap_or(u32::MAX).to_le_bytes());
-        section.extend_from_slice(text);
-    }
-    if section.len() > FILES_BYTES_MAX {
-        return Err(ComponentError::FilesTooLarge { bytes: section.len(), limit: FILES_BYTES_MAX });
-    }
+    let texts = || files.iter().flat_map(|(name, content)| [name.as_bytes(), content]);
+    let bytes: usize = texts().map(|text| size_of::<u32>() + text.len()).sum();
+    check_total_size(bytes)?;
+
+    let mut section_name = Vec::new();
+    put_length(&mut section_name, SECTION.len());
+    section_name.extend_from_slice(SECTION.as_bytes());
+
     component.push(CUSTOM);
-    put_length(component, section.len());
-    component.append(&mut section);
+    put_length(component, section_name.len() + bytes);
+    component.append(&mut section_name);
+    component.reserve_exact(bytes);
+    for text in texts() {
+        component.extend_from_slice(&(text.len() as u32).to_le_bytes());
+        component.extend_from_slice(text);
+    }
     Ok(())
 }
 
-/// Splits a component into its code and its files; `None` if it has no files.
+fn check_total_size(bytes: usize) -> Result<(), ComponentError> {
+    if bytes > FILES_BYTES_MAX {
+        return Err(ComponentError::FilesTooLarge { bytes, limit: FILES_BYTES_MAX });
+    }
+    Ok(())
+}
+
+/// Splits a component into its code and its files, if any, without copying them.
+///
+/// # Errors
+/// If the section of files is damaged or exceeds a limit.
+pub fn split_files(component: &Bytes) -> Result<(Bytes, BTreeMap<String, Bytes>), ComponentError> {
+    let files = read_files(component)?.into_iter();
+    let files = files.map(|(name, content)| (name.to_owned(), component.slice_ref(content))).collect();
+    Ok((component.slice(..code_length(component)), files))
+}
+
+/// Like [`split_files`], but returns `None` if the component has no section of files.
 pub(crate) fn part(component: &Bytes) -> Result<Option<(Bytes, Files)>, ComponentError> {
-    let Some((start, mut rest)) = section_of_files(component) else { return Ok(None) };
+    let (code, files) = split_files(component)?;
+    Ok((code.len() < component.len()).then(|| (code, Arc::new(files))))
+}
+
+/// Returns the size of a component without its files.
+pub(crate) fn code_length(component: &[u8]) -> usize {
+    section_of_files(component).map_or(component.len(), |(start, _)| start)
+}
+
+/// Returns the contents of a component's files by name.
+pub(crate) fn read_files(component: &[u8]) -> Result<BTreeMap<&str, &[u8]>, ComponentError> {
+    let mut files = BTreeMap::new();
+    let Some((start, mut rest)) = section_of_files(component) else { return Ok(files) };
     let refuse = |message: &str| ComponentError::Invalid { offset: start, message: message.to_owned() };
     let invalid = || refuse("its section of files is damaged");
-    // The caller compiles the code as a component of its own, which would part it again and again.
-    if section_of_files(&component.slice(..start)).is_some() {
+
+    // The code is compiled as a component of its own, which would be split again and again.
+    if section_of_files(&component[..start]).is_some() {
         return Err(refuse("it has more than one section of files"));
     }
-    if rest.len() > FILES_BYTES_MAX {
-        return Err(ComponentError::FilesTooLarge { bytes: rest.len(), limit: FILES_BYTES_MAX });
-    }
-    let mut files = BTreeMap::new();
+    check_total_size(rest.len())?;
+
     while !rest.is_empty() {
-        let mut text = || {
-            let length = rest.split_to_checked(4)?;
-            let length = u32::from_le_bytes(length.as_ref().try_into().ok()?);
-            rest.split_to_checked(length as usize)
-        };
-        let (name, content) = text().zip(text()).ok_or_else(invalid)?;
+        let name = take_text(&mut rest).ok_or_else(invalid)?;
+        let content = take_text(&mut rest).ok_or_else(invalid)?;
         if name.len() > NAME_BYTES_MAX {
             return Err(refuse(&format!("the name of one of its files has more than {NAME_BYTES_MAX} bytes")));
         }
-        files.insert(String::from_utf8(name.into()).map_err(|_| invalid())?, content);
+
+        files.insert(std::str::from_utf8(name).map_err(|_| invalid())?, content);
         if files.len() > FILES_MAX {
             return Err(refuse(&format!("it has more than {FILES_MAX} files")));
         }
     }
-    Ok(Some((component.slice(..start), Arc::new(files))))
+    Ok(files)
+}
+
+/// Takes a file's name or content, which its length precedes.
+fn take_text<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let length = u32::from_le_bytes(*rest.split_off(..size_of::<u32>())?.first_chunk()?);
+    rest.split_off(..length as usize)
 }
 
 /// Returns the offset and the content of a component's last section, if that is its section of files.
-fn section_of_files(component: &Bytes) -> Option<(usize, Bytes)> {
+fn section_of_files(component: &[u8]) -> Option<(usize, &[u8])> {
     let (start, section) = last_section(component)?;
-    let mut rest = component.slice(section..);
-    (take(&mut rest)? == SECTION.as_bytes()).then_some((start, rest))
-}
-
-trait SplitChecked: Sized {
-    /// Splits off the first `length` bytes, if there are enough.
-    fn split_to_checked(&mut self, length: usize) -> Option<Self>;
-}
-
-impl SplitChecked for Bytes {
-    fn split_to_checked(&mut self, length: usize) -> Option<Self> {
-        (length <= self.len()).then(|| self.split_to(length))
-    }
+    let (name_length, length_bytes) = read_length(&component[section..])?;
+    let (name, content) = component[section + length_bytes..].split_at_checked(name_length)?;
+    (name == SECTION.as_bytes()).then_some((start, content))
 }
 
 /// Returns the offsets of a component's last section and of its content. `None` unless it is a custom section.
@@ -110,13 +134,6 @@ fn last_section(component: &[u8]) -> Option<(usize, usize)> {
         }
         at = end;
     }
-}
-
-/// Reads a name in Wasm's encoding: its length, then its text.
-fn take(rest: &mut Bytes) -> Option<Bytes> {
-    let (length, bytes) = read_length(rest)?;
-    drop(rest.split_to_checked(bytes)?);
-    rest.split_to_checked(length)
 }
 
 /// Reads a number in LEB128. Returns it with its encoded length.

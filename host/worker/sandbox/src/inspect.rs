@@ -3,6 +3,7 @@
 use wasmparser::{BinaryReaderError, ComponentExternalKind, Encoding, Parser, Payload};
 
 use crate::error::ComponentError;
+use crate::files::code_length;
 use crate::validate::{DEPTH_MAX, invalid, validate};
 
 /// Names of the contract's interfaces, up to the version.
@@ -22,6 +23,7 @@ const NAMES_MAX: usize = 1_000;
 /// Limits of a component.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct InspectLimits {
+    /// Maximum size of the code. Attached files do not count.
     pub component_bytes_max: u64,
 }
 
@@ -73,7 +75,7 @@ pub(crate) fn describe_component(bytes: &[u8], limits: &InspectLimits) -> Result
 }
 
 pub(crate) fn check_size(bytes: &[u8], limits: &InspectLimits) -> Result<(), ComponentError> {
-    let length = bytes.len() as u64;
+    let length = code_length(bytes) as u64;
     if length > limits.component_bytes_max {
         return Err(ComponentError::TooLarge { bytes: length, limit: limits.component_bytes_max });
     }
@@ -178,6 +180,13 @@ mod tests {
         let newer = "millrace:app/host@0.5.0".to_owned();
         assert_eq!(check_import(&newer), Err(ComponentError::UnknownVersion { name: newer.clone() }));
         assert!(matches!(check_import("millrace:app/secret@0.4.0"), Err(ComponentError::ForeignImport { .. })));
+    }
+
+    #[test]
+    fn attached_files_do_not_count_as_code() {
+        let mut component = b"\0asm\x0d\0\x01\0".to_vec();
+        crate::files::add_files(&mut component, &[("model".to_owned(), vec![0; 100])].into()).unwrap();
+        assert_eq!(check_size(&component, &InspectLimits { component_bytes_max: 8 }), Ok(()));
     }
 
     #[test]

@@ -85,7 +85,7 @@ pub use connector_host::{ConnectorHost, Network, Transport};
 pub use environment::GuestEnvironment;
 pub use error::{ComponentError, GuestError, GuestErrorKind, SandboxError};
 pub use faults::GuestFaults;
-pub use files::{FILES_BYTES_MAX, add_files};
+pub use files::{FILES_BYTES_MAX, add_files, split_files};
 pub use host::{HostError, LogLevel, LogSource, OperatorHost};
 pub use inspect::{ComponentInfo, InspectLimits, inspect_component};
 pub use instance::{Care, OpenSpec, OperatorInstance, OperatorSpec, PollStatus, Polled, StateDescriptor};
