@@ -49,8 +49,8 @@ fn traps_loops_and_foreign_imports_are_named() -> Result<()> {
         (r#"(func $main (export "_start") unreachable)"#, "at main"),
         (r#"(func (export "_start") (loop (br 0)))"#, "deadline exceeded"),
         (r#"(func (export "_start"))"#, "before it had read stdin"),
-        (r#"(import "gojs" "debug" (func)) (func (export "_start"))"#, "imports `gojs.debug`"),
-        (r#"(import "wasi_snapshot_preview1" "fd_read" (func)) (func (export "_start"))"#, "fd_read"),
+        (r#"(import "gojs" "debug" (func)) (func (export "_start"))"#, "GOOS=wasip1"),
+        (r#"(import "wasi_snapshot_preview1" "fd_read" (func)) (func (export "_start") (call 0))"#, "fd_read`, but"),
         (r#"(func (export "one") (result i32) (i32.const 1))"#, "is a library"),
     ] {
         shell.write("bad.wasm", wat::parse_str(format!("(module {module})"))?)?;

@@ -44,9 +44,12 @@ pub enum ComponentError {
     /// The bytes are a core module, but not a WASI program.
     #[error("MR-BUNDLE-CORE-MODULE: this core module was built with a Millrace SDK, or exports no function")]
     CoreModule,
-    /// A WASI program has an import that programs cannot have.
-    #[error("the program imports `{name}`, which is not part of WASI preview 1 or WASI 0.2")]
-    ProgramImport { name: String },
+    /// The code is neither a command nor a library of numeric functions.
+    #[error("this is {what}, and has no entry point that Millrace can run")]
+    NoEntryPoint { what: String, remedy: &'static str },
+    /// A WASI program imports something other than a function, for which there can be no stub.
+    #[error("the program imports the {kind} `{name}`, but a WASI program can import only functions")]
+    ProgramImport { kind: &'static str, name: String },
     /// A WASI program's imports or exports have the wrong types.
     #[error("the program is incompatible with WASI: {message}")]
     ProgramLink { message: String },
@@ -103,7 +106,11 @@ impl ComponentError {
                 "for an SDK's application, run `millrace build` in its directory and upload the bundle. Compile any \
                  other program as a WASI command, with a main function"
             }
-            Self::ProgramImport { .. } | Self::ProgramLink { .. } => {
+            Self::NoEntryPoint { remedy, .. } => remedy,
+            Self::ProgramImport { .. } => {
+                "link the program statically for the target wasip1 or wasip2, without threads or --import-memory"
+            }
+            Self::ProgramLink { .. } => {
                 "compile for the target wasip1 or wasip2, without threads or bindings for JavaScript or another host"
             }
             Self::NoAdapter { .. } => "run the cluster with a complete binary",
@@ -163,6 +170,8 @@ pub enum GuestErrorKind {
     Contract,
     /// A resident program has kept output in its buffer. No record is to blame for that.
     Unflushed,
+    /// A program has called an import that the host lacks. No record is to blame for that.
+    MissingImport,
     /// Its graph, splits or state descriptors exceed a limit.
     TooMuch,
     /// Its builder returned a different graph than before.
@@ -230,6 +239,10 @@ impl GuestError {
             }
             GuestErrorKind::Contract => "build the component with the SDK for this Millrace version",
             GuestErrorKind::Unflushed => "with --resident, the program must flush stdout before it reads stdin again",
+            GuestErrorKind::MissingImport => {
+                "avoid the feature that calls this function, or use a build of the program that needs only standard \
+                 WASI. `millrace info FILE` lists the missing imports"
+            }
             GuestErrorKind::TooMuch => "declare fewer or smaller operators, splits or states",
             GuestErrorKind::NonDeterministicGraph => {
                 "the builder must return the same graph whenever it is given the same arguments: remove iteration \
@@ -254,7 +267,9 @@ impl From<GuestError> for Failure {
             GuestErrorKind::Memory => FailureKind::Memory,
             GuestErrorKind::OutputLimit => FailureKind::OutputLimit,
             GuestErrorKind::Contract => FailureKind::Contract,
-            GuestErrorKind::TooMuch | GuestErrorKind::Unflushed => FailureKind::InvalidApplication,
+            GuestErrorKind::TooMuch | GuestErrorKind::Unflushed | GuestErrorKind::MissingImport => {
+                FailureKind::InvalidApplication
+            }
             GuestErrorKind::NonDeterministicGraph => FailureKind::NonDeterministicGraph,
             GuestErrorKind::Capacity => FailureKind::NoResources,
             GuestErrorKind::Host | GuestErrorKind::Cancelled | GuestErrorKind::Discarded => FailureKind::Internal,
@@ -303,6 +318,8 @@ pub(crate) enum Stop {
          quarter of the memory limit)"
     )]
     Stdout { limit: u64 },
+    #[error("the program called its import `{name}`, but Millrace has no function with that name and signature")]
+    MissingImport { name: String },
     /// The WASI program that the guest runs has failed.
     #[error(transparent)]
     Program(Box<GuestError>),

@@ -22,9 +22,11 @@ pub(crate) struct FaultCounts {
 impl FaultCounts {
     pub(crate) fn count(&self, kind: GuestErrorKind) {
         let counter = match kind {
-            GuestErrorKind::Trap | GuestErrorKind::Panic | GuestErrorKind::Stack | GuestErrorKind::Memory => {
-                &self.traps
-            }
+            GuestErrorKind::Trap
+            | GuestErrorKind::Panic
+            | GuestErrorKind::Stack
+            | GuestErrorKind::Memory
+            | GuestErrorKind::MissingImport => &self.traps,
             GuestErrorKind::Deadline | GuestErrorKind::Blocked | GuestErrorKind::Unanswered => &self.deadlines_exceeded,
             _ => return,
         };

@@ -82,7 +82,7 @@ pub(crate) fn check_size(bytes: &[u8], limits: &InspectLimits) -> Result<(), Com
     Ok(())
 }
 
-fn check_header(bytes: &[u8]) -> Result<(), ComponentError> {
+pub(crate) fn check_header(bytes: &[u8]) -> Result<(), ComponentError> {
     const MAGIC: &[u8] = b"\0asm";
     let magic = &bytes[..bytes.len().min(MAGIC.len())];
     if !MAGIC.starts_with(magic) || magic.is_empty() {
@@ -152,7 +152,7 @@ fn check_import(name: &str) -> Result<(), ComponentError> {
     if known { Ok(()) } else { Err(ComponentError::ForeignImport { name: name.to_owned() }) }
 }
 
-pub(crate) fn is_wasi_02(name: &str) -> bool {
+fn is_wasi_02(name: &str) -> bool {
     let Some((package, rest)) = name.strip_prefix("wasi:").and_then(|name| name.split_once('/')) else { return false };
     let Some((_, version)) = rest.split_once('@') else { return false };
     WASI_PACKAGES.contains(&package) && version.starts_with("0.2.")

@@ -9,12 +9,17 @@
 
 pub(crate) mod code;
 mod component;
+pub(crate) mod describe;
 pub(crate) mod detect;
+pub(crate) mod entry_point;
 mod excerpt;
 mod module;
 mod numeric;
+mod outline;
 mod pipes;
 mod preview1;
 pub(crate) mod processes;
+mod provided;
 mod start;
+mod stubs;
 pub(crate) mod wrapper;

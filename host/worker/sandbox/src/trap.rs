@@ -69,6 +69,7 @@ fn cause(error: &wasmtime::Error, circumstances: &Circumstances) -> (GuestErrorK
 fn stop_kind(stop: &Stop) -> GuestErrorKind {
     match stop {
         Stop::Deadline { .. } => GuestErrorKind::Deadline,
+        Stop::MissingImport { .. } => GuestErrorKind::MissingImport,
         Stop::Program(failure) => failure.kind,
         Stop::Output { .. } | Stop::Stdout { .. } => GuestErrorKind::OutputLimit,
         Stop::NotWhileBuilding { .. } | Stop::NotWhileFlushing { .. } => GuestErrorKind::Contract,

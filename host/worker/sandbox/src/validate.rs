@@ -19,7 +19,7 @@ const TYPE_DECLARATION: u8 = 0x01;
 
 /// Returns the features that guests may use. The rewriter (`compile/rewrite.rs`) must handle each of them: 64-bit and
 /// shared memories and other page sizes would bring it new bulk instructions.
-fn features() -> WasmFeatures {
+pub(crate) fn features() -> WasmFeatures {
     WasmFeatures::WASM2
         | WasmFeatures::COMPONENT_MODEL
         | WasmFeatures::TAIL_CALL

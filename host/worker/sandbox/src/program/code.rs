@@ -22,13 +22,13 @@ impl CompiledProgram {
         linker: &wasmtime::component::Linker<StoreData>,
     ) -> Result<Self, ComponentError> {
         if wasmparser::Parser::is_core_wasm(bytes) {
-            Ok(Self(Kind::Module(ModuleProgram::link(code)?)))
+            Ok(Self(Kind::Module(ModuleProgram::link(bytes, code)?)))
         } else {
             Ok(Self(Kind::Component(ComponentProgram::link(bytes, code, linker)?)))
         }
     }
 
-    /// Returns whether the program is only a library of functions, with no entry point and no way to read stdin.
+    /// Returns whether the program is only a library of functions, with no entry point that could read stdin.
     pub fn is_library(&self) -> bool {
         matches!(&self.0, Kind::Module(module) if module.is_library())
     }

@@ -13,9 +13,10 @@ use wasmtime_wasi_io::streams::{InputStream, OutputStream, StreamError, StreamRe
 use super::detect::RUN_INTERFACE;
 use super::pipes::Pipes;
 use super::start::{Exit, Running, Start};
-use crate::capability::{link_refusals, wasi_builder};
+use super::stubs;
+use crate::capability::wasi_builder;
 use crate::error::ComponentError;
-use crate::inspect::{is_wasi_02, top_level_names};
+use crate::inspect::top_level_names;
 use crate::store::{Phase, StoreData, new_program_store};
 
 /// Maximum size of one write, in bytes.
@@ -30,10 +31,6 @@ pub(super) struct ComponentProgram {
 impl ComponentProgram {
     pub(super) fn link(bytes: &[u8], code: &Component, linker: &Linker<StoreData>) -> Result<Self, ComponentError> {
         let names = top_level_names(bytes)?;
-        if let Some(name) = names.imports.iter().find(|name| !is_wasi_02(name)) {
-            return Err(ComponentError::ProgramImport { name: name.clone() });
-        }
-
         let interface = names.exports.iter().find(|name| name.starts_with(RUN_INTERFACE));
         let interface = interface.and_then(|name| code.get_export_index(None, name.as_str()));
         let Some(entry) = code.get_export_index(interface.as_ref(), "run") else {
@@ -42,7 +39,7 @@ impl ComponentProgram {
 
         let link_error = |error: wasmtime::Error| ComponentError::ProgramLink { message: format!("{error:#}") };
         let mut linker = linker.clone();
-        link_refusals(&mut linker, code, &names.imports).map_err(link_error)?;
+        stubs::link_component(&mut linker, code).map_err(link_error)?;
         Ok(Self { code: linker.instantiate_pre(code).map_err(link_error)?, entry })
     }
 

@@ -7,7 +7,7 @@ use crate::inspect::top_level_names;
 /// The export of a `wasi:cli` component, without its version.
 pub(super) const RUN_INTERFACE: &str = "wasi:cli/run@";
 
-const MILLRACE_PREFIX: &str = "millrace:";
+pub(super) const MILLRACE_PREFIX: &str = "millrace:";
 
 /// Returns whether these bytes are a core module or a `wasi:cli` component that uses no Millrace SDK. Does not validate them.
 pub fn is_program(bytes: &[u8]) -> bool {

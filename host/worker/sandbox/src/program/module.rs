@@ -3,54 +3,50 @@
 use std::sync::Arc;
 
 use wasmtime::component::Component;
-use wasmtime::{InstancePre, Store, UnknownImportError};
+use wasmtime::{InstancePre, Store};
 
 use super::numeric;
+use super::outline::{COMMAND_ENTRY, LIBRARY_ENTRY, Outline};
 use super::preview1::{self, ModuleData};
 use super::start::{Exit, Running, Start};
-use super::wrapper::{module_of, original_name};
+use super::stubs;
+use super::wrapper::module_of;
 use crate::error::ComponentError;
 
-const COMMAND_ENTRY: &str = "_start";
-
-/// Initialises a library. Kotlin runs `main` from here.
-const LIBRARY_ENTRY: &str = "_initialize";
-
-pub(super) struct ModuleProgram(InstancePre<ModuleData>);
+pub(super) struct ModuleProgram {
+    code: InstancePre<ModuleData>,
+    is_library: bool,
+    numeric_exports: Vec<String>,
+}
 
 impl ModuleProgram {
-    pub(super) fn link(wrapper: &Component) -> Result<Self, ComponentError> {
+    pub(super) fn link(bytes: &[u8], wrapper: &Component) -> Result<Self, ComponentError> {
+        let outline = Outline::read(bytes)?;
+        outline.check_imports()?;
+
         let host_error = |error: wasmtime::Error| ComponentError::Compiler { message: format!("{error:#}") };
         let module = module_of(wrapper).map_err(host_error)?;
         let mut linker = preview1::linker(module.engine()).map_err(host_error)?;
-        for import in module.imports() {
-            if let Some(original) = original_name(import.name()) {
-                // If the original is unknown, linking reports that below.
-                drop(linker.alias(import.module(), original, import.module(), import.name()));
-            }
-        }
 
-        linker.instantiate_pre(&module).map(Self).map_err(|error| match error.downcast_ref::<UnknownImportError>() {
-            Some(import) => ComponentError::ProgramImport { name: format!("{}.{}", import.module(), import.name()) },
-            None => ComponentError::ProgramLink { message: format!("{error:#}") },
+        let link_error = |error: wasmtime::Error| ComponentError::ProgramLink { message: format!("{error:#}") };
+        stubs::link_module(&mut linker, &module, &outline).map_err(link_error)?;
+        Ok(Self {
+            code: linker.instantiate_pre(&module).map_err(link_error)?,
+            is_library: !outline.is_command(),
+            numeric_exports: outline.numeric_exports().map(str::to_owned).collect(),
         })
     }
 
     pub(super) fn is_library(&self) -> bool {
-        let module = self.0.module();
-        module.get_export(COMMAND_ENTRY).is_none() && !module.imports().any(|import| import.name() == "fd_read")
+        self.is_library
     }
 
     pub(super) fn numeric_exports(&self) -> Vec<&str> {
-        let exports = self.0.module().exports();
-        exports
-            .filter(|export| export.ty().func().is_some_and(numeric::is_numeric))
-            .map(|export| export.name())
-            .collect()
+        self.numeric_exports.iter().map(String::as_str).collect()
     }
 
     pub(super) fn start(&self, start: Start<'_>) -> Running {
-        let code = self.0.clone();
+        let code = self.code.clone();
         let function = start.command.function.clone();
         let meter = Arc::clone(&start.adapter.meter);
 

@@ -1,12 +1,8 @@
 //! Calls a module's numeric export as a SQL function. Numbers cross the pipes as JSON, so the adapter needs only one import.
 
-use wasmtime::{FuncType, Instance, Store, Val, ValType, bail, format_err};
+use wasmtime::{Instance, Store, Val, ValType, bail, format_err};
 
 use super::preview1::ModuleData;
-
-pub(super) fn is_numeric(function: &FuncType) -> bool {
-    function.results().len() == 1 && function.params().chain(function.results()).all(|value| value.is_num())
-}
 
 /// Calls the function with the comma-separated arguments in each line of stdin, and writes one line for each result.
 pub(super) async fn call_for_each_line(

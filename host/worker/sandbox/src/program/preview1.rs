@@ -11,49 +11,58 @@ mod system;
 
 use wasmtime::{Engine, FuncType, Linker, Val, ValType};
 
-use self::abi::{Errno, WASI};
+use self::abi::{Errno, WASI, WASI_UNSTABLE};
 pub(super) use self::data::ModuleData;
+use super::provided;
 
-/// Functions that always give the same result. In their parameters, `i` is an `i32` and `I` an `i64`.
-const CONSTANT: [(&str, &str, Errno); 22] = [
-    ("fd_advise", "iIIi", Errno::Success),
-    ("fd_allocate", "iII", Errno::ReadOnly),
-    ("fd_datasync", "i", Errno::Success),
-    ("fd_fdstat_set_rights", "iII", Errno::NotSupported),
-    ("fd_filestat_set_size", "iI", Errno::ReadOnly),
-    ("fd_filestat_set_times", "iIIi", Errno::ReadOnly),
-    ("fd_pwrite", "iiiIi", Errno::NotSeekable),
-    ("fd_sync", "i", Errno::Success),
-    ("path_create_directory", "iii", Errno::ReadOnly),
-    ("path_filestat_set_times", "iiiiIIi", Errno::ReadOnly),
-    ("path_link", "iiiiiii", Errno::ReadOnly),
-    ("path_readlink", "iiiiii", Errno::Invalid),
-    ("path_remove_directory", "iii", Errno::ReadOnly),
-    ("path_rename", "iiiiii", Errno::ReadOnly),
-    ("path_symlink", "iiiii", Errno::ReadOnly),
-    ("path_unlink_file", "iii", Errno::ReadOnly),
-    ("proc_raise", "i", Errno::NotSupported),
-    ("sched_yield", "", Errno::Success),
-    ("sock_accept", "iii", Errno::NotSocket),
-    ("sock_recv", "iiiiii", Errno::NotSocket),
-    ("sock_send", "iiiii", Errno::NotSocket),
-    ("sock_shutdown", "ii", Errno::NotSocket),
+/// Functions that always give the same result.
+const CONSTANT: [(&str, Errno); 22] = [
+    ("fd_advise", Errno::Success),
+    ("fd_allocate", Errno::ReadOnly),
+    ("fd_datasync", Errno::Success),
+    ("fd_fdstat_set_rights", Errno::NotSupported),
+    ("fd_filestat_set_size", Errno::ReadOnly),
+    ("fd_filestat_set_times", Errno::ReadOnly),
+    ("fd_pwrite", Errno::NotSeekable),
+    ("fd_sync", Errno::Success),
+    ("path_create_directory", Errno::ReadOnly),
+    ("path_filestat_set_times", Errno::ReadOnly),
+    ("path_link", Errno::ReadOnly),
+    ("path_readlink", Errno::Invalid),
+    ("path_remove_directory", Errno::ReadOnly),
+    ("path_rename", Errno::ReadOnly),
+    ("path_symlink", Errno::ReadOnly),
+    ("path_unlink_file", Errno::ReadOnly),
+    ("proc_raise", Errno::NotSupported),
+    ("sched_yield", Errno::Success),
+    ("sock_accept", Errno::NotSocket),
+    ("sock_recv", Errno::NotSocket),
+    ("sock_send", Errno::NotSocket),
+    ("sock_shutdown", Errno::NotSocket),
 ];
 
-/// Returns a linker with everything that a module may import.
+/// Returns a linker with every function that is provided to modules.
 pub(super) fn linker(engine: &Engine) -> wasmtime::Result<Linker<ModuleData>> {
     let mut linker = Linker::new(engine);
     files::link(&mut linker)?;
-    poll::link(&mut linker)?;
     streams::link(&mut linker)?;
     system::link(&mut linker)?;
 
-    for (name, parameters, errno) in CONSTANT {
+    for (name, errno) in CONSTANT {
+        let parameters = provided::signature(WASI, name).unwrap_or_default().trim_end_matches(">i");
         let parameters = parameters.chars().map(|letter| if letter == 'I' { ValType::I64 } else { ValType::I32 });
         linker.func_new(WASI, name, FuncType::new(engine, parameters, [ValType::I32]), move |_, _, results| {
             results.fill(Val::I32(errno as i32));
             Ok(())
         })?;
+    }
+    linker.alias_module(WASI, WASI_UNSTABLE)?;
+
+    // Only these functions differ between the two versions.
+    for version in [WASI, WASI_UNSTABLE] {
+        files::link_filestat(&mut linker, version)?;
+        poll::link(&mut linker, version)?;
+        streams::link_seek(&mut linker, version)?;
     }
     Ok(linker)
 }

@@ -55,11 +55,6 @@ fn with_distinct_names(imports: &[u8]) -> Result<Vec<u8>, BinaryReaderError> {
     Ok(renamed)
 }
 
-/// Returns the name that an import had before [`wrap`] renamed it.
-pub(super) fn original_name(import: &str) -> Option<&str> {
-    import.split_once(COPY_MARK).map(|(original, _)| original)
-}
-
 /// Returns the module that a wrapper exports. The wrapper has no code of its own, so nothing runs.
 pub(super) fn module_of(wrapper: &Component) -> wasmtime::Result<Module> {
     let mut store = Store::new(wrapper.engine(), ());

@@ -3,6 +3,7 @@
 
 mod builders;
 mod components;
+mod entry_points;
 mod failures;
 mod garbage;
 mod instances;

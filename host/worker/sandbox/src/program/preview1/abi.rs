@@ -1,7 +1,6 @@
 //! Preview 1's error numbers, and bounds-checked access to a module's memory.
 
-/// The module name of the imports.
-pub(super) const WASI: &str = "wasi_snapshot_preview1";
+pub(super) use crate::program::provided::{WASI, WASI_UNSTABLE};
 
 /// Maximum number of buffers in one read or write, or of subscriptions in one poll. This is POSIX's usual `IOV_MAX`.
 const ITEMS_MAX: u32 = 1024;

@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hasher};
 
 use wasmtime::Linker;
 
-use super::abi::{Errno, Memory, WASI, WasiResult};
+use super::abi::{Errno, Memory, WASI, WASI_UNSTABLE, WasiResult};
 use super::data::{Descriptor, Guest, ModuleData, ROOT_DESCRIPTOR, serve};
 use crate::capability::filesystem::tree::{Node, PATH_BYTES_MAX, Tree, joined};
 
@@ -95,21 +95,6 @@ pub(super) fn link(linker: &mut Linker<ModuleData>) -> wasmtime::Result<()> {
         })
     })?;
 
-    linker.func_wrap(WASI, "fd_filestat_get", |guest: Guest<'_>, fd: u32, result: u32| {
-        serve(guest, |memory, data| write_filestat(memory, result, data.descriptor(fd)?))
-    })?;
-
-    linker.func_wrap(
-        WASI,
-        "path_filestat_get",
-        |guest: Guest<'_>, fd: u32, _: u32, path: u32, length: u32, result: u32| {
-            serve(guest, |memory, data| {
-                let found = look_up(data, fd, memory.bytes(path, length as usize)?)?;
-                write_filestat(memory, result, &found)
-            })
-        },
-    )?;
-
     linker.func_wrap(
         WASI,
         "fd_readdir",
@@ -118,6 +103,24 @@ pub(super) fn link(linker: &mut Linker<ModuleData>) -> wasmtime::Result<()> {
                 let entries = list(data, fd, cookie, capacity as usize)?;
                 memory.write(buffer, &entries)?;
                 memory.write_size(result, entries.len())
+            })
+        },
+    )?;
+    Ok(())
+}
+
+pub(super) fn link_filestat(linker: &mut Linker<ModuleData>, version: &'static str) -> wasmtime::Result<()> {
+    linker.func_wrap(version, "fd_filestat_get", move |guest: Guest<'_>, fd: u32, result: u32| {
+        serve(guest, |memory, data| write_filestat(memory, version, result, data.descriptor(fd)?))
+    })?;
+
+    linker.func_wrap(
+        version,
+        "path_filestat_get",
+        move |guest: Guest<'_>, fd: u32, _: u32, path: u32, length: u32, result: u32| {
+            serve(guest, |memory, data| {
+                let found = look_up(data, fd, memory.bytes(path, length as usize)?)?;
+                write_filestat(memory, version, result, &found)
             })
         },
     )?;
@@ -180,7 +183,7 @@ fn inode_of(path: &str) -> u64 {
     hasher.finish()
 }
 
-fn write_filestat(memory: &mut Memory<'_>, address: u32, descriptor: &Descriptor) -> WasiResult {
+fn write_filestat(memory: &mut Memory<'_>, version: &str, address: u32, descriptor: &Descriptor) -> WasiResult {
     // Some filters refuse to run if their input and output have the same inode.
     let (inode, size) = match descriptor {
         Descriptor::Stdin => (1, 0),
@@ -191,7 +194,12 @@ fn write_filestat(memory: &mut Memory<'_>, address: u32, descriptor: &Descriptor
     };
 
     let (device, links, time) = (1, 1, 0);
-    memory.write_words(address, &[device, inode, file_type(descriptor).into(), links, size, time, time, time])
+    let file_type = u64::from(file_type(descriptor));
+    if version == WASI_UNSTABLE {
+        // The number of links has only 32 bits, and shares a word with the type.
+        return memory.write_words(address, &[device, inode, file_type | (links << 32), size, time, time, time]);
+    }
+    memory.write_words(address, &[device, inode, file_type, links, size, time, time, time])
 }
 
 /// Returns a directory's `dirent`s after the first `cookie`. A full buffer tells the program that more may follow.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use wasmtime::Linker;
 
-use super::abi::{Errno, Memory, WASI, WasiResult, item_addresses};
+use super::abi::{Errno, Memory, WASI_UNSTABLE, WasiResult, item_addresses};
 use super::data::{Descriptor, Guest, ModuleData, memory_and_data, serve};
 use super::system::now_ns;
 
@@ -15,9 +15,14 @@ const EVENT_READ: u8 = 1;
 const TIMEOUT_IS_ABSOLUTE: u8 = 1;
 const FLAG_HANGUP: u64 = 1;
 
-pub(super) fn link(linker: &mut Linker<ModuleData>) -> wasmtime::Result<()> {
-    linker.func_wrap_async(WASI, "poll_oneoff", |guest: Guest<'_>, (input, output, count, result)| {
-        Box::new(poll(guest, input, output, count, result))
+/// In `wasi_unstable`, a subscription to a clock begins with an identifier that has no meaning.
+const UNSTABLE_CLOCK_PADDING: u64 = 8;
+
+pub(super) fn link(linker: &mut Linker<ModuleData>, version: &str) -> wasmtime::Result<()> {
+    let clock_padding = if version == WASI_UNSTABLE { UNSTABLE_CLOCK_PADDING } else { 0 };
+
+    linker.func_wrap_async(version, "poll_oneoff", move |guest: Guest<'_>, (input, output, count, result)| {
+        Box::new(poll(guest, input, output, count, result, clock_padding))
     })?;
     Ok(())
 }
@@ -39,15 +44,21 @@ struct Subscription {
     due: Due,
 }
 
-fn read_subscription(memory: &mut Memory<'_>, data: &mut ModuleData, address: u64) -> WasiResult<Subscription> {
+fn read_subscription(
+    memory: &mut Memory<'_>,
+    data: &mut ModuleData,
+    address: u64,
+    clock_padding: u64,
+) -> WasiResult<Subscription> {
     let user_data = u64::from_le_bytes(memory.read(address)?);
     let [event_type] = memory.read(address + 8)?;
-    let clock_or_descriptor = u32::from_le_bytes(memory.read(address + 16)?);
+    let details = if event_type == EVENT_CLOCK { address + 16 + clock_padding } else { address + 16 };
+    let clock_or_descriptor = u32::from_le_bytes(memory.read(details)?);
     let ready = Subscription { user_data, event_type, errno: Errno::Success, reads_stdin: false, due: Due::Now };
 
     if event_type == EVENT_CLOCK {
-        let mut wait_ns = u64::from_le_bytes(memory.read(address + 24)?);
-        let [flags] = memory.read(address + 40)?;
+        let mut wait_ns = u64::from_le_bytes(memory.read(details + 8)?);
+        let [flags] = memory.read(details + 24)?;
         if flags & TIMEOUT_IS_ABSOLUTE != 0 {
             wait_ns = wait_ns.saturating_sub(now_ns(data, clock_or_descriptor)?);
         }
@@ -66,10 +77,19 @@ fn read_subscription(memory: &mut Memory<'_>, data: &mut ModuleData, address: u6
 }
 
 /// Waits until the first subscriptions are due, and reports them. The adapter's call limits the total time asleep.
-async fn poll(mut guest: Guest<'_>, input: u32, output: u32, count: u32, result: u32) -> wasmtime::Result<i32> {
+async fn poll(
+    mut guest: Guest<'_>,
+    input: u32,
+    output: u32,
+    count: u32,
+    result: u32,
+    clock_padding: u64,
+) -> wasmtime::Result<i32> {
     let (mut memory, data) = memory_and_data(&mut guest)?;
-    let subscriptions: WasiResult<Vec<Subscription>> = item_addresses(input, count, SUBSCRIPTION_BYTES)
-        .and_then(|addresses| addresses.map(|address| read_subscription(&mut memory, data, address)).collect());
+    let subscriptions: WasiResult<Vec<Subscription>> = item_addresses(input, count, SUBSCRIPTION_BYTES + clock_padding)
+        .and_then(|addresses| {
+            addresses.map(|address| read_subscription(&mut memory, data, address, clock_padding)).collect()
+        });
     let mut subscriptions = match subscriptions {
         Ok(subscriptions) => subscriptions,
         Err(errno) => return Ok(errno as i32),

@@ -2,7 +2,7 @@
 
 use wasmtime::Linker;
 
-use super::abi::{Errno, Memory, WASI, WasiResult, errno_of, item_addresses};
+use super::abi::{Errno, Memory, WASI, WASI_UNSTABLE, WasiResult, errno_of, item_addresses};
 use super::data::{Descriptor, Guest, ModuleData, memory_and_data, serve};
 use crate::error::Stop;
 
@@ -11,9 +11,13 @@ const IOVEC_BYTES: u64 = 8;
 /// A write to stderr is cut short after the buffer that exceeds this many bytes.
 const STDERR_CALL_BYTES: usize = 64 * 1024;
 
-const SEEK_FROM_START: u32 = 0;
-const SEEK_FROM_CURRENT: u32 = 1;
-const SEEK_FROM_END: u32 = 2;
+/// Where a seek counts from.
+#[derive(Clone, Copy)]
+enum Whence {
+    Start,
+    Current,
+    End,
+}
 
 /// An array of `iovec`s.
 #[derive(Clone, Copy)]
@@ -86,12 +90,24 @@ pub(super) fn link(linker: &mut Linker<ModuleData>) -> wasmtime::Result<()> {
         Ok(errno_of(outcome))
     })?;
 
-    linker.func_wrap(WASI, "fd_seek", |guest: Guest<'_>, fd: u32, offset: i64, whence: u32, result: u32| {
-        serve(guest, |memory, data| memory.write_words(result, &[seek(data, fd, offset, whence)?]))
-    })?;
-
     linker.func_wrap(WASI, "fd_tell", |guest: Guest<'_>, fd: u32, result: u32| {
-        serve(guest, |memory, data| memory.write_words(result, &[seek(data, fd, 0, SEEK_FROM_CURRENT)?]))
+        serve(guest, |memory, data| memory.write_words(result, &[seek(data, fd, 0, Whence::Current)?]))
+    })?;
+    Ok(())
+}
+
+pub(super) fn link_seek(linker: &mut Linker<ModuleData>, version: &str) -> wasmtime::Result<()> {
+    let by_number = if version == WASI_UNSTABLE {
+        [Whence::Current, Whence::End, Whence::Start]
+    } else {
+        [Whence::Start, Whence::Current, Whence::End]
+    };
+
+    linker.func_wrap(version, "fd_seek", move |guest: Guest<'_>, fd: u32, offset: i64, whence: u32, result: u32| {
+        serve(guest, |memory, data| {
+            let whence = *by_number.get(whence as usize).ok_or(Errno::Invalid)?;
+            memory.write_words(result, &[seek(data, fd, offset, whence)?])
+        })
     })?;
     Ok(())
 }
@@ -142,13 +158,12 @@ fn write(memory: &mut Memory<'_>, data: &mut ModuleData, fd: u32, buffers: Buffe
     Ok(Ok(written))
 }
 
-fn seek(data: &mut ModuleData, fd: u32, offset: i64, whence: u32) -> WasiResult<u64> {
+fn seek(data: &mut ModuleData, fd: u32, offset: i64, whence: Whence) -> WasiResult<u64> {
     let Descriptor::File { content, position, .. } = data.descriptor(fd)? else { return Err(Errno::NotSeekable) };
     let base = match whence {
-        SEEK_FROM_START => 0,
-        SEEK_FROM_CURRENT => *position,
-        SEEK_FROM_END => content.len() as u64,
-        _ => return Err(Errno::Invalid),
+        Whence::Start => 0,
+        Whence::Current => *position,
+        Whence::End => content.len() as u64,
     };
 
     *position = base.checked_add_signed(offset).ok_or(Errno::Invalid)?;

@@ -52,6 +52,9 @@ pub(super) fn link(linker: &mut Linker<ModuleData>) -> wasmtime::Result<()> {
     // AssemblyScript imports these two unless it is compiled with a WASI shim.
     linker.func_wrap("env", "abort", abort)?;
     linker.func_wrap("env", "seed", || since_1970().as_secs_f64())?;
+
+    // This tells a JavaScript host to renew its views of the memory.
+    linker.func_wrap("env", "emscripten_notify_memory_growth", |_memory: u32| {})?;
     Ok(())
 }
 
