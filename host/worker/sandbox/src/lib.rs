@@ -27,9 +27,9 @@
 //! - Memory, tables, stack, output of a call, handles, the bytes passed in one host call, and log lines are limited for
 //!   every instance. The error names what was refused, together with the setting.
 //! - A guest's imports are `millrace:app/host`, `millrace:app/files`, `millrace:connector/outside` and WASI 0.2. WASI is
-//!   linked in full: clocks, random numbers and output to the log work; requests by `wasi:http` and environment
-//!   variables work where they are granted; sockets and files fail with the language's ordinary error.
-//! - Only a [`ConnectorInstance`] has TCP connections and secrets, and its [`ConnectorHost`] decides which.
+//!   linked in full: clocks, random numbers and output to the log work; requests by `wasi:http` and the host's
+//!   variables work where they are granted; files exist only in memory; sockets fail with the language's ordinary error.
+//! - Only a [`ConnectorInstance`] has TCP connections and can ask for secrets, and its [`ConnectorHost`] decides which.
 //! - Only a [`PostgresInstance`] can read stored tables, through the [`PostgresStorage`] of its current statement.
 //!
 //! # Where to look

@@ -1,10 +1,10 @@
-//! Limits the linear memory and the tables of an instance.
+//! Limits the linear memory, the files in `/tmp` and the tables of an instance.
 //!
 //! A refused growth is not an error by itself, because the guest's allocator may cope with it. The limiter remembers
 //! the refusal until the next call. If the guest aborts, the error names the refusal as the cause.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use millrace_types::{Quota, SandboxLimits, format_bytes};
 use wasmtime::ResourceLimiter;
@@ -19,7 +19,7 @@ pub(crate) const TABLES_MAX: u32 = 64;
 /// A growth that was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Refusal {
-    /// All linear memories together would have exceeded the limit.
+    /// All linear memories and `/tmp` together would have exceeded the limit.
     Memory { asked_bytes: u64, limit_bytes: u64 },
     /// A linear memory would have exceeded the maximum that its module declares.
     DeclaredMemory { asked_bytes: u64, declared_bytes: u64 },
@@ -27,6 +27,10 @@ pub(crate) enum Refusal {
     TenantMemory { asked_bytes: u64, limit_bytes: u64 },
     /// All tables together would have exceeded the limit.
     Table { asked_elements: u64, limit_elements: u64 },
+    /// The files in `/tmp` would have exceeded their share of the memory limit.
+    TmpBytes { limit_bytes: u64 },
+    /// `/tmp` would have had too many files and directories.
+    TmpEntries { limit: u64 },
 }
 
 impl Refusal {
@@ -54,25 +58,37 @@ impl Refusal {
             Self::Table { asked_elements, limit_elements } => {
                 format!("asked for tables of {asked_elements} elements, limit {limit_elements}")
             }
+            Self::TmpBytes { limit_bytes } => {
+                format!("filled /tmp, which holds {} (a quarter of the memory limit)", format_bytes(limit_bytes))
+            }
+            Self::TmpEntries { limit } => {
+                format!("filled /tmp, which holds {limit} files and directories whatever the memory limit")
+            }
         }
     }
 }
 
-/// Counts and limits an instance's memory and tables. Dropping this returns the memory to the tenant's quota.
+/// Counts and limits an instance's memory and tables.
 #[derive(Debug)]
 pub(crate) struct Limiter {
-    /// Linear memory of all instances of the tenant, in bytes.
-    tenant_bytes: Arc<AtomicU64>,
-    tenant_bytes_max: u64,
-    memory_bytes: u64,
-    memory_bytes_max: u64,
+    account: Arc<MemoryAccount>,
     /// Size of the last admitted growth, in case it fails after all.
     last_growth_bytes: u64,
     table_elements: u64,
     table_elements_max: u64,
-    refusal: Option<Refusal>,
-    usage: Arc<Usage>,
     is_program: bool,
+}
+
+/// The memory of one instance, shared by its limiter and its `/tmp`. Dropping this returns it to the tenant's quota.
+#[derive(Debug)]
+pub(crate) struct MemoryAccount {
+    /// Memory of all instances of the tenant, in bytes.
+    tenant_bytes: Arc<AtomicU64>,
+    tenant_bytes_max: u64,
+    bytes: AtomicU64,
+    pub bytes_max: u64,
+    refusal: Mutex<Option<Refusal>>,
+    usage: Arc<Usage>,
 }
 
 /// What a task learns about an instance together with its WASI programs.
@@ -84,104 +100,148 @@ struct Usage {
     was_crowded_out: AtomicBool,
 }
 
+impl MemoryAccount {
+    /// Takes more memory, if the instance's limit and the tenant's quota allow it.
+    pub(crate) fn reserve(&self, growth: u64) -> Result<(), Refusal> {
+        self.check_limit(growth)?;
+
+        let of_tenant = self.tenant_bytes.fetch_add(growth, Ordering::Relaxed).saturating_add(growth);
+        if of_tenant > self.tenant_bytes_max {
+            self.tenant_bytes.fetch_sub(growth, Ordering::Relaxed);
+            self.usage.was_crowded_out.store(true, Ordering::Relaxed);
+            return Err(Refusal::TenantMemory { asked_bytes: of_tenant, limit_bytes: self.tenant_bytes_max });
+        }
+
+        self.bytes.fetch_add(growth, Ordering::Relaxed);
+        self.usage.memory_bytes.fetch_add(growth, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn check_limit(&self, growth: u64) -> Result<(), Refusal> {
+        let asked_bytes = self.bytes.load(Ordering::Relaxed).saturating_add(growth);
+        if asked_bytes > self.bytes_max {
+            return Err(Refusal::Memory { asked_bytes, limit_bytes: self.bytes_max });
+        }
+        Ok(())
+    }
+
+    pub(crate) fn release(&self, bytes: u64) {
+        self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.usage.memory_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.tenant_bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
+    /// Remembers a refusal, to explain a failure that may follow.
+    pub(crate) fn remember(&self, refusal: Refusal) {
+        *self.refusal.lock().unwrap_or_else(PoisonError::into_inner) = Some(refusal);
+    }
+}
+
+impl Drop for MemoryAccount {
+    fn drop(&mut self) {
+        self.release(self.bytes.load(Ordering::Relaxed));
+    }
+}
+
 impl Limiter {
     pub(crate) fn new(limits: &SandboxLimits, tenant_bytes: Arc<AtomicU64>) -> Self {
-        Self {
+        Self::with_usage(limits, tenant_bytes, Arc::default())
+    }
+
+    fn with_usage(limits: &SandboxLimits, tenant_bytes: Arc<AtomicU64>, usage: Arc<Usage>) -> Self {
+        let account = MemoryAccount {
             tenant_bytes,
             tenant_bytes_max: limits.tenant_memory_bytes_max,
-            memory_bytes: 0,
-            memory_bytes_max: limits.memory_bytes_max,
+            bytes: AtomicU64::new(0),
+            bytes_max: limits.memory_bytes_max,
+            refusal: Mutex::default(),
+            usage,
+        };
+        Self {
+            account: Arc::new(account),
             last_growth_bytes: 0,
             table_elements: 0,
             table_elements_max: u64::from(limits.table_elements_max),
-            refusal: None,
-            usage: Arc::default(),
             is_program: false,
         }
     }
 
     /// Returns the limiter of a program that this instance runs. The program has its own limits, within the tenant's quota.
     pub(crate) fn for_program(&self, limits: &SandboxLimits) -> Self {
-        self.usage.ended_program_bytes.store(0, Ordering::Relaxed);
+        let usage = Arc::clone(&self.account.usage);
+        usage.ended_program_bytes.store(0, Ordering::Relaxed);
 
-        let mut limiter = Self::new(limits, Arc::clone(&self.tenant_bytes));
+        let mut limiter = Self::with_usage(limits, Arc::clone(&self.account.tenant_bytes), usage);
         limiter.is_program = true;
-        limiter.usage = Arc::clone(&self.usage);
         limiter
     }
 
-    /// Returns the size of all linear memories of the instance and its programs, in bytes.
+    pub(crate) fn account(&self) -> Arc<MemoryAccount> {
+        Arc::clone(&self.account)
+    }
+
+    /// Returns the memory of the instance and its programs, in bytes.
     pub(crate) fn memory_bytes(&self) -> u64 {
-        self.usage.memory_bytes.load(Ordering::Relaxed) + self.usage.ended_program_bytes.load(Ordering::Relaxed)
+        let usage = &self.account.usage;
+        usage.memory_bytes.load(Ordering::Relaxed) + usage.ended_program_bytes.load(Ordering::Relaxed)
     }
 
     /// Returns whether the instance or one of its programs was ever refused memory that its own limit allows.
     pub(crate) fn was_crowded_out(&self) -> bool {
-        self.usage.was_crowded_out.load(Ordering::Relaxed)
-    }
-
-    fn release(&mut self, bytes: u64) {
-        self.memory_bytes = self.memory_bytes.saturating_sub(bytes);
-        self.usage.memory_bytes.fetch_sub(bytes, Ordering::Relaxed);
-        self.tenant_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.account.usage.was_crowded_out.load(Ordering::Relaxed)
     }
 
     /// Returns the last growth that was refused since the previous call of this function.
     pub(crate) fn take_refusal(&mut self) -> Option<Refusal> {
-        self.refusal.take()
+        self.account.refusal.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    fn grow_memory(&mut self, current: usize, desired: usize, maximum: Option<usize>) -> Result<(), Refusal> {
+        let growth = desired.saturating_sub(current) as u64;
+        self.account.check_limit(growth)?;
+        if let Some(declared) = maximum
+            && desired > declared
+        {
+            return Err(Refusal::DeclaredMemory { asked_bytes: desired as u64, declared_bytes: declared as u64 });
+        }
+
+        self.account.reserve(growth)?;
+        self.last_growth_bytes = growth;
+        Ok(())
     }
 }
 
 impl Drop for Limiter {
     fn drop(&mut self) {
         if self.is_program {
-            self.usage.ended_program_bytes.store(self.memory_bytes, Ordering::Relaxed);
+            let bytes = self.account.bytes.load(Ordering::Relaxed);
+            self.account.usage.ended_program_bytes.store(bytes, Ordering::Relaxed);
         }
-        self.release(self.memory_bytes);
     }
 }
 
 impl ResourceLimiter for Limiter {
     fn memory_growing(&mut self, current: usize, desired: usize, maximum: Option<usize>) -> wasmtime::Result<bool> {
-        let growth = desired.saturating_sub(current) as u64;
-        let asked_bytes = self.memory_bytes.saturating_add(growth);
-        if asked_bytes > self.memory_bytes_max {
-            self.refusal = Some(Refusal::Memory { asked_bytes, limit_bytes: self.memory_bytes_max });
-            return Ok(false);
+        let outcome = self.grow_memory(current, desired, maximum);
+        if let Err(refusal) = outcome {
+            self.account.remember(refusal);
         }
-        if let Some(declared) = maximum
-            && desired > declared
-        {
-            self.refusal =
-                Some(Refusal::DeclaredMemory { asked_bytes: desired as u64, declared_bytes: declared as u64 });
-            return Ok(false);
-        }
-        let of_tenant = self.tenant_bytes.fetch_add(growth, Ordering::Relaxed).saturating_add(growth);
-        if of_tenant > self.tenant_bytes_max {
-            self.tenant_bytes.fetch_sub(growth, Ordering::Relaxed);
-            self.usage.was_crowded_out.store(true, Ordering::Relaxed);
-            self.refusal = Some(Refusal::TenantMemory { asked_bytes: of_tenant, limit_bytes: self.tenant_bytes_max });
-            return Ok(false);
-        }
-        self.memory_bytes = asked_bytes;
-        self.usage.memory_bytes.fetch_add(growth, Ordering::Relaxed);
-        self.last_growth_bytes = growth;
-        Ok(true)
+        Ok(outcome.is_ok())
     }
 
     fn memory_grow_failed(&mut self, error: wasmtime::Error) -> wasmtime::Result<()> {
         // The limit allowed the growth, but the machine has no memory left.
         tracing::warn!(error = %error, "a linear memory could not grow though its limit allows it");
-        self.usage.was_crowded_out.store(true, Ordering::Relaxed);
+        self.account.usage.was_crowded_out.store(true, Ordering::Relaxed);
         let growth = std::mem::take(&mut self.last_growth_bytes);
-        self.release(growth);
+        self.account.release(growth);
         Ok(())
     }
 
     fn table_growing(&mut self, current: usize, desired: usize, maximum: Option<usize>) -> wasmtime::Result<bool> {
         let asked = self.table_elements.saturating_add(desired.saturating_sub(current) as u64);
         if asked > self.table_elements_max {
-            self.refusal = Some(Refusal::Table { asked_elements: asked, limit_elements: self.table_elements_max });
+            self.account.remember(Refusal::Table { asked_elements: asked, limit_elements: self.table_elements_max });
             return Ok(false);
         }
         if maximum.is_some_and(|maximum| desired > maximum) {

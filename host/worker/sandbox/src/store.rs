@@ -17,6 +17,7 @@ use wasmtime_wasi::{WasiCtx, WasiCtxView, WasiView};
 use wasmtime_wasi_http::WasiHttpCtx;
 
 pub(crate) use crate::bindings::programs::millrace::program::process::Command as ProgramCommand;
+use crate::capability::filesystem::tree::Tree;
 use crate::capability::outgoing::{Outgoing, Unserved};
 use crate::connector_host::ConnectorHost;
 use crate::environment::GuestEnvironment;
@@ -116,7 +117,7 @@ pub(crate) struct StoreData {
     pub phase: Phase,
     pub call: Call,
     pub output_bytes_max: u64,
-    pub files: Option<Files>,
+    pub tree: Tree,
     /// The panic message that the guest reported before it trapped.
     pub panic: Option<String>,
     /// Set if the instance is the adapter of a WASI program.
@@ -192,7 +193,7 @@ pub(crate) fn new_store(
         phase: Phase::Build,
         call: Call { name: "instantiate", node: None, output_bytes: 0 },
         output_bytes_max: limits.output_bytes_per_call_max,
-        files,
+        tree: Tree::read_only(files),
         panic: None,
         program_runner: None,
         postgres_storage: None,
@@ -221,8 +222,7 @@ pub(crate) fn new_program_store(
     adapter: &StoreData,
     wasi: WasiCtx,
 ) -> Store<StoreData> {
-    let mut store =
-        new_store(engine, limits, &Arc::default(), adapter.files.clone(), None, (wasi, adapter.log.clone()));
+    let mut store = new_store(engine, limits, &Arc::default(), None, None, (wasi, adapter.log.clone()));
 
     let data = store.data_mut();
     data.phase = Phase::Operate;

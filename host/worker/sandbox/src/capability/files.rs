@@ -16,7 +16,7 @@ impl Capability for Files {
 
 impl files::Host for StoreData {
     fn all(&mut self) -> wasmtime::Result<Vec<files::File>> {
-        let files = self.files.iter().flat_map(|files| files.iter());
+        let files = self.tree.attached.iter().flat_map(|files| files.iter());
         Ok(files.map(|(name, content)| files::File { name: name.clone(), content: content.to_vec() }).collect())
     }
 }

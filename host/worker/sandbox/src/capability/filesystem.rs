@@ -1,23 +1,29 @@
-//! `wasi:filesystem`: a read-only [`Tree`] in memory. No call reaches the machine's own files.
+//! `wasi:filesystem`: a [`tree::Tree`] in memory. No call reaches the machine's own files.
 //!
 //! The bindings name `wasmtime-wasi`'s types for the two resources. The table holds our own under the same numbers, and
 //! checks the type at each use.
 
+pub(crate) mod inode;
+pub(crate) mod opened;
+mod streams;
 pub(crate) mod tree;
 
-use std::hash::{DefaultHasher, Hasher};
+use std::sync::Arc;
+use std::time::Duration;
 
-use bytes::Bytes;
 use wasmtime::component::{HasSelf, Linker, Resource};
+use wasmtime_wasi::p2::bindings::clocks::wall_clock::Datetime;
 use wasmtime_wasi::p2::bindings::filesystem::preopens;
 use wasmtime_wasi::p2::bindings::filesystem::types::{
     self, Advice, Descriptor, DescriptorFlags, DescriptorStat, DescriptorType, DirectoryEntry, DirectoryEntryStream,
     ErrorCode, MetadataHashValue, NewTimestamp, OpenFlags, PathFlags,
 };
-use wasmtime_wasi::p2::pipe::MemoryInputPipe;
 use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, FsError, FsResult};
 
-use self::tree::{Node, PATH_BYTES_MAX, Tree, joined};
+use self::inode::since_1970;
+use self::opened::Opened;
+use self::streams::{Reader, Writer, read_at};
+use self::tree::{OpenOptions, PATH_BYTES_MAX, joined};
 use super::Capability;
 use crate::store::StoreData;
 
@@ -31,9 +37,6 @@ impl Capability for Filesystem {
 }
 
 type Handle = Resource<Descriptor>;
-
-/// An open file or folder, by its path.
-struct Opened(String);
 
 /// A folder that is being listed, and its last entry so far.
 struct Listing {
@@ -50,24 +53,58 @@ impl StoreData {
         if path.len() > PATH_BYTES_MAX {
             return Err(ErrorCode::NameTooLong.into());
         }
-        Ok(joined(&self.resources.get::<Opened>(&cast(folder))?.0, path))
+        Ok(joined(&self.opened(folder)?.path, path))
     }
 
-    fn node_at(&self, folder: &Handle, path: &str) -> FsResult<Node> {
-        Tree(self.files.as_ref()).node(&self.path_at(folder, path)?).ok_or_else(|| ErrorCode::NoEntry.into())
+    fn opened(&self, handle: &Handle) -> FsResult<&Opened> {
+        Ok(self.resources.get::<Opened>(&cast(handle))?)
     }
 
-    fn bytes_from(&self, file: &Handle, offset: u64) -> FsResult<Bytes> {
-        match self.node_at(file, "")? {
-            Node::File(bytes) => Ok(bytes.slice(usize::try_from(offset).unwrap_or(usize::MAX).min(bytes.len())..)),
-            Node::Folder => Err(ErrorCode::IsDirectory.into()),
+    fn opened_file(&self, handle: &Handle) -> FsResult<&Opened> {
+        let opened = self.opened(handle)?;
+        if opened.is_folder() { Err(ErrorCode::IsDirectory.into()) } else { Ok(opened) }
+    }
+
+    fn find_at(&self, folder: &Handle, path: &str) -> FsResult<Opened> {
+        Ok(self.tree.find(&self.path_at(folder, path)?)?)
+    }
+
+    fn writer(&mut self, file: &Handle, position: Option<u64>) -> FsResult<Resource<DynOutputStream>> {
+        let file = Arc::clone(self.opened(file)?.writable()?);
+        let stream: DynOutputStream = Box::new(Writer { file, position });
+        Ok(self.resources.push(stream)?)
+    }
+}
+
+fn stat_of(opened: &Opened) -> DescriptorStat {
+    let time = opened.modified().map(|time| Datetime { seconds: time.as_secs(), nanoseconds: time.subsec_nanos() });
+    DescriptorStat {
+        type_: if opened.is_folder() { DescriptorType::Directory } else { DescriptorType::RegularFile },
+        link_count: 1,
+        size: opened.size(),
+        data_access_timestamp: time,
+        data_modification_timestamp: time,
+        status_change_timestamp: time,
+    }
+}
+
+fn time_of(timestamp: NewTimestamp) -> Option<Duration> {
+    match timestamp {
+        NewTimestamp::NoChange => None,
+        NewTimestamp::Now => Some(since_1970()),
+        NewTimestamp::Timestamp(time) => {
+            Some(Duration::from_secs(time.seconds).saturating_add(Duration::from_nanos(time.nanoseconds.into())))
         }
     }
 }
 
 impl preopens::Host for StoreData {
     fn get_directories(&mut self) -> wasmtime::Result<Vec<(Handle, String)>> {
-        Ok(vec![(cast(&self.resources.push(Opened(String::new()))?), "/".to_owned())])
+        let mut folders = Vec::new();
+        for &name in self.tree.preopens {
+            folders.push((cast(&self.resources.push(Opened::preopened(name))?), name.to_owned()));
+        }
+        Ok(folders)
     }
 }
 
@@ -76,8 +113,8 @@ impl types::Host for StoreData {
         error.downcast()
     }
 
-    fn filesystem_error_code(&mut self, _: Resource<wasmtime::Error>) -> wasmtime::Result<Option<ErrorCode>> {
-        Ok(None)
+    fn filesystem_error_code(&mut self, error: Resource<wasmtime::Error>) -> wasmtime::Result<Option<ErrorCode>> {
+        Ok(self.resources.get(&error)?.downcast_ref::<ErrorCode>().copied())
     }
 }
 
@@ -93,27 +130,75 @@ macro_rules! answering {
 impl types::HostDescriptor for StoreData {
     answering! {
         Err(ErrorCode::ReadOnly.into());
-        set_size(u64) -> ();
-        set_times(NewTimestamp, NewTimestamp) -> ();
-        set_times_at(PathFlags, String, NewTimestamp, NewTimestamp) -> ();
-        write(Vec<u8>, u64) -> u64;
-        create_directory_at(String) -> ();
-        remove_directory_at(String) -> ();
         link_at(PathFlags, String, Handle, String) -> ();
-        rename_at(String, Handle, String) -> ();
         symlink_at(String, String) -> ();
-        unlink_file_at(String) -> ();
     }
     answering! { Ok(()); advise(u64, u64, Advice) -> (); sync() -> (); sync_data() -> (); }
-    answering! { Ok(DescriptorFlags::READ); get_flags() -> DescriptorFlags; }
     answering! { Err(ErrorCode::Invalid.into()); readlink_at(String) -> String; }
 
-    fn write_via_stream(&mut self, _: Handle, _: u64) -> FsResult<Resource<DynOutputStream>> {
-        Err(ErrorCode::ReadOnly.into())
+    async fn get_flags(&mut self, opened: Handle) -> FsResult<DescriptorFlags> {
+        let opened = self.opened(&opened)?;
+        let mut flags = DescriptorFlags::READ;
+        if opened.writable().is_ok() {
+            flags |= DescriptorFlags::WRITE;
+        }
+        if opened.is_folder() && self.tree.has_tmp() {
+            flags |= DescriptorFlags::MUTATE_DIRECTORY;
+        }
+        Ok(flags)
     }
 
-    fn append_via_stream(&mut self, _: Handle) -> FsResult<Resource<DynOutputStream>> {
-        Err(ErrorCode::ReadOnly.into())
+    async fn set_size(&mut self, file: Handle, size: u64) -> FsResult<()> {
+        Ok(self.opened(&file)?.writable()?.set_size(size)?)
+    }
+
+    async fn set_times(&mut self, opened: Handle, _: NewTimestamp, modified: NewTimestamp) -> FsResult<()> {
+        Ok(self.opened(&opened)?.set_modified(time_of(modified))?)
+    }
+
+    async fn set_times_at(
+        &mut self,
+        folder: Handle,
+        _: PathFlags,
+        path: String,
+        _: NewTimestamp,
+        modified: NewTimestamp,
+    ) -> FsResult<()> {
+        Ok(self.tree.set_modified(&self.path_at(&folder, &path)?, time_of(modified))?)
+    }
+
+    async fn create_directory_at(&mut self, folder: Handle, path: String) -> FsResult<()> {
+        let path = self.path_at(&folder, &path)?;
+        Ok(self.tree.create_folder(&path)?)
+    }
+
+    async fn remove_directory_at(&mut self, folder: Handle, path: String) -> FsResult<()> {
+        let path = self.path_at(&folder, &path)?;
+        Ok(self.tree.remove_folder(&path)?)
+    }
+
+    async fn unlink_file_at(&mut self, folder: Handle, path: String) -> FsResult<()> {
+        let path = self.path_at(&folder, &path)?;
+        Ok(self.tree.remove_file(&path)?)
+    }
+
+    async fn rename_at(&mut self, folder: Handle, path: String, new_folder: Handle, new_path: String) -> FsResult<()> {
+        let from = self.path_at(&folder, &path)?;
+        let to = self.path_at(&new_folder, &new_path)?;
+        Ok(self.tree.rename(&from, &to)?)
+    }
+
+    async fn write(&mut self, file: Handle, bytes: Vec<u8>, offset: u64) -> FsResult<u64> {
+        self.opened(&file)?.writable()?.write_at(offset, &bytes)?;
+        Ok(bytes.len() as u64)
+    }
+
+    fn write_via_stream(&mut self, file: Handle, offset: u64) -> FsResult<Resource<DynOutputStream>> {
+        self.writer(&file, Some(offset))
+    }
+
+    fn append_via_stream(&mut self, file: Handle) -> FsResult<Resource<DynOutputStream>> {
+        self.writer(&file, None)
     }
 
     async fn open_at(
@@ -124,69 +209,69 @@ impl types::HostDescriptor for StoreData {
         how: OpenFlags,
         flags: DescriptorFlags,
     ) -> FsResult<Handle> {
-        if how.intersects(OpenFlags::CREATE | OpenFlags::TRUNCATE) || flags.contains(DescriptorFlags::WRITE) {
+        let options = OpenOptions {
+            create: how.contains(OpenFlags::CREATE),
+            exclusive: how.contains(OpenFlags::EXCLUSIVE),
+            truncate: how.contains(OpenFlags::TRUNCATE),
+            directory: how.contains(OpenFlags::DIRECTORY),
+            write: flags.contains(DescriptorFlags::WRITE),
+        };
+        if options.write && !self.tree.has_tmp() {
             return Err(ErrorCode::ReadOnly.into());
         }
-        if matches!(self.node_at(&folder, &path)?, Node::File(_)) && how.contains(OpenFlags::DIRECTORY) {
-            return Err(ErrorCode::NotDirectory.into());
-        }
+
         let path = self.path_at(&folder, &path)?;
-        Ok(cast(&self.resources.push(Opened(path))?))
+        let opened = self.tree.open(&path, options)?;
+        if options.write {
+            opened.writable()?;
+        }
+        Ok(cast(&self.resources.push(opened)?))
     }
 
     async fn read(&mut self, file: Handle, length: u64, offset: u64) -> FsResult<(Vec<u8>, bool)> {
-        let rest = self.bytes_from(&file, offset)?;
-        let length = usize::try_from(length).unwrap_or(usize::MAX).min(rest.len());
-        Ok((rest[..length].to_vec(), rest.is_empty()))
+        let bytes = read_at(self.opened_file(&file)?, offset, usize::try_from(length).unwrap_or(usize::MAX));
+        let is_at_end = bytes.is_none();
+        Ok((bytes.unwrap_or_default(), is_at_end))
     }
 
     fn read_via_stream(&mut self, file: Handle, offset: u64) -> FsResult<Resource<DynInputStream>> {
-        let stream: DynInputStream = Box::new(MemoryInputPipe::new(self.bytes_from(&file, offset)?));
+        let stream: DynInputStream = Box::new(Reader { file: self.opened_file(&file)?.clone(), position: offset });
         Ok(self.resources.push(stream)?)
     }
 
     async fn read_directory(&mut self, folder: Handle) -> FsResult<Resource<DirectoryEntryStream>> {
-        let Node::Folder = self.node_at(&folder, "")? else { return Err(ErrorCode::NotDirectory.into()) };
-        let listing = Listing { folder: self.path_at(&folder, "")?, last: String::new() };
+        let folder = self.opened(&folder)?;
+        if !folder.is_folder() {
+            return Err(ErrorCode::NotDirectory.into());
+        }
+
+        let listing = Listing { folder: folder.path.clone(), last: String::new() };
         Ok(cast(&self.resources.push(listing)?))
     }
 
     async fn get_type(&mut self, opened: Handle) -> FsResult<DescriptorType> {
-        Ok(self.stat(opened).await?.type_)
+        Ok(stat_of(self.opened(&opened)?).type_)
     }
 
     async fn stat(&mut self, opened: Handle) -> FsResult<DescriptorStat> {
-        self.stat_at(opened, PathFlags::empty(), String::new()).await
+        Ok(stat_of(self.opened(&opened)?))
     }
 
     async fn stat_at(&mut self, folder: Handle, _: PathFlags, path: String) -> FsResult<DescriptorStat> {
-        let (type_, size) = match self.node_at(&folder, &path)? {
-            Node::File(bytes) => (DescriptorType::RegularFile, bytes.len() as u64),
-            Node::Folder => (DescriptorType::Directory, 0),
-        };
-        Ok(DescriptorStat {
-            type_,
-            link_count: 1,
-            size,
-            data_access_timestamp: None,
-            data_modification_timestamp: None,
-            status_change_timestamp: None,
-        })
+        Ok(stat_of(&self.find_at(&folder, &path)?))
     }
 
     async fn is_same_object(&mut self, one: Handle, other: Handle) -> wasmtime::Result<bool> {
-        Ok(self.resources.get::<Opened>(&cast(&one))?.0 == self.resources.get::<Opened>(&cast(&other))?.0)
+        let number = |handle: &Handle| self.resources.get::<Opened>(&cast(handle)).map(Opened::inode_number);
+        Ok(number(&one)? == number(&other)?)
     }
 
     async fn metadata_hash(&mut self, opened: Handle) -> FsResult<MetadataHashValue> {
-        self.metadata_hash_at(opened, PathFlags::empty(), String::new()).await
+        Ok(MetadataHashValue { lower: self.opened(&opened)?.inode_number(), upper: 0 })
     }
 
     async fn metadata_hash_at(&mut self, folder: Handle, _: PathFlags, path: String) -> FsResult<MetadataHashValue> {
-        self.node_at(&folder, &path)?;
-        let mut hasher = DefaultHasher::new();
-        hasher.write(self.path_at(&folder, &path)?.as_bytes());
-        Ok(MetadataHashValue { lower: hasher.finish(), upper: 0 })
+        Ok(MetadataHashValue { lower: self.find_at(&folder, &path)?.inode_number(), upper: 0 })
     }
 
     fn drop(&mut self, opened: Handle) -> wasmtime::Result<()> {
@@ -201,7 +286,7 @@ impl types::HostDirectoryEntryStream for StoreData {
         stream: Resource<DirectoryEntryStream>,
     ) -> FsResult<Option<DirectoryEntry>> {
         let listing = self.resources.get_mut::<Listing>(&cast(&stream))?;
-        let Some(entry) = Tree(self.files.as_ref()).entry_after(&listing.folder, &listing.last) else {
+        let Some(entry) = self.tree.entry_after(&listing.folder, &listing.last) else {
             return Ok(None);
         };
         listing.last.clone_from(&entry);

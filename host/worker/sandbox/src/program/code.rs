@@ -49,7 +49,7 @@ impl CompiledProgram {
     pub(super) fn start(&self, start: Start<'_>) -> Running {
         match &self.0 {
             Kind::Module(module) => module.start(start),
-            Kind::Component(component) => component.start(start),
+            Kind::Component(component) => component.start(&start),
         }
     }
 }

@@ -43,15 +43,16 @@ impl ComponentProgram {
         Ok(Self { code: linker.instantiate_pre(code).map_err(link_error)?, entry })
     }
 
-    pub(super) fn start(&self, start: Start<'_>) -> Running {
+    pub(super) fn start(&self, start: &Start<'_>) -> Running {
         let mut wasi = wasi_builder(Phase::Operate, &start.adapter.log);
         wasi.args(&start.command_line()).envs(&start.variables());
         wasi.stdout(Output::Stdout(start.pipes.clone())).stderr(Output::Stderr(start.pipes.clone()));
-        wasi.stdin(Stdin(start.pipes));
+        wasi.stdin(Stdin(start.pipes.clone()));
 
         let mut store = new_program_store(self.code.engine(), start.limits, start.adapter, wasi.build());
-        let program = self.clone();
+        store.data_mut().tree = start.tree(&store.data().limiter);
 
+        let program = self.clone();
         Box::pin(async move {
             let outcome = program.run(&mut store).await;
             Exit { outcome, refusal: store.data_mut().limiter.take_refusal() }

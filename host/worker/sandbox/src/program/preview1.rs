@@ -1,8 +1,9 @@
-//! WASI preview 1 for core modules: standard streams, arguments, clocks, random numbers and read-only files in memory.
+//! WASI preview 1 for core modules: standard streams, arguments, clocks, random numbers and files in memory.
 //!
 //! `docs/decisions/090-wasi-programs.md` explains why neither Wasmtime's implementation nor its adapter is used.
 
 mod abi;
+mod changes;
 mod data;
 mod files;
 mod poll;
@@ -16,23 +17,14 @@ pub(super) use self::data::ModuleData;
 use super::provided;
 
 /// Functions that always give the same result.
-const CONSTANT: [(&str, Errno); 22] = [
+const CONSTANT: [(&str, Errno); 13] = [
     ("fd_advise", Errno::Success),
-    ("fd_allocate", Errno::ReadOnly),
     ("fd_datasync", Errno::Success),
     ("fd_fdstat_set_rights", Errno::NotSupported),
-    ("fd_filestat_set_size", Errno::ReadOnly),
-    ("fd_filestat_set_times", Errno::ReadOnly),
-    ("fd_pwrite", Errno::NotSeekable),
     ("fd_sync", Errno::Success),
-    ("path_create_directory", Errno::ReadOnly),
-    ("path_filestat_set_times", Errno::ReadOnly),
     ("path_link", Errno::ReadOnly),
     ("path_readlink", Errno::Invalid),
-    ("path_remove_directory", Errno::ReadOnly),
-    ("path_rename", Errno::ReadOnly),
     ("path_symlink", Errno::ReadOnly),
-    ("path_unlink_file", Errno::ReadOnly),
     ("proc_raise", Errno::NotSupported),
     ("sched_yield", Errno::Success),
     ("sock_accept", Errno::NotSocket),
@@ -44,6 +36,7 @@ const CONSTANT: [(&str, Errno); 22] = [
 /// Returns a linker with every function that is provided to modules.
 pub(super) fn linker(engine: &Engine) -> wasmtime::Result<Linker<ModuleData>> {
     let mut linker = Linker::new(engine);
+    changes::link(&mut linker)?;
     files::link(&mut linker)?;
     streams::link(&mut linker)?;
     system::link(&mut linker)?;

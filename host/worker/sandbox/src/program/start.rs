@@ -6,11 +6,15 @@ use std::pin::Pin;
 use millrace_types::SandboxLimits;
 
 use super::pipes::Pipes;
-use crate::limiter::Refusal;
+use crate::capability::filesystem::tree::{Tree, ZONES};
+use crate::limiter::{Limiter, Refusal};
 use crate::store::{ProgramCommand, StoreData};
 
 /// Announces the version of `docs/reference/program-protocol.md`.
 const PROTOCOL_VARIABLE: (&str, &str) = ("MILLRACE_PROTOCOL", "1");
+
+/// For WASI, Go has no default place for time zones, and that of CPython depends on the build.
+const ZONE_VARIABLES: [(&str, &str); 2] = [("PYTHONTZPATH", ZONES), ("ZONEINFO", ZONES)];
 
 /// Everything that a new process needs.
 pub(super) struct Start<'a> {
@@ -29,7 +33,23 @@ impl Start<'_> {
 
     /// Returns the names and values of the process's environment variables.
     pub(super) fn variables(&self) -> Vec<(String, String)> {
-        self.adapter.environment.all_variables(&[PROTOCOL_VARIABLE], &self.limits.grants)
+        let mut defaults = vec![PROTOCOL_VARIABLE];
+        if self.command.has_tmp_and_zones {
+            defaults.extend(ZONE_VARIABLES);
+        }
+        self.adapter.environment.all_variables(&defaults, &self.limits.grants)
+    }
+
+    /// Returns the process's files. What it writes counts against `limiter`.
+    pub(super) fn tree(&self, limiter: &Limiter) -> Tree {
+        let mut tree = Tree::read_only(self.adapter.tree.attached.clone());
+        if !self.command.has_tmp_and_zones {
+            return tree;
+        }
+
+        // Some interpreters embed a `/usr` of their own, which hides ours unless a longer path is open.
+        tree.preopens = &["/", ZONES];
+        tree.with_tmp(limiter.account())
     }
 }
 

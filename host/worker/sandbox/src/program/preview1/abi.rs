@@ -1,5 +1,6 @@
 //! Preview 1's error numbers, and bounds-checked access to a module's memory.
 
+use crate::capability::filesystem::inode::FileError;
 pub(super) use crate::program::provided::{WASI, WASI_UNSTABLE};
 
 /// Maximum number of buffers in one read or write, or of subscriptions in one poll. This is POSIX's usual `IOV_MAX`.
@@ -9,6 +10,7 @@ const ITEMS_MAX: u32 = 1024;
 pub(super) enum Errno {
     Success = 0,
     BadDescriptor = 8,
+    Exists = 20,
     BadAddress = 21,
     IllegalBytes = 25,
     Invalid = 28,
@@ -17,11 +19,30 @@ pub(super) enum Errno {
     TooManyFiles = 33,
     NameTooLong = 37,
     NoEntry = 44,
+    NoSpace = 51,
     NotDirectory = 54,
+    NotEmpty = 55,
     NotSocket = 57,
     NotSupported = 58,
     ReadOnly = 69,
     NotSeekable = 70,
+}
+
+impl From<FileError> for Errno {
+    fn from(error: FileError) -> Self {
+        match error {
+            FileError::Exists => Self::Exists,
+            FileError::Invalid => Self::Invalid,
+            FileError::IsDirectory => Self::IsDirectory,
+            FileError::NameTooLong => Self::NameTooLong,
+            FileError::NoEntry => Self::NoEntry,
+            FileError::NoSpace => Self::NoSpace,
+            FileError::NotDirectory => Self::NotDirectory,
+            FileError::NotEmpty => Self::NotEmpty,
+            FileError::NotOpenForWriting => Self::BadDescriptor,
+            FileError::ReadOnly => Self::ReadOnly,
+        }
+    }
 }
 
 pub(super) type WasiResult<T = ()> = Result<T, Errno>;

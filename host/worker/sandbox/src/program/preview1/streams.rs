@@ -4,6 +4,7 @@ use wasmtime::Linker;
 
 use super::abi::{Errno, Memory, WASI, WASI_UNSTABLE, WasiResult, errno_of, item_addresses};
 use super::data::{Descriptor, Guest, ModuleData, memory_and_data, serve};
+use crate::capability::filesystem::inode::Inode;
 use crate::error::Stop;
 
 const IOVEC_BYTES: u64 = 8;
@@ -47,6 +48,19 @@ impl Buffers {
         }
         Ok(copied)
     }
+
+    /// Writes all of them to a file, or none if there is no space. Returns the number of bytes.
+    fn write_to(self, memory: &mut Memory<'_>, file: &Inode, offset: u64) -> WasiResult<usize> {
+        file.allocate(offset, self.capacity(memory)? as u64)?;
+
+        let mut written = 0;
+        for iovec in self.iovecs()? {
+            let bytes = memory.buffer(iovec)?;
+            file.write_at(offset + written as u64, bytes)?;
+            written += bytes.len();
+        }
+        Ok(written)
+    }
 }
 
 pub(super) fn link(linker: &mut Linker<ModuleData>) -> wasmtime::Result<()> {
@@ -74,8 +88,21 @@ pub(super) fn link(linker: &mut Linker<ModuleData>) -> wasmtime::Result<()> {
         "fd_pread",
         |guest: Guest<'_>, fd: u32, array: u32, count: u32, offset: u64, result: u32| {
             serve(guest, |memory, data| {
-                let Descriptor::File { content, .. } = data.descriptor(fd)? else { return Err(Errno::NotSeekable) };
-                let length = Buffers { array, count }.fill(memory, from_offset(content, offset))?;
+                let Descriptor::File { opened, .. } = data.descriptor(fd)? else { return Err(Errno::NotSeekable) };
+                let length = opened.read_from(offset, |rest| Buffers { array, count }.fill(memory, rest))?;
+                memory.write_size(result, length)
+            })
+        },
+    )?;
+
+    linker.func_wrap(
+        WASI,
+        "fd_pwrite",
+        |guest: Guest<'_>, fd: u32, array: u32, count: u32, offset: u64, result: u32| {
+            serve(guest, |memory, data| {
+                let opened = data.descriptor(fd)?.opened();
+                let file = opened.and_then(|opened| opened.writable().ok()).ok_or(Errno::NotSeekable)?;
+                let length = Buffers { array, count }.write_to(memory, file, offset)?;
                 memory.write_size(result, length)
             })
         },
@@ -112,18 +139,14 @@ pub(super) fn link_seek(linker: &mut Linker<ModuleData>, version: &str) -> wasmt
     Ok(())
 }
 
-fn from_offset(content: &[u8], offset: u64) -> &[u8] {
-    usize::try_from(offset).ok().and_then(|offset| content.get(offset..)).unwrap_or_default()
-}
-
 fn read(memory: &mut Memory<'_>, data: &mut ModuleData, fd: u32, buffers: Buffers) -> WasiResult<usize> {
     match data.descriptor(fd)? {
         Descriptor::Stdin => {
             let input = data.pipes.read(buffers.capacity(memory)?).unwrap_or_default();
             buffers.fill(memory, &input)
         }
-        Descriptor::File { content, position, .. } => {
-            let length = buffers.fill(memory, from_offset(content, *position))?;
+        Descriptor::File { opened, position, .. } => {
+            let length = opened.read_from(*position, |rest| buffers.fill(memory, rest))?;
             *position += length as u64;
             Ok(length)
         }
@@ -138,6 +161,13 @@ fn write(memory: &mut Memory<'_>, data: &mut ModuleData, fd: u32, buffers: Buffe
     let is_stdout = match data.descriptor(fd)? {
         Descriptor::Stdout => true,
         Descriptor::Stderr => false,
+        Descriptor::File { opened, position, appends } => {
+            let file = opened.writable().map_err(|_| Errno::BadDescriptor)?;
+            let offset = if *appends { file.size() } else { *position };
+            let length = buffers.write_to(memory, file, offset)?;
+            *position = offset + length as u64;
+            return Ok(Ok(length));
+        }
         _ => return Err(Errno::BadDescriptor),
     };
 
@@ -159,11 +189,11 @@ fn write(memory: &mut Memory<'_>, data: &mut ModuleData, fd: u32, buffers: Buffe
 }
 
 fn seek(data: &mut ModuleData, fd: u32, offset: i64, whence: Whence) -> WasiResult<u64> {
-    let Descriptor::File { content, position, .. } = data.descriptor(fd)? else { return Err(Errno::NotSeekable) };
+    let Descriptor::File { opened, position, .. } = data.descriptor(fd)? else { return Err(Errno::NotSeekable) };
     let base = match whence {
         Whence::Start => 0,
         Whence::Current => *position,
-        Whence::End => content.len() as u64,
+        Whence::End => opened.size(),
     };
 
     *position = base.checked_add_signed(offset).ok_or(Errno::Invalid)?;

@@ -1,13 +1,12 @@
 //! Arguments, environment, clocks, random numbers and exits.
 
-use std::time::{Duration, SystemTime};
-
 use ring::rand::{SecureRandom, SystemRandom};
 use wasmtime::Linker;
 use wasmtime_wasi::I32Exit;
 
 use super::abi::{Errno, Memory, WASI, WasiResult};
 use super::data::{Guest, ModuleData, memory_and_data, serve};
+use crate::capability::filesystem::inode::since_1970;
 
 /// Maximum number of random bytes per call.
 const RANDOM_BYTES_MAX: u32 = 1024 * 1024;
@@ -79,10 +78,6 @@ fn link_strings(linker: &mut Linker<ModuleData>, name: &str, strings: Strings) -
         })
     })?;
     Ok(())
-}
-
-fn since_1970() -> Duration {
-    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
 }
 
 /// The monotonic clock and the CPU clocks all count from the start of the process.
