@@ -7,6 +7,7 @@ mod filters;
 mod languages;
 mod shell;
 mod topics;
+mod wasi;
 mod wiring;
 
 use std::path::PathBuf;

@@ -79,8 +79,7 @@ func describeSystem(path string) string {
 	time.Sleep(time.Millisecond)
 	content, _ := os.ReadFile(path)
 	entries, _ := os.ReadDir("/data")
-	rules, _ := os.ReadFile("/usr/share/zoneinfo/Asia/Tokyo")
-	zone, _ := time.LoadLocationFromTZData("Asia/Tokyo", rules)
+	zone, _ := time.LoadLocation("Asia/Tokyo")
 	return fmt.Sprintf("%q %d %v %v %v", content, len(entries), zone, os.Environ(), os.WriteFile(path, nil, 0o600) != nil)
 }
 

@@ -75,7 +75,8 @@ fn a_program_reads_only_its_own_files() -> Result<()> {
     shell.write("in", "/data/7\n/../etc/passwd\n")?;
     shell.run("mkdir -p own/data; for n in $(seq 500); do printf $n >own/data/$n; done")?;
 
-    let rest = "500 Asia/Tokyo [MILLRACE_PROTOCOL=1 PYTHONTZPATH=/usr/share/zoneinfo ZONEINFO=/usr/share/zoneinfo] true";
+    let rest =
+        "500 Asia/Tokyo [MILLRACE_PROTOCOL=1 PYTHONTZPATH=/usr/share/zoneinfo ZONEINFO=/usr/share/zoneinfo] true";
     let found = shell.run("millrace run probe.wasm --attach own/data --from in -- system")?;
     assert_eq!(found, format!("\"7\" {rest}\n\"\" {rest}\n"));
     Ok(())
