@@ -1,5 +1,5 @@
 //! Every state in which a prepared transaction can be found on a real broker, and what its commit then reports.
-//! librdkafka shows what readers of committed records see. `docs/connect/kafka-sink.md` has the table.
+//! librdkafka shows what readers of committed records see. `docs/decisions/051-kafka-transactions.md` has the table.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,7 +2,8 @@
 //!
 //! A transaction is identified by its transactional id and the epoch of its producer. Any process that knows both can
 //! commit it. A commit that comes after the id has got a later epoch is refused, whatever became of the transaction.
-//! The outcome is then proved by the coordinator's record of the id, or else by the log (`docs/connect/kafka-sink.md`).
+//! The outcome is then proved by the coordinator's record of the id, or else by the log
+//! (`docs/decisions/051-kafka-transactions.md`).
 //!
 //! Invariant: [`Outcome::Committed`] and [`Outcome::Aborted`] rest on proof. Part of that proof is a rule for callers:
 //! they begin another transaction under an id only after they have committed the previous one, and no two writers

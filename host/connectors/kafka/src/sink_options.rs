@@ -90,7 +90,7 @@ pub struct SinkOptions {
     #[serde(default)]
     pub pause_tables: bool,
     /// Kafka client properties, as a table or as the contents of a properties file. In addition to those below, you can
-    /// [paste the configuration](kafka-access.md#pasting-a-configuration) of another Kafka client.
+    /// [paste the configuration](../reference/kafka.md#pasting-a-configuration) of another Kafka client.
     pub properties: Properties,
     /// Delivery guarantee.
     #[serde(default)]

@@ -118,7 +118,7 @@ pub struct SourceOptions {
     /// Pattern of topic names, as an alternative to `topics`. `*` matches any text, and `?` matches one character.
     pub topic_pattern: Option<String>,
     /// Kafka client properties, as a table or as the contents of a properties file. In addition to those below, you can
-    /// [paste the configuration](kafka-access.md#pasting-a-configuration) of another Kafka client.
+    /// [paste the configuration](../reference/kafka.md#pasting-a-configuration) of another Kafka client.
     pub properties: Properties,
     /// Where reading begins, unless the job resumes from a checkpoint.
     #[serde(default)]

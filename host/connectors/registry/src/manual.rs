@@ -45,7 +45,7 @@ Local paths must be inside a directory that the cluster allows with `--file-root
 Job graphs never contain passwords or keys. Store them with [`millrace secret set`](../start/hosted.md#secrets), and
 refer to them by name: `{ secret = \"kafka-password\" }`. For the `default` tenant, each machine can provide the secret
 instead, either as a file of that name in the `secrets.dir` directory (as Kubernetes mounts secrets) or as the
-environment variable `MILLRACE_SECRET_KAFKA_PASSWORD`. See [kafka-access.md](kafka-access.md) for passwords,
+environment variable `MILLRACE_SECRET_KAFKA_PASSWORD`. See [access.md](access.md) for passwords,
 certificates and proxies for Kafka and HTTP.
 
 <!-- Generated from the types of the options by `millrace connectors`. -->
