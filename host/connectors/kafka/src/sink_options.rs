@@ -83,7 +83,7 @@ pub struct SinkOptions {
     pub topic: Option<String>,
     /// Alternative to `topic` for change data capture. As in Debezium, each change event goes to the topic
     /// `PREFIX.SCHEMA.TABLE`, keyed by the row's key. The source must have
-    /// [`describe`](postgres.md#following-a-database) enabled.
+    /// [`describe`](../reference/postgres.md#following-a-database) enabled.
     pub topic_prefix: Option<String>,
     /// Whether to [pause a table](mirror-reference.md#consuming-a-kafka-mirror) whose topic cannot take its records,
     /// instead of failing the job, and to repair invalid topic names. Requires `topic-prefix` and parallelism 1.

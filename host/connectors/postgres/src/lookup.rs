@@ -48,9 +48,10 @@ pub struct Options {
     fields: Option<Names>,
     /// The columns to return. Defaults to all columns.
     columns: Option<Names>,
-    /// Columns with their [declared types](postgres.md#declared-types), to which their values are converted.
+    /// Columns with their [declared types](../reference/postgres.md#declared-types), to which their values are
+    /// converted.
     row_type: Option<RowType>,
-    /// Whether to remove the trailing spaces of [`char(n)` values](postgres.md#fixed-length-strings).
+    /// Whether to remove the trailing spaces of [`char(n)` values](../reference/postgres.md#fixed-length-strings).
     #[serde(default)]
     trim_char: bool,
     /// Whether a key that is missing or does not fit its column's type matches no row, instead of failing the job.

@@ -14,8 +14,8 @@ use crate::client::{Database, Url, default_timeout};
 use crate::names::Names;
 
 /// Appends, upserts and deletes rows in PostgreSQL tables. With checkpoints, each change is applied exactly once, when
-/// its checkpoint completes. See [postgres.md](postgres.md) for the record formats and the two staging tables that the
-/// sink creates.
+/// its checkpoint completes. See the [reference](../reference/postgres.md#the-sink) for the record formats and the two
+/// staging tables that the sink creates.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
@@ -33,18 +33,19 @@ pub struct Options {
     /// Format of the input records.
     #[serde(default)]
     pub format: RecordFormat,
-    /// Input fields and their [declared types](postgres.md#declared-types), which the sink converts to the column
-    /// types. Records in the format `raw` may then be [columnar chunks](typed-rows.md#columns).
+    /// Input fields and their [declared types](../reference/postgres.md#declared-types), which the sink converts to the
+    /// column types. Records in the format `raw` may then be [columnar chunks](typed-rows.md#columns).
     pub row_type: Option<Arc<RowType>>,
     /// Whether to ignore fields that have no matching column, instead of rejecting the record.
     #[serde(default)]
     pub ignore_unknown_fields: bool,
     /// Whether to enable schema evolution: the sink creates tables, adds columns and widens types to match the source.
-    /// The source must have [`describe`](postgres.md#following-a-database) enabled.
+    /// The source must have [`describe`](../reference/postgres.md#following-a-database) enabled.
     #[serde(default)]
     pub evolve: bool,
-    /// Whether to [pause a table](postgres.md#table-states-in-the-sink) that cannot be written, instead of failing the
-    /// job. Requires `evolve`, `owner` and checkpoints. A source with `mark-snapshots` or `fill-defaults` needs this.
+    /// Whether to [pause a table](../reference/postgres.md#table-states-in-the-sink) that cannot be written, instead of
+    /// failing the job. Requires `evolve`, `owner` and checkpoints. A source with `mark-snapshots` or `fill-defaults`
+    /// needs this.
     #[serde(default)]
     pub pause_tables: bool,
     /// With `pause-tables`: the name under which the sink owns its tables. It refuses the tables of other owners.

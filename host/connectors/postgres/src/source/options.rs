@@ -34,14 +34,14 @@ pub struct Options {
     #[serde(default)]
     pub tables: Vec<String>,
     /// Table name patterns such as `*` or `sales.order_*`, as an alternative to `tables`. The source reads
-    /// [all matching tables](postgres.md#following-a-database), including those created later.
+    /// [all matching tables](../reference/postgres.md#following-a-database), including those created later.
     #[serde(default)]
     pub include: Vec<String>,
     /// Table name patterns to exclude from `include`.
     #[serde(default)]
     pub exclude: Vec<String>,
-    /// Whether to emit a [schema event](postgres.md#following-a-database) before each table's rows, so that a sink can
-    /// create the table.
+    /// Whether to emit a [schema event](../reference/postgres.md#following-a-database) before each table's rows, so
+    /// that a sink can create the table.
     #[serde(default)]
     pub describe: bool,
     /// With `describe`: whether to emit typed rows, as the `iceberg` sink requires. They have no placeholders for
@@ -52,8 +52,8 @@ pub struct Options {
     /// table must be empty.
     #[serde(default)]
     pub truncate_first: bool,
-    /// Whether [each table has its own state](postgres.md#independent-tables), so that its snapshot or failure holds up
-    /// no other table, and snapshots give way to migrations. Requires `include` and `describe`.
+    /// Whether [each table has its own state](../reference/postgres.md#independent-tables), so that its snapshot or
+    /// failure holds up no other table, and snapshots give way to migrations. Requires `include` and `describe`.
     #[serde(default)]
     pub table_states: bool,
     /// With `table-states`: whether to mark the start and end of each snapshot instead of emitting a truncate event, so
@@ -64,11 +64,11 @@ pub struct Options {
     /// a new snapshot.
     #[serde(default)]
     pub fill_defaults: bool,
-    /// With `table-states`: whether to [emit the deletes](postgres.md#deletes-before-a-new-snapshot) that a new snapshot
-    /// would replace, as a compacted Kafka topic requires.
+    /// With `table-states`: whether to [emit the deletes](../reference/postgres.md#deletes-before-a-new-snapshot) that
+    /// a new snapshot would replace, as a compacted Kafka topic requires.
     #[serde(default)]
     pub keep_deletes: bool,
-    /// With `table-states`: [columns to leave out](postgres.md#excluding-columns), each `TABLE.COLUMN` or
+    /// With `table-states`: [columns to leave out](../reference/postgres.md#excluding-columns), each `TABLE.COLUMN` or
     /// `SCHEMA.TABLE.COLUMN`, with `*` as a wildcard.
     #[serde(default)]
     pub exclude_columns: Vec<String>,
@@ -96,13 +96,14 @@ pub struct Options {
     /// Whether to reject tables without `REPLICA IDENTITY FULL`, so that `before` and `after` are always complete rows.
     #[serde(default)]
     pub full_rows: bool,
-    /// Columns with their [declared types](postgres.md#declared-types), to which their values are converted.
+    /// Columns with their [declared types](../reference/postgres.md#declared-types), to which their values are
+    /// converted.
     pub row_type: Option<RowType>,
     /// A separate row type for each table, keyed by its exact `SCHEMA.TABLE`, as an alternative to `row-type`.
     #[serde(default)]
     #[schemars(with = "BTreeMap<String, String>")]
     pub row_types: BTreeMap<String, Option<RowType>>,
-    /// Whether to remove the trailing spaces of [`char(n)` values](postgres.md#fixed-length-strings).
+    /// Whether to remove the trailing spaces of [`char(n)` values](../reference/postgres.md#fixed-length-strings).
     #[serde(default)]
     pub trim_char: bool,
     /// With `initial-only`: whether to emit plain rows instead of change events, possibly as
@@ -112,8 +113,8 @@ pub struct Options {
     /// What to do when a table's columns change.
     #[serde(default)]
     pub schema_changes: SchemaChanges,
-    /// What to do when a table's contents change [without change events](postgres.md#gaps), for example when a
-    /// partition is dropped.
+    /// What to do when a table's contents change [without change events](../reference/postgres.md#gaps), for example
+    /// when a partition is dropped.
     #[serde(default)]
     pub gaps: OnGap,
     /// Size of the largest transaction, measured by its events, that a checkpoint waits for. Larger transactions may be
