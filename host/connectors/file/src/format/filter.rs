@@ -58,7 +58,7 @@ impl TryFrom<Value> for Filter {
     }
 }
 
-millrace_connector_api::describe_option!(Filter, "a [condition](object-storage.md#reading-less)");
+millrace_connector_api::describe_option!(Filter, "a [condition](../reference/files.md#reading-less)");
 
 /// Floats have no order here: files leave NaN out of their bounds.
 fn order(a: Cell<'_>, b: Cell<'_>) -> Option<Ordering> {

@@ -42,7 +42,7 @@ pub enum SinkCompression {
 /// Writes part files to a local directory or to S3. A part file becomes visible only when it is complete. With
 /// checkpoints, it is published after the checkpoint that covers its last row, so each record appears exactly once.
 ///
-/// See [object-storage.md](object-storage.md) for S3, typed formats, partitioning and file rolling.
+/// See the [reference](../reference/files.md#writing) for S3, typed formats, partitioning and file rolling.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct FileSinkOptions {

@@ -83,20 +83,20 @@ pub enum Undecodable {
 }
 
 /// Reads local files and S3 objects. By default, the source reads the files that exist when the job starts, up to their
-/// length at that time, and then finishes. See [object-storage.md](object-storage.md) for S3, Parquet, Avro and
+/// length at that time, and then finishes. See the [reference](../reference/files.md) for S3, Parquet, Avro and
 /// partitioning.
 ///
 /// Lines end with LF or CRLF, or with CR in a file that contains no LF. Large text files are split among subtasks if
-/// they are uncompressed UTF-8 with one record on each line. See [text-formats.md](text-formats.md) for CSV, JSON and
-/// encodings.
+/// they are uncompressed UTF-8 with one record on each line. See [text formats](../reference/files.md#text-formats) for
+/// CSV, JSON and encodings.
 ///
 /// When `follow` is enabled, other programs may append to a file while the job reads it. Without `monitor-interval`,
 /// the job ignores the appended data, except for the rest of an unfinished last line. If a file is replaced, truncated
 /// or otherwise modified, `lost-files` decides what happens.
 ///
 /// With `monitor-interval`, the source is unbounded: it also reads new files and data appended to followed files. It
-/// supports log rotation by renaming or copying, including compression of rotated files. See [files.md](files.md) for
-/// details.
+/// supports log rotation by renaming or copying, including compression of rotated files. See
+/// [followed files](../reference/files.md#followed-files) for details.
 ///
 /// A quote inside a quoted CSV field must be doubled. An undoubled quote is kept as text if it clearly does not end the
 /// field, like the middle one in `"5" pipe"`. Ambiguous records are rejected.
@@ -204,7 +204,7 @@ pub struct FileSourceOptions {
     pub monitor_interval: Option<Span>,
     /// With `monitor-interval`: how long a file must be idle before the source reads a last line that has no line
     /// ending. By default, that line is read only when the job stops with `--drain`. For files that are
-    /// [usually delivered whole](files.md#incomplete-lines), the default is 5 s.
+    /// [usually delivered whole](../reference/files.md#incomplete-lines), the default is 5 s.
     pub last_line_timeout: Option<Span>,
     /// What to do if a file is removed or rewritten before the job has read it. Defaults to `skip` with
     /// `monitor-interval`, and to `fail` otherwise.
