@@ -15,7 +15,8 @@ use serde::Deserialize;
 use super::types::new_table;
 
 /// Appends, upserts and deletes typed rows in Apache Iceberg tables, exactly once, through a REST catalog. A single
-/// committer commits the files of all subtasks. See [iceberg.md](iceberg.md) for commit timing and table requirements.
+/// committer commits the files of all subtasks. See the [reference](../reference/iceberg.md) for commit timing and
+/// table requirements.
 #[derive(Debug, Clone, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Options {
@@ -29,12 +30,12 @@ pub struct Options {
     /// Format of the input records.
     #[serde(default)]
     pub format: RecordFormat,
-    /// Key fields for [upserts and deletes](iceberg.md#changes). If omitted, plain rows are appended, and change events
-    /// use the source table's key.
+    /// Key fields for [upserts and deletes](../reference/iceberg.md#changes). If omitted, plain rows are appended, and
+    /// change events use the source table's key.
     #[serde(default)]
     pub key: Vec<String>,
-    /// Whether to enable [schema evolution](iceberg.md#new-columns): the sink adds columns and widens types to match
-    /// `schema` or the source table.
+    /// Whether to enable [schema evolution](../reference/iceberg.md#new-columns): the sink adds columns and widens
+    /// types to match `schema` or the source table.
     #[serde(default)]
     pub evolve: bool,
     /// Schema used to create the table if it does not exist. An existing table keeps its schema unless `evolve` is set.
@@ -49,13 +50,14 @@ pub struct Options {
     /// Base directory for the tables that the sink creates, which are stored in `LOCATION/NAMESPACE/NAME`. By default,
     /// the catalog or the namespace determines a table's location.
     pub location: Option<String>,
-    /// Name of the [owner](iceberg.md#table-ownership) of the target tables. The sink records it in each table, and
-    /// refuses a table that has another owner.
+    /// Name of the [owner](../reference/iceberg.md#table-ownership) of the target tables. The sink records it in each
+    /// table, and refuses a table that has another owner.
     pub owner: Option<String>,
     /// Whether a new snapshot may take over a table that has another `owner`.
     #[serde(default)]
     pub take_over: bool,
-    /// Whether to [pause a table](iceberg.md#paused-tables) that cannot take its change events, instead of failing the job.
+    /// Whether to [pause a table](../reference/iceberg.md#paused-tables) that cannot take its change events, instead of
+    /// failing the job.
     #[serde(default)]
     pub pause_tables: bool,
     /// Time between commits. The sink commits at the first checkpoint after this interval, or at an earlier checkpoint
