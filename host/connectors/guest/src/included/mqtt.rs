@@ -22,7 +22,7 @@ enum Version {
     #[default]
     #[serde(rename = "5")]
     V5,
-    /// MQTT 3.1.1, for brokers without MQTT 5; see its [limits](messaging.md#version-311)
+    /// MQTT 3.1.1, for brokers without MQTT 5; see its [limits](../reference/messaging.md#version-311)
     #[serde(rename = "3.1.1")]
     V3,
 }
@@ -39,7 +39,7 @@ impl Version {
 }
 
 /// Subscribes to topics of an MQTT broker, and emits the payloads as text or JSON. With checkpoints, each message
-/// with QoS 1 or 2 arrives at least once. See [messaging.md](messaging.md#mqtt).
+/// with QoS 1 or 2 arrives at least once. See the [reference](../reference/messaging.md#mqtt).
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct SourceOptions {
@@ -77,7 +77,8 @@ pub(crate) struct SourceOptions {
     envelope: bool,
 }
 
-/// Publishes text or JSON to an MQTT broker with QoS 1, at least once. See [messaging.md](messaging.md#mqtt).
+/// Publishes text or JSON to an MQTT broker with QoS 1, at least once. See the
+/// [reference](../reference/messaging.md#mqtt).
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct SinkOptions {

@@ -13,7 +13,7 @@ pub(crate) const NAME: &str = "nats";
 const SCHEMES: Schemes = Schemes { plain: (NAME, 4222), tls: ("tls", 4222) };
 
 /// Reads a NATS JetStream stream, and emits the payloads as text or JSON. With checkpoints, each message is read
-/// exactly once. See [messaging.md](messaging.md#nats-jetstream).
+/// exactly once. See the [reference](../reference/messaging.md#nats-jetstream).
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct SourceOptions {
@@ -56,7 +56,8 @@ enum Start {
     Latest,
 }
 
-/// Publishes text or JSON to a NATS JetStream stream, at least once. See [messaging.md](messaging.md#nats-jetstream).
+/// Publishes text or JSON to a NATS JetStream stream, at least once. See the
+/// [reference](../reference/messaging.md#nats-jetstream).
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct SinkOptions {

@@ -13,7 +13,7 @@ use crate::spec::{Options, Place, Spec};
 
 pub(crate) const NAME: &str = "webhook";
 
-/// Posts text or JSON to a URL, at least once and in order. See [messaging.md](messaging.md#webhooks).
+/// Posts text or JSON to a URL, at least once and in order. See the [reference](../reference/messaging.md#webhooks).
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct SinkOptions {
