@@ -1,5 +1,7 @@
 //! The file of `millrace capture`: a [`Capture`] as one line of JSON, then the bytes of the component, if it has them.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::hex::Hex;
@@ -31,6 +33,14 @@ pub struct Capture {
     /// Whether the component is built on `sdk/core`.
     pub has_json_strings: bool,
     pub args: Vec<String>,
+    /// The job's environment variables, except those that refer to secrets.
+    #[serde(default)]
+    pub variables: BTreeMap<String, String>,
+    /// Maps each argument of a WASI program that refers to secrets to its text without them.
+    #[serde(default)]
+    pub secret_arguments: BTreeMap<String, String>,
+    #[serde(default)]
+    pub had_secrets: bool,
     pub default_parallelism: u32,
     pub subtask: u32,
     pub parallelism: u32,
@@ -38,7 +48,7 @@ pub struct Capture {
     pub limits: CapturedLimits,
     /// The wall clock at the call, in milliseconds since 1970.
     pub now_ms: i64,
-    /// Whether the call may have used HTTP or environment variables, which are not captured.
+    /// Whether the call may have used HTTP or the machine's environment variables, which are not captured.
     pub had_grants: bool,
     /// The operator that was called, then those that got its output in the same instance.
     pub operators: Vec<CapturedOperator>,

@@ -93,6 +93,9 @@ pub struct RunRequest {
     /// The application's arguments.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program_args_list: Option<Vec<String>>,
+    /// The job's environment variables. In a value, `${secret:NAME}` stands for a secret. Millrace extension.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, String>,
     /// The parallelism of operators that do not set their own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parallelism: Option<i64>,
@@ -132,6 +135,9 @@ pub struct PlanRequest {
     /// The application's arguments.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program_args_list: Option<Vec<String>>,
+    /// The job's environment variables. In a value, `${secret:NAME}` stands for a secret. Millrace extension.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, String>,
     /// The parallelism of operators that do not set their own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parallelism: Option<i64>,

@@ -18,6 +18,9 @@ pub struct DeclaredVersion {
     /// The application's arguments.
     #[serde(default)]
     pub program_args_list: Vec<String>,
+    /// The job's environment variables. In a value, `${secret:NAME}` stands for a secret.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty", default)]
+    pub env: BTreeMap<String, String>,
     /// The parallelism of operators that do not set their own.
     #[serde(default)]
     pub parallelism: Option<u32>,

@@ -131,6 +131,9 @@ pub struct JobConfig {
     /// The application's arguments. Millrace extension.
     #[serde(default)]
     pub program_args_list: Vec<String>,
+    /// Its environment variables, in which secrets appear as `${secret:NAME}`. Millrace extension.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, String>,
     /// Capabilities that its code requests, such as `http: example.com`; empty if its bundle was deleted. Millrace
     /// extension.
     #[serde(default)]

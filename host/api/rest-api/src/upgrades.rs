@@ -16,6 +16,9 @@ pub struct UpgradeRequest {
     /// New arguments of the application; by default those of the running job.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub program_args_list: Option<Vec<String>>,
+    /// Replaces all of the job's environment variables. By default, the job keeps them.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub env: Option<BTreeMap<String, String>>,
     /// New parallelism of operators that do not set their own.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub parallelism: Option<i64>,

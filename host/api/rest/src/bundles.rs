@@ -174,6 +174,7 @@ async fn plan_post(
         entry_class: request.entry_class,
         program_args: request.program_args,
         program_args_list: request.program_args_list,
+        env: request.env,
         parallelism: request.parallelism,
         job_id: request.job_id,
         flink_configuration: request.flink_configuration,
@@ -262,6 +263,7 @@ fn run_of(request: RunRequest, query: RunQuery) -> Result<Run, RestError> {
         job: job.or(application),
         entry: request.entry_class.or(query.entry_class).filter(|entry| !entry.is_empty()),
         args,
+        env: request.env,
         // The planner rejects an invalid parallelism, so that the error message is the same everywhere.
         parallelism: parallelism.map(|stated: i64| u32::try_from(stated).unwrap_or(0)),
         replaces: None,

@@ -204,6 +204,7 @@ async fn config(Tenant(tenant): Tenant, Caller(caller): Caller, Path(id): Path<S
         graph_name,
         execution_config,
         program_args_list,
+        env: submission.env.variables.clone(),
         capabilities,
         granted_capabilities,
     }))

@@ -35,6 +35,7 @@ async fn trigger(Tenant(tenant): Tenant, Path(id): Path<String>, Body(request): 
         from_checkpoint: is_rescue.then(|| request.flink_configuration.unwrap_or_default()),
         bundle: bundle_id(&request.jar_id)?,
         args: request.program_args_list,
+        env: request.env,
         // The planner rejects an invalid parallelism, so that the error message is the same everywhere.
         parallelism: request.parallelism.map(|stated| u32::try_from(stated).unwrap_or(0)),
         allow_non_restored_state: request.allow_non_restored_state.unwrap_or(false),

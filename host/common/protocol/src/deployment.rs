@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_graph::{Format, JobVertex, Partitioning};
 use millrace_types::{
-    AUTO_WATERMARK_INTERVAL_MS, AllocationId, AttemptId, BUFFER_TIMEOUT_MS, Digest, ExecutionState, Grant, JobId,
-    NodeId, SandboxLimits, StateBackendKind, TaskManagerId, TenantId, Timestamp,
+    AUTO_WATERMARK_INTERVAL_MS, AllocationId, AttemptId, BUFFER_TIMEOUT_MS, Digest, ExecutionState, Grant,
+    JobEnvironment, JobId, NodeId, SandboxLimits, StateBackendKind, TaskManagerId, TenantId, Timestamp,
 };
 use serde::{Deserialize, Serialize};
 
@@ -231,6 +231,8 @@ pub struct TaskDeployment {
     pub graph_digest: Digest,
     /// Recorded arguments of the builder.
     pub args: Vec<String>,
+    #[serde(default)]
+    pub env: JobEnvironment,
     /// Recorded default parallelism of the builder.
     pub default_parallelism: u32,
     /// The operator chain.

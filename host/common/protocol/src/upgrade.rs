@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use millrace_graph::JobVertex;
-use millrace_types::{AttemptId, Digest, Failure, StateKind};
+use millrace_types::{AttemptId, Digest, Failure, JobEnvironment, StateKind};
 use serde::{Deserialize, Serialize};
 
 use crate::ComponentRef;
@@ -50,6 +50,8 @@ pub struct TaskCode {
     pub graph_digest: Digest,
     /// Arguments of the builder.
     pub args: Vec<String>,
+    #[serde(default)]
+    pub env: JobEnvironment,
     /// Default parallelism passed to the builder.
     pub default_parallelism: u32,
     /// The operator chain. It has the same operators and streams as the running chain.

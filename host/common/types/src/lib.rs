@@ -11,6 +11,7 @@ mod backoff;
 mod blob;
 mod checkpoint;
 mod crash;
+mod environment;
 mod failure;
 mod grants;
 mod ids;
@@ -41,6 +42,7 @@ pub use checkpoint::{
     Alignment, Barrier, CheckpointId, SAVEPOINT_FOLDER_BYTES_MAX, SnapshotKind, StateBackendKind, StateKind,
 };
 pub use crash::{CrashAt, CrashAtError, CrashPoint, CrashPoints};
+pub use environment::JobEnvironment;
 pub use failure::{Failure, FailureDetail, FailureKind};
 pub use grants::{Grant, GrantError, Grants, ROLE_SCHEME, TCP_SCHEME, default_port, host_and_port};
 pub use ids::{

@@ -28,6 +28,8 @@ impl ProtocolVersion {
     pub const IDLE_JOBS: Self = Self(16);
     /// From this version on, the metadata can hold alerts about a mirror's paused tables.
     pub const MIRROR_ALERTS: Self = Self(16);
+    /// From this version on, jobs can have environment variables, and secrets in the arguments of WASI programs.
+    pub const JOB_ENVIRONMENT: Self = Self(17);
 }
 
 impl fmt::Display for ProtocolVersion {
@@ -45,7 +47,7 @@ pub struct VersionRange {
 
 impl VersionRange {
     /// The versions of this release. Earlier ones were counted for each protocol, and none of them was above 13.
-    pub const THIS_RELEASE: Self = Self { min: ProtocolVersion(14), max: ProtocolVersion(16) };
+    pub const THIS_RELEASE: Self = Self { min: ProtocolVersion(14), max: ProtocolVersion(17) };
 
     /// Returns the range of the next release that adds a version.
     #[must_use]

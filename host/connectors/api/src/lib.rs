@@ -29,6 +29,7 @@ mod origins;
 mod pending;
 mod reserved;
 mod roots;
+mod secret_fragments;
 pub mod secret_text;
 mod secrets;
 mod sink;

@@ -1,5 +1,7 @@
 //! Texts of which a part is secret, such as `Bearer ${secret:token}`.
 
+use std::collections::BTreeMap;
+
 use serde::de::{self, Deserialize, Deserializer};
 use serde_json::Value;
 
@@ -52,6 +54,14 @@ impl SecretText {
     /// Returns the text without its secrets.
     pub fn public_part(&self) -> String {
         self.0.iter().map(|part| if let Part::Text(text) = part { text.as_str() } else { "" }).collect()
+    }
+
+    /// Returns the pieces of the text, with these values for its secrets. Other secrets are left out.
+    pub fn pieces<'a>(&'a self, values: &'a BTreeMap<SecretName, String>) -> impl Iterator<Item = &'a str> {
+        self.0.iter().filter_map(|part| match part {
+            Part::Text(text) => Some(text.as_str()),
+            Part::Secret(name) => values.get(name).map(String::as_str),
+        })
     }
 
     /// Returns the text with the current values of its secrets.

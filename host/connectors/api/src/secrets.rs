@@ -30,7 +30,7 @@ const VARIABLE: &str = "MILLRACE_SECRET_";
 pub const PLACEHOLDER: &str = "${secret:";
 
 /// The value of a secret option: `{ secret = "NAME" }`, or `"${secret:NAME}"` where only texts can be written.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SecretName(String);
 
 crate::describe_option!(SecretName, "`{ secret = \"NAME\" }`");
@@ -122,10 +122,31 @@ impl Secrets {
     /// # Errors
     /// If there is no such secret, or it is not a text.
     pub async fn get(&self, name: &SecretName) -> Result<String, ConnectorError> {
-        String::from_utf8(self.read(name, true).await?).map_err(|_| ConnectorError::Service {
-            message: format!("the secret \"{}\" is not valid UTF-8", name.0),
-            remedy: "store the secret as UTF-8 text",
-        })
+        text_of(name, self.read(name, true).await?)
+    }
+
+    /// Returns a secret for a job's environment. Only those that the tenant has stored itself are found.
+    pub async fn get_for_environment(&self, name: &SecretName) -> Result<String, ConnectorError> {
+        let stored = self.fetch(&name.0).await?.ok_or_else(|| ConnectorError::Service {
+            message: format!("the job refers to the secret \"{}\", which has been removed", name.0),
+            remedy: "store it again with `millrace secret set NAME`",
+        })?;
+
+        let mut bytes = Vec::from(stored);
+        remove_line_break(&mut bytes);
+        let text = text_of(name, bytes)?;
+        if text.contains('\0') {
+            return Err(ConnectorError::Service {
+                message: format!(
+                    "the secret \"{}\" contains a NUL byte, which no variable or argument can hold",
+                    name.0
+                ),
+                remedy: "store it in an encoding such as Base64",
+            });
+        }
+
+        self.used.note_environment(&text);
+        Ok(text)
     }
 
     pub async fn get_optional(&self, name: Option<&SecretName>) -> Result<Option<String>, ConnectorError> {
@@ -172,9 +193,8 @@ impl Secrets {
         };
         let mut bytes = found
             .ok_or_else(|| missing(name, "it has not been stored, and the cluster's operator has not provided it"))?;
-        // Editors end files with a line break.
-        if is_text && bytes.pop_if(|last| *last == b'\n').is_some() {
-            bytes.pop_if(|last| *last == b'\r');
+        if is_text {
+            remove_line_break(&mut bytes);
         }
         self.used.note(&bytes);
         Ok(bytes)
@@ -217,6 +237,20 @@ impl Secrets {
         };
         Ok(value)
     }
+}
+
+/// Editors end files with a line break.
+fn remove_line_break(bytes: &mut Vec<u8>) {
+    if bytes.pop_if(|last| *last == b'\n').is_some() {
+        bytes.pop_if(|last| *last == b'\r');
+    }
+}
+
+fn text_of(name: &SecretName, bytes: Vec<u8>) -> Result<String, ConnectorError> {
+    String::from_utf8(bytes).map_err(|_| ConnectorError::Service {
+        message: format!("the secret \"{}\" is not valid UTF-8", name.0),
+        remedy: "store the secret as UTF-8 text",
+    })
 }
 
 fn missing(name: &str, reason: &str) -> ConnectorError {

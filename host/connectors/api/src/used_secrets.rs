@@ -12,6 +12,8 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use millrace_types::Failure;
 
+use crate::secret_fragments::Fragments;
+
 const HIDDEN: &str = "[secret]";
 
 /// Number of values that are remembered. Tokens and secrets may be renewed while a task runs.
@@ -29,9 +31,53 @@ const BACKSLASHES_MAX: usize = 16;
 /// Length of `&#x10FFFF;`.
 const ENTITY_BYTES_MAX: usize = 10;
 
+/// Number of a secret's short lines that are searched for one by one.
+const SHORT_LINES_MAX: usize = 64;
+
 /// The values that were read, each with the ways to write it. Clones share them.
 #[derive(Clone, Default)]
-pub struct UsedSecrets(Arc<RwLock<VecDeque<Vec<String>>>>);
+pub struct UsedSecrets(Arc<RwLock<Values>>);
+
+#[derive(Default)]
+struct Values {
+    of_connectors: VecDeque<Vec<String>>,
+    /// These are read only once, so renewed tokens must not displace them.
+    of_environment: VecDeque<EnvironmentSecret>,
+}
+
+/// A secret that a job's code has, and may print.
+struct EnvironmentSecret {
+    spellings: Vec<String>,
+    fragments: Vec<Fragments>,
+}
+
+impl EnvironmentSecret {
+    fn new(text: &str) -> Self {
+        // Longer lines are found by their fragments.
+        let is_short = |line: &&str| (DISTINCT_BYTES_MIN..BEGINNING_BYTES).contains(&line.len());
+        let mut spellings = spellings(text);
+        spellings.extend(text.lines().map(str::trim).filter(is_short).take(SHORT_LINES_MAX).map(str::to_owned));
+
+        // A binary record is shown with a dot for each byte that is not printable.
+        let printable = |byte: u8| if matches!(byte, b' '..=b'~') { char::from(byte) } else { '.' };
+        if text.bytes().take(BEGINNING_BYTES).any(|byte| byte.is_ascii_alphanumeric()) {
+            spellings.push(text.bytes().map(printable).collect());
+        }
+
+        let json = serde_json::Value::from(text).to_string();
+        let escaped = &json[1..json.len() - 1];
+        let mut fragments = vec![Fragments::of(text)];
+        if escaped != text {
+            fragments.push(Fragments::of(escaped));
+        }
+        Self { spellings, fragments }
+    }
+
+    fn places<'a>(&'a self, text: &'a str) -> impl Iterator<Item = (usize, usize)> + 'a {
+        let whole = self.spellings.iter().flat_map(move |spelling| places(text, spelling));
+        whole.chain(self.fragments.iter().flat_map(move |fragments| fragments.places(text)))
+    }
+}
 
 impl std::fmt::Debug for UsedSecrets {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -43,17 +89,44 @@ impl UsedSecrets {
     /// Remembers a secret, or something that stands for one, such as a token.
     pub fn note(&self, value: &[u8]) {
         let Some(text) = std::str::from_utf8(value).ok().map(str::trim).filter(|text| !text.is_empty()) else { return };
-        let mut values = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let values = &mut self.0.write().unwrap_or_else(PoisonError::into_inner).of_connectors;
         let known = values.iter().position(|spellings| spellings[0] == text);
         let spellings = known.and_then(|at| values.remove(at)).unwrap_or_else(|| spellings(text));
         values.push_front(spellings);
         values.truncate(VALUES_MAX);
     }
 
+    /// Remembers a secret of the job's environment. Its lines and other parts are hidden, too.
+    pub(crate) fn note_environment(&self, value: &str) {
+        let text = value.trim();
+        if text.is_empty() {
+            return;
+        }
+
+        let secret = EnvironmentSecret::new(text);
+        let values = &mut self.0.write().unwrap_or_else(PoisonError::into_inner).of_environment;
+        values.retain(|known| known.spellings[0] != text);
+        values.push_front(secret);
+        values.truncate(VALUES_MAX);
+    }
+
+    /// Returns whether a record or a stored value contains a secret of the job's environment.
+    pub fn has_environment_secret(&self, bytes: &[u8]) -> bool {
+        let values = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        if values.of_environment.is_empty() {
+            return false;
+        }
+
+        let text = String::from_utf8_lossy(bytes);
+        values.of_environment.iter().any(|secret| secret.places(&text).next().is_some())
+    }
+
     /// Returns a text without the secrets.
     pub fn hide<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let values = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        let mut found: Vec<_> = values.iter().flatten().flat_map(|spelling| places(text, spelling)).collect();
+        let mut found: Vec<_> =
+            values.of_connectors.iter().flatten().flat_map(|spelling| places(text, spelling)).collect();
+        found.extend(values.of_environment.iter().flat_map(|secret| secret.places(text)));
         if found.is_empty() {
             return Cow::Borrowed(text);
         }
@@ -222,6 +295,30 @@ mod tests {
         {
             assert_eq!(hidden(url, &format!("services refuse {quoted}.")), "services refuse [secret].");
         }
+    }
+
+    #[test]
+    fn lines_and_excerpts_of_a_secret_in_the_environment_are_hidden() {
+        let used = UsedSecrets::default();
+        used.note_environment("-----BEGIN KEY-----\nMIIEvQIBADANBgkqhkiG\nc2hvcnQ=\nA\"b\"C\"d\"E\"f\"G\n");
+        used.note_environment("pepper-4711");
+        for token in 0..=VALUES_MAX {
+            used.note(format!("token-{token}").as_bytes());
+        }
+
+        for (text, expected) in [
+            ("stderr: MIIEvQIBADANBgkqhkiG", "stderr: [secret]"),
+            ("stderr: c2hvcnQ=", "stderr: [secret]"),
+            ("ävQIBADANBgkqhä", "ä[secret]ä"),
+            (r#"\"b\"C\"d\"E\"f"#, "[secret]"),
+            ("salt pepper-47…", "salt [secret]…"),
+            ("…\nper-4711 is wrong", "…\n[secret] is wrong"),
+            ("salt and pepper", "salt and pepper"),
+        ] {
+            assert_eq!(used.hide(text), expected);
+        }
+        assert!(used.has_environment_secret(b"\xff\x0bpepper-4711\0"));
+        assert!(!used.has_environment_secret(b"token-7"));
     }
 
     proptest! {

@@ -8,8 +8,9 @@ use async_trait::async_trait;
 use millrace_connector_api::{AccessPolicy, ConnectorError, TaskLog};
 use millrace_protocol::{ComponentRef, TenantSettings};
 use millrace_sandbox::{CompiledComponent, ConnectorContext, ConnectorInstance, ConnectorRole, ConnectorSpec, Sandbox};
-use millrace_types::{Digest, Failure, FailureKind, SandboxLimits, TenantId};
+use millrace_types::{Digest, Failure, FailureKind, JobEnvironment, SandboxLimits, TenantId};
 
+use crate::environment::{resolve, without_secrets};
 use crate::outside::Outside;
 use crate::spec::{Place, Spec};
 
@@ -36,6 +37,7 @@ pub struct JobComponents<'a> {
     pub settings: &'a TenantSettings,
     pub components: &'a BTreeMap<String, ComponentRef>,
     pub args: &'a [String],
+    pub env: &'a JobEnvironment,
     pub default_parallelism: u32,
     pub graph_digest: Digest,
 }
@@ -46,6 +48,7 @@ pub(crate) struct Code {
     component: CompiledComponent,
     limits: SandboxLimits,
     args: Vec<String>,
+    env: JobEnvironment,
     default_parallelism: u32,
     graph_digest: Option<Digest>,
 }
@@ -79,6 +82,7 @@ impl JobComponents<'_> {
                     component,
                     limits,
                     args: Vec::new(),
+                    env: JobEnvironment::default(),
                     default_parallelism: 1,
                     graph_digest: None,
                 });
@@ -95,6 +99,7 @@ impl JobComponents<'_> {
             sandbox,
             limits: described.limits.clone(),
             args: self.args.to_vec(),
+            env: self.env.clone(),
             default_parallelism: self.default_parallelism,
             graph_digest: described.has_builder.then_some(self.graph_digest),
         })
@@ -119,6 +124,13 @@ pub(crate) async fn open(
         limits: code.limits.clone(),
         wait_max: if role == ConnectorRole::Enumerator { LISTING_WAIT_MAX } else { TASK_WAIT_MAX },
     };
-    let outside = Arc::new(Outside { policy, spec: spec.clone(), log });
+
+    // Splits are listed by the leader, and not in a task.
+    let environment = if role == ConnectorRole::Enumerator {
+        without_secrets(&code.env)
+    } else {
+        resolve(&code.env, &policy.secrets).await.map_err(failed)?
+    };
+    let outside = Arc::new(Outside { policy, spec: spec.clone(), log, environment });
     Box::pin(code.sandbox.open_connector(&code.component, &opened, outside)).await.map_err(failed)
 }

@@ -10,6 +10,7 @@
 
 mod bundled;
 mod code;
+pub mod environment;
 mod included;
 mod instance;
 mod outside;

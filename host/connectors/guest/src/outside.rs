@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use millrace_connector_api::options::parse_options;
 use millrace_connector_api::{AccessPolicy, ConnectorError, Permit, SecretName, TaskLog, blocking};
 use millrace_connector_net::tls_options::{TlsOptions, unusable};
-use millrace_sandbox::{ConnectorHost, LogLevel, Network, Transport};
+use millrace_sandbox::{ConnectorHost, GuestEnvironment, LogLevel, Network, Transport};
 use rustls::pki_types::ServerName;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpStream, lookup_host};
@@ -33,6 +33,7 @@ pub(crate) struct Outside {
     pub policy: AccessPolicy,
     pub spec: Spec,
     pub log: Arc<dyn TaskLog>,
+    pub environment: Arc<GuestEnvironment>,
 }
 
 /// Guests get errors as text, so the remedy is part of it.
@@ -86,6 +87,10 @@ async fn connect(host: &str, port: u16, network: Network) -> Result<TcpStream, S
 
 #[async_trait]
 impl ConnectorHost for Outside {
+    fn environment(&self) -> Arc<GuestEnvironment> {
+        Arc::clone(&self.environment)
+    }
+
     fn allows_http(&self, scheme: &str, host: &str, port: u16) -> Option<Network> {
         self.network(scheme, host, port).ok()
     }

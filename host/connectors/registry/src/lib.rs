@@ -15,5 +15,5 @@ mod registry;
 pub use describe::{ChoiceDescription, ConnectorDescription, OptionDescription, connectors};
 pub use list::register;
 pub use manual::manual;
-pub use millrace_connector_guest::{ComponentLoader, JobComponents};
+pub use millrace_connector_guest::{ComponentLoader, JobComponents, environment};
 pub use registry::{operator, sink, sink_with_code, source, source_with_code};

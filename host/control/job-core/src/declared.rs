@@ -17,6 +17,9 @@ pub struct Version {
     /// A digest of the files in the bundle, which stays the same if they are packed again.
     pub content: Option<Digest>,
     pub args: Vec<String>,
+    /// Environment variables, with their references to secrets.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub env: BTreeMap<String, String>,
     pub parallelism: Option<u32>,
     pub options: BTreeMap<String, String>,
     /// A higher one leaves the job's state behind.
@@ -156,10 +159,14 @@ impl Version {
         for key in self.options.keys().chain(to.options.keys()).collect::<BTreeSet<_>>() {
             compare(key, self.options.get(key).cloned(), to.options.get(key).cloned());
         }
+        for name in self.env.keys().chain(to.env.keys()).collect::<BTreeSet<_>>() {
+            let quoted = |version: &Self| version.env.get(name).map(|value| format!("{value:?}"));
+            compare(&format!("env.{name}"), quoted(self), quoted(to));
+        }
         differences
     }
 
-    /// Returns whether another version has at most other code and arguments, which a running job may be able to take.
+    /// Returns whether another version differs at most in code, arguments and variables, which can change at a barrier.
     pub fn runs_like(&self, other: &Self) -> bool {
         (self.generation, self.parallelism, &self.options) == (other.generation, other.parallelism, &other.options)
     }
@@ -262,6 +269,7 @@ mod tests {
             bundle: BundleId::new(Digest::from_bytes([file; 32]), "a.mrb"),
             content: Some(Digest::from_bytes([content; 32])),
             args: Vec::new(),
+            env: BTreeMap::new(),
             parallelism: None,
             options: BTreeMap::new(),
             generation: 1,
@@ -303,6 +311,15 @@ mod tests {
                 assert_eq!(declaration.next_run(JOB, to).unwrap().from.as_deref(), Some(from));
             }
         }
+    }
+
+    #[test]
+    fn a_changed_variable_is_an_upgrade() {
+        let to = Version { env: BTreeMap::from([("REGION".to_owned(), "north".to_owned())]), ..version(1, 1) };
+        let plan = after(None).plan(Some(&to)).unwrap();
+
+        assert_eq!(plan.action, Action::Upgrade);
+        assert_eq!(plan.differences, [r#"env.REGION: unset -> "north""#]);
     }
 
     #[test]

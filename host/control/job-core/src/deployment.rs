@@ -63,6 +63,7 @@ impl Placement<'_> {
             components: components.map(|(name, component)| (name.clone(), component.clone())).collect(),
             graph_digest: spec.graph_digest,
             args: spec.args.clone(),
+            env: spec.env.clone(),
             default_parallelism: spec.default_parallelism,
             vertex: job_vertex.clone(),
             inputs: self.inputs(vertex, subtask),

@@ -10,7 +10,8 @@ use millrace_protocol::{
     TaskDeployment, TaskOrder, TaskReport, TaskSamples, TaskStats, UpgradeAnswer,
 };
 use millrace_types::{
-    AllocationId, AttemptId, CheckpointId, Digest, Failure, JobStatus, NodeId, SlotId, Takeover, TaskManagerId,
+    AllocationId, AttemptId, CheckpointId, Digest, Failure, JobEnvironment, JobStatus, NodeId, SlotId, Takeover,
+    TaskManagerId,
 };
 
 use crate::checkpoints::CompletedCheckpoint;
@@ -53,6 +54,7 @@ pub struct JobCode {
     pub graph_digest: Digest,
     /// Arguments of the builder.
     pub args: Vec<String>,
+    pub env: JobEnvironment,
     /// Parallelism of operators that do not set their own.
     pub default_parallelism: u32,
     /// States that the operators use.

@@ -164,7 +164,7 @@ impl Replacer {
         let (to, upgrade) = (turn.change.to.as_ref(), turn.declared.upgrade.as_ref());
         let in_place = to.filter(|to| upgrade.is_none() && run.version.runs_like(to));
         // The job shows whether its code was replaced, also if another leader has asked for that.
-        if let Some(to) = in_place.filter(|to| job.bundle == to.bundle && job.args == to.args) {
+        if let Some(to) = in_place.filter(|to| job.bundle == to.bundle && job.args == to.args && job.env == to.env) {
             return enter(Stage::Trying(Run { version: to.clone(), ..run.clone() }));
         }
         let heir = to.filter(|to| to.generation == run.version.generation);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use millrace_graph::JobGraph;
 use millrace_protocol::{ComponentRef, TaskSettings};
-use millrace_types::{Digest, Failure, JobId, LeaderEpoch, Takeover, TenantId, Timestamp};
+use millrace_types::{Digest, Failure, JobEnvironment, JobId, LeaderEpoch, Takeover, TenantId, Timestamp};
 
 use crate::checkpoints::{CheckpointOptions, StartFrom, StoredCheckpoint};
 use crate::requirements::ParallelismBounds;
@@ -88,6 +88,7 @@ pub struct JobSpec {
     pub graph_digest: Digest,
     /// Arguments of the run.
     pub args: Vec<String>,
+    pub env: JobEnvironment,
     /// Parallelism of operators that do not set their own.
     pub default_parallelism: u32,
     /// Number of the tasks' first attempts: higher than all numbers used before the JobManager restarted, so that older

@@ -8,6 +8,7 @@ pub(crate) mod claims;
 mod declarations;
 mod draining;
 pub(crate) mod dry_run;
+mod environment;
 mod explaining;
 mod failed_records;
 pub(crate) mod flame_requests;

@@ -9,10 +9,11 @@ mod retries;
 pub(crate) mod splits;
 mod upgrades;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use millrace_connector_api::SecretName;
 use millrace_job_core::{Command, Input, JobCore, JobSpec, JobView, RequestId, WriteId};
 use millrace_metadata_core::Command as MetadataCommand;
 use millrace_protocol::{ComponentRef, TaskSettings, ToTaskManager};
@@ -63,6 +64,7 @@ struct JobMaster {
     described: BTreeMap<CheckpointId, Described>,
     /// Upgrades without an outcome yet: the core handles one at a time.
     upgrades: BTreeMap<RequestId, PendingUpgrade>,
+    environment_secrets: watch::Sender<BTreeSet<SecretName>>,
     deletions: Deletions,
     inbox: MasterInbox,
     /// Whether all TaskManagers have been asked to compile the components of the running job.
@@ -88,6 +90,7 @@ impl Driven for JobMaster {
             }
             MasterInput::Upgrade { request, order, input } => {
                 self.upgrades.insert(request, *order);
+                self.publish_secret_names();
                 self.step_core(now, *input, out);
             }
             MasterInput::Collected(rows) => {

@@ -8,3 +8,4 @@ pub(crate) mod offers;
 pub(crate) mod planner;
 pub(crate) mod programs;
 pub(crate) mod sql;
+pub(crate) mod variables;

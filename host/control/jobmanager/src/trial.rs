@@ -4,7 +4,7 @@
 //! operator will receive, and what it will store. The new code then continues from the old code's state.
 //!
 //! Invariants:
-//! - A trial has no effect: its instances have no grants, and their state and output are discarded.
+//! - A trial has no effect: its instances have no grants or secrets, and their state and output are discarded.
 //! - New code is rejected for a failure only if the old code passes the same experiment, and if the new code passes it
 //!   without the old state. Anything that remains unclear is reported as unverified. A WASI program is also rejected if
 //!   it fails without the old state.
@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use millrace_connector_registry::environment::secret_names;
 use millrace_job_core::{JobCode, JobSpec};
 use millrace_protocol::TaskSamples;
 use millrace_types::{Failure, FailureKind, Grants};
@@ -28,7 +29,7 @@ use crate::clock;
 use crate::planning::bundle_store::BundleStore;
 use findings::Finding;
 use operator::Comparison;
-use runs::Version;
+use runs::{Version, first_error};
 use stages::Topology;
 use stored::Sample;
 
@@ -46,7 +47,7 @@ pub(crate) struct Trial {
 impl Trial {
     /// Returns a sentence for each operator whose state is unverified. Fails for a demonstrated mismatch.
     pub async fn run(self, samples: Vec<TaskSamples>) -> Result<Vec<String>, Failure> {
-        if self.running.args == self.new.args && self.has_same_components() {
+        if self.running.args == self.new.args && self.running.env == self.new.env && self.has_same_components() {
             return Ok(Vec::new());
         }
 
@@ -75,6 +76,7 @@ impl Trial {
             components: running.components.clone(),
             graph_digest: running.graph_digest,
             args: running.args.clone(),
+            env: running.env.clone(),
             default_parallelism: running.default_parallelism,
             states: BTreeMap::new(),
         };
@@ -99,11 +101,17 @@ impl Trial {
         let mut unverified = Vec::new();
         let mut new_errors = new_replays.values().filter_map(|replay| replay.run.error.as_ref());
         if is_program && let Some(error) = new_errors.find(|error| error.is_of_code) {
-            let has_old_passed = old_replays.values().all(|replay| replay.run.error.is_none());
+            let has_old_passed = first_error(&old_replays).is_none();
             if has_old_passed && !self.allows_mismatch {
                 return Err(broken_program(&error.message));
             }
             unverified.push(format!("the new program fails on recent records: {}", error.message));
+        }
+
+        if new.lacks_secrets()
+            && let Some(error) = first_error(&new_replays)
+        {
+            unverified.push(format!("the new code fails, perhaps because a trial has no secrets: {}", error.message));
         }
 
         for (uid, sample) in &operators {
@@ -119,6 +127,11 @@ impl Trial {
                 }
                 None => {}
             }
+        }
+
+        if secret_names(&running.env) != secret_names(&self.new.env) && operators.values().any(Sample::has_state) {
+            let why = "the new code gets other secrets, and a trial has none. Check that keys do not depend on them";
+            unverified.push(why.to_owned());
         }
         Ok(unverified)
     }

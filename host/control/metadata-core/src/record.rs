@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use millrace_types::{
-    BlobKey, BlobKind, BundleId, CheckpointId, Digest, Failure, JobId, JobStatus, LeaderEpoch, Quota, SnapshotKind,
-    Takeover, TenantId, Timestamp,
+    BlobKey, BlobKind, BundleId, CheckpointId, Digest, Failure, JobEnvironment, JobId, JobStatus, LeaderEpoch, Quota,
+    SnapshotKind, Takeover, TenantId, Timestamp,
 };
 use serde::{Deserialize, Serialize};
 
@@ -35,6 +35,8 @@ pub struct JobSubmission {
     pub bundle: BundleId,
     /// Arguments of the builder.
     pub args: Vec<String>,
+    #[serde(default, with = "millrace_types::named::only")]
+    pub env: JobEnvironment,
     /// Parallelism of nodes that do not set their own.
     pub default_parallelism: u32,
     /// Further options of the run, by name.
@@ -57,7 +59,7 @@ impl JobSubmission {
     pub fn bytes(&self) -> u64 {
         let args: usize = self.args.iter().map(String::len).sum();
         let settings: usize = self.settings.iter().map(|(key, value)| key.len() + value.len()).sum();
-        (self.name.len() + args + settings + self.stream_graph.len() + self.job_graph.len()) as u64
+        (self.name.len() + args + self.env.bytes() + settings + self.stream_graph.len() + self.job_graph.len()) as u64
     }
 }
 
@@ -67,6 +69,8 @@ pub struct JobCode {
     pub bundle: BundleId,
     /// Arguments of the builder.
     pub args: Vec<String>,
+    #[serde(default, with = "millrace_types::named::only")]
+    pub env: JobEnvironment,
     /// Parallelism of nodes that do not set their own.
     pub default_parallelism: u32,
     pub graph_digest: Digest,
@@ -79,8 +83,8 @@ pub struct JobCode {
 impl JobSubmission {
     /// Returns the submission with new code.
     pub(crate) fn with_code(&self, code: JobCode) -> Self {
-        let JobCode { bundle, args, default_parallelism, graph_digest, stream_graph, job_graph } = code;
-        Self { bundle, args, default_parallelism, graph_digest, stream_graph, job_graph, ..self.clone() }
+        let JobCode { bundle, args, env, default_parallelism, graph_digest, stream_graph, job_graph } = code;
+        Self { bundle, args, env, default_parallelism, graph_digest, stream_graph, job_graph, ..self.clone() }
     }
 }
 

@@ -62,6 +62,7 @@ fn history() -> Vec<Command> {
             name: "job".to_owned(),
             bundle: bundle.clone(),
             args: vec!["--input".to_owned()],
+            env: Default::default(),
             default_parallelism: 1,
             settings: Default::default(),
             graph_digest: digest,

@@ -36,6 +36,7 @@ mod table;
 mod task;
 mod upgrade;
 mod uploads;
+mod variables;
 mod waiting;
 
 pub(crate) use disk::CacheSpace;

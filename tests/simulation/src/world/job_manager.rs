@@ -139,6 +139,7 @@ impl World {
             components: std::collections::BTreeMap::new(),
             graph_digest: record.submission.graph_digest,
             args: Vec::new(),
+            env: Default::default(),
             default_parallelism: 1,
             first_attempt: record.highest_attempt + 1,
             recorded_attempts: attempts.take(self.job.graph.vertices.len()).collect(),

@@ -35,6 +35,7 @@ pub(crate) fn recorded_code(request: RequestId) -> RecordedCode {
     RecordedCode {
         bundle: bundle(),
         args: Vec::new(),
+        env: Default::default(),
         default_parallelism: 1,
         graph_digest: code_of(request),
         stream_graph: Bytes::new(),
@@ -81,6 +82,7 @@ impl World {
             name: "simulated".to_owned(),
             bundle: bundle(),
             args: Vec::new(),
+            env: Default::default(),
             default_parallelism: 1,
             settings: BTreeMap::new(),
             graph_digest: Digest::from_bytes([3; 32]),
@@ -108,6 +110,7 @@ impl World {
                     components: BTreeMap::new(),
                     graph_digest: code_of(request),
                     args: Vec::new(),
+                    env: Default::default(),
                     default_parallelism: 1,
                     states: BTreeMap::new(),
                 };

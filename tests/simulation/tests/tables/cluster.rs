@@ -209,6 +209,7 @@ fn new_record(number: u64, now: Timestamp) -> JobRecord {
         name: String::new(),
         bundle: BundleId::new(digest, "sql.mrb"),
         args: Vec::new(),
+        env: Default::default(),
         default_parallelism: 1,
         settings: BTreeMap::new(),
         graph_digest: digest,

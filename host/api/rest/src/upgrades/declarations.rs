@@ -36,6 +36,7 @@ fn version_of(stated: DeclaredVersion) -> Result<Version, RestError> {
         bundle: stated.jar_id,
         content: content.map_err(|_| RestError::bad_request("content must be 64 hexadecimal digits"))?,
         args: stated.program_args_list,
+        env: stated.env,
         parallelism: stated.parallelism,
         options: stated.flink_configuration,
         generation: stated.generation,

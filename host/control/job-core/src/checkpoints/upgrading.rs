@@ -277,6 +277,7 @@ impl Coordinator {
         job.view.graph = Arc::clone(&code.graph);
         job.spec.components.clone_from(&code.components);
         job.spec.args.clone_from(&code.args);
+        job.spec.env.clone_from(&code.env);
         job.spec.graph_digest = code.graph_digest;
         job.spec.default_parallelism = code.default_parallelism;
         self.upgraded_to = desired;
@@ -336,6 +337,7 @@ fn task_upgrade(job: &Job, task: Task, id: UpgradeId, states: &DeclaredStates, c
             components: components.map(|(name, component)| (name.clone(), component.clone())).collect(),
             graph_digest: code.graph_digest,
             args: code.args.clone(),
+            env: code.env.clone(),
             default_parallelism: code.default_parallelism,
             vertex,
         }

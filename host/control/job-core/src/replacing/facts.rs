@@ -18,6 +18,7 @@ pub struct JobFacts {
     pub status: JobStatus,
     pub bundle: BundleId,
     pub args: Vec<String>,
+    pub env: BTreeMap<String, String>,
     /// Whether all its tasks run, so that it can take a checkpoint.
     pub is_healthy: bool,
     pub is_periodic: bool,

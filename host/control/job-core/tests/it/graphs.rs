@@ -78,6 +78,7 @@ pub fn spec(graph: JobGraph) -> JobSpec {
         components: BTreeMap::from([("main".to_owned(), component(1)), ("other".to_owned(), component(2))]),
         graph_digest: Digest::from_bytes([3; 32]),
         args: vec!["--input".to_owned()],
+        env: Default::default(),
         default_parallelism: 1,
         first_attempt: 0,
         recorded_attempts,

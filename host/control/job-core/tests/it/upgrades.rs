@@ -49,6 +49,7 @@ fn code(graph: JobGraph) -> JobCode {
         components: BTreeMap::from([("main".to_owned(), component.clone()), ("other".to_owned(), component)]),
         graph_digest: NEW,
         args: vec!["--new".to_owned()],
+        env: Default::default(),
         default_parallelism: 1,
         states: BTreeMap::from([("count".to_owned(), vec![state])]),
     }

@@ -2,14 +2,17 @@
 //!
 //! Invariant: a dry run has no effect. Its output and timers are dropped, it has no state, and the instance is discarded.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use bytes::Bytes;
+use millrace_connector_registry::environment::without_secrets;
 use millrace_graph::{JobVertex, Segment};
 use millrace_protocol::{DeclaredStates, StateDeclaration};
-use millrace_sandbox::{HostError, LogLevel, LogSource, OpenSpec, OperatorHost, OperatorSpec};
+use millrace_sandbox::{GuestEnvironment, HostError, LogLevel, LogSource, OpenSpec, OperatorHost, OperatorSpec};
 use millrace_types::{
-    BATCH_BYTES, Failure, FailureKind, MIN_EVENT_TIME, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, TenantId,
-    TimerClock,
+    BATCH_BYTES, Failure, FailureKind, JobEnvironment, MIN_EVENT_TIME, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES,
+    TenantId, TimerClock,
 };
 
 use crate::clock;
@@ -19,14 +22,20 @@ use crate::planning::planner::Plan;
 /// Maximum size of an application's state declarations, in bytes: they are sent to its tasks.
 const DECLARED_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// Returns the states that an application declares, by operator uid.
+/// Returns the states that an application declares, by operator uid. A dry run has no secrets, so it also returns a
+/// warning if operators may have failed to open for that reason. Their tasks check the states when they switch.
 pub(crate) async fn declared_states(
     bundles: &BundleStore,
     tenant: &TenantId,
     plan: &Plan,
     args: &[String],
+    env: &JobEnvironment,
     parallelism: u32,
-) -> Result<DeclaredStates, Failure> {
+) -> Result<(DeclaredStates, Vec<String>), Failure> {
+    let environment = without_secrets(env);
+    let lacks_variables = environment.variables != env.variables;
+
+    let mut unverified = Vec::new();
     let mut declared = DeclaredStates::new();
     let mut bytes = 0;
     for vertex in &plan.job_graph.vertices {
@@ -47,7 +56,15 @@ pub(crate) async fn declared_states(
                 state_cache_bytes: STATE_CACHE_BYTES,
                 limits: component.limits.clone(),
             };
-            let opened = bundles.sandbox().open(&compiled, spec, Box::new(DryRunHost)).await.map_err(Failure::from)?;
+            let host = Box::new(DryRunHost { environment: Arc::clone(&environment) });
+            let opened = match bundles.sandbox().open(&compiled, spec, host).await {
+                Ok(opened) => opened,
+                Err(error) if lacks_variables => {
+                    unverified.push(format!("\"{}\" does not open without secrets: {}", vertex.name, error.message));
+                    continue;
+                }
+                Err(error) => return Err(error.into()),
+            };
             for state in opened.states() {
                 bytes += state.name.len() + state.fingerprint.len();
                 let Some(uid) = uid_of(vertex, state.node) else { continue };
@@ -64,7 +81,7 @@ pub(crate) async fn declared_states(
         let message = format!("the names and types of its states take {bytes} bytes, limit {DECLARED_BYTES_MAX}");
         return Err(Failure::new(FailureKind::InvalidApplication, message));
     }
-    Ok(declared)
+    Ok((declared, unverified))
 }
 
 fn uid_of(vertex: &JobVertex, node: NodeId) -> Option<&str> {
@@ -83,7 +100,9 @@ fn operators(vertex: &JobVertex, segment: &Segment) -> Vec<OperatorSpec> {
 }
 
 /// The host of an instance that processes nothing.
-struct DryRunHost;
+struct DryRunHost {
+    environment: Arc<GuestEnvironment>,
+}
 
 fn no_state() -> HostError {
     HostError::Contract("the operators access state before declaring it".to_owned())
@@ -91,6 +110,10 @@ fn no_state() -> HostError {
 
 #[async_trait]
 impl OperatorHost for DryRunHost {
+    fn environment(&self) -> Arc<GuestEnvironment> {
+        Arc::clone(&self.environment)
+    }
+
     async fn emit(&mut self, _: NodeId, _: u32, _: Bytes) -> Result<(), HostError> {
         Ok(())
     }

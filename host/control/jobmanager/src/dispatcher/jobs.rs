@@ -12,7 +12,7 @@ use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord, JobSubmission, Rejection};
 use millrace_protocol::LogRequest;
 use millrace_storage::{Manifest, StorageLocation};
-use millrace_types::{BundleId, Failure, JobId, JobStatus, StateBackendKind, TaskManagerId, VertexId};
+use millrace_types::{BundleId, Failure, JobEnvironment, JobId, JobStatus, StateBackendKind, TaskManagerId, VertexId};
 use tokio::time::Instant;
 
 use crate::checkpoints::shared_folder;
@@ -29,6 +29,7 @@ use crate::job::views::{current_view, live_tasks};
 use crate::job_master::inbox::MasterInput;
 use crate::planning::planner::Plan;
 use crate::planning::sql::idle_timeout;
+use crate::planning::variables;
 use crate::tenancy::kept;
 
 /// Limits on the number and total size of a run's arguments.
@@ -49,6 +50,8 @@ pub struct RunRequest {
     /// The component with the builder, if the client names one.
     pub entry: Option<String>,
     pub args: Vec<String>,
+    /// Environment variables, with their references to secrets.
+    pub env: BTreeMap<String, String>,
     /// The default parallelism of operators.
     pub parallelism: Option<u32>,
     pub options: BTreeMap<String, String>,
@@ -93,11 +96,7 @@ impl TenantDispatcher {
         mut request: RunRequest,
     ) -> Result<Submitted, DispatcherError> {
         let services = &self.services;
-        if let Some(path) = request.options.get_mut(RECOVERY_PATH).filter(|path| !path.contains('/'))
-            && let Ok(stored) = self.find_savepoint(path).await
-        {
-            *path = stored.location.to_string();
-        }
+        self.locate_savepoint(&mut request).await;
         self.add_default_options(id, &mut request).await?;
         let settings = RunSettings::parse(&request.options)?;
         settings.job_options(&services.options)?;
@@ -109,6 +108,7 @@ impl TenantDispatcher {
             services.folders.check_claim(&self.tenant, &start.from.location, request.job).await?;
         }
         let (plan, parallelism) = self.planned(id, &request, &settings).await?;
+        let env = self.environment_of(&plan, &request.env).await?;
         if let Some(start) = &start_from {
             // The JobMaster checks this again; here the client learns of a mismatch at once.
             fit_graph(&plan.job_graph, &start.from.checkpoint, start.allow_non_restored_state)?;
@@ -134,7 +134,7 @@ impl TenantDispatcher {
         }
         let starts = match is_new {
             true => {
-                let run = (request.args.as_slice(), parallelism);
+                let run = (request.args.as_slice(), &env, parallelism);
                 self.decide_starts(job, (&plan, run), from, &folder, checkpoints.interval_ms.is_some()).await?
             }
             false => SourceStarts::read(&services.options.storage, &folder).await?.unwrap_or_default(),
@@ -153,6 +153,7 @@ impl TenantDispatcher {
             name,
             bundle: id.clone(),
             args: request.args,
+            env,
             default_parallelism: parallelism,
             settings: portable_options(request.options),
             graph_digest: plan.graph_digest,
@@ -197,6 +198,15 @@ impl TenantDispatcher {
         Ok(Submitted { job, notes })
     }
 
+    /// If a run starts from the name of a stored savepoint, replaces the name by its location.
+    async fn locate_savepoint(&self, request: &mut RunRequest) {
+        if let Some(path) = request.options.get_mut(RECOVERY_PATH).filter(|path| !path.contains('/'))
+            && let Ok(stored) = self.find_savepoint(path).await
+        {
+            *path = stored.location.to_string();
+        }
+    }
+
     /// Starts the JobMaster of a job that was just recorded.
     async fn launch(
         &self,
@@ -221,7 +231,7 @@ impl TenantDispatcher {
     async fn decide_starts(
         &self,
         job: JobId,
-        (plan, (args, default_parallelism)): (&Plan, (&[String], u32)),
+        (plan, (args, env, default_parallelism)): (&Plan, (&[String], &JobEnvironment, u32)),
         from: Option<&CompletedCheckpoint>,
         folder: &StorageLocation,
         is_checkpointed: bool,
@@ -234,6 +244,7 @@ impl TenantDispatcher {
             settings: &services.calls.settings_of(&self.tenant, None),
             components: &plan.components,
             args,
+            env,
             default_parallelism,
             graph_digest: plan.graph_digest,
         };
@@ -400,7 +411,7 @@ fn no_such_job(job: JobId) -> DispatcherError {
 }
 
 impl RunRequest {
-    /// Limits the size of the run's arguments and options, which the metadata log records.
+    /// Limits the size of the run's arguments and options, which the metadata log records, and checks its variables.
     pub(crate) fn check_size(&self) -> Result<(), DispatcherError> {
         let bytes: usize = self.args.iter().map(String::len).sum();
         if self.args.len() > ARGS_MAX || bytes > ARGS_BYTES_MAX {
@@ -418,7 +429,7 @@ impl RunRequest {
                 return Err(DispatcherError::Invalid(text));
             }
         }
-        Ok(())
+        variables::check(&self.env).map_err(DispatcherError::Invalid)
     }
 
     /// Checks that the requested entry component matches the bundle's entry.

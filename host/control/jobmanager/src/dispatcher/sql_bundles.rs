@@ -9,7 +9,7 @@ use millrace_graph::NativeConnector;
 use millrace_metadata_core::BundleRecord;
 use millrace_sandbox::Sandbox;
 use millrace_storage::{Application, Capabilities, ComponentSpec, Manifest, digest_of, write_bundle};
-use millrace_types::{BundleId, Digest, Failure};
+use millrace_types::{BundleId, Digest, Failure, JobEnvironment};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::bundles::no_such_bundle;
@@ -61,6 +61,7 @@ impl TenantDispatcher {
             settings: &self.services.calls.settings_of(&self.tenant, None),
             components: &BTreeMap::new(),
             args: &[],
+            env: &JobEnvironment::default(),
             default_parallelism: 1,
             graph_digest: digest_of(&[]),
         };

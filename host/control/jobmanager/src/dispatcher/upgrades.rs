@@ -32,6 +32,8 @@ pub struct UpgradeRequest {
     pub bundle: BundleId,
     /// New arguments of the application; by default those of the running job.
     pub args: Option<Vec<String>>,
+    /// Replaces all environment variables; by default the job keeps them.
+    pub env: Option<BTreeMap<String, String>>,
     /// New default parallelism of operators; `None`: unchanged.
     pub parallelism: Option<u32>,
     /// Whether a restart may drop the state of operators that the new code does not have.
@@ -70,6 +72,7 @@ impl TenantDispatcher {
         };
         let run = RunRequest {
             args,
+            env: request.env.clone().unwrap_or_else(|| submission.env.variables.clone()),
             parallelism: Some(request.parallelism.unwrap_or(submission.default_parallelism)),
             // A parallelism in this request replaces the earlier per-vertex overrides.
             options: if request.parallelism.is_some() { with_overrides(options, None) } else { options },
@@ -116,12 +119,14 @@ impl TenantDispatcher {
         let settings = RunSettings::parse(&run.options)?;
         let (plan, parallelism) = self.planned(bundle, run, &settings).await?;
         check_columns_continue(record, &plan.stream_graph)?;
-        let states =
-            dry_run::declared_states(&self.services.bundles, &self.tenant, &plan, &run.args, parallelism).await?;
+        let env = self.environment_of(&plan, &run.env).await?;
+        let (states, unverified) =
+            dry_run::declared_states(&self.services.bundles, &self.tenant, &plan, &run.args, &env, parallelism).await?;
         let encode = |error: postcard::Error| DispatcherError::Internal(format!("a graph cannot be encoded: {error}"));
         let recorded = RecordedCode {
             bundle: bundle.clone(),
             args: run.args.clone(),
+            env: env.clone(),
             default_parallelism: parallelism,
             graph_digest: plan.graph_digest,
             stream_graph: Bytes::from(postcard::to_stdvec(&plan.stream_graph).map_err(encode)?),
@@ -138,10 +143,11 @@ impl TenantDispatcher {
             components: plan.components,
             graph_digest: plan.graph_digest,
             args: run.args.clone(),
+            env,
             default_parallelism: parallelism,
             states,
         };
-        Ok(PendingUpgrade { recorded, code: Box::new(code), manifest: plan.manifest, restart_because })
+        Ok(PendingUpgrade { recorded, code: Box::new(code), manifest: plan.manifest, restart_because, unverified })
     }
 
     /// Returns a reason for a restart if a guest source now lists different splits. Running readers keep their old

@@ -78,6 +78,7 @@ pub(crate) fn job_spec(
         components,
         graph_digest: submission.graph_digest,
         args: submission.args.clone(),
+        env: submission.env.clone(),
         default_parallelism: submission.default_parallelism,
         first_attempt: next_attempt
             .ok_or_else(|| DispatcherError::Internal("the job has used up its attempt numbers".to_owned()))?,

@@ -1,9 +1,10 @@
 //! The jobs that have a JobMaster in this process, and those that ended most recently.
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use millrace_connector_api::SecretName;
 use millrace_job_core::JobView;
 use millrace_types::{JobId, TenantId};
 use tokio::sync::watch;
@@ -25,6 +26,8 @@ pub(crate) struct JobEntry {
     /// Whether the job fails if it loses its tasks together with its leader.
     pub(crate) repeats_output: bool,
     pub(crate) autoscaling: watch::Sender<AutoscalingReport>,
+    /// The secrets that all of its tasks may read.
+    pub(crate) environment_secrets: watch::Receiver<BTreeSet<SecretName>>,
 }
 
 #[derive(Default)]

@@ -55,6 +55,8 @@ pub(crate) struct PendingUpgrade {
     pub(crate) manifest: Arc<Manifest>,
     /// Why the upgrade needs a restart, if it does.
     pub(crate) restart_because: Option<String>,
+    /// What the dry run could not check.
+    pub(crate) unverified: Vec<String>,
 }
 
 impl PendingUpgrade {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use millrace_connector_registry::environment::secret_names;
 use millrace_job_core::{Input, JobCore, JobSpec};
 use millrace_metadata_core::Command as MetadataCommand;
 use millrace_resource_core::{Input as ResourceInput, JobProfile};
@@ -56,6 +57,7 @@ impl Launcher {
         let tenant = spec.tenant.clone();
         let autoscaling = watch::Sender::default();
         let repeats_output = spec.options.repeats_output;
+        let environment_secrets = watch::Sender::new(secret_names(&spec.env));
         let entry = JobEntry {
             repeats_output,
             tenant,
@@ -63,6 +65,7 @@ impl Launcher {
             view: view.clone(),
             results: results.clone(),
             autoscaling,
+            environment_secrets: environment_secrets.subscribe(),
         };
         if !self.registry.insert_new(spec.job, entry) {
             // Two requests submitted the same job at once, and the other request has started it.
@@ -86,6 +89,7 @@ impl Launcher {
             results,
             described: BTreeMap::new(),
             upgrades: BTreeMap::new(),
+            environment_secrets,
             deletions: Deletions::default(),
             inbox,
             warmed: false,

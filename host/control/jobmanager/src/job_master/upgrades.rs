@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use millrace_connector_registry::environment::secret_names;
 use millrace_job_core::{Input, JobCode, JobSpec, RequestId, UpgradeEnd};
 use millrace_protocol::TaskSamples;
 use millrace_types::{Failure, TriggerId};
@@ -11,6 +12,13 @@ use crate::job::operations::{OperationKey, Outcome};
 use crate::trial::Trial;
 
 impl JobMaster {
+    /// Lets the tasks read the secrets of the running code, and of the code that they are asked to prepare.
+    pub(super) fn publish_secret_names(&self) {
+        let mut names = secret_names(&self.spec.env);
+        names.extend(self.upgrades.values().flat_map(|order| secret_names(&order.code.env)));
+        self.environment_secrets.send_replace(names);
+    }
+
     pub(super) fn try_upgrade(&self, request: RequestId, samples: Vec<TaskSamples>, allows_mismatch: bool) {
         let Some(order) = self.upgrades.get(&request) else { return };
         let bundles = self.splits.bundles.clone();
@@ -30,15 +38,18 @@ impl JobMaster {
         let outcome = match result {
             Ok(UpgradeEnd::Upgraded { checkpoint, unverified }) => {
                 tracing::info!(job = %self.spec.job, %checkpoint, bundle = %order.recorded.bundle, "the job was upgraded");
-                let JobCode { graph, components, graph_digest, args, default_parallelism, states: _ } = *order.code;
+                let JobCode { graph, components, graph_digest, args, env, default_parallelism, states: _ } =
+                    *order.code;
                 self.manifest = order.manifest;
                 let old = (*self.spec).clone();
-                self.spec = Arc::new(JobSpec { graph, components, graph_digest, args, default_parallelism, ..old });
+                self.spec =
+                    Arc::new(JobSpec { graph, components, graph_digest, args, env, default_parallelism, ..old });
                 // Spare TaskManagers have compiled only the old code.
                 self.warming.job_runs(&self.spec);
-                Outcome::Upgraded { checkpoint: checkpoint.0, unverified }
+                Outcome::Upgraded { checkpoint: checkpoint.0, unverified: [order.unverified, unverified].concat() }
             }
             Ok(UpgradeEnd::Fits { unverified }) => {
+                let unverified = [order.unverified, unverified].concat();
                 Outcome::RestartNeeded { reason: order.restart_because.unwrap_or_default(), unverified }
             }
             Err(failure) => {
@@ -46,6 +57,8 @@ impl JobMaster {
                 Outcome::Failed(Box::new(failure))
             }
         };
+        self.publish_secret_names();
+
         let trigger = TriggerId::from_bytes(request.0.to_be_bytes());
         let key = OperationKey { tenant: self.spec.tenant.clone(), job: Some(self.spec.job), trigger };
         self.operations.end(&key, |_| outcome);

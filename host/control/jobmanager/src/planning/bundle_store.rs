@@ -132,6 +132,7 @@ impl BundleStore {
             settings: &spec.settings.tenant,
             components: &spec.components,
             args: &spec.args,
+            env: &spec.env,
             default_parallelism: spec.default_parallelism,
             graph_digest: spec.graph_digest,
         }

@@ -109,7 +109,7 @@ impl TenantStatements {
             // A restart would be of no use to the reader (`streaming_queries.rs`), and would hide the failure.
             options.entry(RESTART_STRATEGY.to_owned()).or_insert_with(|| "none".to_owned());
         }
-        let run = RunRequest { job, entry: None, args, parallelism: request.parallelism, options, replaces: None };
+        let run = RunRequest { job, args, parallelism: request.parallelism, options, ..RunRequest::default() };
         let Submitted { job, notes } = match self.resume_with_all_state(request, context, &run).await? {
             Some(submitted) => submitted,
             None => self.run_in_sql_bundle(request.functions.as_deref(), &run).await?,

@@ -106,6 +106,7 @@ impl TenantTables {
             bundle: self.dispatcher().sql_bundle(version.query.functions.as_deref()).await?,
             content: None,
             args,
+            env: Default::default(),
             parallelism: version.parallelism,
             options,
             generation: 0,

@@ -1,6 +1,7 @@
 //! Answers the calls of connectors.
 //!
-//! Invariant: a secret leaves this process only for a vertex of an unfinished job whose connectors name it.
+//! Invariant: a secret leaves this process only for a vertex of an unfinished job whose connectors or environment
+//! name it.
 
 use std::sync::Arc;
 
@@ -135,6 +136,10 @@ impl Calls {
     ) -> Result<(), DispatcherError> {
         let graph = self.graph_of(tenant, job)?;
         let secret = SecretName::new(name).map_err(DispatcherError::Invalid)?;
+        if self.registry.get(job).is_some_and(|entry| entry.environment_secrets.borrow().contains(&secret)) {
+            return Ok(());
+        }
+
         let mut nodes = graph.vertices.iter().filter(|known| known.id == vertex).flat_map(|vertex| &vertex.nodes);
         let is_named = nodes.any(|(_, node)| match &node.kind {
             NodeKind::NativeSource(connector)

@@ -28,7 +28,7 @@ pub(super) enum Finding {
 
 pub(super) struct RunError {
     pub message: String,
-    /// False if a limit or a denied request may have caused it.
+    /// False if a limit, a denied request or a missing secret may have caused it.
     pub is_of_code: bool,
 }
 

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::ops::Bound;
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_sandbox::{HostError, LogLevel, LogSource, OperatorHost};
+use millrace_sandbox::{GuestEnvironment, HostError, LogLevel, LogSource, OperatorHost};
 use millrace_types::{NodeId, Timer, TimerClock};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView, Change, read_changes, read_keys, read_timer_changes};
 
@@ -30,6 +31,7 @@ pub(super) struct TrialHost {
     pub timers: BTreeMap<NodeId, BTreeSet<Timer>>,
     pub outputs: Outputs,
     pub now_ms: i64,
+    pub environment: Arc<GuestEnvironment>,
     pub written_bytes: usize,
 }
 
@@ -62,6 +64,10 @@ fn with_prefix<'a>(
 
 #[async_trait]
 impl OperatorHost for TrialHost {
+    fn environment(&self) -> Arc<GuestEnvironment> {
+        Arc::clone(&self.environment)
+    }
+
     async fn emit(&mut self, node: NodeId, port: u32, batch: Bytes) -> Result<(), HostError> {
         let batch = self.admit(batch)?;
         if !batch.is_empty() {

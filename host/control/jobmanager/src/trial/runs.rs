@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use millrace_connector_registry::environment::{secret_names, without_secrets};
 use millrace_inspect::StateType;
 use millrace_job_core::JobCode;
 use millrace_sandbox::{
@@ -58,6 +59,11 @@ impl Replay<'_> {
 }
 
 impl<'a> Version<'a> {
+    /// Returns whether its tasks get secrets, which it has to do without here.
+    pub fn lacks_secrets(self) -> bool {
+        !secret_names(&self.code.env).is_empty()
+    }
+
     /// Passes records through all stages. Returns the results by the uid of each stage's first operator.
     pub async fn replay(self, topology: &'a Topology, records: &SourceRecords) -> BTreeMap<String, Replay<'a>> {
         let mut replays = BTreeMap::new();
@@ -93,7 +99,8 @@ impl<'a> Version<'a> {
         if let Err(error) = drive(&mut instance, stage, input, &mut run).await {
             use GuestErrorKind::{Panic, Returned, Trap, Unflushed};
             let is_thrown = matches!(error.kind, Trap | Panic | Returned | Unflushed);
-            run.error = Some(RunError { is_of_code: is_thrown && !instance.has_met_outage(), message: error.message });
+            let is_of_code = is_thrown && !instance.has_met_outage() && !self.lacks_secrets();
+            run.error = Some(RunError { is_of_code, message: error.message });
         }
 
         let host = instance.into_host();
@@ -116,9 +123,15 @@ impl<'a> Version<'a> {
             state_cache_bytes: STATE_CACHE_BYTES,
             limits: SandboxLimits { grants: Grants::default(), ..component.limits.clone() },
         };
-        let host = Box::new(TrialHost { now_ms: self.now_ms, ..TrialHost::default() });
+        let environment = without_secrets(&self.code.env);
+        let host = Box::new(TrialHost { now_ms: self.now_ms, environment, ..TrialHost::default() });
         Box::pin(self.bundles.sandbox().open(&compiled, spec, host)).await.map_err(|error| error.message)
     }
+}
+
+/// Returns the error of a stage that has failed in a replay.
+pub(super) fn first_error<'a>(replays: &'a BTreeMap<String, Replay<'_>>) -> Option<&'a RunError> {
+    replays.values().find_map(|replay| replay.run.error.as_ref())
 }
 
 /// Returns the records for a node, and whether each of its edges has some.

@@ -55,6 +55,7 @@ pub fn submission(job: u32, bundle: u32) -> JobSubmission {
         name: "job".to_owned(),
         bundle: self::bundle(bundle, &[]).id,
         args: vec!["--input".to_owned()],
+        env: Default::default(),
         default_parallelism: 2,
         settings: BTreeMap::new(),
         graph_digest: digest(0),
@@ -101,6 +102,7 @@ pub fn complete_upgrade(tenant: &TenantId, job: u32, epoch: u64, checkpoint: u64
     let code = JobCode {
         bundle: self::bundle(bundle, &[]).id,
         args: vec!["--new".to_owned()],
+        env: Default::default(),
         default_parallelism: 2,
         graph_digest: digest(7),
         stream_graph: Bytes::from_static(b"new stream"),

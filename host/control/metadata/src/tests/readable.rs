@@ -113,6 +113,7 @@ fn story(wild: &Wild) -> Vec<Command> {
         name: wild.text(4),
         bundle: bundle.id.clone(),
         args: wild.texts.clone(),
+        env: Default::default(),
         default_parallelism: wild.number as u32,
         settings: wild.texts.iter().map(|text| (text.clone(), wild.text(5))).collect(),
         graph_digest: digest(3),
@@ -125,6 +126,7 @@ fn story(wild: &Wild) -> Vec<Command> {
     let code = JobCode {
         bundle: bundle.id.clone(),
         args: vec![wild.text(6)],
+        env: Default::default(),
         default_parallelism: 1,
         graph_digest: digest(4),
         stream_graph: wild.bytes(),

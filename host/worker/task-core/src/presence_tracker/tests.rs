@@ -43,6 +43,7 @@ fn deployment(attempt: AttemptId, granted: AllocationId, sink: &str) -> TaskDepl
         components: BTreeMap::new(),
         graph_digest: Digest::from_bytes([0; 32]),
         args: vec![],
+        env: Default::default(),
         default_parallelism: 1,
         vertex: JobVertex {
             id: attempt.vertex,

@@ -26,7 +26,7 @@ const WINDOW_RECORDS: u64 = 1_000;
 const JSON_BYTES_MAX: usize = 900_000;
 
 /// Maximum length of a record in an error, in characters.
-const SHOWN_CHARS_MAX: usize = 1_000;
+pub(crate) const SHOWN_CHARS_MAX: usize = 1_000;
 
 /// How long a task that fails waits for the leader to store the record.
 const FAILING_TIMEOUT: Duration = Duration::from_secs(5);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_protocol::{DataCounter, DeclaredStates, OperatorCounter, TaskGauge, WatermarkSettings};
-use millrace_sandbox::{HostError, LogLevel, LogSource, OperatorHost};
+use millrace_sandbox::{GuestEnvironment, HostError, LogLevel, LogSource, OperatorHost};
 use millrace_state::{EntryKeys, Journal, SegmentStates, StateDescriptor, StateError, StateId, TimerKey};
 use millrace_types::{Accumulated, EventTime, Failure, FailureKind, NodeId, RECORD_BYTES_MAX, Timer, TimerClock};
 use millrace_wire::{BatchError, BatchView, Change, read_changes, read_timer_changes};
@@ -269,6 +269,10 @@ fn bad_batch(call: &str, error: &BatchError) -> Failure {
 
 #[async_trait]
 impl OperatorHost for SegmentHost {
+    fn environment(&self) -> Arc<GuestEnvironment> {
+        self.shared.variables().resolved
+    }
+
     fn guest_options(&self) -> Vec<String> {
         let future = self.watermarks.future_ms_max.map(|ms| format!("millrace.future-ms-max={ms}"));
         let restored = self.watermarks.restored_max.map(|time| format!("millrace.restored-watermark-max={time}"));

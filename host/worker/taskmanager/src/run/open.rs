@@ -360,11 +360,11 @@ impl Opener<'_> {
             millrace_connector_registry::source(connector).ok().filter(|source| source.order() == SplitOrder::Whole)?;
         let mut reader = source.reader(SourceContext { log: Arc::new(NoLog), ..context.clone() }).ok()?;
         prepare_reader(self.task, context.node, &mut *reader);
-        Some(Previewer::new(self.task, context.node, reader))
+        Some(Previewer::new(self.task, context.node, reader, Arc::clone(self.shared)))
     }
 
     /// Returns what the task's connectors may access.
-    fn policy(&self) -> AccessPolicy {
+    pub(crate) fn policy(&self) -> AccessPolicy {
         let TaskDeployment { tenant, settings, attempt, .. } = self.task;
         let mut policy =
             self.environment.policy.of_tenant(tenant, &settings.tenant, Some((attempt.job, attempt.vertex)));
@@ -374,10 +374,11 @@ impl Opener<'_> {
 
     /// Returns the code from which connectors that run as guests are loaded.
     fn code(&self) -> JobComponents<'_> {
-        let TaskDeployment { tenant, settings, components, args, default_parallelism, graph_digest, .. } = self.task;
+        let TaskDeployment { tenant, settings, components, args, env, default_parallelism, graph_digest, .. } =
+            self.task;
         let (loader, settings) = (&self.environment.components, &settings.tenant);
         let (default_parallelism, graph_digest) = (*default_parallelism, *graph_digest);
-        JobComponents { loader, tenant, settings, components, args, default_parallelism, graph_digest }
+        JobComponents { loader, tenant, settings, components, args, env, default_parallelism, graph_digest }
     }
 
     async fn open_operator(

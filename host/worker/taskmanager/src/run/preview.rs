@@ -6,20 +6,21 @@
 //!   when an operator uses state or fails, the result is the lowest time.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{PollStatus, SourceReader, TaskLog};
 use millrace_graph::StreamEdge;
 use millrace_protocol::TaskDeployment;
-use millrace_sandbox::{HostError, LogLevel, LogSource, OperatorHost, OperatorInstance};
+use millrace_sandbox::{GuestEnvironment, HostError, LogLevel, LogSource, OperatorHost, OperatorInstance};
 use millrace_task_core::lookahead::Preview;
 use millrace_types::{BATCH_BYTES, EventTime, Failure, MAX_EVENT_TIME, MIN_EVENT_TIME, NodeId, TimerClock};
 use millrace_wire::{BatchBuilder, BatchView};
 
 use crate::run::guest::GuestPlan;
 use crate::run::outlet::NATIVE_PORT;
-use crate::run::shared::wall_clock_ms;
+use crate::run::shared::{TaskShared, wall_clock_ms};
 
 /// Maximum number of polls of a split whose records are filtered out before they reach a generator.
 const POLLS_MAX: usize = 16;
@@ -44,6 +45,7 @@ pub(crate) struct Previewer {
     edges: Vec<StreamEdge>,
     /// Each instance with its operators.
     instances: Vec<(BTreeSet<NodeId>, OperatorInstance<PreviewHost>)>,
+    shared: Arc<TaskShared>,
 }
 
 /// What a generator has emitted for a split.
@@ -62,7 +64,12 @@ impl Seen {
 }
 
 impl Previewer {
-    pub(crate) fn new(task: &TaskDeployment, source: NodeId, reader: Box<dyn SourceReader>) -> Self {
+    pub(crate) fn new(
+        task: &TaskDeployment,
+        source: NodeId,
+        reader: Box<dyn SourceReader>,
+        shared: Arc<TaskShared>,
+    ) -> Self {
         let generators = task.settings.watermark_holds.looking_ahead.clone();
         let mut needed = generators.clone();
         let mut edges = task.vertex.chained_edges.clone();
@@ -74,7 +81,7 @@ impl Previewer {
 
         edges.retain(|edge| needed.contains(&edge.target));
         let future_ms_max = task.settings.watermarks.future_ms_max;
-        Self { source, reader, generators, future_ms_max, edges, instances: Vec::new() }
+        Self { source, reader, generators, future_ms_max, edges, instances: Vec::new(), shared }
     }
 
     /// Returns a watermark that makes no record of a split late. `plans` describes the task's guest segments.
@@ -113,7 +120,12 @@ impl Previewer {
 
             let nodes: BTreeSet<_> = spec.operators.iter().map(|operator| operator.node).collect();
             if !nodes.is_empty() {
-                let host = PreviewHost { nodes: nodes.clone(), output: Vec::new(), watermarks: BTreeMap::new() };
+                let host = PreviewHost {
+                    nodes: nodes.clone(),
+                    output: Vec::new(),
+                    watermarks: BTreeMap::new(),
+                    environment: self.shared.variables().resolved,
+                };
                 let instance = Box::pin(plan.sandbox.open(&plan.component, spec, Box::new(host))).await?;
                 self.instances.push((nodes, instance));
             }
@@ -203,6 +215,7 @@ struct PreviewHost {
     nodes: BTreeSet<NodeId>,
     output: Vec<(NodeId, u32, BatchView)>,
     watermarks: BTreeMap<NodeId, EventTime>,
+    environment: Arc<GuestEnvironment>,
 }
 
 fn no_state() -> HostError {
@@ -220,6 +233,10 @@ impl PreviewHost {
 
 #[async_trait]
 impl OperatorHost for PreviewHost {
+    fn environment(&self) -> Arc<GuestEnvironment> {
+        Arc::clone(&self.environment)
+    }
+
     async fn emit(&mut self, node: NodeId, port: u32, batch: Bytes) -> Result<(), HostError> {
         self.check(node)?;
         let batch = BatchView::parse(batch).map_err(|error| HostError::Contract(error.to_string()))?;

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use millrace_connector_api::UsedSecrets;
 use millrace_inspect::{StateType, Structure};
 use millrace_protocol::{InputSample, StateSample, TaskSamples, TimerSample};
 use millrace_state::{StateDescriptor, StateId, split_state_key, state_key};
@@ -72,12 +73,16 @@ impl RecentInput {
     }
 }
 
-/// Samples the state of each operator, while the task keeps running.
+/// Samples the state of each operator, while the task keeps running. Samples that contain a secret of the job's
+/// environment are withheld, because the leader could not redact it from the trial's errors.
 pub(crate) async fn collect(
-    inputs: Vec<InputSample>,
+    mut inputs: Vec<InputSample>,
     segments: &[StoredSegment],
     room_bytes: usize,
+    secrets: &UsedSecrets,
 ) -> Result<TaskSamples, Failure> {
+    inputs.retain(|input| !secrets.has_environment_secret(&input.batch));
+
     let mut operators = Vec::new();
     for segment in segments {
         operators.extend(Operator::all_of(&segment.state));
@@ -86,7 +91,12 @@ pub(crate) async fn collect(
     let share_bytes = room_bytes / operators.len().max(1);
     let mut samples = TaskSamples { inputs, operators: BTreeMap::new() };
     for operator in operators {
-        let sample = operator.sample(share_bytes).await?;
+        let mut sample = operator.sample(share_bytes).await?;
+        let entries = sample.entries.iter().map(|(_, batch)| batch);
+        let timer_keys = sample.timers.iter().map(|timer| &timer.key);
+        if entries.chain(timer_keys).any(|bytes| secrets.has_environment_secret(bytes)) {
+            sample = StateSample { is_partial: true, ..StateSample::default() };
+        }
         samples.operators.insert(operator.uid, sample);
     }
     Ok(samples)

@@ -13,6 +13,7 @@ use crate::allowance::Allowance;
 use crate::log::{Level, TaskLog};
 use crate::metrics::TaskMetrics;
 use crate::run::stop::{StopSignal, Stopper, stop_signal};
+use crate::run::variables::Variables;
 
 /// How often a task that keeps pausing says so.
 const PAUSE_LOG_INTERVAL: Duration = Duration::from_secs(600);
@@ -73,8 +74,9 @@ pub(crate) struct TaskShared {
     name: String,
     pub metrics: Arc<TaskMetrics>,
     log: TaskLog,
-    /// What the task's connectors have read of its tenant's secrets.
+    /// What the task has read of its tenant's secrets.
     pub secrets: UsedSecrets,
+    variables: Mutex<Variables>,
     /// The oldest checkpoint for which a sink has output that is not committed.
     pub uncommitted: watch::Sender<Option<CheckpointId>>,
     pub allowance: Allowance,
@@ -99,6 +101,7 @@ impl TaskShared {
             metrics,
             log,
             secrets: UsedSecrets::default(),
+            variables: Mutex::default(),
             uncommitted: watch::Sender::default(),
             allowance,
             pause_logged_at,
@@ -115,6 +118,15 @@ impl TaskShared {
 
     pub(crate) fn with_allowance(self, allowance: Allowance) -> Self {
         Self { allowance, ..self }
+    }
+
+    pub(crate) fn variables(&self) -> Variables {
+        self.variables.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Sets the environment of the instances that open from now on.
+    pub(crate) fn set_variables(&self, variables: Variables) {
+        *self.variables.lock().unwrap_or_else(PoisonError::into_inner) = variables;
     }
 
     /// Counts processor time for the task and its tenant.

@@ -38,6 +38,7 @@ use crate::run::source::SourceDriver;
 use crate::run::stop::{Stop, StopSignal};
 use crate::run::upgrade::Upgrades;
 use crate::run::uploads::{TaskCopies, UploadPlan, Uploads, Writer};
+use crate::run::variables::Variables;
 use crate::run::waiting::Waiter;
 
 /// Maximum time for removing unfinished output.
@@ -244,6 +245,8 @@ impl Body {
             report(environment, shared, ExecutionState::Running).await?;
             return self.end_again(&opener, writers).await;
         }
+        let secrets = opener.policy().secrets;
+        shared.set_variables(Box::pin(Variables::resolve(&task.env, &secrets)).await?);
         let chains = Box::pin(opener.open_segments(writers, &mut self.chain)).await?;
         if let Some(restore) = &task.restore {
             copies.restored(restore.checkpoint, &chains, shared);
@@ -259,7 +262,7 @@ impl Body {
         });
         let orders = links.orders.clone();
         let outbound = environment.outbound.clone();
-        let upgrades = Upgrades::new(Arc::clone(environment), task.tenant.clone(), Arc::clone(shared));
+        let upgrades = Upgrades::new(Arc::clone(environment), task.tenant.clone(), secrets, Arc::clone(shared));
         let crash_points = environment.crash_points.clone();
         let uids = task.vertex.nodes.iter().map(|(id, node)| (*id, node.uid.clone())).collect();
         let mut snapshots = Snapshots { outbound: outbound.clone(), uploads, crash_points, upgrades, uids };

@@ -9,6 +9,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use millrace_connector_api::Secrets;
 use millrace_protocol::{DeclaredStates, TaskCode, TaskUpgrade, ToJobManager, UpgradeAnswer, UpgradeId, UpgradeOrder};
 use millrace_sandbox::CompiledComponent;
 use millrace_types::{Failure, FailureKind, TenantId};
@@ -19,6 +20,7 @@ use crate::components::Held;
 use crate::run::chain::Chain;
 use crate::run::open::TaskEnvironment;
 use crate::run::shared::{TaskError, TaskShared};
+use crate::run::variables::Variables;
 use crate::run::{samples, state_check};
 
 /// Compiled components, by name.
@@ -30,7 +32,7 @@ struct Prepared {
     /// `None` if the state is only checked.
     code: Option<TaskCode>,
     checks_keys: bool,
-    components: oneshot::Receiver<Compiled>,
+    ready: oneshot::Receiver<(Compiled, Variables)>,
     preparing: JoinHandle<()>,
 }
 
@@ -44,6 +46,7 @@ impl Drop for Prepared {
 pub(crate) struct Upgrades {
     environment: Arc<TaskEnvironment>,
     tenant: TenantId,
+    secrets: Secrets,
     shared: Arc<TaskShared>,
     prepared: Option<Prepared>,
     /// The components of the last upgrade. Holding them keeps them in the cache.
@@ -51,8 +54,13 @@ pub(crate) struct Upgrades {
 }
 
 impl Upgrades {
-    pub(crate) fn new(environment: Arc<TaskEnvironment>, tenant: TenantId, shared: Arc<TaskShared>) -> Self {
-        Self { environment, tenant, shared, prepared: None, running: Compiled::new() }
+    pub(crate) fn new(
+        environment: Arc<TaskEnvironment>,
+        tenant: TenantId,
+        secrets: Secrets,
+        shared: Arc<TaskShared>,
+    ) -> Self {
+        Self { environment, tenant, secrets, shared, prepared: None, running: Compiled::new() }
     }
 
     /// Executes an order of the JobMaster. A new order to prepare discards earlier preparations.
@@ -87,7 +95,8 @@ impl Upgrades {
         }
         let (environment, tenant) = (Arc::clone(&self.environment), self.tenant.clone());
         let (wanted, reader) = (upgrade.code.clone(), upgrade.reader.clone().filter(|_| !stored.is_empty()));
-        let (sender, components) = oneshot::channel();
+        let secrets = self.secrets.clone();
+        let (sender, ready) = oneshot::channel();
         let preparing = tokio::spawn(async move {
             let prepare = async {
                 fits?;
@@ -96,22 +105,26 @@ impl Upgrades {
                     state_check::check(&environment.sandbox, &component, &reader, &stored).await?;
                 }
                 if let Some(wanted) = wanted {
-                    drop(sender.send(compile(&environment, &tenant, &wanted).await?));
+                    let variables = Variables::resolve(&wanted.env, &secrets).await?;
+                    let compiled = compile(&environment, &tenant, &wanted).await?;
+                    drop(sender.send((compiled, variables)));
                 }
                 if !wants_samples {
                     return Ok(None);
                 }
-                Box::pin(samples::collect(inputs, &stored, room_bytes)).await.map(Some)
+                Box::pin(samples::collect(inputs, &stored, room_bytes, &secrets.used)).await.map(Some)
             };
             let answer = match prepare.await {
                 Ok(samples) => UpgradeAnswer { attempt, id, result: Ok(()), samples },
-                Err(failure) => UpgradeAnswer { attempt, id, result: Err(failure), samples: None },
+                Err(failure) => {
+                    UpgradeAnswer { attempt, id, result: Err(secrets.used.hide_in(failure)), samples: None }
+                }
             };
             // If the receiver is gone, nobody needs the answer.
             let _ = outbound.send(ToJobManager::UpgradeAnswered(answer)).await;
         });
         let checks_keys = upgrade.reader.as_ref().is_some_and(|reader| !reader.may_change_keys);
-        self.prepared = Some(Prepared { id, code: upgrade.code.clone(), checks_keys, components, preparing });
+        self.prepared = Some(Prepared { id, code: upgrade.code.clone(), checks_keys, ready, preparing });
         Ok(())
     }
 
@@ -119,12 +132,13 @@ impl Upgrades {
     pub(crate) async fn swap(&mut self, chain: &mut Chain) -> Result<(), TaskError> {
         let prepared = self.prepared.take();
         let checks_keys = prepared.as_ref().is_some_and(|prepared| prepared.checks_keys);
-        let compiled =
-            prepared.and_then(|mut prepared| Some((prepared.components.try_recv().ok()?, prepared.code.take()?)));
-        let Some((compiled, code)) = compiled else {
+        let compiled = prepared.and_then(|mut prepared| Some((prepared.ready.try_recv().ok()?, prepared.code.take()?)));
+        let Some(((compiled, variables), code)) = compiled else {
             let message = "an upgrade barrier reached a task that was not ready for it";
             return Err(Failure::new(FailureKind::Internal, message).into());
         };
+
+        self.shared.set_variables(variables);
         for (segment, guest) in code.vertex.segments.iter().zip(chain.segments_in_order()) {
             let (Some(name), Ok(guest)) = (&segment.component, guest.guest()) else { continue };
             let (Some(described), Some((_, component))) = (code.components.get(name), compiled.get(name)) else {

@@ -105,6 +105,7 @@ impl Pipeline {
                     components: self.components(),
                     graph_digest: Digest::from_bytes([0; 32]),
                     args: Vec::new(),
+                    env: Default::default(),
                     default_parallelism: 1,
                     vertex: vertex.clone(),
                     inputs: inputs(&graph, job, here, at, subtask),

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use millrace_graph::JobGraph;
 use millrace_job_core::declared::{Action, Declaration, End, Plan, Run, TIMEOUT_MS, Version};
 use millrace_job_core::{CompletedCheckpoint, fit_graph};
-use millrace_types::{JobStatus, SnapshotKind};
+use millrace_types::{BundleId, JobStatus, SnapshotKind};
 
 use crate::checkpoints::checkpoint_folders;
 use crate::dispatcher::TenantDispatcher;
+use crate::dispatcher::jobs::RunRequest;
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
 use crate::job::job_spec::repeats_output;
@@ -40,7 +41,7 @@ impl TenantDispatcher {
             (None, _) => None,
         };
         if self.bundle(&to.bundle).is_ok() {
-            let graph = self.plan(&to.bundle, &request).await?.job_graph;
+            let graph = self.startable_graph(&to.bundle, &request).await?;
             if let Some(run) = declaration.current.as_ref().filter(|_| plan.action == Action::Resume) {
                 self.check_repeats_nothing(run, &graph)?;
             }
@@ -53,6 +54,13 @@ impl TenantDispatcher {
             Some(run) => self.check_way_back(name, run).await.map(|()| plan),
             None => Ok(plan),
         }
+    }
+
+    /// Plans a run, and checks its environment.
+    async fn startable_graph(&self, bundle: &BundleId, request: &RunRequest) -> Result<JobGraph, DispatcherError> {
+        let plan = self.plan(bundle, request).await?;
+        self.environment_of(&plan, &request.env).await?;
+        Ok(plan.job_graph)
     }
 
     /// Refuses to resume a job that has failed after it wrote output which no checkpoint covers.
@@ -127,7 +135,7 @@ impl TenantDispatcher {
 
     /// Checks that the version of a running job could be started again.
     async fn check_way_back(&self, name: &DeclaredName, run: &Run) -> Result<(), DispatcherError> {
-        match self.plan(&run.version.bundle, &self.request_of(name, &run.version, Some(run.job))?).await {
+        match self.startable_graph(&run.version.bundle, &self.request_of(name, &run.version, Some(run.job))?).await {
             Ok(_) => Ok(()),
             Err(error @ (DispatcherError::Unavailable(_) | DispatcherError::NotLeading(_))) => Err(error),
             Err(error) => Err(DispatcherError::Conflict(format!(

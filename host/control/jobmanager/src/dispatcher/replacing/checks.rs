@@ -75,7 +75,7 @@ impl TenantDispatcher {
         let mut order = self.order(&record, &to.bundle, &request).await?;
         if handover == Handover::Checkpoint {
             self.check_last_state(job, &order.code, to.allow_non_restored_state).await?;
-            return Ok(untried(&order.code));
+            return Ok([untried(&order.code), order.unverified].concat());
         }
         if handover == Handover::Savepoint || order.restart_because.is_some() {
             order.restart_because.get_or_insert_with(|| "its options change".to_owned());
@@ -155,6 +155,7 @@ impl TenantDispatcher {
             settings: &services.calls.settings_of(&self.tenant, Some(job)),
             components: &new.components,
             args: &new.args,
+            env: &new.env,
             default_parallelism: new.default_parallelism,
             graph_digest: new.graph_digest,
         };

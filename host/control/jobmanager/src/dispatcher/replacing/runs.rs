@@ -33,6 +33,7 @@ impl Jobs for TenantDispatcher {
             status: record.status,
             bundle: record.submission.bundle.clone(),
             args: record.submission.args.clone(),
+            env: record.submission.env.variables.clone(),
             is_healthy: view.status == JobStatus::Running
                 && tasks.all(|task| matches!(task.state, ExecutionState::Running | ExecutionState::Finished)),
             is_periodic: view.checkpoints.options.interval_ms.is_some(),
@@ -69,6 +70,7 @@ impl TenantDispatcher {
                 (run.version.bundle, run.version.content) = (submission.bundle.clone(), None);
             }
             run.version.args.clone_from(&submission.args);
+            run.version.env.clone_from(&submission.env.variables);
         }
         run.note_end(self);
     }
@@ -85,7 +87,8 @@ impl TenantDispatcher {
             options = declared_options(options, &name.name, name.to_string())?;
         }
         let (args, parallelism) = (version.args.clone(), version.parallelism);
-        let request = RunRequest { args, parallelism, options, replaces, ..RunRequest::default() };
+        let request =
+            RunRequest { args, env: version.env.clone(), parallelism, options, replaces, ..RunRequest::default() };
         request.check_size()?;
         RunSettings::parse(&request.options)?.job_options(&self.services.options)?;
         Ok(request)

@@ -28,6 +28,7 @@ fn run_of(info: &JobInfo) -> Run {
         bundle: submission.bundle.clone(),
         content: None,
         args: submission.args.clone(),
+        env: submission.env.variables.clone(),
         parallelism: Some(submission.default_parallelism),
         options,
         generation: 0,
@@ -54,6 +55,7 @@ impl TenantDispatcher {
         let mut to = Version {
             bundle: request.bundle,
             args: run.args,
+            env: run.env,
             parallelism: run.parallelism,
             options: run.options,
             allow_non_restored_state: request.allow_non_restored_state,

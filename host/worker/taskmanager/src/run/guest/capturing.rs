@@ -75,6 +75,13 @@ impl Excerpt {
     }
 }
 
+/// Returns the records, keys and values in a capture.
+fn data_of(capture: &Capture) -> impl Iterator<Item = &Hex> {
+    let (CapturedCall::Process { batch, .. } | CapturedCall::Timers { due: batch, .. }) = &capture.call;
+    let entries = capture.states.iter().flat_map(|state| &state.entries);
+    entries.flat_map(|(key, value)| [key, value]).chain([batch])
+}
+
 impl GuestPlan {
     /// Shows a record of a call.
     pub(super) fn show(&self, node: NodeId, call: &Call, row: &Row<'_>) -> RecordContent {
@@ -93,7 +100,7 @@ impl GuestPlan {
         RecordContent { record: shown.text, format: shown.format.to_owned(), printable: shown.printable }
     }
 
-    /// Returns the names and values of the guest's environment variables, which may be secrets.
+    /// Returns the names and values of the machine's environment variables that the guest has, which may be secrets.
     fn secrets(&self) -> impl Iterator<Item = (&String, String)> {
         let all = self
             .spec
@@ -193,6 +200,7 @@ impl GuestSegment {
                 watermark,
             }
         });
+        let variables = self.shared.variables();
         let capture = Capture {
             millrace_capture: Capture::VERSION,
             record: format!("{:.1000}", content.readable()),
@@ -201,6 +209,9 @@ impl GuestSegment {
             digest: component.digest().to_string(),
             has_json_strings: self.plan.has_core(),
             args: spec.args.clone(),
+            variables: variables.without_secrets.variables.clone(),
+            secret_arguments: variables.without_secrets.arguments.clone(),
+            had_secrets: variables.has_secrets(),
             default_parallelism: spec.default_parallelism,
             subtask: spec.subtask,
             parallelism: spec.parallelism,
@@ -217,6 +228,10 @@ impl GuestSegment {
             states: states.collect(),
             is_partial,
         };
+        if data_of(&capture).any(|data| self.shared.secrets.has_environment_secret(&data.0)) {
+            return Ok(None);
+        }
+
         let json = serde_json::to_string(&capture).ok().filter(|json| json.len() <= JSON_BYTES_MAX);
         // Code may have put a secret into the record or its state, which are in hexadecimal.
         let mut secrets =

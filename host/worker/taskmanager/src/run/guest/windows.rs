@@ -23,7 +23,7 @@ use super::capturing::Suspect;
 use super::examples::{EXAMPLES_MAX, Example};
 use super::tentative::Undone;
 use super::{GuestSegment, legacy};
-use crate::run::failed_records::{Culprit, Verdict};
+use crate::run::failed_records::{Culprit, SHOWN_CHARS_MAX, Verdict};
 use crate::run::rejected::Skippable;
 use crate::run::shared::TaskError;
 use crate::run::state::Effort;
@@ -237,8 +237,10 @@ impl GuestSegment {
         let (node, record) = (windows.node, windows.records[index].clone());
         let row = Row { timestamp: None, key: None, payload: &record, bytes: &record };
         let content = self.plan.show(node, &Call::Finish, &row);
+        // Redaction relies on this mark to find a secret that is cut short.
+        let cut = if content.record.chars().nth(SHOWN_CHARS_MAX).is_some() { "…" } else { "" };
         windows.failure = Failure {
-            message: format!("{}\nThe record: {:.1000}", failure.message, content.record),
+            message: format!("{}\nThe record: {:.SHOWN_CHARS_MAX$}{cut}", failure.message, content.record),
             ..failure.clone()
         };
         self.run_anew(vec![node]).await?;
