@@ -6,6 +6,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* The job's variables are set after mr_application has run. The SDK's getenv notices a lookup that comes too early. */
+#ifdef __wasm__
+#pragma redefine_extname getenv mr_getenv
+#endif
+
 #ifdef __cplusplus
 extern "C" {
 #endif

@@ -56,5 +56,8 @@ func exportedCall(number uint32, input unsafe.Pointer, length uint32) unsafe.Poi
 			fmt.Fprintf(os.Stderr, "warning: with %s, math/rand gives all subtasks the same numbers; use crypto/rand\n", runtime.Version())
 		}
 	}
+	if err := component.LoadVariables(); err != nil {
+		return answer(nil, err)
+	}
 	return answer(running.Call(int(number), unsafe.Slice((*byte)(input), length)))
 }

@@ -12,6 +12,7 @@ import { forgetSeed } from "./runtime/random.js";
 import { request } from "./runtime/services.js";
 import { SourceMap } from "./runtime/source-map.js";
 import { guardOlderScript } from "./runtime/unlowered.js";
+import { loadVariables } from "./runtime/variables.js";
 
 /**
  * @typedef {{ build(context: string, host: object): string, call(number: number, input: string, host: object): string }} Functions
@@ -84,6 +85,7 @@ const exported = {
   /** @param {number} number @param {string} input */
   call(number, input) {
     try {
+      loadVariables();
       const answer = /** @type {Functions} */ (functions).call(number, input, HOST);
       finishTurn();
       return answer;

@@ -23,6 +23,7 @@ import millrace_random
 import millrace_select
 import millrace_socket
 import millrace_time
+import millrace_variables
 from componentize_py_types import Err
 from wit_world.imports import services as imported
 
@@ -144,7 +145,7 @@ class Functions:
         """Loads the application and returns its plan."""
         global _application
         try:
-            with millrace_random.noting_seeds():
+            with millrace_random.noting_seeds(), millrace_variables.noting_reads():
                 _application = guarded(_load)
                 return _application.build(context)
         except Failed as error:
@@ -154,6 +155,9 @@ class Functions:
         """Calls a function of the plan."""
         millrace_random.seed_anew()
         try:
+            millrace_variables.load()
             return _application.call(function, input)
+        except services.ServiceError as error:
+            raise Err(str(error)) from None
         except Failed as error:
             raise Err(error.value) from None

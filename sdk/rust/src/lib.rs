@@ -37,6 +37,7 @@ mod sql;
 mod state;
 mod stream;
 mod text;
+mod variables;
 
 #[cfg(target_arch = "wasm32")]
 #[doc(hidden)]
@@ -91,6 +92,8 @@ pub use stream::{
     PairedStreamsWhere, PairedStreamsWithKey, PairedWindows, SinkHandle, Stream, WindowedStream,
 };
 pub use text::Text;
+#[cfg(feature = "variables")]
+pub use variables::variable;
 
 /// Functions that get many records at once. They are used to call functions written in other languages.
 #[doc(hidden)]

@@ -14,6 +14,7 @@ use crate::host::{Host, Subtask};
 use crate::opened::{Opened, Operator};
 use crate::program::Program;
 use crate::runtime::OpenContext;
+use crate::variables::{Lookup, LookupScope};
 
 /// The application's builder.
 pub trait Builder: 'static {
@@ -40,6 +41,7 @@ pub(super) fn with_instance<T>(call: impl FnOnce(&mut Opened) -> Result<T>) -> R
 impl<B: Builder> program::Guest for Exports<B> {
     fn build(context: program::BuildContext) -> Result<program::StreamGraph, String> {
         report_panics();
+        let _scope = LookupScope::enter(Lookup::Forbidden);
         let program = Program::build(B::build, &context.args, context.parallelism);
         let program = program.map_err(|error| error.to_string())?;
         let graph = convert::graph(program.graph());
@@ -48,6 +50,7 @@ impl<B: Builder> program::Guest for Exports<B> {
     }
 
     fn splits(node: u32, parallelism: u32) -> Result<Vec<Vec<u8>>, String> {
+        let _scope = LookupScope::enter(Lookup::Forbidden);
         PROGRAM
             .with_borrow(|program| {
                 let program = program.as_ref().ok_or_else(|| Error::msg("build has to be called first"))?;

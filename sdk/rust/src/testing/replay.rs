@@ -11,6 +11,7 @@ use crate::host::{Clock, Host};
 use crate::opened::{Opened, Operator};
 use crate::program::Program;
 use crate::runtime::OpenContext;
+use crate::variables::{Lookup, LookupScope};
 use millrace_inspect::{Capture, CapturedCall};
 
 /// The sizes that a cluster uses.
@@ -42,6 +43,7 @@ pub fn replay(builder: impl FnOnce(&Environment, &Args) -> Result<()>, file: imp
         watermark: operator.watermark,
     });
     let operators: Vec<_> = operators.collect();
+    let _scope = LookupScope::enter(Lookup::Captured(capture.variables.clone()));
     let host = Rc::new(ReplayHost::new(capture.clone()));
     let mut opened = Opened::open(program, &(Rc::clone(&host) as Rc<dyn Host>), &operators, CONTEXT)?;
     host.restore(opened.states())?;

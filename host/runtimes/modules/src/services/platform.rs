@@ -1,4 +1,4 @@
-//! What runtimes in Wasm lack, from well-kept crates: a log, random bytes, digests, URLs and time zones.
+//! What runtimes in Wasm lack, from well-kept crates: a log, random bytes, digests, URLs, time zones and variables.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -30,6 +30,8 @@ pub enum Request {
     /// Returns `[name, offset in seconds, abbreviation, is summer time, from, until]` of a time zone at a time, or `null`.
     /// The times are milliseconds since 1970; `from` and `until` limit the answer.
     Zone(String, i64),
+    /// Returns the environment variables as `[name, value]` pairs. Takes the names that the builder has looked up.
+    Variables(Vec<String>),
     Http(http::Request),
 }
 
@@ -49,8 +51,21 @@ pub fn answer(request: Request) -> Result<Value> {
         Request::Digest(algorithm, bytes) => digest(&algorithm, &BASE64.decode(bytes).map_err(Error::msg)?)?.into(),
         Request::Url(text, base, change) => url(&text, base.as_deref(), change).unwrap_or_default(),
         Request::Zone(name, at_ms) => zone(&name, at_ms).unwrap_or_default(),
+        Request::Variables(read_by_builder) => variables(&read_by_builder)?,
         Request::Http(request) => http::send(request)?,
     })
+}
+
+/// Fails if the builder has missed a variable, because the application would silently continue with its default.
+fn variables(read_by_builder: &[String]) -> Result<Value> {
+    let variables = wasip2::cli::environment::get_environment();
+    if let Some((name, _)) = variables.iter().find(|(name, _)| read_by_builder.contains(name)) {
+        return Err(Error::msg(format_args!(
+            "the application read the environment variable {name} while it was loading or building its graph, before \
+             variables are set: read it inside an operator's function, or pass the value as an argument"
+        )));
+    }
+    Ok(json!(variables))
 }
 
 fn digest(algorithm: &str, bytes: &[u8]) -> Result<String> {

@@ -25,6 +25,7 @@ import millrace.wasm.Texts;
 import millrace.wasm.Uris;
 import millrace.wasm.Utf8;
 import millrace.wasm.Uuids;
+import millrace.wasm.Variables;
 import millrace.wasm.Wasi;
 import millrace.wasm.Zones;
 
@@ -75,6 +76,7 @@ final class Replacements implements ClassHolderTransformer {
                     Zones.class,
                     Randomness.class,
                     Uuids.class,
+                    Variables.class,
                     Wasi.class);
 
     private final Map<String, List<Method>> replacements =

@@ -56,6 +56,12 @@ public final class Exports {
         input.append(null, text, bytes);
         reply.truncate(0);
 
+        try {
+            Variables.load();
+        } catch (IllegalStateException refusal) {
+            return result(true, refusal.getMessage());
+        }
+
         Randomness.leaveBuilder();
         Memory.makeRoom(cachedBytes);
         Lines.current = null;
