@@ -9,6 +9,7 @@
 //!   without the old state. Anything that remains unclear is reported as unverified. A WASI program is also rejected if
 //!   it fails without the old state.
 
+mod accepted;
 mod findings;
 mod host;
 mod operator;
@@ -24,9 +25,11 @@ use millrace_connector_registry::environment::secret_names;
 use millrace_job_core::{JobCode, JobSpec};
 use millrace_protocol::TaskSamples;
 use millrace_types::{Failure, FailureKind, Grants};
+use tokio::time::Instant;
 
 use crate::clock;
 use crate::planning::bundle_store::BundleStore;
+use accepted::accepted_records;
 use findings::Finding;
 use operator::Comparison;
 use runs::{Version, first_error};
@@ -52,7 +55,9 @@ impl Trial {
         }
 
         let limit_ms = DURATION_MS_MAX.min(self.running.checkpoints.timeout_ms / 2);
-        let comparing = Box::pin(self.compare(&samples));
+        // The search for bad records has to leave time for the experiments.
+        let search_deadline = Instant::now() + Duration::from_millis(limit_ms / 2);
+        let comparing = Box::pin(self.compare(&samples, search_deadline));
         let outcome = tokio::time::timeout(Duration::from_millis(limit_ms), comparing).await;
         outcome.unwrap_or_else(|_| Ok(vec![format!("the trial of the new code took more than {limit_ms} ms")]))
     }
@@ -69,7 +74,7 @@ impl Trial {
         is_program && entry.limits.grants == Grants::default()
     }
 
-    async fn compare(&self, samples: &[TaskSamples]) -> Result<Vec<String>, Failure> {
+    async fn compare(&self, samples: &[TaskSamples], search_deadline: Instant) -> Result<Vec<String>, Failure> {
         let running = &self.running;
         let old_code = JobCode {
             graph: Arc::clone(&running.graph),
@@ -94,8 +99,17 @@ impl Trial {
             new_topology.remove_stateless_end(&operators);
         }
 
-        let records = old_topology.source_records(samples);
-        let old_replays = old.replay(&old_topology, &records).await;
+        let mut records = old_topology.source_records(samples);
+        let mut old_replays = old.replay(&old_topology, &records).await;
+        let may_be_bad_record = first_error(&old_replays)
+            .is_some_and(|error| is_program || (error.is_of_code && running.settings.failed_records.skips));
+        if may_be_bad_record && !old.lacks_secrets() {
+            let accepted = Box::pin(accepted_records(old, &old_topology, &records, search_deadline)).await;
+            if !accepted.is_empty() {
+                records = accepted;
+                old_replays = old.replay(&old_topology, &records).await;
+            }
+        }
         let new_replays = new.replay(&new_topology, &records).await;
 
         let mut unverified = Vec::new();
