@@ -3,3 +3,4 @@
 mod features;
 mod projects;
 mod tutorial;
+mod variables;

@@ -7,6 +7,7 @@ mod filters;
 mod languages;
 mod shell;
 mod topics;
+mod variables;
 mod wasi;
 mod wiring;
 

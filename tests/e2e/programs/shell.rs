@@ -30,6 +30,10 @@ impl Shell {
         Ok(std::fs::write(self.directory.path().join(name), content)?)
     }
 
+    pub(super) fn kill_and_restart(&mut self) -> Result<()> {
+        self.cluster.kill_and_restart()
+    }
+
     fn command(&self, script: &str) -> Result<Command> {
         let script = format!("set -eo pipefail; millrace() {{ \"$BINARY\" \"$@\"; }}\n{script}");
         let mut command = Command::new("timeout");
