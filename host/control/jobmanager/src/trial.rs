@@ -33,7 +33,7 @@ use accepted::accepted_records;
 use findings::Finding;
 use operator::Comparison;
 use runs::{Version, first_error};
-use stages::Topology;
+use stages::{Topology, one_by_one};
 use stored::Sample;
 
 /// Time limit of a trial. It also takes at most half of the time for which the upgrade waits.
@@ -110,7 +110,12 @@ impl Trial {
                 old_replays = old.replay(&old_topology, &records).await;
             }
         }
-        let new_replays = new.replay(&new_topology, &records).await;
+
+        let mut new_replays = new.replay(&new_topology, &records).await;
+        // A task would continue with smaller batches if only those succeed.
+        if is_program && first_error(&new_replays).is_some_and(|error| error.is_of_code) {
+            new_replays = new.replay(&new_topology, &one_by_one(records)).await;
+        }
 
         let mut unverified = Vec::new();
         let mut new_errors = new_replays.values().filter_map(|replay| replay.run.error.as_ref());

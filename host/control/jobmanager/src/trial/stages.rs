@@ -9,7 +9,7 @@ use millrace_graph::{Format, JobEdge, JobGraph, NodeKind, Partitioning, StreamEd
 use millrace_protocol::TaskSamples;
 use millrace_sandbox::OperatorSpec;
 use millrace_types::{MIN_EVENT_TIME, NodeId};
-use millrace_wire::BatchView;
+use millrace_wire::{BatchBuilder, BatchView};
 
 use super::stored::Sample;
 
@@ -18,6 +18,20 @@ const SOURCE_SAMPLES_MAX: usize = 8;
 
 /// Recent records and their format, by the uid of their source.
 pub(super) type SourceRecords = BTreeMap<String, (Format, Vec<BatchView>)>;
+
+/// Returns the same records, each in a batch of its own.
+pub(super) fn one_by_one(mut records: SourceRecords) -> SourceRecords {
+    for (_, batches) in records.values_mut() {
+        for batch in std::mem::take(batches) {
+            for row in batch.rows() {
+                let mut single = BatchBuilder::new(batch.flags());
+                single.push_encoded(row.bytes);
+                batches.push(single.finish_view());
+            }
+        }
+    }
+    records
+}
 
 /// Operators that run in one instance. Only the first has input from outside the stage.
 pub(super) struct Stage {
