@@ -94,7 +94,7 @@ impl TenantDispatcher {
 
     pub async fn manifest(&self, id: &BundleId) -> Result<Manifest, DispatcherError> {
         self.bundle(id)?;
-        Ok(self.services.bundles.manifest(&self.tenant, id.digest()).await?)
+        Ok(self.services.bundles.manifest(&self.tenant, id).await?)
     }
 
     /// Returns whether a bundle runs a WASI program on its own, between `--from` and `--to`.
@@ -140,7 +140,7 @@ impl TenantDispatcher {
         request.check_size()?;
         let services = &self.services;
         let components = &self.bundle(id)?.components;
-        let manifest = services.bundles.manifest(&self.tenant, id.digest()).await?;
+        let manifest = services.bundles.manifest(&self.tenant, id).await?;
         let application = &manifest.application;
         request.check_entry(application.entry.as_deref())?;
         let stated = request.parallelism.or(settings.parallelism()).or(application.parallelism);

@@ -173,7 +173,7 @@ impl TenantDispatcher {
         if before.is_empty() {
             return Ok(None);
         }
-        let manifest = services.bundles.manifest(&self.tenant, submission.bundle.digest()).await?;
+        let manifest = services.bundles.manifest(&self.tenant, &submission.bundle).await?;
         let quotas = InstanceQuotas::of(&services.records.state(), &self.tenant, Some(submission.id));
         let components = services.planner.component_refs(&manifest, &record.components, &quotas);
         let bundles = &services.bundles;

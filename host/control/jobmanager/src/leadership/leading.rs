@@ -197,7 +197,7 @@ async fn services(
         load: ProcessLoad::default(),
         control_server: control_server.clone(),
     };
-    let bundles = BundleStore::new(records.clone(), blobs.clone(), sandbox.clone(), options.bundle_limits.clone());
+    let bundles = BundleStore::new(blobs.clone(), sandbox.clone(), options.bundle_limits.clone());
     let planner = Planner::new(sandbox.clone(), options.sandbox_limits.clone());
     let files = FileMeter::new(options.clone(), records.clone());
     let streams = Streams::new(options.clone(), records.clone(), gateways.clone());

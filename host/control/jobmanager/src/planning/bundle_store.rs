@@ -12,23 +12,21 @@ use millrace_sandbox::{CompiledComponent, Sandbox, is_program};
 use millrace_storage::{
     BlobStore, Bundle, BundleError, BundleLimits, Manifest, StorageError, read_bundle, read_manifest,
 };
-use millrace_types::{BlobKey, BlobKind, Digest, Failure, FailureKind, NodeId, TenantId};
+use millrace_types::{BlobKey, BlobKind, BundleId, Digest, Failure, FailureKind, NodeId, TenantId};
 
 use crate::error::{DispatcherError, lost_task};
-use crate::records::Records;
 
 /// The bundles; cheap to clone.
 #[derive(Clone)]
 pub(crate) struct BundleStore {
-    records: Records,
     blobs: BlobStore,
     sandbox: Sandbox,
     limits: BundleLimits,
 }
 
 impl BundleStore {
-    pub(crate) fn new(records: Records, blobs: BlobStore, sandbox: Sandbox, limits: BundleLimits) -> Self {
-        Self { records, blobs, sandbox, limits }
+    pub(crate) fn new(blobs: BlobStore, sandbox: Sandbox, limits: BundleLimits) -> Self {
+        Self { blobs, sandbox, limits }
     }
 
     pub(crate) fn sandbox(&self) -> &Sandbox {
@@ -52,14 +50,10 @@ impl BundleStore {
         self.blobs.remove_unfinished().await
     }
 
-    /// Returns the manifest of a stored bundle.
-    pub(crate) async fn manifest(&self, tenant: &TenantId, digest: Digest) -> Result<Manifest, Failure> {
-        let bytes = self.blob(tenant, BlobKind::Bundle, digest).await?;
-        // The name matters only for bare components, whose application is named after their file.
-        let state = self.records.state();
-        let name = state.bundles(tenant).find(|bundle| bundle.id.digest() == digest);
-        let name = name.map_or("bundle.mrb", |bundle| bundle.id.file_name());
-        read_manifest(&bytes, name, &self.limits)
+    /// Returns the manifest of a stored bundle. That of a bare component depends on the file name in the id.
+    pub(crate) async fn manifest(&self, tenant: &TenantId, id: &BundleId) -> Result<Manifest, Failure> {
+        let bytes = self.blob(tenant, BlobKind::Bundle, id.digest()).await?;
+        read_manifest(&bytes, id.file_name(), &self.limits)
             .map_err(|error| Failure::new(FailureKind::Internal, format!("{}: {error}", error.code())))
     }
 

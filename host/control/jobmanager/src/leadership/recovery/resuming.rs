@@ -9,7 +9,7 @@ use millrace_job_core::JobSpec;
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord};
 use millrace_storage::{Manifest, StorageLocation};
-use millrace_types::{Digest, Failure, FailureKind, JobStatus, TenantId};
+use millrace_types::{BundleId, Failure, FailureKind, JobStatus, TenantId};
 use tokio::sync::OnceCell;
 
 use crate::checkpoints::source_starts::SourceStarts;
@@ -45,14 +45,14 @@ type BundleRead = Arc<OnceCell<Result<Arc<Manifest>, Failure>>>;
 
 /// A cache of the manifests of bundles, since many jobs may run the same bundle.
 #[derive(Default)]
-pub(super) struct KnownManifests(Mutex<BTreeMap<(TenantId, Digest), BundleRead>>);
+pub(super) struct KnownManifests(Mutex<BTreeMap<(TenantId, BundleId), BundleRead>>);
 
 impl KnownManifests {
     async fn of(&self, resumer: &Resumer, tenant: &TenantId, record: &JobRecord) -> Result<Arc<Manifest>, Failure> {
-        let bundle = record.submission.bundle.digest();
+        let bundle = &record.submission.bundle;
         let cell = {
             let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            known.entry((tenant.clone(), bundle)).or_default().clone()
+            known.entry((tenant.clone(), bundle.clone())).or_default().clone()
         };
         cell.get_or_init(async || resumer.bundles.manifest(tenant, bundle).await.map(Arc::new)).await.clone()
     }
