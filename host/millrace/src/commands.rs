@@ -1,7 +1,6 @@
 //! The commands, one per file.
 
 pub(crate) mod apply;
-mod attach;
 pub(crate) mod build;
 pub(crate) mod cancel;
 pub(crate) mod certs;
@@ -43,11 +42,11 @@ pub(crate) mod token;
 mod toolchain;
 pub(crate) mod top;
 pub(crate) mod upgrade;
+mod uploading;
 mod usage;
 pub(crate) mod yarn;
 
 use std::future::Future;
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -58,7 +57,7 @@ use serde::Serialize;
 use crate::cli::ClusterArgs;
 use crate::clusters;
 use crate::paths::make_absolute;
-use crate::progress::{Progress, print_json_text, println_stdout};
+use crate::progress::{print_json_text, println_stdout};
 
 /// Interval between queries for the result of an operation.
 const POLL: Duration = Duration::from_millis(50);
@@ -71,15 +70,6 @@ pub(crate) fn block_on(command: impl Future<Output = Result<()>>) -> Result<()> 
 
 fn client(cluster: &ClusterArgs) -> Result<Client> {
     clusters::client(cluster, &ClientOptions::default())
-}
-
-/// Uploads a bundle, and waits while the cluster compiles any new components.
-async fn upload(client: &Client, bundle: &Path, progress: &Progress) -> Result<String> {
-    progress.set_step(format!("uploading {} and compiling its new components", bundle.display()));
-
-    let explain =
-        || progress.note("Waiting for the cluster to receive and compile the bundle. It caches the compiled code.");
-    Ok(crate::progress::explain_if_slow(client.upload(bundle), explain).await?)
 }
 
 /// Polls an operation until its result is available.

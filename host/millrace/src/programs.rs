@@ -16,7 +16,7 @@ const ENDPOINT_FLAGS: [&str; 2] = ["--from", "--to"];
 /// Returns whether a file is a program, or a bundle that runs one on its own. The upload reports an unreadable file.
 pub(crate) fn runs_program(bundle: &Path) -> bool {
     let Ok(bytes) = std::fs::read(bundle) else { return false };
-    let Ok(bundle) = read_bundle(bytes.into(), "", &BundleLimits::default()) else { return false };
+    let Ok(bundle) = read_bundle(bytes.into(), "", &BundleLimits::highest()) else { return false };
 
     let entry = bundle.manifest.builder().and_then(|name| bundle.components.get(name));
     entry.is_some_and(|component| is_program(&component.bytes))

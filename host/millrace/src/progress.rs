@@ -71,6 +71,13 @@ impl Progress {
         self.bar.suspend(|| eprintln!("{}", text::lines(text)));
     }
 
+    /// Prints a cluster's warnings to standard error.
+    pub(crate) fn warnings(&self, warnings: &[String]) {
+        for warning in warnings {
+            self.warn(&format!("Warning: {warning}."));
+        }
+    }
+
     /// Prints a note to standard error, even without a terminal, unless progress is suppressed.
     pub(crate) fn note(&self, text: &str) {
         if !self.is_quiet {

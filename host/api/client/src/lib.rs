@@ -89,6 +89,13 @@ impl Default for ClientOptions {
     }
 }
 
+/// A bundle that the cluster has accepted.
+#[derive(Debug, Clone)]
+pub struct Uploaded {
+    pub id: String,
+    pub warnings: Vec<String>,
+}
+
 /// A client of one cluster; cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Client {
@@ -142,10 +149,14 @@ impl Client {
         let local = |error: std::io::Error| ClientError::LocalFile { path: path.to_owned(), source: error };
         let bytes = tokio::fs::read(path).await.map_err(local)?;
         let name = path.file_name().map_or_else(|| "bundle.mrb".to_owned(), |name| name.to_string_lossy().into_owned());
-        let bytes = Bytes::from(bytes);
+        Ok(self.upload_bundle(&name, bytes.into()).await?.id)
+    }
+
+    /// `POST /jars/upload`.
+    pub async fn upload_bundle(&self, file_name: &str, bytes: Bytes) -> Result<Uploaded, ClientError> {
         let form = || {
             let part = reqwest::multipart::Part::stream_with_length(bytes.clone(), bytes.len() as u64);
-            reqwest::multipart::Form::new().part("jarfile", part.file_name(name.clone()))
+            reqwest::multipart::Form::new().part("jarfile", part.file_name(file_name.to_owned()))
         };
         // A bundle's id is the digest of its contents, so repeating is safe. The server compiles the components before
         // it answers.
@@ -153,7 +164,7 @@ impl Client {
         let uploaded: api::BundleUploaded =
             self.transport.answer(&call, |request| request.multipart(form()).timeout(COMPILED_WITHIN)).await?;
         let id = uploaded.filename.rsplit('/').next().unwrap_or_default();
-        Ok(id.to_owned())
+        Ok(Uploaded { id: id.to_owned(), warnings: uploaded.warnings })
     }
 
     /// `GET /jars`.

@@ -78,6 +78,9 @@ pub struct BundleUploaded {
     pub filename: String,
     /// Always `success`.
     pub status: String,
+    /// Warnings about this upload, as sentences.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Body of `POST /jars/:jarid/run` and `POST /jars/:jarid/run-application`. Accepts all of Flink's fields.

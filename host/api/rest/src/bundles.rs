@@ -70,7 +70,7 @@ fn file_of(bundle: &BundleRecord) -> BundleFile {
     }
 }
 
-/// `POST /jars/upload`: a multipart form with one file; the field may have any name.
+/// `POST /jars/upload`: a multipart form with a bundle, and any files to attach to it.
 async fn upload(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
@@ -79,11 +79,12 @@ async fn upload(
 ) -> Answer<BundleUploaded> {
     let quota = tenant.quotas().quota(Quota::Uploads);
     let upload = state.uploads.receive(tenant.tenant(), quota, form).await?;
-    let bundle = tenant.upload_bundle(&upload.name, upload.bytes).await?;
-    audit.name("bundle", [&bundle.id]);
+    let (id, warnings) = tenant.upload_bundle(upload.content).await?;
+    audit.name("bundle", [&id]);
     Ok(Json(BundleUploaded {
-        filename: format!("/bundles/{}/{}", tenant.tenant(), bundle.id),
+        filename: format!("/bundles/{}/{id}", tenant.tenant()),
         status: "success".to_owned(),
+        warnings: upload.warning.into_iter().chain(warnings).collect(),
     }))
 }
 

@@ -26,6 +26,7 @@ mod failed_records;
 mod files;
 mod flame_graphs;
 mod form;
+mod form_parts;
 mod formalities;
 #[doc(hidden)]
 pub mod fuzzing;

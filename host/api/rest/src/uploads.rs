@@ -1,4 +1,4 @@
-//! Uploads in progress. Their bytes are written to disk as they arrive, and read into memory when the file is complete.
+//! Uploads in progress. Their bytes are written to disk as they arrive, and read into memory when the form is complete.
 //!
 //! Invariants:
 //! - At most [`UPLOADS_MAX`] uploads are in progress at the same time, until they are compiled and stored. One that
@@ -13,16 +13,17 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use axum::extract::multipart::Field;
 use axum::http::StatusCode;
 use bytes::Bytes;
+use millrace_jobmanager::BundleUpload;
 use millrace_types::{Quota, TenantId};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt, BufWriter};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::error::RestError;
-use crate::form::{Form, Overhead};
+use crate::form::Form;
+use crate::form_parts::{Part, interpret};
 use crate::limits::{Limit, Share};
 use crate::payload::Progress;
 
@@ -41,12 +42,6 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// Size of the write buffer of an upload.
 const BUFFER_BYTES: usize = 256 * 1024;
-
-/// The file name to use if the client sends none.
-const UNNAMED: &str = "bundle";
-
-/// The form field that counts as a file even without a file name.
-const FILE_FIELD: &str = "jarfile";
 
 /// Receives uploads. Clones share their limits.
 #[derive(Clone)]
@@ -75,10 +70,11 @@ impl Drop for OfTenant {
     }
 }
 
-/// A completely received file.
+/// A completely received form.
 pub(crate) struct Upload {
-    pub(crate) name: String,
-    pub(crate) bytes: Bytes,
+    pub(crate) content: BundleUpload,
+    /// Names the parts that were ignored.
+    pub(crate) warning: Option<String>,
     /// The upload counts against the limits until it is dropped.
     _counted: (OfTenant, OwnedSemaphorePermit, Share, Share),
 }
@@ -126,7 +122,7 @@ impl Uploads {
         Ok(OfTenant(self.clone(), tenant.clone()))
     }
 
-    /// Receives the form's file. The quota limits the number of the tenant's uploads in progress.
+    /// Receives the form's files. The quota limits the number of the tenant's uploads in progress.
     pub(crate) async fn receive(&self, tenant: &TenantId, quota: Option<u64>, form: Form) -> Result<Upload, RestError> {
         if form.exceeds(self.bytes_max) {
             return Err(self.too_large());
@@ -136,25 +132,19 @@ impl Uploads {
             let text = format!("{UPLOADS_MAX} uploads are in progress, which is the limit: try again in a while");
             return Err(RestError::new(StatusCode::SERVICE_UNAVAILABLE, text));
         };
-        let Form { mut parts, overhead, .. } = form;
-        let broken = |error| overhead.explain(&error);
-        let mut progress = Progress::default();
-        while let Some(field) = progress.wait(parts.next_field()).await?.map_err(broken)? {
-            if let Some(name) = name_of(&field) {
-                let (file, length) = self.write(field, &overhead).await?;
-                let turn = self.turns.take_within(tenant, 1, TURN_TIMEOUT).await?;
-                let memory = self.memory_kib.take_within(tenant, kib(length), TURN_TIMEOUT).await?;
-                let bytes = read(file, length).await.map_err(|error| self.storage_error(&error))?;
-                return Ok(Upload { name, bytes, _counted: (counted, place, turn, memory) });
-            }
-        }
-        Err(RestError::bad_request(
-            "The upload has no file: send the bundle as a file, such as curl -F jarfile=@app.mrb",
-        ))
+
+        let (file, length, parts) = self.write(form).await?;
+        let turn = self.turns.take_within(tenant, 1, TURN_TIMEOUT).await?;
+        let memory = self.memory_kib.take_within(tenant, kib(length), TURN_TIMEOUT).await?;
+        let contents = read(file, length).await.map_err(|error| self.storage_error(&error))?;
+
+        let (content, warning) = interpret(parts, &contents)?;
+        Ok(Upload { content, warning, _counted: (counted, place, turn, memory) })
     }
 
-    /// Writes a file to disk.
-    async fn write(&self, mut field: Field<'_>, overhead: &Overhead) -> Result<(File, u64), RestError> {
+    /// Writes all files of a form into one file on disk. Returns it with its length, and the form's parts.
+    async fn write(&self, form: Form) -> Result<(File, u64, Vec<Part>), RestError> {
+        let Form { parts: mut fields, overhead, .. } = form;
         let broken = |error| overhead.explain(&error);
         let folder = self.folder.clone();
         let file = tokio::task::spawn_blocking(move || tempfile::tempfile_in(folder)).await;
@@ -162,22 +152,35 @@ impl Uploads {
         let mut file = File::from_std(file);
         file.set_max_buf_size(BUFFER_BYTES);
         let mut file = BufWriter::with_capacity(BUFFER_BYTES, file);
+
         let mut progress = Progress::default();
-        while let Some(chunk) = progress.wait(field.chunk()).await?.map_err(broken)? {
-            overhead.take_as_file(chunk.len());
-            progress.add(chunk.len());
-            if progress.bytes > self.bytes_max {
-                return Err(self.too_large());
+        let mut parts = Vec::new();
+        while let Some(mut field) = progress.wait(fields.next_field()).await?.map_err(broken)? {
+            overhead.note_parsed(0);
+            let mut part = Part::new(&field, progress.bytes as usize);
+            while part.is_file()
+                && let Some(chunk) = progress.wait(field.chunk()).await?.map_err(broken)?
+            {
+                overhead.note_parsed(chunk.len());
+                progress.add(chunk.len());
+                if progress.bytes > self.bytes_max {
+                    return Err(self.too_large());
+                }
+                file.write_all(&chunk).await.map_err(|error| self.storage_error(&error))?;
+                part.range.end += chunk.len();
             }
-            file.write_all(&chunk).await.map_err(|error| self.storage_error(&error))?;
+            parts.push(part);
         }
+
         file.flush().await.map_err(|error| self.storage_error(&error))?;
-        Ok((file.into_inner(), progress.bytes))
+        Ok((file.into_inner(), progress.bytes, parts))
     }
 
     fn too_large(&self) -> RestError {
-        let text =
-            format!("The bundle is too large: the limit is {} bytes (set by rest.upload.size-max)", self.bytes_max);
+        let text = format!(
+            "The bundle is too large: the limit is {} bytes, including its files (set by rest.upload.size-max)",
+            self.bytes_max
+        );
         RestError::new(StatusCode::PAYLOAD_TOO_LARGE, text)
     }
 
@@ -194,13 +197,6 @@ async fn read(mut file: File, length: u64) -> std::io::Result<Bytes> {
     file.seek(SeekFrom::Start(0)).await?;
     file.read_to_end(&mut bytes).await?;
     Ok(bytes.into())
-}
-
-/// Returns the file name of a form field, if the field is a file.
-fn name_of(field: &Field<'_>) -> Option<String> {
-    let stated = field.file_name();
-    let is_file = stated.is_some() || field.name() == Some(FILE_FIELD);
-    is_file.then(|| stated.filter(|name| !name.is_empty()).unwrap_or(UNNAMED).to_owned())
 }
 
 #[cfg(test)]
@@ -246,12 +242,12 @@ mod tests {
             (&["name=\"jarfile\"; filename=\"app.mrb\""], "app.mrb"),
             (&["name=\"other\"; filename=\"app.mrb\""], "app.mrb"),
             (&["name=\"note\"", "name=\"jarfile\"; filename=\"a b\""], "a b"),
-            (&["name=\"jarfile\"; filename=\"\""], UNNAMED),
-            (&["name=\"jarfile\""], UNNAMED),
+            (&["name=\"jarfile\"; filename=\"\""], ""),
+            (&["name=\"jarfile\""], ""),
         ];
         for (parts, name) in cases {
             let upload = receive(&uploads, form(parts, Body::from("bytes\r\n--x--\r\n")).await).await.unwrap();
-            assert_eq!((upload.name.as_str(), &*upload.bytes), (name, &b"bytes"[..]));
+            assert_eq!((upload.content.file_name.as_str(), &*upload.content.bytes), (name, &b"bytes"[..]));
         }
         let nothing = receive(&uploads, form(&["name=\"note\""], Body::from("bytes\r\n--x--\r\n")).await).await;
         assert_eq!(refused(nothing).0, StatusCode::BAD_REQUEST);
@@ -259,6 +255,36 @@ mod tests {
             refused(receive(&uploads, form(&["name=\"jarfile\""], Body::from("123456\r\n--x--\r\n")).await).await);
         assert!(status == StatusCode::PAYLOAD_TOO_LARGE && text.contains("rest.upload.size-max"), "{text}");
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "nothing is left");
+    }
+
+    #[tokio::test]
+    async fn every_part_is_used_rejected_or_reported() {
+        let folder = tempfile::tempdir().unwrap();
+        let uploads = uploads(folder.path(), 10);
+        let send = async |parts: &[&str]| receive(&uploads, form(parts, Body::from("bytes\r\n--x--\r\n")).await).await;
+        let (bundle, file) = ("name=\"jarfile\"; filename=\"a.wasm\"", "name=\"file\"; filename=\"lib/b\"");
+
+        assert_eq!(refused(send(&[bundle, bundle]).await).0, StatusCode::BAD_REQUEST);
+        assert_eq!(refused(send(&[bundle, file, file]).await).0, StatusCode::PAYLOAD_TOO_LARGE);
+
+        let upload = send(&[file, "name=\"note\"", bundle]).await.unwrap();
+        assert_eq!(upload.content.bytes, "bytes");
+        assert_eq!(upload.content.attached, [("lib/b".to_owned(), Bytes::from("text"))]);
+        assert!(upload.warning.unwrap().contains("\"note\""));
+    }
+
+    #[tokio::test]
+    async fn many_small_files_do_not_count_as_overhead() {
+        let folder = tempfile::tempdir().unwrap();
+        let part = format!("--x\r\nContent-Disposition: form-data; filename=\"a\"\r\n\r\n{}\r\n", "a".repeat(8_000));
+        let chunks = stream::repeat(part.repeat(50)).take(20).chain(stream::iter(["--x--\r\n".to_owned()]));
+        let request = Request::post("/").header("content-type", "multipart/form-data; boundary=x");
+        let mut request = request.body(Body::from_stream(chunks.map(Ok::<_, Infallible>))).unwrap();
+        axum::extract::DefaultBodyLimit::disable().apply(&mut request);
+
+        let form = Form::from_request(request, &()).await.unwrap();
+        let upload = receive(&uploads(folder.path(), 8 << 20), form).await.unwrap();
+        assert_eq!(upload.content.attached.len(), 999);
     }
 
     #[tokio::test]
@@ -274,7 +300,7 @@ mod tests {
             receive(&uploads, Form::from_request(request, &()).await.unwrap_or_else(|_| panic!("it is a form"))).await
         };
         let file = receive_from("--x\r\nContent-Disposition: form-data; name=\"jarfile\"\r\n\r\n").await;
-        assert_eq!(file.unwrap().bytes.len(), 7 << 20);
+        assert_eq!(file.unwrap().content.bytes.len(), 7 << 20);
         for start in ["no boundary", "--x\r\nEndless-Header: "] {
             let (status, text) = refused(receive_from(start).await);
             assert!(status == StatusCode::PAYLOAD_TOO_LARGE && text.contains("outside of its file"), "{text}");

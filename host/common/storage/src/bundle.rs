@@ -2,6 +2,7 @@
 
 mod archive;
 mod error;
+mod files;
 mod limits;
 mod wasm;
 mod write;
@@ -15,6 +16,7 @@ use crate::digest_of;
 use crate::manifest::{Application, ComponentSpec, Manifest, is_component_name};
 use archive::Archive;
 pub use error::BundleError;
+pub use files::{ComponentFiles, normalize_path, select_paths};
 pub use limits::BundleLimits;
 use wasm::Preamble;
 pub use write::write_bundle;
@@ -38,8 +40,19 @@ pub struct Bundle {
     pub components: BTreeMap<String, Component>,
     /// The SHA-256 of `bytes`.
     pub digest: Digest,
-    /// The bundle as it was uploaded.
+    /// The zip, or the bare component.
     pub bytes: Bytes,
+    /// Set if the zip is not laid out as [`write_bundle`] does it. It has to be repacked before it is stored.
+    pub hand_made: Option<HandMade>,
+}
+
+/// What a hand-made zip holds besides its manifest and components.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct HandMade {
+    /// The files that the manifest lists, by component.
+    pub files: BTreeMap<String, ComponentFiles>,
+    /// The paths of the hidden files that Finder or Explorer has added.
+    pub skipped: Vec<String>,
 }
 
 /// Reads an untrusted bundle. For a bare component, the application is named after `file_name`. Do not call this on an
@@ -53,12 +66,9 @@ pub fn read_bundle(bytes: Bytes, file_name: &str, limits: &BundleLimits) -> Resu
         let digest = digest_of(&bytes);
         let component = Component { digest, bytes: bytes.clone() };
         let components = manifest.components.keys().map(|name| (name.clone(), component.clone())).collect();
-        return Ok(Bundle { manifest, components, digest, bytes });
+        return Ok(Bundle { manifest, components, digest, bytes, hand_made: None });
     };
-    let is_known = |path: &str| path == MANIFEST_FILE || manifest.components.values().any(|spec| spec.path == path);
-    if let Some(path) = archive.paths().find(|path| !is_known(path)) {
-        return Err(BundleError::UnknownFile { path: path.to_owned() });
-    }
+
     let mut components = BTreeMap::new();
     for (name, spec) in &manifest.components {
         let missing = || BundleError::MissingComponent { component: name.clone(), path: spec.path.clone() };
@@ -66,7 +76,11 @@ pub fn read_bundle(bytes: Bytes, file_name: &str, limits: &BundleLimits) -> Resu
         check_is_wasm(&spec.path, &bytes)?;
         components.insert(name.clone(), Component { digest: digest_of(&bytes), bytes });
     }
-    Ok(Bundle { manifest, components, digest: digest_of(&bytes), bytes })
+
+    let files = files::read_listed(&mut archive, &manifest, limits)?;
+    let is_hand_made = !files.is_empty() || !archive.skipped.is_empty() || archive.has_adjusted_paths;
+    let hand_made = is_hand_made.then_some(HandMade { files, skipped: archive.skipped });
+    Ok(Bundle { manifest, components, digest: digest_of(&bytes), bytes, hand_made })
 }
 
 /// Returns a digest of a bundle's manifest and components. It does not depend on how or when they were packed.

@@ -26,8 +26,8 @@ mod state_writer;
 pub use access::StorageAccess;
 pub use blob_store::{BlobStore, StorageError};
 pub use bundle::{
-    Bundle, BundleError, BundleLimits, Component, MANIFEST_FILE, content_digest, read_bundle, read_manifest,
-    write_bundle,
+    Bundle, BundleError, BundleLimits, Component, ComponentFiles, HandMade, MANIFEST_FILE, content_digest,
+    normalize_path, read_bundle, read_manifest, select_paths, write_bundle,
 };
 pub use checkpoint::{
     CheckpointFileWriter, CheckpointStore, CheckpointStoreError, ListedFile, METADATA_FILE, RangedFile, StoredObject,

@@ -82,6 +82,7 @@ pub use planning::instance_quotas::InstanceQuotas;
 pub use planning::planner::{Plan, PlanInput, Planner};
 pub use planning::programs::is_path_endpoint;
 pub use planning::sql::{SCRIPT_BYTES_MAX, describe_sql};
+pub use planning::uploads::{BundleUpload, inspect_components};
 pub use resources::driver::{DriverError, ResourceDriver, Supervisor};
 pub use resources::gateway::{GatewayError, TaskManagerGateway};
 pub use resources::notes::WorkerStatus;

@@ -8,4 +8,5 @@ pub(crate) mod offers;
 pub(crate) mod planner;
 pub(crate) mod programs;
 pub(crate) mod sql;
+pub(crate) mod uploads;
 pub(crate) mod variables;

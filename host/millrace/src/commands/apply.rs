@@ -14,7 +14,8 @@ use millrace_types::JobStatus;
 use serde_json::{Value, json};
 
 use crate::cli::Apply;
-use crate::commands::{client, print_json, upload};
+use crate::commands::uploading::upload_packed;
+use crate::commands::{client, print_json};
 use crate::progress::{Progress, println_stdout};
 use file::{Declared, Wanted};
 
@@ -102,9 +103,9 @@ async fn apply(options: &Apply, is_dry: bool, steps: &mut Vec<Step>) -> Result<(
     for step in steps.iter().filter(|step| step.changes()) {
         let Some(wanted) = &step.wanted else { continue };
         let refused = || format!("nothing was changed: job {}", step.name);
-        let uploaded = upload(&client, &wanted.bundle, &progress).await.with_context(refused)?;
+        let uploaded = upload_packed(&client, &wanted.bundle, &wanted.attach, &progress).await.with_context(refused)?;
         ensure!(
-            uploaded == wanted.version.jar_id.to_string(),
+            uploaded.id == wanted.version.jar_id.to_string(),
             "{} has just changed on disk, so the plan is out of date\nRerun `millrace apply`.",
             wanted.bundle.display()
         );

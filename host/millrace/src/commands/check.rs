@@ -10,10 +10,9 @@ use millrace_types::BATCH_BYTES;
 use tempfile::NamedTempFile;
 
 use crate::cli::{Check, ProgramArgs};
-use crate::commands::attach::upload_with;
-use crate::commands::offline;
 use crate::commands::own_cluster::OwnCluster;
 use crate::commands::run::{follow, report};
+use crate::commands::uploading::{pack, upload};
 use crate::programs::{runs_program, with_own_arguments};
 use crate::progress::{Progress, plural, println_stdout};
 use crate::roles::stop_signal;
@@ -38,7 +37,7 @@ pub(crate) async fn run(options: Check) -> Result<()> {
 }
 
 async fn check(options: &Check) -> Result<()> {
-    let capabilities = offline::bundle(&options.bundle)?.manifest.capabilities;
+    let capabilities = pack(&options.bundle, &[])?.0.manifest.capabilities;
     ensure!(runs_program(&options.bundle), "{} is not a WASI program", options.bundle.display());
     ensure!(!options.program.processing_time, "results with --processing-time cannot be repeated: check with --time");
     let (sample, lines) = read_sample(options, "")?;
@@ -46,7 +45,7 @@ async fn check(options: &Check) -> Result<()> {
     let cluster = OwnCluster::start_for_command(1, capabilities, &[], &CLUSTER_OPTIONS).await?;
     let client = Client::new(&cluster.address, &ClientOptions::default())?;
     let progress = Progress::new(false);
-    let bundle = upload_with(&client, &options.bundle, &options.program.attach, &progress).await?;
+    let bundle = upload(&client, &options.bundle, &options.program.attach, &progress).await?.id;
 
     let mut program = options.program.clone();
     program.from = Some(sample.path().display().to_string());

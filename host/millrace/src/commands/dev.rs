@@ -11,10 +11,11 @@ use millrace_client::{Client, ClientOptions};
 
 use crate::cli::{Build, Dev};
 use crate::commands::own_cluster::OwnCluster;
+use crate::commands::uploading::upload;
 use crate::commands::{build, upgrade};
 use crate::config::parse_definitions;
 use crate::paths::absolute_arguments;
-use crate::progress::{println_stdout, span};
+use crate::progress::{Progress, println_stdout, span};
 use crate::roles::stop_signal;
 use crate::text;
 
@@ -160,7 +161,7 @@ impl Session {
     async fn build(&self, project: &Path) -> Result<String> {
         let options = Build { project: project.to_owned(), output: None, no_build: false };
         let bundle = tokio::task::spawn_blocking(move || build::bundle(&options, None)).await??;
-        Ok(self.client.upload(&bundle).await?)
+        Ok(upload(&self.client, &bundle, &[], &Progress::new(true)).await?.id)
     }
 
     /// Starts a job, or upgrades the running job.
@@ -183,6 +184,7 @@ impl Session {
             ..RunRequest::default()
         };
         let started = self.client.run(bundle, &request).await?;
+        Progress::new(true).warnings(&started.warnings);
         self.job = Some(started.jobid.clone());
         self.results_from = 0;
         Ok(format!("Job {} runs", started.jobid))

@@ -14,12 +14,13 @@ use millrace_storage::Bundle;
 use millrace_types::{JobId, SandboxLimits, TenantId, format_bytes};
 
 use crate::cli::Info;
+use crate::commands::uploading::pack;
 use crate::commands::{offline, print_json};
 use crate::programs::job_arguments;
 use crate::progress::{explain_if_slow, plural, println_stdout};
 
 pub(crate) async fn run(options: Info) -> Result<()> {
-    let bundle = offline::bundle(&options.bundle)?;
+    let (bundle, _) = pack(&options.bundle, &[])?;
     let (_cache, sandbox) = offline::sandbox()?;
     let planner = Planner::new(sandbox.clone(), SandboxLimits::default()).offline();
     let args = job_arguments(&options.bundle, &options.args, &std::env::current_dir()?);

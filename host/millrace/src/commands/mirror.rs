@@ -31,7 +31,8 @@ use self::plan::Plan;
 use self::status::{RESYNC_ADVICE, Status, table_line};
 use self::watching::{Start, Watcher};
 use crate::cli::Mirror;
-use crate::commands::{client, print_done, print_json, upload};
+use crate::commands::uploading::upload;
+use crate::commands::{client, print_done, print_json};
 use crate::config::parse_definitions;
 use crate::progress::{Progress, print_lines, println_stdout};
 
@@ -420,7 +421,7 @@ async fn upload_bundle(client: &Client, plan: &Plan, progress: &Progress) -> Res
     let folder = tempfile::tempdir()?;
     let path = folder.path().join("mirror.mrb");
     std::fs::write(&path, plan.bundle()?)?;
-    upload(client, &path, progress).await
+    Ok(upload(client, &path, &[], progress).await?.id)
 }
 
 /// Starts the job, from the newest checkpoint or savepoint that an earlier one has left.

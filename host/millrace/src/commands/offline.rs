@@ -1,17 +1,8 @@
-//! Reads bundles and runs their code without a cluster.
-
-use std::path::Path;
+//! Runs the code of bundles without a cluster.
 
 use anyhow::{Context, Result};
 use millrace_sandbox::{CompilerCommand, Sandbox, SandboxOptions};
-use millrace_storage::{Bundle, BundleLimits, read_bundle};
 use tempfile::TempDir;
-
-pub(super) fn bundle(path: &Path) -> Result<Bundle> {
-    let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let file_name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-    Ok(read_bundle(bytes.into(), &file_name, &BundleLimits::default())?)
-}
 
 /// Returns a sandbox, after its temporary folder. The user's cache keeps compiled code for later commands.
 pub(super) fn sandbox() -> Result<(TempDir, Sandbox)> {

@@ -8,12 +8,12 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context, Result};
 use millrace_client::api::TenantGrants;
 use millrace_client::{Client, ClientOptions};
-use millrace_storage::Capabilities;
+use millrace_storage::{BundleLimits, Capabilities};
 
 use super::build;
 use crate::cli::ClusterArgs;
 use crate::clusters;
-use crate::config::{COMPILE_CACHE, COMPILE_PREPARE};
+use crate::config::{BUNDLE_MAX, COMPILE_CACHE, COMPILE_PREPARE};
 
 /// Slots cost little, and an application may give its operators a higher parallelism than the run's.
 const SLOTS_MIN: u32 = 16;
@@ -68,6 +68,9 @@ impl OwnCluster {
         command
             .arg("-D")
             .arg(format!("execution.checkpointing.savepoint-dir={}", data.path().join("savepoints").display()));
+
+        // There is no operator whom the user could ask for a higher limit.
+        command.arg("-D").arg(format!("{BUNDLE_MAX}={}", BundleLimits::highest().bundle_bytes_max));
 
         // The cluster is short-lived, so it compiles only what it runs, and keeps that code for the user's next command.
         command.arg("-D").arg(format!("{COMPILE_PREPARE}=false"));

@@ -14,6 +14,7 @@ use millrace_types::{
 
 use crate::cli::Replay;
 use crate::commands::offline;
+use crate::commands::uploading::pack;
 use crate::progress::{Progress, print_json_text, println_stdout};
 use host::Adapter;
 
@@ -22,12 +23,8 @@ pub(crate) async fn run(options: Replay) -> Result<()> {
     let file = Bytes::from(std::fs::read(&options.file).with_context(unreadable)?);
     let (mut capture, component) = Capture::read(&file).with_context(unreadable)?;
     let (digest, bytes) = match &options.bundle {
-        Some(path) if !options.attach.is_empty() => {
-            let program = super::attach::with_files(path, &options.attach)?;
-            (millrace_storage::digest_of(&program), program.into())
-        }
         Some(path) => {
-            let mut components = offline::bundle(path)?.components;
+            let mut components = pack(path, &options.attach)?.0.components;
             let only = (components.len() == 1).then(|| components.pop_first()).flatten().map(|(_, only)| only);
             let found = only.or_else(|| components.remove(&capture.component));
             let found = found.with_context(|| format!("the bundle has no component \"{}\"", capture.component))?;

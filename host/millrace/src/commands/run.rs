@@ -12,9 +12,9 @@ use millrace_types::JobStatus;
 use serde_json::json;
 
 use crate::cli::Run;
-use crate::commands::attach::upload_with;
 use crate::commands::failures::Failures;
 use crate::commands::staging::Staging;
+use crate::commands::uploading::upload;
 use crate::commands::{client, data_warnings, print_json};
 use crate::config::parse_definitions;
 use crate::paths::absolute_arguments;
@@ -44,7 +44,7 @@ async fn run_staged(options: &Run, staging: &mut Staging) -> Result<()> {
     };
     let folder = std::env::current_dir().context("cannot determine the current directory")?;
     let progress = Progress::new(options.cluster.json);
-    let bundle = upload_with(&client, &options.bundle, &options.program.attach, &progress).await?;
+    let bundle = upload(&client, &options.bundle, &options.program.attach, &progress).await?;
     let mut configuration = parse_definitions(&options.define)?;
     if let Some(name) = &options.name {
         configuration.insert("pipeline.name".to_owned(), name.clone());
@@ -64,10 +64,17 @@ async fn run_staged(options: &Run, staging: &mut Staging) -> Result<()> {
     };
     staging.upload(&client, &progress).await?;
     progress.set_step("starting");
-    let RunResponse { jobid: job, warnings, .. } = client.run(&bundle, &request).await?;
-    if !options.cluster.json {
+    let RunResponse { jobid: job, warnings, .. } = client.run(&bundle.id, &request).await?;
+
+    // A program's printed records may be piped to another command.
+    let prints_records = options.program.from.is_some() && options.program.to.is_none();
+    if prints_records {
+        progress.warnings(&warnings);
+    } else if !options.cluster.json {
         warnings.iter().for_each(|warning| progress.output(&format!("Warning: {warning}.")));
     }
+    let warnings = [bundle.warnings, warnings].concat();
+
     if options.detached {
         progress.done();
         if options.cluster.json {
@@ -76,8 +83,7 @@ async fn run_staged(options: &Run, staging: &mut Staging) -> Result<()> {
         println_stdout(&format!("Job {job} has been submitted. `millrace list` shows its status."));
         return Ok(());
     }
-    // A program's printed records may be piped to another command.
-    let is_quiet = options.cluster.json || (options.program.from.is_some() && options.program.to.is_none());
+    let is_quiet = options.cluster.json || prints_records;
     if !is_quiet {
         progress.output(&format!("Job {job} has been submitted."));
     } else if !options.cluster.json && own_cluster.is_none() {

@@ -11,7 +11,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use crate::cli::Upgrade;
-use crate::commands::attach::upload_with;
+use crate::commands::uploading::upload;
 use crate::commands::{POLL, absolute_folder, client, outcome, print_json, resolve_job};
 use crate::config::parse_definitions;
 use crate::paths::absolute_arguments;
@@ -26,7 +26,7 @@ pub(crate) async fn run(options: Upgrade) -> Result<()> {
     let json = options.cluster.json;
     let job = resolve_job(&client, &options.job).await?;
     let progress = Progress::new(json);
-    let bundle = upload_with(&client, &options.bundle, &options.program.attach, &progress).await?;
+    let bundle = upload(&client, &options.bundle, &options.program.attach, &progress).await?.id;
     let request = request_of(bundle, &options)?;
     progress.set_step("validating the new code and waiting for it to start");
     let outcome = ask(&client, &job, &request).await;

@@ -119,7 +119,7 @@ const REST_OPTIONS: &[OptionSpec] = &[
 ];
 
 const PROCESS_OPTIONS: &[OptionSpec] = &[
-    option(BUNDLE_MAX, Kind::Memory, "128 mb", "maximum size of an uploaded bundle"),
+    option(BUNDLE_MAX, Kind::Memory, "128 mb", "maximum size of an uploaded bundle with its files, up to 1 gb"),
     option(DATA_DIR, Kind::Text, "millrace-data", "directory for bundles, jobs and logs"),
     option(
         FILE_ROOTS,

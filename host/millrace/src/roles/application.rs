@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
-use millrace_jobmanager::{Dispatcher, RunRequest};
+use millrace_jobmanager::{BundleUpload, Dispatcher, RunRequest};
 use millrace_types::{JobId, JobStatus, TenantId};
 
 use crate::cli::Application;
@@ -79,8 +79,14 @@ async fn submit(dispatcher: &Dispatcher, name: &str, bytes: Bytes, request: RunR
     if let Some(unfinished) = tenant.jobs().into_iter().find(|job| !job.record.status.is_terminal()) {
         return Ok(unfinished.record.submission.id);
     }
-    let bundle = tenant.upload_bundle(name, bytes).await?;
-    Ok(tenant.run(&bundle.id, request).await?.job)
+
+    let (bundle, upload_warnings) = tenant.upload_bundle(BundleUpload::new(name, bytes)).await?;
+    let submitted = tenant.run(&bundle, request).await?;
+    let job_warnings = tenant.warnings(submitted.job).await?;
+    for warning in [upload_warnings, job_warnings, submitted.notes].concat() {
+        tracing::warn!(job = %submitted.job, "{warning}");
+    }
+    Ok(submitted.job)
 }
 
 /// Turns the job's final status into the result of the process. Only a finished job is a success.

@@ -210,10 +210,7 @@ pub(crate) fn job_manager_options(
         state_backend: state_backend(configuration.text(config::STATE_BACKEND)).map_err(Error::msg)?,
         s3_roots: s3_roots(configuration, &policy.files)?,
         policy,
-        bundle_limits: BundleLimits {
-            bundle_bytes_max: configuration.bytes(config::BUNDLE_MAX)?,
-            ..BundleLimits::default()
-        },
+        bundle_limits: BundleLimits::for_upload_size(configuration.bytes(config::BUNDLE_MAX)?),
         ..JobManagerOptions::default()
     };
     configuration.apply(JobManagerOptions::SETTINGS, &mut options)?;

@@ -11,7 +11,7 @@ use zip::CompressionMethod;
 use zip::read::{ArchiveOffset, Config, OwnedZipFileEntry, ZipFileEntry, ZipReadOptions};
 use zip::unstable::read::ZipIterable;
 
-use super::{BundleError, BundleLimits};
+use super::{BundleError, BundleLimits, MANIFEST_FILE};
 use crate::manifest::check_path;
 
 /// The signatures that a zip can begin with: a local file header, or the end record of an empty zip.
@@ -22,12 +22,19 @@ const MODE_KIND: u32 = 0o170_000;
 const MODE_FILE: u32 = 0o100_000;
 const MODE_FOLDER: u32 = 0o040_000;
 
+/// Files and folders that Finder and Explorer add without showing them to the user.
+const FILE_MANAGER_NAMES: [&str; 4] = ["__MACOSX", ".DS_Store", "Thumbs.db", "desktop.ini"];
+
 /// An open zip.
 pub(super) struct Archive<'a> {
     bytes: &'a [u8],
     limits: &'a BundleLimits,
-    /// The files, by path.
-    files: BTreeMap<String, OwnedZipFileEntry>,
+    /// The files, by their paths relative to the manifest.
+    pub(super) files: BTreeMap<String, OwnedZipFileEntry>,
+    /// The paths of the files that a file manager has added.
+    pub(super) skipped: Vec<String>,
+    /// Whether any path differs from its entry's name in the zip.
+    pub(super) has_adjusted_paths: bool,
     /// Number of bytes inflated from all files so far.
     inflated_bytes: u64,
 }
@@ -46,22 +53,51 @@ impl<'a> Archive<'a> {
         }
         let mut seen = BTreeSet::new();
         let mut files = BTreeMap::new();
+        let mut skipped = Vec::new();
+        let mut has_adjusted_paths = false;
         for entry in zip.files().map_err(broken)? {
             let entry = entry.map_err(broken)?;
+            // Python and bsdtar write this entry when they pack the current directory.
+            if entry.name_raw() == b"./" {
+                has_adjusted_paths = true;
+                continue;
+            }
+
             let path = check_entry(&entry, limits)?;
             // A folder and a file with the same name are duplicates, too.
             if !seen.insert(path.clone()) {
                 return Err(BundleError::DuplicatePath { path });
             }
-            if !entry.is_dir() {
+            if entry.is_dir() {
+                continue;
+            }
+
+            has_adjusted_paths |= entry.name_raw() != path.as_bytes();
+            if path.split('/').any(|part| FILE_MANAGER_NAMES.contains(&part)) {
+                skipped.push(path);
+            } else {
                 files.insert(path, OwnedZipFileEntry::from(entry));
             }
         }
-        Ok(Self { bytes, limits, files, inflated_bytes: 0 })
+
+        if let Some(folder) = enclosing_folder(&files) {
+            files = files.into_iter().map(|(path, entry)| (path[folder.len()..].to_owned(), entry)).collect();
+            has_adjusted_paths = true;
+        }
+        Ok(Self { bytes, limits, files, skipped, has_adjusted_paths, inflated_bytes: 0 })
     }
 
-    pub(super) fn paths(&self) -> impl Iterator<Item = &str> {
-        self.files.keys().map(String::as_str)
+    /// Returns whether the declared sizes exceed the maximum compression ratio.
+    pub(super) fn exceeds_ratio(&self) -> bool {
+        let mut total_bytes = 0u64;
+        for entry in self.files.values() {
+            let entry = entry.as_ref();
+            if entry.size() > self.limits.inflated_bytes_max(entry.compressed_size()) {
+                return true;
+            }
+            total_bytes = total_bytes.saturating_add(entry.size());
+        }
+        total_bytes > self.limits.inflated_bytes_max(self.bytes.len() as u64)
     }
 
     /// Inflates a file. Returns `None` if the zip has no such file.
@@ -88,7 +124,7 @@ impl<'a> Archive<'a> {
             let path = path.to_owned();
             return Err(if allowed == limits.entry_bytes_max {
                 BundleError::EntryTooLarge { path, limit: limits.entry_bytes_max }
-            } else if allowed == of_ratio {
+            } else if allowed == of_ratio || total < limits.uncompressed_bytes_max {
                 BundleError::ZipBomb { path, ratio: limits.compression_ratio_max }
             } else {
                 BundleError::ContentTooLarge { limit: total }
@@ -103,6 +139,14 @@ impl<'a> Archive<'a> {
     }
 }
 
+/// Returns the folder, with its trailing '/', that holds the manifest and all other files. A zip has one if the user packed
+/// a folder instead of its contents.
+fn enclosing_folder(files: &BTreeMap<String, OwnedZipFileEntry>) -> Option<String> {
+    let folders = files.keys().filter_map(|path| path.strip_suffix(MANIFEST_FILE));
+    let folder = folders.filter(|folder| folder.ends_with('/')).min_by_key(|folder| folder.len())?;
+    files.keys().all(|path| path.starts_with(folder)).then(|| folder.to_owned())
+}
+
 /// Checks the header of an entry. Returns its path without a trailing '/'.
 fn check_entry(entry: &ZipFileEntry<'_>, limits: &BundleLimits) -> Result<String, BundleError> {
     let raw = entry.name_raw();
@@ -112,6 +156,9 @@ fn check_entry(entry: &ZipFileEntry<'_>, limits: &BundleLimits) -> Result<String
         return Err(bad(&format!("is longer than {} bytes", limits.path_bytes_max)));
     }
     let path = std::str::from_utf8(raw).map_err(|_| bad("is not UTF-8"))?;
+    // Windows PowerShell separates folders with backslashes.
+    let path = path.replace('\\', "/");
+    let path = path.strip_prefix("./").unwrap_or(&path);
     let path = if entry.is_dir() { path.trim_end_matches('/') } else { path };
     check_path(path).map_err(bad)?;
 

@@ -4,9 +4,11 @@ use millrace_types::format_bytes;
 
 use crate::manifest::ManifestError;
 
+const RAISE_LIMIT: &str = "an operator can raise rest.upload.size-max, up to 1 GiB";
+
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BundleError {
-    #[error("the bundle's size is {}, but the limit is {}", format_bytes(*actual), format_bytes(*limit))]
+    #[error("the bundle's size is {}, but the limit is {}: {RAISE_LIMIT}", format_bytes(*actual), format_bytes(*limit))]
     BundleTooLarge {
         /// Its size, in bytes.
         actual: u64,
@@ -38,21 +40,28 @@ pub enum BundleError {
     /// An entry is neither a plain file nor a folder.
     #[error("the bundle's entry {path:?} is {what}: only plain files, stored or deflated, are allowed")]
     NotAPlainFile { path: String, what: String },
-    #[error("the bundle's file {path:?} exceeds {} when decompressed", format_bytes(*limit))]
+    #[error("the bundle's file {path:?} exceeds {} when decompressed: {RAISE_LIMIT}", format_bytes(*limit))]
     EntryTooLarge {
         path: String,
         /// The limit, in bytes.
         limit: u64,
     },
-    #[error("the bundle's files exceed {} in total when decompressed", format_bytes(*limit))]
+    #[error("the bundle's files exceed {} in total when decompressed: {RAISE_LIMIT}", format_bytes(*limit))]
     ContentTooLarge {
         /// The limit, in bytes.
         limit: u64,
     },
-    /// A file exceeds the maximum compression ratio.
+    #[error("the component \"{component}\" exceeds {} together with its files: {RAISE_LIMIT}", format_bytes(*limit))]
+    ComponentTooLarge {
+        /// The component's name.
+        component: String,
+        /// The limit, in bytes.
+        limit: u64,
+    },
+    /// A file exceeds the maximum compression ratio, alone or together with those before it.
     #[error(
-        "the bundle's file {path:?} expands to more than {ratio} times its compressed size and was rejected as a zip \
-         bomb"
+        "the bundle's data expands to more than {ratio} times its compressed size at the file {path:?}, and was \
+         rejected as a zip bomb: pack such data without compression, as with `zip -0`"
     )]
     ZipBomb {
         path: String,
@@ -64,7 +73,9 @@ pub enum BundleError {
     #[error(transparent)]
     Manifest(#[from] ManifestError),
     /// A file that the manifest does not name.
-    #[error("the bundle has a file {path:?} that millrace.toml does not list: add it under [components], or remove it")]
+    #[error(
+        "the bundle has a file {path:?} that millrace.toml does not list: add it to a component's `files`, or remove it"
+    )]
     UnknownFile { path: String },
     #[error("the component \"{component}\" has the path {path:?}, but the bundle has no such file")]
     MissingComponent {
@@ -93,6 +104,7 @@ impl BundleError {
             Self::BundleTooLarge { .. }
             | Self::EntryTooLarge { .. }
             | Self::ContentTooLarge { .. }
+            | Self::ComponentTooLarge { .. }
             | Self::TooManyEntries { .. } => "MR-BUNDLE-TOO-LARGE",
             Self::NotABundle => "MR-BUNDLE-NOT-A-BUNDLE",
             Self::BrokenZip(_) => "MR-BUNDLE-BROKEN-ZIP",

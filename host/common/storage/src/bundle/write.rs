@@ -7,7 +7,8 @@ use bytes::Bytes;
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, DateTime, System, ZipWriter};
 
-use super::{BundleError, MANIFEST_FILE, check_is_wasm};
+use super::archive::Archive;
+use super::{BundleError, BundleLimits, MANIFEST_FILE, check_is_wasm};
 use crate::manifest::Manifest;
 
 /// The deflate level. It is fixed so that bundles are reproducible.
@@ -34,20 +35,29 @@ pub fn write_bundle(manifest: &Manifest, components: &BTreeMap<String, Bytes>) -
         check_is_wasm(&spec.path, bytes)?;
         files.insert(spec.path.as_str(), bytes.as_ref());
     }
-    let files = std::iter::once((MANIFEST_FILE, text.as_bytes())).chain(files);
-    write_zip(files).map_err(|cause| BundleError::BrokenZip(format!("it cannot be written: {cause}")))
+    let files: Vec<_> = std::iter::once((MANIFEST_FILE, text.as_bytes())).chain(files).collect();
+    let write = |method| {
+        write_zip(&files, method).map_err(|cause| BundleError::BrokenZip(format!("it cannot be written: {cause}")))
+    };
+
+    let deflated = write(CompressionMethod::Deflated)?;
+    // Very repetitive data would be rejected as a zip bomb.
+    if Archive::open(&deflated, &BundleLimits::highest())?.exceeds_ratio() {
+        return write(CompressionMethod::Stored);
+    }
+    Ok(deflated)
 }
 
-fn write_zip<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>) -> zip::result::ZipResult<Vec<u8>> {
+fn write_zip(files: &[(&str, &[u8])], method: CompressionMethod) -> zip::result::ZipResult<Vec<u8>> {
     let options = SimpleFileOptions::default()
-        .compression_method(CompressionMethod::Deflated)
-        .compression_level(Some(COMPRESSION_LEVEL))
+        .compression_method(method)
+        .compression_level((method == CompressionMethod::Deflated).then_some(COMPRESSION_LEVEL))
         // The earliest time that a zip can state.
         .last_modified_time(DateTime::default())
         .system(System::Unix)
         .unix_permissions(PERMISSIONS);
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
-    for (path, content) in files {
+    for &(path, content) in files {
         zip.start_file(path, options)?;
         zip.write_all(content)?;
     }

@@ -71,3 +71,47 @@ fn what_is_written_has_to_be_complete() {
     script.insert("main".to_owned(), Bytes::from_static(b"export default"));
     assert!(matches!(write_bundle(&manifest, &script), Err(BundleError::NotWasm { .. })));
 }
+
+#[test]
+fn a_hand_made_zip_gives_each_component_its_listed_files() {
+    let manifest = MANIFEST.replace("\"main.wasm\"", "\"main.wasm\"\nfiles = [\"./a.txt\", \"data/\", \"data/b\"]")
+        + "folder = \"lib\"\nfiles = [\".\"]";
+    let code = component(1);
+    let entries: [(&str, &[u8]); 7] = [
+        ("millrace.toml", manifest.as_bytes()),
+        ("main.wasm", &code),
+        ("lib/splitter.wasm", &code),
+        ("lib/c", b"c"),
+        ("a.txt", b"a"),
+        ("data/b", b"b"),
+        ("data/.DS_Store", b""),
+    ];
+
+    for (prefix, separator) in [("", "/"), ("./", "/"), ("my app/", "/"), ("app/", "\\")] {
+        let paths = entries.map(|(path, _)| format!("{prefix}{path}").replace('/', separator));
+        let mut zipped: Vec<_> = paths.iter().map(String::as_str).zip(entries.map(|(_, content)| content)).collect();
+        zipped.push(("__MACOSX/._a.txt", b""));
+
+        let found = read(zip_of(&zipped)).unwrap().hand_made.unwrap();
+        let expected = r#"{"main": {"a.txt": [97], "data/b": [98]}, "splitter": {"c": [99]}}"#;
+        assert_eq!(format!("{:?}", found.files), expected, "{prefix}");
+        assert_eq!(found.skipped.len(), 2);
+    }
+
+    assert_eq!(read(zip_of(&entries[..3])).unwrap().hand_made, None);
+
+    let mut with_unlisted = entries.to_vec();
+    with_unlisted.push(("database", b""));
+    assert_eq!(read(zip_of(&with_unlisted)).unwrap_err(), BundleError::UnknownFile { path: "database".to_owned() });
+}
+
+#[test]
+fn a_written_bundle_is_never_taken_for_a_zip_bomb() {
+    let mut sparse = component(1).to_vec();
+    sparse.resize(2 << 20, 0);
+    let mut components = components();
+    components.insert("main".to_owned(), sparse.into());
+
+    let written = write_bundle(&Manifest::parse(MANIFEST).unwrap(), &components).unwrap();
+    assert_eq!(read(written).unwrap().components["main"].bytes.len(), 2 << 20);
+}

@@ -55,7 +55,7 @@ fn what_is_neither_a_component_nor_a_module_is_named() {
 
 #[test]
 fn a_path_that_is_no_plain_path_within_the_bundle_is_named() {
-    for path in ["../x", "a/../../x", "/etc/passwd", "C:/x", "a\\b", "a//b", "./x", "a/..", "..", "a\nb", "a\0b"] {
+    for path in ["../x", "a/../../x", "/etc/passwd", "C:/x", "..\\b", "a//b", "./../x", "a/..", "..", "a\nb", "a\0b"] {
         let error = error_with(&[(path, b"x")]);
         assert!(matches!(&error, BundleError::BadPath { path: named, .. } if named == path), "{path}: {error:?}");
     }
@@ -75,7 +75,8 @@ fn duplicates_and_strangers_are_named() {
     assert_eq!(error_with(&[("evil.sh", b"x")]), BundleError::UnknownFile { path: "evil.sh".to_owned() });
     assert_eq!(error_with(&[("main.wasm/", b"")]), BundleError::DuplicatePath { path: "main.wasm".to_owned() });
     assert_eq!(read(zip_of(&[])).unwrap_err(), BundleError::NoManifest);
-    assert_eq!(read(zip_of(&[("sub/millrace.toml", MANIFEST.as_bytes())])).unwrap_err(), BundleError::NoManifest);
+    let beside_folder = zip_of(&[("sub/millrace.toml", MANIFEST.as_bytes()), ("main.wasm", b"")]);
+    assert_eq!(read(beside_folder).unwrap_err(), BundleError::NoManifest);
     let lonely = read(zip_of(&[("millrace.toml", MANIFEST.as_bytes())])).unwrap_err();
     assert!(matches!(lonely, BundleError::MissingComponent { component, .. } if component == "main"));
     let error = read(zip_of(&[("millrace.toml", b"\xff")])).unwrap_err();
@@ -145,7 +146,7 @@ fn many_small_bombs_are_one_large_bomb() {
     let mut files: Vec<(&str, &[u8])> = paths.iter().map(|path| (path.as_str(), &zeros[..])).collect();
     files.push(("millrace.toml", manifest.as_bytes()));
     let error = read(zip_of(&files)).unwrap_err();
-    assert!(matches!(error, BundleError::ContentTooLarge { .. }), "{error:?}");
+    assert!(matches!(error, BundleError::ZipBomb { .. }), "{error:?}");
 }
 
 #[test]

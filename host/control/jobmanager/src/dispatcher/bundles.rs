@@ -18,18 +18,19 @@ use crate::job::run_settings::RunSettings;
 use crate::planning::instance_quotas::{InstanceQuotas, check_parallelism};
 use crate::planning::offers;
 use crate::planning::planner::{Plan, PlanInput};
+use crate::planning::uploads::BundleUpload;
 
 /// The option with which the jobs of WASI programs checkpoint by default.
 const PROGRAM_CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
 
 impl TenantDispatcher {
     /// Checks and compiles a bundle, stores its bytes, then records it. The same bytes under the same name yield the
-    /// same bundle.
-    pub async fn upload_bundle(&self, file_name: &str, bytes: Bytes) -> Result<Arc<BundleRecord>, DispatcherError> {
+    /// same bundle. Returns its id, and warnings for the user.
+    pub async fn upload_bundle(&self, sent: BundleUpload) -> Result<(BundleId, Vec<String>), DispatcherError> {
         let services = &self.services;
         // A bare component takes its application name from the file name, also when the stored bundle is read again.
-        let file_name = BundleId::nearest_file_name(file_name.rsplit(['/', '\\']).next().unwrap_or_default());
-        let bundle = services.bundles.read(file_name.clone(), bytes).await?;
+        let file_name = BundleId::nearest_file_name(sent.file_name.rsplit(['/', '\\']).next().unwrap_or_default());
+        let (bundle, warnings) = services.bundles.read(BundleUpload { file_name: file_name.clone(), ..sent }).await?;
         let began = Instant::now();
         let checked = services.planner.check(&self.tenant, &bundle).await;
         let compile_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -52,7 +53,6 @@ impl TenantDispatcher {
             entry: bundle.manifest.application.entry.clone(),
             components: bundle.components.iter().map(|(name, part)| (name.clone(), part.digest)).collect(),
         };
-        let added = Arc::new(record.clone());
         let entered = async {
             for (key, bytes) in blobs {
                 services.bundles.store(&key, bytes).await?;
@@ -68,8 +68,7 @@ impl TenantDispatcher {
             }
             return Err(error);
         }
-        // An earlier upload's record stays. Another client may also have removed the bundle already.
-        Ok(self.bundle(&id).unwrap_or(added))
+        Ok((id, warnings))
     }
 
     pub fn bundle(&self, id: &BundleId) -> Result<Arc<BundleRecord>, DispatcherError> {

@@ -15,6 +15,7 @@ use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::bundles::no_such_bundle;
 use crate::error::{DispatcherError, blocking};
 use crate::planning::sql::{PlannedScript, plan_script};
+use crate::planning::uploads::BundleUpload;
 
 /// The name of the application and of its entry component, in the bundles that the cluster makes.
 pub(crate) const NAME: &str = "millrace-sql";
@@ -103,6 +104,7 @@ impl TenantDispatcher {
                 Err(error) => return Err(error),
             }
         }
-        Ok(self.upload_bundle(&file_name, bytes.into()).await?.id.clone())
+        let (id, _) = self.upload_bundle(BundleUpload::new(&file_name, bytes.into())).await?;
+        Ok(id)
     }
 }

@@ -9,12 +9,11 @@ use millrace_graph::GuestCode;
 use millrace_job_core::JobSpec;
 use millrace_protocol::ComponentRef;
 use millrace_sandbox::{CompiledComponent, Sandbox, is_program};
-use millrace_storage::{
-    BlobStore, Bundle, BundleError, BundleLimits, Manifest, StorageError, read_bundle, read_manifest,
-};
+use millrace_storage::{BlobStore, Bundle, BundleLimits, Manifest, StorageError, read_manifest};
 use millrace_types::{BlobKey, BlobKind, BundleId, Digest, Failure, FailureKind, NodeId, TenantId};
 
-use crate::error::{DispatcherError, lost_task};
+use crate::error::{DispatcherError, blocking, lost_task};
+use crate::planning::uploads::{BundleUpload, inspect_components};
 
 /// The bundles; cheap to clone.
 #[derive(Clone)]
@@ -33,12 +32,15 @@ impl BundleStore {
         &self.sandbox
     }
 
-    /// Parses an uploaded bundle on a blocking thread, since parsing is CPU-bound.
-    pub(crate) async fn read(&self, file_name: String, bytes: Bytes) -> Result<Bundle, DispatcherError> {
+    /// Parses and inspects an upload on a blocking thread. Returns its bundle and warnings.
+    pub(crate) async fn read(&self, upload: BundleUpload) -> Result<(Bundle, Vec<String>), DispatcherError> {
         let limits = self.limits.clone();
-        let read = tokio::task::spawn_blocking(move || read_bundle(bytes, &file_name, &limits)).await;
-        let refused = |error: BundleError| DispatcherError::Invalid(format!("{}: {error}", error.code()));
-        read.map_err(|error| lost_task(&error))?.map_err(refused)
+        blocking(move || {
+            let (bundle, mut warnings) = upload.into_bundle(&limits)?;
+            warnings.extend(inspect_components(&bundle)?);
+            Ok((bundle, warnings))
+        })
+        .await
     }
 
     pub(crate) async fn store(&self, key: &BlobKey, bytes: Bytes) -> Result<(), StorageError> {
@@ -53,7 +55,8 @@ impl BundleStore {
     /// Returns the manifest of a stored bundle. That of a bare component depends on the file name in the id.
     pub(crate) async fn manifest(&self, tenant: &TenantId, id: &BundleId) -> Result<Manifest, Failure> {
         let bytes = self.blob(tenant, BlobKind::Bundle, id.digest()).await?;
-        read_manifest(&bytes, id.file_name(), &self.limits)
+        // The operator may have lowered the limit since the upload.
+        read_manifest(&bytes, id.file_name(), &BundleLimits::highest())
             .map_err(|error| Failure::new(FailureKind::Internal, format!("{}: {error}", error.code())))
     }
 

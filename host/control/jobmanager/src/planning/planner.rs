@@ -14,6 +14,7 @@ use millrace_storage::{Bundle, Manifest};
 use millrace_types::{Digest, Failure, FailureKind, MAX_PARALLELISM_PER_VERTEX, NodeId, SandboxLimits, TenantId};
 
 use crate::planning::instance_quotas::InstanceQuotas;
+use crate::planning::uploads::in_component;
 use crate::planning::{offers, programs};
 
 /// Begins the configuration of an operator whose uid has to change with the code of the component that it names.
@@ -74,11 +75,7 @@ impl Planner {
     pub async fn check(&self, tenant: &TenantId, bundle: &Bundle) -> Result<(), Failure> {
         for (name, component) in &bundle.components {
             let compiled = self.sandbox.compile(tenant, &component.digest, component.bytes.clone()).await;
-            let compiled = compiled.map_err(|error| {
-                let mut failure = Failure::from(error);
-                failure.message = format!("the component \"{name}\": {}", failure.message);
-                failure
-            })?;
+            let compiled = compiled.map_err(|error| in_component(name, error))?;
             let is_entry = bundle.manifest.application.entry.as_deref() == Some(name);
             if is_entry && !compiled.info().exports_program {
                 return Err(invalid(format!("the entry component \"{name}\" exports no builder"))

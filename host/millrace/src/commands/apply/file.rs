@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use millrace_client::api::DeclaredVersion;
-use millrace_storage::{BundleLimits, content_digest, digest_of, parse_toml};
+use millrace_storage::{BundleLimits, content_digest, parse_toml};
 use millrace_types::{BundleId, parse_duration_ms};
 use serde::Deserialize;
 
+use crate::commands::uploading::pack;
 use crate::paths::make_absolute;
 use crate::programs::job_arguments;
 
@@ -32,6 +33,8 @@ struct File {
 struct Job {
     bundle: PathBuf,
     #[serde(default)]
+    attach: Vec<PathBuf>,
+    #[serde(default)]
     args: Vec<String>,
     parallelism: Option<NonZeroU32>,
     #[serde(default)]
@@ -50,6 +53,7 @@ struct Job {
 #[derive(Debug)]
 pub(super) struct Wanted {
     pub(super) bundle: PathBuf,
+    pub(super) attach: Vec<PathBuf>,
     pub(super) version: DeclaredVersion,
     /// Whether the file says what the job starts from.
     pub(super) states_start: bool,
@@ -80,9 +84,10 @@ fn wanted(job: Job, folder: &Path) -> Result<Wanted> {
     flatten("", job.options, &mut options)?;
     let timeout_ms = parse_duration_ms(job.timeout.as_deref().unwrap_or(TIMEOUT)).context("timeout")?;
     let bundle = folder.join(&job.bundle);
-    let bytes = std::fs::read(&bundle).with_context(|| format!("cannot read {}", bundle.display()))?;
+    let attach: Vec<_> = job.attach.iter().map(|path| folder.join(path)).collect();
+    let (packed, _) = pack(&bundle, &attach)?;
     let file_name = bundle.file_name().unwrap_or_default().to_string_lossy();
-    let content = content_digest(&bytes, &file_name, &BundleLimits::default());
+    let content = content_digest(&packed.bytes, &file_name, &BundleLimits::highest());
     // A value without a slash is the id of a stored savepoint.
     let located = |from: &str| if from.contains('/') { make_absolute(from, folder) } else { from.to_owned() };
     ensure!(
@@ -90,7 +95,7 @@ fn wanted(job: Job, folder: &Path) -> Result<Wanted> {
         "start-from is empty: set it to a savepoint path, or to \"{NOTHING}\" to start without state"
     );
     let version = DeclaredVersion {
-        jar_id: BundleId::new(digest_of(&bytes), &file_name),
+        jar_id: BundleId::new(packed.digest, &file_name),
         content: Some(content.with_context(|| bundle.display().to_string())?.to_string()),
         program_args_list: job_arguments(&bundle, &job.args, folder),
         parallelism: job.parallelism.map(NonZeroU32::get),
@@ -100,7 +105,7 @@ fn wanted(job: Job, folder: &Path) -> Result<Wanted> {
         allow_non_restored_state: job.allow_non_restored_state,
         timeout_ms,
     };
-    Ok(Wanted { bundle, version, states_start: job.start_from.is_some() })
+    Ok(Wanted { bundle, attach, version, states_start: job.start_from.is_some() })
 }
 
 /// Collects options, whose dotted names TOML reads as nested tables unless they are quoted.

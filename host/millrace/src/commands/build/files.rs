@@ -8,6 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use millrace_storage::normalize_path;
 
 /// The endings of native libraries, which no guest can load.
 const NATIVE: [&str; 5] = ["so", "pyd", "dylib", "dll", "node"];
@@ -20,7 +21,7 @@ pub(crate) fn read(folder: &Path, paths: &[String]) -> Result<BTreeMap<String, V
     let mut files = BTreeMap::new();
     for path in paths {
         let file = folder.join(path);
-        let name = path.split('/').filter(|part| !matches!(*part, "" | ".")).collect::<Vec<_>>().join("/");
+        let name = normalize_path(path);
         if file.is_dir() {
             read_folder(&file, &name, false, &mut files)?;
         } else {

@@ -10,7 +10,8 @@ use millrace_types::{JobStatus, MAX_PARALLELISM_PER_VERTEX};
 
 use crate::cli::Run;
 use crate::commands::own_cluster::{OwnCluster, cluster_exists};
-use crate::commands::{offline, stop};
+use crate::commands::stop;
+use crate::commands::uploading::pack;
 use crate::roles::stop_signal;
 use crate::text;
 
@@ -27,7 +28,7 @@ pub(super) async fn start_if_needed(options: &Run) -> Result<Option<OwnCluster>>
          Start one with `millrace standalone`, or select one with -m."
     );
 
-    let capabilities = offline::bundle(&options.bundle)?.manifest.capabilities;
+    let capabilities = pack(&options.bundle, &[])?.0.manifest.capabilities;
     let slots = options.parallelism.unwrap_or_default().min(MAX_PARALLELISM_PER_VERTEX);
     let cluster = OwnCluster::start_for_command(slots, capabilities, &[], &[]).await?;
 

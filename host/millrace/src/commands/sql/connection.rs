@@ -6,7 +6,8 @@ use millrace_types::MAX_PARALLELISM_PER_VERTEX;
 
 use crate::cli::{Build, Sql};
 use crate::commands::own_cluster::{OwnCluster, cluster_exists};
-use crate::commands::{build, client, offline, upload};
+use crate::commands::uploading::{pack, upload};
+use crate::commands::{build, client};
 use crate::progress::Progress;
 
 /// Slots beyond those of one job, since a shell runs several jobs and a script may set its parallelism.
@@ -36,14 +37,14 @@ impl Connection {
                 "a detached job needs a cluster that outlives this command\n\
                  Start one with `millrace standalone`, or select one with -m."
             );
-            let functions = bundle.as_deref().map(offline::bundle).transpose()?;
+            let functions = bundle.as_deref().map(|path| pack(path, &[])).transpose()?.map(|(bundle, _)| bundle);
             let wanted = functions.map(|bundle| bundle.manifest.capabilities).unwrap_or_default();
             let slots = options.parallelism.unwrap_or_default().min(MAX_PARALLELISM_PER_VERTEX) + SPARE_SLOTS;
             let own = own.insert(OwnCluster::start_for_command(slots, wanted, &options.http_origin, &[]).await?);
             Client::new(&own.address, &ClientOptions::default())?
         };
         let functions = match bundle {
-            Some(bundle) => Some(upload(&client, &bundle, &Progress::new(options.cluster.json)).await?),
+            Some(bundle) => Some(upload(&client, &bundle, &[], &Progress::new(options.cluster.json)).await?.id),
             None => None,
         };
         Ok(Self { client, functions, own })

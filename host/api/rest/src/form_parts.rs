@@ -1,0 +1,80 @@
+//! Decides what each part of an upload's form is for. Every part is used, rejected, or reported in a warning.
+
+use std::ops::Range;
+
+use axum::extract::multipart::Field;
+use bytes::Bytes;
+use millrace_jobmanager::BundleUpload;
+
+use crate::error::RestError;
+
+/// The field with the bundle. It counts as a file even without a file name. If a form lacks it, the first file is the bundle.
+const BUNDLE_FIELD: &str = "jarfile";
+
+/// How many ignored fields a warning names.
+const NAMED_FIELDS_MAX: usize = 10;
+
+/// A part of a form. The limit on a form's overhead bounds their number and their names.
+pub(crate) struct Part {
+    field: String,
+    file_name: Option<String>,
+    /// The position of its content among the contents of all files.
+    pub(crate) range: Range<usize>,
+}
+
+impl Part {
+    /// Describes a part whose content will be written at `offset`.
+    pub(crate) fn new(field: &Field<'_>, offset: usize) -> Self {
+        Self {
+            field: field.name().unwrap_or_default().to_owned(),
+            file_name: field.file_name().map(str::to_owned),
+            range: offset..offset,
+        }
+    }
+
+    pub(crate) fn is_file(&self) -> bool {
+        self.file_name.is_some() || self.field == BUNDLE_FIELD
+    }
+
+    /// A browser sends such a part for an input in which no file was chosen.
+    fn is_blank(&self) -> bool {
+        self.file_name.as_deref() == Some("") && self.range.is_empty()
+    }
+}
+
+/// Returns the bundle with its further files, and a warning if the form has other parts.
+pub(crate) fn interpret(parts: Vec<Part>, contents: &Bytes) -> Result<(BundleUpload, Option<String>), RestError> {
+    let (mut files, ignored): (Vec<_>, Vec<_>) = parts.into_iter().partition(|part| part.is_file() && !part.is_blank());
+    if files.is_empty() {
+        return Err(RestError::bad_request(
+            "The upload has no file: send the bundle as a file, such as curl -F jarfile=@app.mrb",
+        ));
+    }
+
+    let bundle = files.remove(files.iter().position(|part| part.field == BUNDLE_FIELD).unwrap_or(0));
+    if files.iter().any(|part| part.field == BUNDLE_FIELD) {
+        return Err(RestError::bad_request(
+            "The upload has more than one jarfile: upload each bundle separately, and attach files as -F file=@data.csv",
+        ));
+    }
+
+    let named_content = |part: Part| (part.file_name.unwrap_or_default(), contents.slice(part.range));
+    let (file_name, bytes) = named_content(bundle);
+    let attached = files.into_iter().map(named_content).collect();
+    Ok((BundleUpload { file_name, bytes, attached }, warning_about(&ignored)))
+}
+
+/// Some of Flink's clients send text fields along, so these cannot be an error.
+fn warning_about(ignored: &[Part]) -> Option<String> {
+    if ignored.is_empty() {
+        return None;
+    }
+
+    let names: Vec<_> = ignored.iter().take(NAMED_FIELDS_MAX).map(|part| format!("{:?}", part.field)).collect();
+    let more = if ignored.len() > NAMED_FIELDS_MAX { " and more" } else { "" };
+    Some(format!(
+        "form fields without a file were ignored: {}{more}. Attach a file as -F file=@data.csv, and send arguments and \
+         variables when you run the bundle",
+        names.join(", ")
+    ))
+}

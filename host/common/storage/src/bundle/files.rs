@@ -1,0 +1,66 @@
+//! Finds the files that a manifest's `files` lists among the entries of a zip.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::archive::Archive;
+use super::{BundleError, BundleLimits, MANIFEST_FILE};
+use crate::manifest::Manifest;
+
+/// The contents of files, by the paths under which a component reads them.
+pub type ComponentFiles = BTreeMap<String, Vec<u8>>;
+
+/// Removes the empty parts and the `.` parts of a path.
+pub fn normalize_path(path: &str) -> String {
+    path.split('/').filter(|part| !matches!(*part, "" | ".")).collect::<Vec<_>>().join("/")
+}
+
+/// Returns the paths that equal a normalized `path` or are below it. The empty path selects all.
+pub fn select_paths<'a, T>(
+    files: &'a BTreeMap<String, T>,
+    path: &str,
+) -> impl Iterator<Item = &'a String> + use<'a, T> {
+    let prefix = if path.is_empty() { String::new() } else { format!("{path}/") };
+    let below = files.range(prefix.clone()..).take_while(move |(found, _)| found.starts_with(&prefix));
+    files.get_key_value(path).into_iter().chain(below).map(|(found, _)| found)
+}
+
+/// Reads the listed files, by component. A bundle from `millrace build` has none, because its components contain them.
+pub(super) fn read_listed(
+    archive: &mut Archive<'_>,
+    manifest: &Manifest,
+    limits: &BundleLimits,
+) -> Result<BTreeMap<String, ComponentFiles>, BundleError> {
+    let code: BTreeSet<&str> = manifest.components.values().map(|spec| spec.path.as_str()).collect();
+    let is_data = |path: &&String| *path != MANIFEST_FILE && !code.contains(path.as_str());
+
+    let mut selected = Vec::new();
+    for (component, spec) in &manifest.components {
+        let folder = normalize_path(spec.folder.as_deref().unwrap_or_default());
+        if folder.len() > limits.path_bytes_max {
+            continue;
+        }
+
+        for listed in &spec.files {
+            let listed = normalize_path(&format!("{folder}/{listed}"));
+            for path in select_paths(&archive.files, &listed).filter(is_data) {
+                selected.push((component, normalize_path(&path[folder.len()..]), path.clone()));
+            }
+            // A manifest can list the same folder many times.
+            if selected.len() > limits.entries_max {
+                return Err(BundleError::TooManyEntries { actual: selected.len(), limit: limits.entries_max });
+            }
+        }
+    }
+
+    let used: BTreeSet<&String> = selected.iter().map(|(_, _, path)| path).collect();
+    if let Some(path) = archive.files.keys().filter(is_data).find(|path| !used.contains(path)) {
+        return Err(BundleError::UnknownFile { path: path.clone() });
+    }
+
+    let mut files = BTreeMap::<String, ComponentFiles>::new();
+    for (component, name, path) in BTreeSet::from_iter(selected) {
+        let content = archive.read(&path)?.unwrap_or_default();
+        files.entry(component.clone()).or_default().insert(name, content);
+    }
+    Ok(files)
+}

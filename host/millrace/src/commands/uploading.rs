@@ -1,0 +1,89 @@
+//! Reads and uploads a local bundle or program, together with the files of `--attach`.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use bytes::Bytes;
+use millrace_client::{Client, Uploaded};
+use millrace_jobmanager::BundleUpload;
+use millrace_storage::{Bundle, BundleLimits};
+
+use crate::commands::build::files;
+use crate::progress::{Progress, explain_if_slow};
+
+/// Returns the bundle that a cluster would store, and warnings about its files.
+pub(super) fn pack(path: &Path, attached: &[PathBuf]) -> Result<(Bundle, Vec<String>)> {
+    let mut upload = BundleUpload::new(&file_name(path), read(path)?);
+    upload.attached = read_all(attached)?.into_iter().map(|(name, content)| (name, content.into())).collect();
+    upload.into_bundle(&BundleLimits::highest()).with_context(|| path.display().to_string())
+}
+
+/// Uploads a bundle or program, waits while the cluster compiles any new components, and prints the warnings.
+pub(super) async fn upload(
+    client: &Client,
+    path: &Path,
+    attached: &[PathBuf],
+    progress: &Progress,
+) -> Result<Uploaded> {
+    // The cluster may be of a newer release, so it alone judges a file that needs no packing.
+    if attached.is_empty() {
+        return send(client, path, read(path)?, Vec::new(), progress).await;
+    }
+    upload_packed(client, path, attached, progress).await
+}
+
+/// Uploads the result of [`pack`]. The cluster stores it unchanged, so its id is known in advance.
+pub(super) async fn upload_packed(
+    client: &Client,
+    path: &Path,
+    attached: &[PathBuf],
+    progress: &Progress,
+) -> Result<Uploaded> {
+    let (bundle, warnings) = pack(path, attached)?;
+    send(client, path, bundle.bytes, warnings, progress).await
+}
+
+async fn send(
+    client: &Client,
+    path: &Path,
+    bytes: Bytes,
+    mut local_warnings: Vec<String>,
+    progress: &Progress,
+) -> Result<Uploaded> {
+    progress.set_step(format!("uploading {} and compiling its new components", path.display()));
+    let explain =
+        || progress.note("Waiting for the cluster to receive and compile the bundle. It caches the compiled code.");
+    let mut uploaded = explain_if_slow(client.upload_bundle(&file_name(path), bytes), explain).await?;
+
+    local_warnings.retain(|warning| !uploaded.warnings.contains(warning));
+    uploaded.warnings.extend(local_warnings);
+    progress.warnings(&uploaded.warnings);
+    Ok(uploaded)
+}
+
+fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+fn read(path: &Path) -> Result<Bytes> {
+    Ok(std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?.into())
+}
+
+fn read_all(paths: &[PathBuf]) -> Result<BTreeMap<String, Vec<u8>>> {
+    let mut all = BTreeMap::new();
+
+    for path in paths {
+        path.metadata().with_context(|| format!("cannot attach {}", path.display()))?;
+        let found = match (path.parent(), path.file_name()) {
+            (Some(parent), Some(name)) => files::read(parent, &[name.to_string_lossy().into_owned()])?,
+            _ => files::read(path, &[".".to_owned()])?,
+        };
+
+        for (name, content) in found {
+            ensure!(!all.contains_key(&name), "two attached files would both be /{name}: attach their directories");
+            all.insert(name, content);
+        }
+    }
+    Ok(all)
+}
