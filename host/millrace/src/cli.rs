@@ -85,7 +85,7 @@ pub(crate) enum Command {
     Mirror(Mirror),
     /// List the jobs and the bundles of a cluster.
     List(List),
-    /// Show a bundle's manifest and plan without running it.
+    /// Show a bundle's manifest and plan, or describe a WASI program, without running it.
     Info(Info),
     /// Cancel a job and wait until it has ended.
     Cancel(Cancel),
@@ -360,12 +360,12 @@ pub(crate) struct List {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace info target/bundles/wordcount.mrb -- --input book.txt --output counts")]
 pub(crate) struct Info {
-    /// The bundle, or a single Wasm component.
+    /// The bundle, a single Wasm component, or a WASI program.
     pub(crate) bundle: PathBuf,
     /// The parallelism of operators that do not set their own.
     #[arg(short = 'p', long, default_value_t = 1)]
     pub(crate) parallelism: u32,
-    /// Print the plan as JSON, in Flink's format.
+    /// Print the plan as JSON, in Flink's format. A WASI program without arguments is described instead.
     #[arg(long)]
     pub(crate) json: bool,
     /// The application's arguments, after `--`.

@@ -1,4 +1,4 @@
-//! `millrace info`: shows a bundle's manifest and plan, without a cluster.
+//! `millrace info`: shows a bundle's manifest and plan, or describes a WASI program, without a cluster.
 
 use std::collections::BTreeMap;
 
@@ -6,26 +6,39 @@ use anyhow::Result;
 use millrace_client::api::PlanResponse;
 use millrace_connector_api::AccessPolicy;
 use millrace_graph::{JobGraph, NodeKind, SlotSharing};
-use millrace_jobmanager::{InstanceQuotas, PlanInput, Planner};
+use millrace_jobmanager::{InstanceQuotas, PlanInput, Planner, inspect_components};
 use millrace_protocol::OwnFolder;
 use millrace_rest::plan_of;
-use millrace_sandbox::is_program;
+use millrace_sandbox::{ProgramInfo, describe_program, is_program};
 use millrace_storage::Bundle;
 use millrace_types::{JobId, SandboxLimits, TenantId, format_bytes};
+use serde_json::json;
 
 use crate::cli::Info;
 use crate::commands::uploading::pack;
 use crate::commands::{offline, print_json};
 use crate::programs::job_arguments;
-use crate::progress::{explain_if_slow, plural, println_stdout};
+use crate::progress::{Progress, explain_if_slow, plural, println_stdout};
+
+/// How many of a program's files are listed. A standard library has thousands.
+const LISTED_FILES_MAX: usize = 20;
 
 pub(crate) async fn run(options: Info) -> Result<()> {
-    let (bundle, _) = pack(&options.bundle, &[])?;
+    let (bundle, mut warnings) = pack(&options.bundle, &[])?;
+    warnings.extend(inspect_components(&bundle)?);
+    Progress::new(true).warnings(&warnings);
+
+    // A program has no plan until the arguments name its input.
+    let entry = bundle.manifest.builder().and_then(|name| bundle.components.get(name));
+    if let Some(program) = entry.filter(|entry| options.args.is_empty() && is_program(&entry.bytes)) {
+        return show_program(&bundle, &describe_program(&program.bytes)?, options.json);
+    }
+
     let (_cache, sandbox) = offline::sandbox()?;
     let planner = Planner::new(sandbox.clone(), SandboxLimits::default()).offline();
     let args = job_arguments(&options.bundle, &options.args, &std::env::current_dir()?);
     let tenant = TenantId::default_tenant();
-    let builder = match bundle.manifest.builder().and_then(|name| bundle.components.get(name)) {
+    let builder = match entry {
         Some(component) => {
             let explain = || {
                 if !options.json {
@@ -61,6 +74,45 @@ pub(crate) async fn run(options: Info) -> Result<()> {
     }
     describe_bundle(&bundle);
     describe_graph(&plan.job_graph);
+    Ok(())
+}
+
+fn show_program(bundle: &Bundle, program: &ProgramInfo, is_json: bool) -> Result<()> {
+    let format = if program.is_component { "component" } else { "core module" };
+    if is_json {
+        let files: BTreeMap<_, _> = program.files.iter().cloned().collect();
+        return print_json(&json!({
+            "program": {
+                "name": bundle.manifest.application.name,
+                "format": format,
+                "command": program.is_command,
+                "numeric-exports": program.numeric_exports,
+                "missing-imports": program.missing_imports,
+                "files": files,
+            }
+        }));
+    }
+
+    describe_bundle(bundle);
+    let kind = if program.is_command { "WASI program" } else { "library" };
+    println_stdout(&format!("Kind         {kind} ({format})"));
+    if !program.numeric_exports.is_empty() {
+        println_stdout(&format!("Functions    {} (for SQL's CREATE FUNCTION)", program.numeric_exports.join(", ")));
+    }
+    if !program.missing_imports.is_empty() {
+        println_stdout(&format!("Missing      {}", program.missing_imports.join(", ")));
+    }
+
+    for (path, bytes) in program.files.iter().take(LISTED_FILES_MAX) {
+        println_stdout(&format!("File         /{path} ({})", format_bytes(*bytes)));
+    }
+    if program.files.len() > LISTED_FILES_MAX {
+        println_stdout(&format!("             and {} more; --json lists all", program.files.len() - LISTED_FILES_MAX));
+    }
+
+    if program.is_command {
+        println_stdout("Plan         depends on the run: add `-- --from INPUT --to OUTPUT` to see it");
+    }
     Ok(())
 }
 
