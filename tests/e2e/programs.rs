@@ -7,6 +7,7 @@ mod filters;
 mod languages;
 mod shell;
 mod topics;
+mod uploads;
 mod variables;
 mod wasi;
 mod wiring;

@@ -16,6 +16,7 @@ mod run;
 mod sql;
 mod top;
 mod upgrade;
+mod variables;
 mod yarn;
 
 use std::collections::BTreeMap;
@@ -42,6 +43,7 @@ pub(crate) use run::Run;
 pub(crate) use sql::Sql;
 pub(crate) use top::Top;
 pub(crate) use upgrade::Upgrade;
+use variables::VariableArgs;
 pub(crate) use yarn::{Yarn, YarnAction, YarnCluster, YarnStart};
 
 /// A stream processor with Apache Flink's architecture that runs user code as WebAssembly.
@@ -335,6 +337,8 @@ pub(crate) struct Application {
     /// The job's name.
     #[arg(long)]
     pub(crate) name: Option<String>,
+    #[command(flatten)]
+    pub(crate) variables: VariableArgs,
     #[command(flatten)]
     pub(crate) state: StateArgs,
     #[command(flatten)]

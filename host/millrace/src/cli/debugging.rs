@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 
 use super::ClusterArgs;
+use super::variables::VariableArgs;
 
 #[derive(Debug, Args)]
 #[command(
@@ -51,6 +52,8 @@ pub(crate) struct Replay {
     /// If --bundle is a WASI program: a file or directory that it can read; may be repeated.
     #[arg(long, value_name = "PATH", requires = "bundle")]
     pub(crate) attach: Vec<PathBuf>,
+    #[command(flatten)]
+    pub(crate) variables: VariableArgs,
     /// Print the output as JSON.
     #[arg(long)]
     pub(crate) json: bool,

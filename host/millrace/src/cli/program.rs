@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::variables::VariableArgs;
+
 /// The cluster checks the values, because REST clients send the same options.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Options for WASI programs")]
@@ -131,6 +133,8 @@ pub(crate) struct Check {
     /// The program's arguments, after `--`.
     #[arg(last = true)]
     pub(crate) args: Vec<String>,
+    #[command(flatten)]
+    pub(crate) variables: VariableArgs,
     #[command(flatten)]
     pub(crate) program: ProgramArgs,
 }

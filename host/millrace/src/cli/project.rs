@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::variables::VariableArgs;
+
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace new word-lengths && cd word-lengths && cargo test && millrace build")]
 pub(crate) struct New {
@@ -77,6 +79,8 @@ pub(crate) struct Dev {
     /// Set a job option; may be repeated.
     #[arg(short = 'D', value_name = "KEY=VALUE")]
     pub(crate) define: Vec<String>,
+    #[command(flatten)]
+    pub(crate) variables: VariableArgs,
     /// The application's arguments, after `--`.
     #[arg(last = true)]
     pub(crate) args: Vec<String>,

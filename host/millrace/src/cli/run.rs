@@ -6,6 +6,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 
 use super::program::ProgramArgs;
+use super::variables::VariableArgs;
 use super::{ClusterArgs, StateArgs};
 
 #[derive(Debug, Args)]
@@ -43,6 +44,8 @@ pub(crate) struct Run {
     /// are replaced with a temporary path on the cluster.
     #[arg(long, value_name = "PATH", conflicts_with = "detached", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) download: Vec<String>,
+    #[command(flatten)]
+    pub(crate) variables: VariableArgs,
     #[command(flatten)]
     pub(crate) state: StateArgs,
     #[command(flatten)]

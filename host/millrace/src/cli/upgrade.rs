@@ -6,6 +6,7 @@ use clap::Args;
 
 use super::ClusterArgs;
 use super::program::ProgramArgs;
+use super::variables::VariableArgs;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace upgrade 5d1c0c3b target/bundles/wordcount.mrb
@@ -14,7 +15,7 @@ If only code and names have changed in the job graph, the code is replaced at a 
 restart. Otherwise, the job is stopped with a savepoint and the new bundle resumes from it. If the new job fails to \
 complete a checkpoint, the upgrade is rolled back and the old code resumes as a new job. A bundle whose operators or \
 types are incompatible with the stored state is rejected, and the job keeps running. Arguments and options of the \
-running job are reused, unless they are overridden.")]
+running job are reused, unless they are overridden. Any --env replaces all of the job's variables.")]
 pub(crate) struct Upgrade {
     /// The job id, or a unique prefix of it.
     pub(crate) job: String,
@@ -42,6 +43,11 @@ pub(crate) struct Upgrade {
     /// to 5 min.
     #[arg(long, value_name = "DURATION", value_parser = millrace_types::parse_duration_ms)]
     pub(crate) timeout: Option<u64>,
+    #[command(flatten)]
+    pub(crate) variables: VariableArgs,
+    /// Remove all of the job's environment variables.
+    #[arg(long, conflicts_with = "env")]
+    pub(crate) clear_env: bool,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
     /// New arguments of the application, after `--`.

@@ -52,7 +52,7 @@ async fn check(options: &Check) -> Result<()> {
     program.to = None;
     program.to_option.clear();
     program.batch_size = None;
-    let together = output_of(&client, &bundle, &program, &options.args, &progress).await?;
+    let together = output_of(&client, &bundle, &program, options, &progress).await?;
 
     // The watermark advances only between the source's batches, and decides when timers fire and windows close.
     let is_json_lines = !program.text && program.from_option.is_empty();
@@ -62,7 +62,7 @@ async fn check(options: &Check) -> Result<()> {
     program.from = Some(separated.path().display().to_string());
     program.batch_size = Some("1".to_owned());
     program.resident = false;
-    let singly = output_of(&client, &bundle, &program, &options.args, &progress).await?;
+    let singly = output_of(&client, &bundle, &program, options, &progress).await?;
     progress.done();
 
     compare(&together, &singly)?;
@@ -98,11 +98,16 @@ async fn output_of(
     client: &Client,
     bundle: &str,
     program: &ProgramArgs,
-    own_args: &[String],
+    options: &Check,
     progress: &Progress,
 ) -> Result<Vec<String>> {
-    let args = with_own_arguments(program.options(), own_args);
-    let request = RunRequest { program_args_list: Some(args), parallelism: Some(1), ..RunRequest::default() };
+    let args = with_own_arguments(program.options(), &options.args);
+    let request = RunRequest {
+        program_args_list: Some(args),
+        env: options.variables.to_map(),
+        parallelism: Some(1),
+        ..RunRequest::default()
+    };
     let job = client.run(bundle, &request).await?.jobid;
 
     let mut records = Vec::new();

@@ -42,6 +42,7 @@ pub(crate) async fn run(options: Dev) -> Result<()> {
     let mut session = Session {
         client: Client::new(address, &ClientOptions::default())?,
         args: absolute_arguments(&options.args, &folder),
+        env: options.variables.to_map(),
         parallelism: options.parallelism.map(i64::from),
         configuration: parse_definitions(&options.define)?,
         job: None,
@@ -120,6 +121,7 @@ fn sources(project: &Path, data: &[PathBuf]) -> Result<Sources> {
 struct Session {
     client: Client,
     args: Vec<String>,
+    env: BTreeMap<String, String>,
     parallelism: Option<i64>,
     configuration: BTreeMap<String, String>,
     /// The running job.
@@ -179,6 +181,7 @@ impl Session {
     async fn start(&mut self, bundle: &str) -> Result<String> {
         let request = RunRequest {
             program_args_list: Some(self.args.clone()),
+            env: self.env.clone(),
             parallelism: self.parallelism,
             flink_configuration: Some(self.configuration.clone()),
             ..RunRequest::default()

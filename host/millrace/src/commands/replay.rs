@@ -1,12 +1,15 @@
-//! `millrace replay`: makes a captured call in a sandbox on this machine. The code gets no network and no environment.
+//! `millrace replay`: makes a captured call in a sandbox on this machine. The code gets no network, and only the
+//! variables of the capture and of `--env`.
 
 mod host;
+
+use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use bytes::Bytes;
 use millrace_graph::{GuestCode, StreamGraph};
 use millrace_inspect::{Capture, CapturedCall};
-use millrace_sandbox::{GuestError, OpenSpec, OperatorInstance, OperatorSpec};
+use millrace_sandbox::{GuestEnvironment, GuestError, OpenSpec, OperatorInstance, OperatorSpec};
 use millrace_sdk::testing::{ReplayHost, Replayed};
 use millrace_types::{
     BATCH_BYTES, Digest, Failure, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, SandboxLimits, TenantId, TimerClock,
@@ -48,7 +51,12 @@ pub(crate) async fn run(options: Replay) -> Result<()> {
     if capture.had_grants {
         progress.warn(
             "The job had access to HTTP or environment variables. The replay does not, so the code may behave \
-             differently.",
+             differently. Set variables with --env.",
+        );
+    }
+    if capture.had_secrets {
+        progress.warn(
+            "The capture lacks the job's secrets, so the code may behave differently. Set their variables with --env.",
         );
     }
     if capture.is_partial {
@@ -61,7 +69,11 @@ pub(crate) async fn run(options: Replay) -> Result<()> {
         let nodes: Vec<_> = graph.nodes.iter().map(|node| (&*node.uid, &*node.name)).collect();
         capture.locate(&nodes).map_err(|error| anyhow!("{error}"))?;
     }
-    let host = Box::new(Adapter { host: ReplayHost::new(capture.clone()), rejection: None });
+
+    let mut variables = capture.variables.clone();
+    variables.extend(options.variables.to_map());
+    let environment = Arc::new(GuestEnvironment { variables, arguments: capture.secret_arguments.clone() });
+    let host = Box::new(Adapter { host: ReplayHost::new(capture.clone()), environment, rejection: None });
     let mut instance = sandbox.open(&compiled, spec_of(&capture), host).await.map_err(Failure::from)?;
     let states = instance.states().to_vec();
     instance.host_mut().restore(states)?;

@@ -58,6 +58,7 @@ async fn run_staged(options: &Run, staging: &mut Staging) -> Result<()> {
     };
     let request = RunRequest {
         program_args_list: Some(args),
+        env: options.variables.to_map(),
         parallelism: options.parallelism.map(i64::from),
         flink_configuration: Some(configuration),
         ..RunRequest::default()

@@ -28,6 +28,7 @@ pub(crate) async fn run(options: Upgrade) -> Result<()> {
     let progress = Progress::new(json);
     let bundle = upload(&client, &options.bundle, &options.program.attach, &progress).await?.id;
     let request = request_of(bundle, &options)?;
+    warn_of_removed_variables(&client, &job, &request, &progress).await?;
     progress.set_step("validating the new code and waiting for it to start");
     let outcome = ask(&client, &job, &request).await;
     progress.done();
@@ -55,6 +56,24 @@ pub(crate) async fn run(options: Upgrade) -> Result<()> {
         }
         (mode, None) => bail!("the cluster returned no result for the upgrade of job {job}: {mode:?}"),
     }
+}
+
+/// A user who changes one variable may expect the others to stay.
+async fn warn_of_removed_variables(
+    client: &Client,
+    job: &str,
+    request: &UpgradeRequest,
+    progress: &Progress,
+) -> Result<()> {
+    let Some(new) = request.env.as_ref().filter(|new| !new.is_empty()) else { return Ok(()) };
+
+    let old = client.job_config(job).await?.env;
+    let removed: Vec<_> = old.into_keys().filter(|name| !new.contains_key(name)).collect();
+    if !removed.is_empty() {
+        progress
+            .warn(&format!("Warning: --env replaces all variables, so this upgrade removes {}.", removed.join(", ")));
+    }
+    Ok(())
 }
 
 /// Returns a line with the name of each operator whose uid is in a message. Those of SQL are digests, which say little.
@@ -164,9 +183,13 @@ fn new_arguments(options: &Upgrade) -> Result<Option<Vec<String>>> {
 
 /// Builds the request. Unspecified options keep the values of the running job.
 fn request_of(bundle: String, options: &Upgrade) -> Result<UpgradeRequest> {
+    let variables = options.variables.to_map();
+    let replaces_variables = options.clear_env || !variables.is_empty();
+
     Ok(UpgradeRequest {
         jar_id: bundle,
         program_args_list: new_arguments(options)?,
+        env: replaces_variables.then_some(variables),
         parallelism: options.parallelism.map(i64::from),
         allow_non_restored_state: options.allow_non_restored_state.then_some(true),
         may_restart: Some(true),

@@ -20,6 +20,7 @@ pub(crate) fn run(options: &Application) -> Result<()> {
         replaces: None,
         entry: None,
         args: job_arguments(&options.bundle, &options.args, &folder),
+        env: options.variables.to_map(),
         parallelism: options.parallelism,
         options: name.chain(options.state.options(&folder)).collect(),
     };

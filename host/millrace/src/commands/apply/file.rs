@@ -36,6 +36,8 @@ struct Job {
     attach: Vec<PathBuf>,
     #[serde(default)]
     args: Vec<String>,
+    #[serde(default)]
+    env: BTreeMap<String, String>,
     parallelism: Option<NonZeroU32>,
     #[serde(default)]
     options: toml::Table,
@@ -98,6 +100,7 @@ fn wanted(job: Job, folder: &Path) -> Result<Wanted> {
         jar_id: BundleId::new(packed.digest, &file_name),
         content: Some(content.with_context(|| bundle.display().to_string())?.to_string()),
         program_args_list: job_arguments(&bundle, &job.args, folder),
+        env: job.env,
         parallelism: job.parallelism.map(NonZeroU32::get),
         flink_configuration: options,
         generation: job.generation,
@@ -160,6 +163,8 @@ mod tests {
         for (lines, named) in [
             ("paralelism = 2", "paralelism"),
             ("parallelism = 0", "line 4"),
+            ("env = { PORT = 80 }", "expected a string"),
+            ("attach = [\"none.txt\"]", "none.txt"),
             ("timeout = \"soon\"", "job a: timeout"),
             ("start-from = \"\"", "start-from is empty"),
             ("options = { a = [1] }", "option a has the unsupported type array"),

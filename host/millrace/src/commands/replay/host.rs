@@ -1,10 +1,14 @@
 //! Lets a sandbox use the host with which the SDK's test tool replays a call.
 
+use std::sync::Arc;
+
 use anyhow::{Result, anyhow};
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_graph::{Format, StreamGraph};
-use millrace_sandbox::{GuestError, GuestErrorKind, HostError, LogLevel, LogSource, OperatorHost, StateDescriptor};
+use millrace_sandbox::{
+    GuestEnvironment, GuestError, GuestErrorKind, HostError, LogLevel, LogSource, OperatorHost, StateDescriptor,
+};
 use millrace_sdk::batch::BatchReader;
 use millrace_sdk::host::{Clock, Host};
 use millrace_sdk::testing::{ReplayHost, Replayed};
@@ -18,6 +22,7 @@ const REJECTED_PORT: u32 = u32::MAX;
 
 pub(super) struct Adapter {
     pub host: ReplayHost,
+    pub environment: Arc<GuestEnvironment>,
     /// Why the guest cannot decode the record.
     pub rejection: Option<String>,
 }
@@ -59,6 +64,10 @@ impl Adapter {
 
 #[async_trait]
 impl OperatorHost for Adapter {
+    fn environment(&self) -> Arc<GuestEnvironment> {
+        Arc::clone(&self.environment)
+    }
+
     async fn emit(&mut self, node: NodeId, port: u32, batch: Bytes) -> Result<(), HostError> {
         if port == REJECTED_PORT {
             let reason =
