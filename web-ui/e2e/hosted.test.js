@@ -294,9 +294,14 @@ test("a customer uploads a WASI program and connects it to two streams", async (
     await page.getByLabel("From", { exact: true }).fill("stream:lines");
     await page.getByLabel("To", { exact: true }).fill("stream:copies");
     await page.getByLabel("Arguments").fill("--batch-size 1 -- ignored");
+    await press(page, "Add a variable");
+    await page.getByLabel("Name of variable 1").fill("REGION");
+    await page.getByLabel("Value of variable 1").fill("far north");
     await screenshot(page, "submit-program");
     await press(page, "Run the job");
     await stateIs(page, "RUNNING");
+    await page.getByRole("tab", { name: "Configuration" }).click();
+    await page.getByText("far north").waitFor();
 
     await go(page, "Streams");
     await follow(page, "copies");

@@ -1,4 +1,5 @@
 /** Requests that change something. Asynchronous operations are polled until they have an outcome. */
+import { bundleForm } from "./bundleForm";
 import { getJson, sendForm, sendJson } from "./client";
 import { ApiError } from "./errors";
 import type {
@@ -83,12 +84,10 @@ export async function upgradeJob(job: string, request: UpgradeRequest): Promise<
   return outcome;
 }
 
-/** Uploads a bundle; returns its id. */
-export async function uploadBundle(file: File): Promise<string> {
-  const form = new FormData();
-  form.append("jarfile", file, file.name);
-  const { filename } = await sendForm<BundleUploaded>("/jars/upload", form);
-  return filename.split("/").at(-1) ?? filename;
+/** Uploads a bundle or program together with the files that it reads. */
+export async function uploadBundle(files: File[]): Promise<{ id: string; warnings: string[] }> {
+  const { filename, warnings = [] } = await sendForm<BundleUploaded>("/jars/upload", bundleForm(files));
+  return { id: filename.split("/").at(-1) ?? filename, warnings };
 }
 
 export async function deleteBundle(bundle: string): Promise<void> {

@@ -148,6 +148,7 @@ export type components = {
         BundleUploaded: {
             filename: string;
             status: string;
+            warnings?: string[];
         };
         CancelQuery: {
             "keep-checkpoints"?: boolean;
@@ -321,6 +322,9 @@ export type components = {
         DeclaredVersion: {
             allowNonRestoredState?: boolean;
             content?: string | null;
+            env?: {
+                [key: string]: string;
+            };
             flinkConfiguration?: {
                 [key: string]: string;
             };
@@ -492,6 +496,9 @@ export type components = {
         };
         JobConfig: {
             capabilities?: string[];
+            env?: {
+                [key: string]: string;
+            };
             "execution-config": components["schemas"]["ExecutionConfig"];
             "granted-capabilities"?: string[];
             "graph-name"?: string | null;
@@ -773,6 +780,9 @@ export type components = {
         };
         PlanRequest: {
             entryClass?: string | null;
+            env?: {
+                [key: string]: string;
+            };
             flinkConfiguration?: {
                 [key: string]: string;
             } | null;
@@ -947,6 +957,9 @@ export type components = {
             applicationId?: string | null;
             claimMode?: string | null;
             entryClass?: string | null;
+            env?: {
+                [key: string]: string;
+            };
             flinkConfiguration?: {
                 [key: string]: string;
             } | null;
@@ -1401,6 +1414,9 @@ export type components = {
         };
         UpgradeRequest: {
             allowNonRestoredState?: boolean | null;
+            env?: {
+                [key: string]: string;
+            } | null;
             flinkConfiguration?: {
                 [key: string]: string;
             } | null;

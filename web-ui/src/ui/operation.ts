@@ -39,3 +39,10 @@ export async function runOperation<T>(words: Words, run: (progress: (text: strin
     return false;
   }
 }
+
+/** Shows warnings, if there are any, in a notification that stays until it is closed. */
+export function showWarnings(title: string, warnings: string[]): void {
+  if (warnings.length === 0) return;
+  const message = warnings.map((warning) => `${warning}.`).join(" ");
+  notifications.show({ color: "orange", title, message, autoClose: false, closeButtonProps: { "aria-label": "Close the message" } });
+}

@@ -1,4 +1,4 @@
-/** How a job was submitted: its restart strategy, arguments, options. */
+/** How a job was submitted: its restart strategy, arguments, variables, options. */
 import { usePath } from "../../api/queries";
 import type { JobConfig, JobDetails } from "../../api/types";
 import { joinArgs } from "../../format/args";
@@ -15,6 +15,7 @@ export function ConfigTab({ job }: { job: JobDetails }) {
       {(config) => {
         const execution = config["execution-config"];
         const args = config["program-args-list"] ?? [];
+        const variables = Object.entries(config.env ?? {});
         const options = Object.entries(execution["user-config"]).filter(([key]) => key !== "program-args").sort(([a], [b]) => (a < b ? -1 : 1));
         return (
           <div className="grid" style={{ "--column": "380px" } as React.CSSProperties}>
@@ -29,6 +30,11 @@ export function ConfigTab({ job }: { job: JobDetails }) {
             <Panel title="Arguments">
               {args.length === 0 ? <Notice title="No arguments" /> : <p className="args">{joinArgs(args)}</p>}
             </Panel>
+            {variables.length > 0 && (
+              <Panel title="Environment variables">
+                <KeyValues entries={variables.map(([name, value]) => [name, <code key={name}>{value}</code>])} />
+              </Panel>
+            )}
             {config.capabilities !== undefined && config.capabilities.length > 0 && (
               <Panel title="Requested capabilities">
                 <Capabilities asked={config.capabilities} granted={config["granted-capabilities"] ?? []} />

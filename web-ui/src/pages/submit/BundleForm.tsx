@@ -13,6 +13,7 @@ import { href, navigate } from "../../router";
 import { runOperation } from "../../ui/operation";
 import { Panel } from "../../ui/parts";
 import { Loading, Notice } from "../../ui/states";
+import { envOf, type Variable, VariableFields } from "../../ui/VariableFields";
 import { ManifestView, useManifest } from "./ManifestView";
 import { NO_WIRING, type Wiring, wiringArgs } from "./wiring";
 import { WiringFields } from "./WiringFields";
@@ -21,13 +22,14 @@ interface Form {
   entry: string | null;
   wiring: Wiring;
   args: string;
+  variables: Variable[];
   parallelism: number | null;
   savepoint: string;
   skipState: boolean;
   options: string;
 }
 
-const EMPTY: Form = { entry: null, wiring: NO_WIRING, args: "", parallelism: null, savepoint: "", skipState: false, options: "" };
+const EMPTY: Form = { entry: null, wiring: NO_WIRING, args: "", variables: [], parallelism: null, savepoint: "", skipState: false, options: "" };
 
 const BUNDLE_ARGS_HELP = { description: "Separated by spaces, as in a shell", placeholder: "such as --input files://in --output files://out" };
 const PROGRAM_ARGS_HELP = { description: "Further program options, then -- and the program's own arguments, as in a shell", placeholder: "such as --ok-exit 1 -- -i error" };
@@ -38,6 +40,7 @@ function planRequest(form: Form): RunRequest {
   return {
     ...(form.entry === null ? {} : { entryClass: form.entry }),
     ...(args.length === 0 ? {} : { programArgsList: args }),
+    ...(form.variables.length === 0 ? {} : { env: envOf(form.variables) }),
     ...(form.parallelism === null ? {} : { parallelism: form.parallelism }),
   };
 }
@@ -82,6 +85,7 @@ export function BundleForm({ bundle, savepoint }: { bundle: BundleFile; savepoin
         }}>
           {isProgram && <WiringFields wiring={form.wiring} onChange={(wiring) => change({ wiring })} />}
           <TextInput className="wide" label="Arguments" {...(isProgram ? PROGRAM_ARGS_HELP : BUNDLE_ARGS_HELP)} value={form.args} onChange={(event) => change({ args: event.currentTarget.value })} />
+          <VariableFields variables={form.variables} onChange={(variables) => change({ variables })} />
           {!isProgram && <Select label="Entry" description="The component with the builder" data={entries} value={form.entry} placeholder={entries[0] ?? "the bundle's own"} onChange={(entry) => change({ entry })} clearable clearButtonProps={{ "aria-label": "The bundle's own" }} />}
           <NumberInput label="Parallelism" description="For operators that do not set their own" placeholder="the cluster's default" min={1} allowDecimal={false} value={form.parallelism ?? ""}
             onChange={(value) => change({ parallelism: typeof value === "number" ? value : null })} />

@@ -1,15 +1,16 @@
-/** Accepts a dropped or chosen file. */
+/** Accepts dropped or chosen files. */
 import { useRef, useState } from "react";
 import { Icon } from "../../ui/Icon";
+import { showWarnings } from "../../ui/operation";
 
-export function DropZone({ onFile }: { onFile: (file: File) => Promise<boolean> }) {
+export function DropZone({ onFiles }: { onFiles: (files: File[]) => Promise<boolean> }) {
   const input = useRef<HTMLInputElement>(null);
   const [over, setOver] = useState(false);
   const [busy, setBusy] = useState(false);
-  const take = async (file: File | undefined) => {
-    if (file === undefined || busy) return;
+  const take = async (files: File[]) => {
+    if (files.length === 0 || busy) return;
     setBusy(true);
-    await onFile(file);
+    await onFiles(files);
     setBusy(false);
     if (input.current !== null) input.current.value = "";
   };
@@ -23,14 +24,16 @@ export function DropZone({ onFile }: { onFile: (file: File) => Promise<boolean> 
       onDrop={(event) => {
         event.preventDefault();
         setOver(false);
-        void take(event.dataTransfer.files[0]);
+        const hasDirectory = [...event.dataTransfer.items].some((item) => item.webkitGetAsEntry()?.isDirectory === true);
+        if (hasDirectory) showWarnings("Nothing was uploaded", ["To upload a directory, zip it with the program and a millrace.toml that lists it"]);
+        else void take([...event.dataTransfer.files]);
       }}>
       <Icon name="submit" size={22} />
       <strong>{busy ? "Uploading…" : "Drop a bundle here"}</strong>
-      <span className="dim small">a .mrb file, a WASI program or a Wasm component</span>
+      <span className="dim small">a .mrb, .zip or .wasm file, together with any files that it reads</span>
       <label className="choose">
-        Choose a file
-        <input ref={input} className="visually-hidden" type="file" accept=".mrb,.wasm" aria-label="Bundle" disabled={busy} onChange={(event) => void take(event.currentTarget.files?.[0])} />
+        Choose files
+        <input ref={input} className="visually-hidden" type="file" multiple aria-label="Bundle" disabled={busy} onChange={(event) => void take([...event.currentTarget.files ?? []])} />
       </label>
     </div>
   );

@@ -5,7 +5,7 @@ import { uploadBundle } from "../../api/operations";
 import { useBundles } from "../../api/queries";
 import type { BundleFile } from "../../api/types";
 import { href, Link, navigate, type Route } from "../../router";
-import { runOperation } from "../../ui/operation";
+import { runOperation, showWarnings } from "../../ui/operation";
 import { Panel } from "../../ui/parts";
 import { Notice, Shown } from "../../ui/states";
 import { usePageTitle } from "../../ui/usePageTitle";
@@ -21,20 +21,21 @@ export default function SubmitPage({ route }: { route: Route }) {
   const bundles = useBundles();
   const savepoint = route.query.get("savepoint");
   const choose = (id: string | null) => navigate(href(["submit"], { bundle: id, savepoint }), true);
-  const upload = (file: File) => runOperation(
-    { going: `Uploading ${file.name}`, done: `${file.name} is uploaded`, failed: `${file.name} was not uploaded` },
-    async () => {
-      const id = await uploadBundle(file);
+  const upload = (files: File[]) => {
+    const name = files.length === 1 ? files[0]?.name : `a bundle of ${files.length} files`;
+    return runOperation({ going: `Uploading ${name}`, done: `${name} is uploaded`, failed: `${name} was not uploaded` }, async () => {
+      const { id, warnings } = await uploadBundle(files);
+      showWarnings("The upload has warnings", warnings);
       await client.invalidateQueries({ queryKey: keys.bundles });
       choose(id);
-    },
-  );
+    });
+  };
   return (
     <>
       <div className="pagehead"><h1>Submit a job</h1></div>
       <div className="submit">
         <div className="stack">
-          <DropZone onFile={upload} />
+          <DropZone onFiles={upload} />
           <Panel title="Bundles" flush>
             <Shown of={bundles} what="Bundles">
               {({ files }) => files.length === 0

@@ -6,7 +6,7 @@ it("blank fields add no arguments", () => {
 });
 
 it("each field is one argument, even with spaces or quotes", () => {
-  expect(wiringArgs({ from: " files://Ada's orders ", to: "stream:totals", key: "user", time: "at", window: "tumbling:1 min" })).toEqual([
-    "--from", "files://Ada's orders", "--to", "stream:totals", "--key", "user", "--time", "at", "--window", "tumbling:1 min",
+  expect(wiringArgs({ from: " files://Ada's orders ", to: "stream:totals", key: "user", time: "at", window: "tumbling:1 min", recordSwitch: "--binary" })).toEqual([
+    "--from", "files://Ada's orders", "--to", "stream:totals", "--key", "user", "--time", "at", "--window", "tumbling:1 min", "--binary",
   ]);
 });

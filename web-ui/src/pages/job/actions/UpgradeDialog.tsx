@@ -13,19 +13,22 @@ import type { JobConfig, UpgradeOutcome } from "../../../api/types";
 import { joinArgs, splitArgs } from "../../../format/args";
 import { formatDateTime } from "../../../format/times";
 import { ConfirmDialog } from "../../../ui/ConfirmDialog";
-import { runOperation } from "../../../ui/operation";
+import { runOperation, showWarnings } from "../../../ui/operation";
 import { PAGE_ROWS } from "../../../ui/paged";
+import { envOf, type Variable, VariableFields } from "../../../ui/VariableFields";
 import type { DialogProps } from "./Dialogs";
 import { type Restart, RestartDialog, upgradeNotice, upgradeTopic } from "./RestartDialog";
 
 interface Form {
   bundle: string | null;
-  file: File | null;
+  files: File[];
   args: string;
+  /** Null until the user edits the job's variables. */
+  variables: Variable[] | null;
   skipState: boolean;
 }
 
-const EMPTY: Form = { bundle: null, file: null, args: "", skipState: false };
+const EMPTY: Form = { bundle: null, files: [], args: "", variables: null, skipState: false };
 
 export function UpgradeDialog({ job, opened, onClose }: DialogProps) {
   const client = useQueryClient();
@@ -35,8 +38,9 @@ export function UpgradeDialog({ job, opened, onClose }: DialogProps) {
     { going: `Upgrading ${job.name}`, done: `${job.name} runs the new code`, failed: `${job.name} was not upgraded`, topic: upgradeTopic(job) },
     async () => {
       const request = await requestOf(form);
-      if (form.file !== null) await client.invalidateQueries({ queryKey: keys.bundles });
+      if (form.files.length > 0) await client.invalidateQueries({ queryKey: keys.bundles });
       const outcome = await upgradeJob(job.jid, request);
+      void client.invalidateQueries({ queryKey: keys.path(`/jobs/${job.jid}/config`) });
       if (outcome.mode !== "barrier") setRestart({ request, reason: reasonOf(outcome) });
       return outcome;
     },
@@ -46,7 +50,7 @@ export function UpgradeDialog({ job, opened, onClose }: DialogProps) {
   );
   return (
     <>
-      <ConfirmDialog opened={opened} onClose={onClose} title="Upgrade the job?" confirm="Upgrade" disabled={form.bundle === null && form.file === null} onConfirm={() => void upgrade()}>
+      <ConfirmDialog opened={opened} onClose={onClose} title="Upgrade the job?" confirm="Upgrade" disabled={form.bundle === null && form.files.length === 0} onConfirm={() => void upgrade()}>
         <p>The new code is planned and tested first; if it is rejected, the job is not affected. If it can take over
           while <strong>{job.name}</strong> runs, it does so at a checkpoint: state is kept, each record is processed by one version, and
           no task restarts. If it requires a restart, nothing changes until you confirm.</p>
@@ -57,11 +61,15 @@ export function UpgradeDialog({ job, opened, onClose }: DialogProps) {
   );
 }
 
-async function requestOf({ bundle, file, args, skipState }: Form): Promise<Restart["request"]> {
+async function requestOf({ bundle, files, args, variables, skipState }: Form): Promise<Restart["request"]> {
+  const uploaded = files.length === 0 ? null : await uploadBundle(files);
+  showWarnings("The upload has warnings", uploaded?.warnings ?? []);
+
   const stated = splitArgs(args);
   return {
-    jarId: file === null ? (bundle ?? "") : await uploadBundle(file),
+    jarId: uploaded?.id ?? bundle ?? "",
     ...(stated.length === 0 ? {} : { programArgsList: stated }),
+    ...(variables === null ? {} : { env: envOf(variables) }),
     ...(skipState ? { allowNonRestoredState: true } : {}),
   };
 }
@@ -72,7 +80,7 @@ function reasonOf({ reason }: UpgradeOutcome): string {
 
 interface FieldsProps {
   job: string;
-  /** Whether to load the job's current arguments. */
+  /** Whether to load the job's current arguments and variables. */
   asked: boolean;
   form: Form;
   onChange: (part: Partial<Form>) => void;
@@ -86,12 +94,13 @@ function Fields({ job, asked, form, onChange }: FieldsProps) {
   return (
     <>
       <Select label="Uploaded bundle" placeholder={choices.length === 0 ? "no bundle is uploaded" : "choose a bundle"} data={choices} value={form.bundle}
-        disabled={form.file !== null} onChange={(bundle) => onChange({ bundle })} searchable limit={PAGE_ROWS} nothingFoundMessage="No bundle has this name"
+        disabled={form.files.length > 0} onChange={(bundle) => onChange({ bundle })} searchable limit={PAGE_ROWS} nothingFoundMessage="No bundle has this name"
         clearable clearButtonProps={{ "aria-label": "Clear the bundle" }} comboboxProps={{ withinPortal: true }} />
-      <FileInput size="xs" label="Or upload a file" placeholder="a .mrb or .wasm file" accept=".mrb,.wasm" value={form.file} onChange={(file) => onChange({ file })}
+      <FileInput size="xs" label="Or upload a file" description="Choose it together with any files that it reads" placeholder="a .mrb, .zip or .wasm file" multiple value={form.files} onChange={(files) => onChange({ files })}
         clearable clearButtonProps={{ "aria-label": "Clear the file" }} />
       <TextInput label="Arguments" description="If empty: the job's current arguments" placeholder={present === "" ? "none" : present} value={form.args}
         onChange={(event) => onChange({ args: event.currentTarget.value })} />
+      {config.data !== undefined && <VariableFields variables={form.variables ?? Object.entries(config.data.env ?? {})} onChange={(variables) => onChange({ variables })} />}
       <Checkbox label="Skip the state of operators that the new code does not have" checked={form.skipState}
         onChange={(event) => onChange({ skipState: event.currentTarget.checked })} />
     </>
