@@ -55,7 +55,8 @@ async fn check(options: &Check) -> Result<()> {
     let together = output_of(&client, &bundle, &program, options, &progress).await?;
 
     // The watermark advances only between the source's batches, and decides when timers fire and windows close.
-    let is_json_lines = !program.text && program.from_option.is_empty();
+    let is_binary = program.options().iter().any(|option| option == "--binary" || option == "--binary-in");
+    let is_json_lines = !program.text && !is_binary && program.from_option.is_empty();
     let has_event_time = program.time.is_some() && is_json_lines;
     let separator = if has_event_time { " ".repeat(BATCH_BREAK_BYTES) + "\n" } else { String::new() };
     let (separated, _) = read_sample(options, &separator)?;
