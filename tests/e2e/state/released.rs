@@ -32,6 +32,8 @@ struct Release {
     has_sql_and_hosted_data: bool,
     /// Whether it left the materialized tables of `catalog.sql`.
     has_catalog: bool,
+    /// Whether it left a savepoint of `tally.go`, a plain WASI program.
+    has_wasi_program: bool,
 }
 
 const RELEASE_0_1: Release = Release {
@@ -40,6 +42,7 @@ const RELEASE_0_1: Release = Release {
     has_tenant_and_programs: false,
     has_sql_and_hosted_data: false,
     has_catalog: false,
+    has_wasi_program: false,
 };
 const RELEASE_0_2: Release = Release {
     name: "96b15036",
@@ -47,9 +50,11 @@ const RELEASE_0_2: Release = Release {
     has_tenant_and_programs: true,
     has_sql_and_hosted_data: false,
     has_catalog: false,
+    has_wasi_program: false,
 };
 const RELEASE_0_3: Release = Release { name: "f6bced36", has_sql_and_hosted_data: true, ..RELEASE_0_2 };
 const RELEASE_0_4: Release = Release { name: "bd153a6f", has_catalog: true, ..RELEASE_0_3 };
+const RELEASE_0_5: Release = Release { name: "e46feb06", has_wasi_program: true, ..RELEASE_0_4 };
 
 const EVENTS_PER_SECOND: u64 = 10_000;
 
@@ -59,6 +64,7 @@ const PROGRAMS: [(&str, &str); 2] = [("js", "app.js"), ("python", "app.py")];
 /// Number of records that the jobs of `tally` count.
 const TALLIED: u64 = 4_000;
 const TALLIED_BY_THE_KILLED: u64 = 6_000;
+const TALLIED_BY_THE_WASI_PROGRAM: u64 = 500;
 
 /// Checks that each number exists once, with its position in its class.
 fn all_are_tallied(output: &str, count: u64) -> Result<()> {
@@ -218,6 +224,33 @@ impl Later {
         Ok(())
     }
 
+    /// Restores the savepoint of `tally.go`, and gives it as many records again. The release's module is too large for
+    /// the repository, so this compiles the same source.
+    async fn resumes_wasi_program(&self) -> Result<()> {
+        let module = Path::new(PLACE).join("tally.wasm");
+        let status = Command::new("go")
+            .envs([("GOOS", "wasip1"), ("GOARCH", "wasm")])
+            .args(["build", "-trimpath", "-o"])
+            .arg(&module)
+            .arg(repository::root().join("tests/released/programs/tally.go"))
+            .status()?;
+        ensure!(status.success(), "tally.go does not compile");
+
+        let total = 2 * TALLIED_BY_THE_WASI_PROGRAM;
+        let records: Vec<String> =
+            (TALLIED_BY_THE_WASI_PROGRAM..total).map(|n| json!({ "class": n % 10, "n": n }).to_string()).collect();
+        User::new(&self.jobs.address(), "unused")?.append("classes", records.join("\n")).await?;
+
+        let (output, from) = (format!("{PLACE}/out/program"), savepoint("program")?);
+        let args = vec!["--from", "stream:classes", "--key", "class", "--to", &output];
+        self.jobs.run(&module, Run { args, from: Some(&from), ..Run::default() }).await?;
+
+        let row_count = usize::try_from(total)?;
+        let has_all_rows = async || Ok((rows::sorted_rows(Path::new(&output))?.len() >= row_count).then_some(()));
+        wait::until("the rows of the WASI program", has_all_rows).await?;
+        all_are_tallied(&output, total)
+    }
+
     async fn runs_bundles(&self) -> Result<()> {
         let text = repository::data("text/emma.txt")?;
         let flights = repository::data("flights.csv")?;
@@ -289,6 +322,9 @@ async fn opens_stored_data(release: Release) -> Result<()> {
         if release.has_catalog {
             later.resumes_materialized_tables().await?;
         }
+        if release.has_wasi_program {
+            later.resumes_wasi_program().await?;
+        }
         Ok(())
     };
     with_cluster(&release, check).await
@@ -299,13 +335,13 @@ async fn runs_example_bundles(release: Release) -> Result<()> {
 }
 
 cases!(stored_data_opens, opens_stored_data:
-    of_0_1 = RELEASE_0_1, of_0_2 = RELEASE_0_2, of_0_3 = RELEASE_0_3, of_0_4 = RELEASE_0_4);
+    of_0_1 = RELEASE_0_1, of_0_2 = RELEASE_0_2, of_0_3 = RELEASE_0_3, of_0_4 = RELEASE_0_4, of_0_5 = RELEASE_0_5);
 cases!(example_bundles_run, runs_example_bundles:
-    of_0_1 = RELEASE_0_1, of_0_2 = RELEASE_0_2, of_0_3 = RELEASE_0_3, of_0_4 = RELEASE_0_4);
+    of_0_1 = RELEASE_0_1, of_0_2 = RELEASE_0_2, of_0_3 = RELEASE_0_3, of_0_4 = RELEASE_0_4, of_0_5 = RELEASE_0_5);
 
 #[test]
 fn each_release_has_a_test() -> Result<()> {
-    let tested = [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4].map(|release| release.name);
+    let tested = [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_5].map(|release| release.name);
     for entry in fs::read_dir(repository::root().join("tests/released"))? {
         let folder = entry?.path();
         let is_tested = tested.iter().any(|name| folder.ends_with(name));
