@@ -39,6 +39,15 @@ def counting(env, args):
     ),
 }
 
+PROGRAM = Path(__file__).resolve().with_name("counting.go")
+PROGRAM_FLAGS = "--from stream:in --key k --to stream:out"
+
+
+def build_program() -> Path:
+    """Compiles the job as a plain WASI program, which runs with `PROGRAM_FLAGS`."""
+    sh(f"env GOOS=wasip1 GOARCH=wasm go build -o counting.wasm {PROGRAM}")
+    return Path("counting.wasm")
+
 
 def build(language: str, binary: str = "millrace") -> Path:
     name, text = SOURCES[language]
@@ -52,9 +61,11 @@ def build(language: str, binary: str = "millrace") -> Path:
 class Counting:
     """Runs a job for a tenant. In the background it appends records, and checks each that comes out."""
 
-    def __init__(self, api: Api, bundle: Path, parallelism: int, interval: str = "1s") -> None:
+    def __init__(self, api: Api, bundle: Path, parallelism: int, interval: str = "1s", flags: str = "") -> None:
         options = {"execution.checkpointing.interval": interval, "restart-strategy.exponential-delay.max-backoff": "3s"}
-        api.millrace(f"run -d -p {parallelism} {bundle} " + " ".join(f"-D {key}={value}" for key, value in options.items()))
+        api.millrace(
+            f"run -d -p {parallelism} {bundle} {flags} " + " ".join(f"-D {key}={value}" for key, value in options.items())
+        )
         self.api = api
         self.job: Job = api.newest_job()
         self.job.makes_progress()

@@ -5,7 +5,7 @@ import signal
 from collections.abc import Iterator
 
 import suite
-from counting import Counting, build
+from counting import PROGRAM_FLAGS, Counting, build, build_program
 from machines import Cluster, Machine
 
 RELEASED, CURRENT = "millrace-released", "millrace"
@@ -16,6 +16,7 @@ class Rolling:
         self.cluster = Cluster(task_managers=3, slots=4, options={})
         self.cluster.start(RELEASED)
         self.jobs = [Counting(self.cluster.tenant(language), build(language, RELEASED), 2) for language in ("sql", "python")]
+        self.jobs.append(Counting(self.cluster.tenant("program"), build_program(), 2, flags=PROGRAM_FLAGS))
 
     @contextlib.contextmanager
     def undisturbed(self) -> Iterator[None]:
