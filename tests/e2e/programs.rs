@@ -1,9 +1,11 @@
 //! WASI programs as operators.
 
 mod batches;
+mod curl;
 mod event_time;
 mod failures;
 mod filters;
+mod interpreters;
 mod languages;
 mod shell;
 mod topics;

@@ -2,14 +2,14 @@
 //! uploads, starts, feeds and changes the job.
 
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use millrace_tests::cluster::Cluster;
 use millrace_tests::{checkpoints, repository, wait};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, json};
 
-use super::{example, output_of};
+use super::curl::{curl, response_field, upload_form, wait_for_rows};
+use super::example;
 
 const KEYS: usize = 20;
 const RECORDS_PER_APPEND: usize = 200;
@@ -17,22 +17,10 @@ const RECORDS_PER_APPEND: usize = 200;
 /// Text that a careless JSON parser or writer would damage.
 const AWKWARD: &str = "é🌊 \"}],[{\\";
 
-fn curl(cluster: &Cluster, path: &str, arguments: &[&str]) -> Result<String> {
-    let url = format!("http://{}{path}", cluster.address());
-    output_of(Command::new("curl").args(["--silent", "--show-error", "--fail-with-body", &url]).args(arguments))
-}
-
-/// Sends a request, and returns a text field of the response.
-fn response_field(cluster: &Cluster, path: &str, arguments: &[&str], field: &str) -> Result<String> {
-    let response: Value = serde_json::from_str(&curl(cluster, path, arguments)?)?;
-    Ok(response[field].as_str().with_context(|| format!("no {field} in {response}"))?.to_owned())
-}
-
 /// Uploads the count in a language, and returns its id.
 fn upload(cluster: &Cluster, language: &str) -> Result<String> {
     let form = format!("jarfile=@{}", example(language)?.display());
-    let path = response_field(cluster, "/jars/upload", &["--form", &form], "filename")?;
-    Ok(path.rsplit('/').next().context("an empty path")?.to_owned())
+    upload_form(cluster, &[form])
 }
 
 fn arguments(language: &str) -> Result<Vec<String>> {
@@ -84,19 +72,7 @@ impl Count {
         self.cluster.wait_running(&self.job).await?;
         self.append()?;
         checkpoints::wait_for(&self.cluster, &self.job, |stats| stats.completed > 0).await?;
-
-        let committed = wait::until("the count of each record", async || {
-            // The stream may not exist before the first commit.
-            let text = curl(&self.cluster, "/streams/counts", &[]).unwrap_or_default();
-            Ok((text.lines().count() >= self.expected.len()).then_some(text))
-        })
-        .await?;
-
-        let mut rows: Vec<&str> = committed.lines().collect();
-        rows.sort_unstable();
-        self.expected.sort_unstable();
-        ensure!(rows == self.expected, "wrong counts after {} records: {rows:?}", self.expected.len());
-        Ok(())
+        wait_for_rows(&self.cluster, "counts", &self.expected).await
     }
 
     async fn rescale(&self, parallelism: u32) -> Result<()> {
