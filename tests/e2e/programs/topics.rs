@@ -44,5 +44,12 @@ async fn a_copy_between_topics_is_exact() -> Result<()> {
         };
         assert_eq!(read(&output)?, read(&input)?, "{arguments}");
     }
+
+    let topics = ["in", "out"].map(|name| broker.topic(name));
+    broker.python(&format!("for topic in {topics:?}: create(topic)"))?;
+    let [input, output] = topics.map(|topic| format!("kafka://{}/{topic}", broker.address()));
+    let args = ["--from", &input, "--to", &output, "--to-option", "guarantee=at-least-once", "--", "copy"];
+    shell.write("jobs.toml", format!("owner = 'test'\n[jobs.copy]\nbundle = 'probe.wasm'\nargs = {args:?}"))?;
+    assert!(shell.run("millrace apply -f jobs.toml 2>&1")?.contains("without keys"));
     Ok(())
 }

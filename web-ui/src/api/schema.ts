@@ -315,6 +315,7 @@ export type components = {
             state?: string | null;
             status?: components["schemas"]["JobStatus"] | null;
             unverified?: string[];
+            warnings?: string[];
         };
         DeclaredJobs: {
             jobs: components["schemas"]["DeclaredJob"][];

@@ -89,4 +89,7 @@ pub struct DeclaredJob {
     /// Describes the state that could not be shown to be compatible with the newest change.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub unverified: Vec<String>,
+    /// Likely mistakes in the running job. Only in the response to a `GET` of one declaration.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub warnings: Vec<String>,
 }

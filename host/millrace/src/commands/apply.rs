@@ -212,6 +212,9 @@ impl Step {
             for why in &job.unverified {
                 eprintln!("warning: unverified state in job {}: {why}", self.name);
             }
+            for warning in &job.warnings {
+                eprintln!("warning: job {}: {warning}", self.name);
+            }
         }
         self.job = Some(job);
         self.result = if error.is_some() { "failed" } else { "done" };

@@ -65,6 +65,7 @@ fn described(tenant: &TenantDispatcher, name: String, declaration: Declaration) 
         last_change: last_change.map(|id| id.to_string()),
         error: error.flatten(),
         unverified: declaration.unverified,
+        warnings: Vec::new(),
     }
 }
 
@@ -80,7 +81,10 @@ async fn one(Tenant(tenant): Tenant, Path((owner, name)): Named) -> Answer<Decla
     if declaration == Declaration::default() {
         return Err(RestError::not_found(format!("{owner} has declared no job {name}")));
     }
-    Ok(Json(described(&tenant, name, declaration)))
+
+    let running = declaration.running().map(|run| run.job);
+    let warnings = running.and_then(|job| tenant.graph_warnings(job).ok()).unwrap_or_default();
+    Ok(Json(DeclaredJob { warnings, ..described(&tenant, name, declaration) }))
 }
 
 /// `PUT /declarations/:owner/:name`.

@@ -23,16 +23,18 @@ impl TenantDispatcher {
         self.warnings_about(job, false).await
     }
 
-    pub(crate) async fn warnings_about(
-        &self,
-        job: JobId,
-        is_endless_insert: bool,
-    ) -> Result<Vec<String>, DispatcherError> {
-        let info = self.job(job)?;
-        let submission = &info.record.submission;
+    /// Returns those that follow from the job's graph. Unlike the others, they need no read of its bundle.
+    pub fn graph_warnings(&self, job: JobId) -> Result<Vec<String>, DispatcherError> {
+        self.warnings_of_record(&self.job(job)?.record, false)
+    }
+
+    fn warnings_of_record(&self, record: &JobRecord, is_endless_insert: bool) -> Result<Vec<String>, DispatcherError> {
+        let submission = &record.submission;
+        let job = submission.id;
         let checkpoints = RunSettings::parse(&submission.settings)?.checkpoint_options(&self.services.options)?;
         let graph = postcard::from_bytes(&submission.stream_graph)
             .map_err(|error| DispatcherError::Internal(format!("the graph of job {job} cannot be read: {error}")))?;
+
         let mut warnings = of(&graph, checkpoints.interval_ms.is_some());
         if is_endless_insert && warnings.is_empty() && checkpoints.interval_ms.is_none() {
             warnings.push(
@@ -43,11 +45,18 @@ impl TenantDispatcher {
         }
         warnings.extend(of_watermarks(&graph));
         warnings.extend(of_order(&graph, submission.default_parallelism));
-        if let Some(warning) = warning_of_lost_keys(&graph)
-            && self.runs_program(&submission.bundle).await.unwrap_or(false)
-        {
-            warnings.push(warning);
-        }
+        warnings.extend(warning_of_lost_keys(&graph));
+        Ok(warnings)
+    }
+
+    pub(crate) async fn warnings_about(
+        &self,
+        job: JobId,
+        is_endless_insert: bool,
+    ) -> Result<Vec<String>, DispatcherError> {
+        let info = self.job(job)?;
+        let submission = &info.record.submission;
+        let mut warnings = self.warnings_of_record(&info.record, is_endless_insert)?;
 
         // Ignores a bundle that is temporarily unreadable: the job runs, and an error would suggest that it failed.
         let manifest = self.manifest(&submission.bundle).await.ok();

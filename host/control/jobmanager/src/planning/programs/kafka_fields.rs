@@ -1,14 +1,10 @@
 //! Lets a program read and write the keys and headers of Kafka records, through the connector's option `fields`.
 
-use millrace_graph::{NativeConnector, StreamGraph};
+use millrace_graph::{NativeConnector, StreamGraph, StreamNode};
 use millrace_types::NodeId;
 use serde_json::Value;
 
 const KAFKA: &str = "kafka";
-
-/// The source and the sink of a program that runs on its own.
-const INPUT_NODE: NodeId = NodeId(0);
-const OUTPUT_NODE: NodeId = NodeId(2);
 
 /// The field that tells a null key or value from an empty one.
 const NULL_FIELD: &str = "null";
@@ -35,10 +31,20 @@ pub(super) fn keep_nulls(connector: &mut NativeConnector) {
     }
 }
 
-/// Returns a warning if the job of a program reads a topic, and writes records without keys to another one.
+/// Returns whether the adapter has built a node for a program that is not a SQL function.
+fn is_program_step(node: &StreamNode) -> bool {
+    let step = node.kind.guest_code().and_then(|code| serde_json::from_str::<Value>(&code.config).ok());
+    step.is_some_and(|step| step["firstNode"].is_number() && step["function"] == "")
+}
+
+/// Returns a warning if a program reads a topic, and writes records without keys to another one.
 pub(crate) fn warning_of_lost_keys(graph: &StreamGraph) -> Option<String> {
-    fields_of(graph, INPUT_NODE)?;
-    if fields_of(graph, OUTPUT_NODE)?.iter().any(|field| field == "key") {
+    let is_program = |node: NodeId| graph.nodes.get(node.0 as usize).is_some_and(is_program_step);
+    let lacks_key = |node| fields_of(graph, node).is_some_and(|fields| !fields.iter().any(|field| field == "key"));
+
+    let reads_topic = graph.edges.iter().any(|edge| fields_of(graph, edge.source).is_some() && is_program(edge.target));
+    let writes_no_keys = graph.edges.iter().any(|edge| lacks_key(edge.target) && is_program(edge.source));
+    if !reads_topic || !writes_no_keys {
         return None;
     }
 
