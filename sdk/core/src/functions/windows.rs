@@ -187,7 +187,7 @@ pub(crate) fn by_time(
     keep: Keep,
     firing: Firing,
 ) -> Stream<Ended> {
-    let mut windowed = keyed.window(windows).allowed_lateness(lateness.allowed);
+    let mut windowed = keyed.window(windows).allowed_lateness(lateness.allowed).with_host_timers();
     if let Some(tag) = &lateness.side {
         windowed = windowed.side_output_late_data(tag);
     }

@@ -67,6 +67,7 @@ pub struct WindowedStream<K, T, A, R> {
     /// Whether the default trigger is used, which may allow a fast path.
     has_default_trigger: bool,
     keeps_order: bool,
+    has_host_timers: bool,
     lateness: Lateness<T>,
 }
 
@@ -81,15 +82,23 @@ impl<K: Data, T: Data, A: WindowAssigner<T>> WindowedStream<K, T, A, DefaultTrig
     pub(super) fn new(keyed: KeyedStream<K, T>, assigner: A) -> Self {
         let trigger = assigner.default_trigger();
         let lateness = Lateness::none();
-        Self { keyed, assigner, trigger, has_default_trigger: true, keeps_order: false, lateness }
+        Self {
+            keyed,
+            assigner,
+            trigger,
+            has_default_trigger: true,
+            keeps_order: false,
+            has_host_timers: false,
+            lateness,
+        }
     }
 }
 
 impl<K: Data, T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> WindowedStream<K, T, A, R> {
     /// Replaces the default trigger of the windows.
     pub fn trigger<S: Trigger<T, A::Window>>(self, trigger: S) -> WindowedStream<K, T, A, S> {
-        let Self { keyed, assigner, keeps_order, lateness, .. } = self;
-        WindowedStream { keyed, assigner, trigger, has_default_trigger: false, keeps_order, lateness }
+        let Self { keyed, assigner, keeps_order, has_host_timers, lateness, .. } = self;
+        WindowedStream { keyed, assigner, trigger, has_default_trigger: false, keeps_order, has_host_timers, lateness }
     }
 
     /// Keeps an event-time window for this long after its end. During that time, a late record fires the window again.
@@ -111,6 +120,14 @@ impl<K: Data, T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> WindowedS
     #[must_use]
     pub const fn in_arrival_order(mut self) -> Self {
         self.keeps_order = true;
+        self
+    }
+
+    /// Lets the host fire all windows, so that it decides how many of them a slow function gets in one call.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_host_timers(mut self) -> Self {
+        self.has_host_timers = true;
         self
     }
 
@@ -219,6 +236,7 @@ impl<K: Data, T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> WindowedS
         let keyed = self.keyed;
         let lateness = self.lateness;
         let keeps_order = self.keeps_order && !grid.is_tumbling();
+        let has_host_timers = self.has_host_timers;
         let is_own_key = keyed.is_own_key;
         let decode = move |row: &Row<'_>| Ok(if is_own_key { row.decode_key()? } else { row.decode_payload()? });
         let node = NodeDef::operator(
@@ -242,7 +260,7 @@ impl<K: Data, T: Data, A: WindowAssigner<T>, R: Trigger<T, A::Window>> WindowedS
                     lateness,
                     panes,
                     context,
-                    timers: HeldTimers::default(),
+                    timers: HeldTimers::new(has_host_timers),
                     pane: Pane::NONE,
                 }));
                 assembly.control(Rc::clone(&operator) as Rc<RefCell<dyn Control>>);

@@ -260,6 +260,10 @@ impl Chain {
     /// Fires some of the due timers. Returns whether there were any.
     async fn fire_chunk(&mut self, node: NodeId, clock: TimerClock, upto: EventTime) -> Result<bool, TaskError> {
         let guest = self.segment(node)?.guest()?;
+        if clock == TimerClock::EventTime {
+            guest.collect_timers(node, upto).await?;
+        }
+
         let count_max = guest.timers_per_call(node);
         let due = guest.host().due_timers(node, clock, upto, count_max).await?;
         if due.is_empty() {

@@ -20,9 +20,15 @@ pub(crate) struct HeldTimers {
     /// The most recently set timestamp and its key slots. Consecutive keys often set the same timestamp.
     last: (i64, Vec<u32>),
     count: usize,
+    /// Whether timers are held only until the end of a call.
+    is_eager: bool,
 }
 
 impl HeldTimers {
+    pub fn new(is_eager: bool) -> Self {
+        Self { is_eager, ..Self::default() }
+    }
+
     #[inline]
     pub fn set(&mut self, timestamp: i64, slot: u32) {
         if self.last.0 != timestamp {
@@ -53,7 +59,7 @@ impl HeldTimers {
 
     /// Returns whether the timers have to be sent to the host.
     pub fn is_full(&self) -> bool {
-        self.count > HELD_MAX
+        self.count > HELD_MAX || (self.is_eager && self.count > 0)
     }
 
     /// Sends all timers to the host and forgets them.

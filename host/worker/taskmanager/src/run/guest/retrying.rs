@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 
 use millrace_sandbox::{GuestError, Polled};
 use millrace_state::Journal;
-use millrace_types::{Failure, FailureKind, NodeId};
+use millrace_types::{EventTime, Failure, FailureKind, NodeId};
 use tokio::time::Instant;
 
 use super::GuestSegment;
@@ -67,12 +67,31 @@ impl GuestSegment {
         call.size() > 1 && (is_limit || self.plan.is_program())
     }
 
-    async fn call_undoably(&mut self, node: NodeId, call: &Call) -> Result<Outcome, TaskError> {
+    async fn flush_changes(&mut self) -> Result<(), TaskError> {
         if self.unflushed_items > 0 {
             self.pre_barrier().await?;
             self.flush().await?;
         }
+        Ok(())
+    }
 
+    /// Takes over the timers that a guest holds, if firing them together is risky. The Rust SDK's windows keep theirs
+    /// until a flush, and would all fire in the call that delivers the watermark, which cannot be divided.
+    pub(crate) async fn collect_timers(&mut self, node: NodeId, upto: EventTime) -> Result<(), TaskError> {
+        if !self.kept_watermarks.contains_key(&node) || self.plan.is_program() {
+            return Ok(());
+        }
+
+        let is_cheap_and_last = upto == EventTime::MAX && self.unflushed_items <= CHEAP_FLUSH_ITEMS_MAX;
+        let size = &self.input(node, InputKind::Timers).size;
+        if size.is_reduced() || size.is_slow() || (is_cheap_and_last && size.is_untried(1)) {
+            Box::pin(self.flush_changes()).await?;
+        }
+        Ok(())
+    }
+
+    async fn call_undoably(&mut self, node: NodeId, call: &Call) -> Result<Outcome, TaskError> {
+        self.flush_changes().await?;
         self.host().hold(Journal::new(false));
         let result = self.make(node, call).await;
         self.count(Some(node));
