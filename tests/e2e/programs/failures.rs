@@ -23,6 +23,7 @@ fn each_fault_is_named_and_commits_nothing() -> Result<()> {
         ("--key k --resident -- count-unflushed", "must flush stdout"),
         ("-D execution.failed-records=skip --resident -- upper-unflushed", "must flush stdout"),
         ("-D execution.failed-records=skip --key k --resident -- count-unflushed", "must flush stdout"),
+        ("-D execution.failed-records=skip", "ended before it read any record"),
         ("--ok-exit 7 -- upper-exit", "exited with status 7"),
         ("--time at --window sliding:3s:10s -- window", "as in sliding:10s:3s"),
         ("--key k -- count-missing", "an answer is missing"),

@@ -172,6 +172,8 @@ pub enum GuestErrorKind {
     Unflushed,
     /// A program has called an import that the host lacks. No record is to blame for that.
     MissingImport,
+    /// A program has exited before its first read of stdin, so it has not seen any record.
+    Startup,
     /// Its graph, splits or state descriptors exceed a limit.
     TooMuch,
     /// Its builder returned a different graph than before.
@@ -238,7 +240,14 @@ impl GuestError {
                  limits.output-per-call in millrace.toml if that is lower"
             }
             GuestErrorKind::Contract => "build the component with the SDK for this Millrace version",
-            GuestErrorKind::Unflushed => "with --resident, the program must flush stdout before it reads stdin again",
+            GuestErrorKind::Unflushed => {
+                "with --resident, the program must flush stdout before it reads stdin again. \
+                 If it reads all of stdin at once, remove --resident"
+            }
+            GuestErrorKind::Startup => {
+                "the program ended before it read any record: check its arguments after `--` and its variables, and \
+                 upload the files that it needs, with --attach or as parts of the form"
+            }
             GuestErrorKind::MissingImport => {
                 "avoid the feature that calls this function, or use a build of the program that needs only standard \
                  WASI. `millrace info FILE` lists the missing imports"
@@ -262,7 +271,7 @@ impl From<GuestError> for Failure {
     fn from(error: GuestError) -> Self {
         let kind = match error.kind {
             GuestErrorKind::Trap | GuestErrorKind::Panic | GuestErrorKind::Stack => FailureKind::Trap,
-            GuestErrorKind::Returned => FailureKind::GuestError,
+            GuestErrorKind::Returned | GuestErrorKind::Startup => FailureKind::GuestError,
             GuestErrorKind::Deadline | GuestErrorKind::Blocked | GuestErrorKind::Unanswered => FailureKind::Deadline,
             GuestErrorKind::Memory => FailureKind::Memory,
             GuestErrorKind::OutputLimit => FailureKind::OutputLimit,

@@ -97,8 +97,8 @@ impl<'a> Version<'a> {
 
         let mut run = Run::default();
         if let Err(error) = drive(&mut instance, stage, input, &mut run).await {
-            use GuestErrorKind::{MissingImport, Panic, Returned, Trap, Unflushed};
-            let is_thrown = matches!(error.kind, Trap | Panic | Returned | Unflushed | MissingImport);
+            use GuestErrorKind::{MissingImport, Panic, Returned, Startup, Trap, Unflushed};
+            let is_thrown = matches!(error.kind, Trap | Panic | Returned | Unflushed | MissingImport | Startup);
             let is_of_code = is_thrown && !instance.has_met_outage() && !self.lacks_secrets();
             run.error = Some(RunError { is_of_code, message: error.message });
         }

@@ -90,6 +90,10 @@ impl Pipes {
         (buffers.is_closed || !buffers.stdin.is_empty()).then_some(buffers.stdin.len())
     }
 
+    pub(super) fn has_read(&self) -> bool {
+        self.buffers().has_read
+    }
+
     pub(super) fn has_read_end(&self) -> bool {
         self.buffers().has_read_end
     }

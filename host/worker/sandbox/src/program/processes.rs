@@ -164,10 +164,16 @@ impl ProgramRunner for Processes {
                 adapter.log.with(|gate, now| gate.end_lines(now));
 
                 // A program for one document may stop at the end of its record, without trying to read further.
-                let has_read_record = is_one_record && matches!(process.pipes.available_bytes(), Some(0 | 1));
+                let has_read_record =
+                    is_one_record && process.pipes.has_read() && matches!(process.pipes.available_bytes(), Some(0 | 1));
                 let only_complains = output.is_empty() && !self.stderr.is_empty();
                 let has_read_all = process.pipes.has_read_end() || (has_read_record && !only_complains);
-                self.check_exit(exit, command, has_read_all, &output)?;
+                if let Err(mut failure) = self.check_exit(exit, command, has_read_all, &output) {
+                    if failure.kind == GuestErrorKind::Returned && !process.pipes.has_read() {
+                        failure.kind = GuestErrorKind::Startup;
+                    }
+                    return Err(failure);
+                }
             }
             None => drop(self.resident.insert(command.id, process)),
         }

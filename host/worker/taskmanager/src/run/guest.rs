@@ -303,10 +303,11 @@ impl GuestSegment {
     fn failed_in(&self, error: GuestError) -> (TaskError, bool) {
         use GuestErrorKind::{Blocked, Deadline, Memory, OutputLimit, Panic, Returned, Stack, Trap};
         let is_own = matches!(error.kind, Trap | Panic | Returned | Stack | Deadline | Blocked | Memory | OutputLimit);
+        let has_seen_records = error.kind != GuestErrorKind::Startup;
         let error = self.failed(error);
         // The host ends a call that reports an undecodable row.
         let is_rejection = matches!(&error, TaskError::Failed(failure) if failure.kind == FailureKind::GuestError);
-        (error, is_own || is_rejection)
+        (error, is_own || (is_rejection && has_seen_records))
     }
 
     /// Notes that a snapshot covers all calls so far.
