@@ -116,3 +116,14 @@ fn the_check_finds_state_in_variables() -> Result<()> {
     shell.fails("millrace check probe.wasm --from late --time at --window tumbling:2ms -- window", "--max-delay")?;
     shell.fails("millrace check probe.wasm --from in --resident -- number", "depends on how its input is divided")
 }
+
+#[test]
+fn an_upgrade_cannot_drop_the_script_of_an_idle_job() -> Result<()> {
+    let shell = Shell::start(&[])?;
+    let script = r#"touch script
+        millrace run -d probe.wasm --attach script --from stream:a --to stream:b -- copy /script >said
+        job=$(grep -Eom1 '[0-9a-f]{32}' said)
+        until [[ $(curl -s $URL/jobs/$job/checkpoints) =~ \"completed\":[1-9] ]]; do sleep 0.1; done
+        millrace upgrade $job probe.wasm"#;
+    shell.fails(script, "name the file /script")
+}

@@ -19,6 +19,8 @@ use crate::store::StoreData;
 #[derive(Clone)]
 pub struct CompiledComponent {
     digest: Digest,
+    /// The digest without the attached files.
+    code_digest: Digest,
     /// Shared by components that differ only in their files.
     linked: Arc<Linked>,
     files: Option<Files>,
@@ -26,7 +28,7 @@ pub struct CompiledComponent {
     program: Option<Arc<CompiledProgram>>,
 }
 
-millrace_types::prove_once!(CompiledComponent { digest, linked, files, program }: Send + Sync);
+millrace_types::prove_once!(CompiledComponent { digest, code_digest, linked, files, program }: Send + Sync);
 
 pub(crate) struct Linked {
     tenant: TenantId,
@@ -73,7 +75,7 @@ impl CompiledComponent {
         let stored_state =
             has("stored-state").then(|| stored_state::GuestIndices::new(&instance)).transpose().map_err(link)?;
         let linked = Linked { tenant, info, instance, program, operator, caches, description, failures, stored_state };
-        Ok(Self { digest, linked: Arc::new(linked), files: None, program: None })
+        Ok(Self { digest, code_digest: digest, linked: Arc::new(linked), files: None, program: None })
     }
 
     /// Returns a component that shares this component's code, but has the given digest and files.
@@ -83,7 +85,7 @@ impl CompiledComponent {
 
     /// Returns this adapter, paired with the program that has the given digest.
     pub(crate) fn with_program(self, digest: Digest, program: CompiledProgram) -> Self {
-        Self { digest, program: Some(Arc::new(program)), ..self }
+        Self { digest, code_digest: digest, program: Some(Arc::new(program)), ..self }
     }
 
     /// Returns the WASI program, if the uploaded code is one.
@@ -100,6 +102,16 @@ impl CompiledComponent {
 
         let steps: BTreeSet<&str> = configs.into_iter().collect();
         steps.into_iter().map(|step| format!("--step={step}")).collect()
+    }
+
+    /// Returns whether another component differs at most in its files.
+    pub fn has_same_code(&self, other: &Self) -> bool {
+        self.code_digest == other.code_digest
+    }
+
+    /// Returns the paths of its attached files, without a leading slash.
+    pub fn file_paths(&self) -> BTreeSet<&str> {
+        self.files.iter().flat_map(|files| files.keys()).map(String::as_str).collect()
     }
 
     pub(crate) fn files(&self) -> Option<Files> {

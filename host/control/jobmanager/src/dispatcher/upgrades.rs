@@ -3,6 +3,7 @@
 //! Invariant: a refused request leaves the job unchanged.
 
 mod by_restart;
+mod files;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -120,8 +121,10 @@ impl TenantDispatcher {
         let (plan, parallelism) = self.planned(bundle, run, &settings).await?;
         check_columns_continue(record, &plan.stream_graph)?;
         let env = self.environment_of(&plan, &run.env).await?;
-        let (states, unverified) =
+        let (states, mut unverified) =
             dry_run::declared_states(&self.services.bundles, &self.tenant, &plan, &run.args, &env, parallelism).await?;
+        unverified.extend(Box::pin(self.check_kept_files(&record.submission.bundle, bundle, &run.args)).await?);
+
         let encode = |error: postcard::Error| DispatcherError::Internal(format!("a graph cannot be encoded: {error}"));
         let recorded = RecordedCode {
             bundle: bundle.clone(),
