@@ -112,6 +112,7 @@ fn the_check_finds_state_in_variables() -> Result<()> {
     shell.write("in", RECORDS)?;
 
     shell.run("millrace check probe.wasm --from in --key k -- count")?;
+    shell.fails("millrace check probe.wasm --from in --env 'A=${secret:a}'", "pass a test value")?;
     shell.run("tac in >late")?;
     shell.fails("millrace check probe.wasm --from late --time at --window tumbling:2ms -- window", "--max-delay")?;
     shell.fails("millrace check probe.wasm --from in --resident -- number", "depends on how its input is divided")

@@ -6,6 +6,7 @@ use std::io::{BufRead, BufReader, Write};
 use anyhow::{Context, Result, bail, ensure};
 use millrace_client::api::RunRequest;
 use millrace_client::{Client, ClientOptions};
+use millrace_connector_api::PLACEHOLDER;
 use millrace_types::BATCH_BYTES;
 use tempfile::NamedTempFile;
 
@@ -40,6 +41,10 @@ async fn check(options: &Check) -> Result<()> {
     let capabilities = pack(&options.bundle, &[])?.0.manifest.capabilities;
     ensure!(runs_program(&options.bundle), "{} is not a WASI program", options.bundle.display());
     ensure!(!options.program.processing_time, "results with --processing-time cannot be repeated: check with --time");
+    ensure!(
+        !options.variables.to_map().values().chain(&options.args).any(|text| text.contains(PLACEHOLDER)),
+        "the check runs on a temporary cluster, which has no secrets: pass a test value instead"
+    );
     let (sample, lines) = read_sample(options, "")?;
 
     let cluster = OwnCluster::start_for_command(1, capabilities, &[], &CLUSTER_OPTIONS).await?;
