@@ -19,6 +19,9 @@ fn a_program_for_one_document_gets_single_records_and_windows() -> Result<()> {
         assert_eq!(found, expected, "{arguments}");
         assert!(shell.run("cat said")?.contains("numTasksWithReducedBatches = 1)"), "{arguments}");
     }
+
+    let counts = shell.run(&format!("{RUN} --key k --resident -- count-leak >&2; sort -u out/*"))?;
+    assert_eq!(counts.lines().count(), 40);
     Ok(())
 }
 

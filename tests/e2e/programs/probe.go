@@ -90,6 +90,9 @@ func main() {
 
 	for seen := 1; lines.Scan(); seen++ {
 		line := lines.Text()
+		if fault == "leak" && seen > 1 {
+			os.Exit(3)
+		}
 		if strings.Contains(line, "bad") && !misbehave(fault, line) {
 			continue
 		}

@@ -145,6 +145,8 @@ impl GuestSegment {
             None => Outcome::Done(search.polled),
             Some(undone) if search.is_undone => Outcome::Undone(Box::new(undone.failure)),
             Some(_) if skips || search.may_divide => Outcome::Searched(search.polled),
+            // A resident program may fail from what it has accumulated. The record has passed in a new process.
+            Some(_) if self.plan.is_program() => Outcome::Searched(search.polled),
             Some(undone) => return Err(undone.failure.into()),
         };
         if !skips && !self.plan.is_checkpointed && matches!(outcome, Outcome::Done(_)) {
