@@ -52,6 +52,7 @@ pub struct OutputEdgeWriter {
     selector: Selector,
     channels: Vec<ChannelSender>,
     budget: BufferBudget,
+    batch_bytes_max: usize,
     /// One for each channel if rows are partitioned by key, otherwise a single one.
     builders: Vec<BatchBuilder>,
     /// Deadline for sending the oldest waiting row.
@@ -85,6 +86,7 @@ impl OutputEdgeWriter {
             selector,
             channels,
             budget,
+            batch_bytes_max: usize::MAX,
             builders,
             flush_at: None,
             buffer_timeout: options.buffer_timeout,
@@ -96,13 +98,19 @@ impl OutputEdgeWriter {
         })
     }
 
+    /// Lowers the target size of batches, and with it the data that can queue up in front of a slow consumer. The
+    /// channels of a key exchange share these bytes.
+    pub fn limit_batch_bytes(&mut self, bytes: usize) {
+        self.batch_bytes_max = bytes.div_ceil(self.builders.len().max(1));
+    }
+
     /// Adds a batch. If [`Self::is_ready`] is then true, the caller must drain before the next push. This limits the
     /// pending data to a few batches plus the rows of the last push.
     pub fn push_batch(&mut self, batch: &BatchView, now: Instant) -> Result<(), WriteError> {
         if batch.is_empty() {
             return Ok(());
         }
-        let target_bytes = self.budget.batch_bytes();
+        let target_bytes = self.budget.batch_bytes().min(self.batch_bytes_max);
         match self.selector {
             Selector::ByKey(keys) => self.push_by_key(keys, batch, target_bytes)?,
             _ => self.push_whole(batch, target_bytes),
@@ -120,9 +128,9 @@ impl OutputEdgeWriter {
         self.is_urgent || self.pending.len() >= BATCHES_TOGETHER
     }
 
-    /// Passes large batches on unchanged, joins small ones, and splits those that are too large for a frame.
+    /// Passes large batches on unchanged, joins small ones, and splits those that exceed a frame or the limit.
     fn push_whole(&mut self, batch: &BatchView, target_bytes: usize) {
-        if batch.byte_len() > BATCH_FRAME_BYTES_MAX as usize {
+        if batch.byte_len() > self.batch_bytes_max.min(BATCH_FRAME_BYTES_MAX as usize) {
             return self.push_in_parts(batch, target_bytes);
         }
         let passes = batch.byte_len() >= target_bytes / 2;
@@ -142,7 +150,7 @@ impl OutputEdgeWriter {
         }
     }
 
-    /// Splits a batch that is too large for a frame. A guest's batch may far exceed the maximum size of a record.
+    /// Splits a batch that is too large. A guest's batch may far exceed the maximum size of a record.
     fn push_in_parts(&mut self, batch: &BatchView, target_bytes: usize) {
         self.finish_builder(0);
         if self.builders[0].flags() != batch.flags() {

@@ -346,3 +346,15 @@ async fn a_barrier_follows_all_rows_so_far_on_every_channel() {
     }
     assert_eq!(received.len(), 2);
 }
+
+#[tokio::test]
+async fn a_limit_divides_batches_for_any_number_of_consumers() {
+    let keys: Vec<u8> = (0..=u8::MAX).collect();
+    for consumers in [1, 4] {
+        let (mut writer, _gate) = writer(Partitioning::Hash, consumers, &BufferBudget::default()).await;
+        writer.limit_batch_bytes(2048);
+        writer.push_batch(&keyed_batch(&keys, 0, 100), Instant::now()).unwrap();
+
+        assert!(writer.pending() >= 10 * consumers as usize, "{}", writer.pending());
+    }
+}

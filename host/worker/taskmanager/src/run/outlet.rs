@@ -298,10 +298,9 @@ impl Outlet {
         rows.chain(self.watermarks_due).min()
     }
 
-    /// Sends all waiting rows.
-    pub(crate) async fn flush(&mut self) -> Result<(), TaskError> {
-        self.edges.iter_mut().for_each(|(_, writer)| writer.flush());
-        self.drain().await
+    /// Lowers the target size of the batches for other tasks.
+    pub(crate) fn limit_batch_bytes(&mut self, bytes: u32) {
+        self.edges.iter_mut().for_each(|(_, writer)| writer.limit_batch_bytes(bytes as usize));
     }
 
     /// Sends the rows that have waited long enough.

@@ -1,4 +1,4 @@
-//! Keeps the polls of a source small until the program behind it has shown that it keeps up.
+//! Keeps the batches of a source small until the program behind it has shown that it keeps up.
 //!
 //! A barrier waits for the current poll, and for the batches that are queued in front of a keyed program. At 20 ms for a
 //! record, a queue of full batches could outlast the checkpoint's timeout.
@@ -12,7 +12,7 @@ const FIRST_BYTES: u32 = 2 * 1024;
 const BYTES_MIN: u32 = 256;
 
 /// Backpressure shows a consumer's speed only once its queue is full.
-const POLLS_TO_FILL_QUEUE: usize = 2 * CHANNEL_ITEMS_MAX;
+const BATCHES_TO_FILL_QUEUE: u32 = 3 * CHANNEL_ITEMS_MAX as u32;
 
 /// This many queued batches should fit into one call deadline.
 const BATCHES_PER_DEADLINE: u32 = 4;
@@ -21,35 +21,44 @@ const BATCHES_PER_DEADLINE: u32 = 4;
 pub(crate) struct SlowStart {
     bytes: u32,
     deadline: Duration,
-    /// Whether the next poll is exempt from the limit.
-    is_exempt: bool,
-    polls: usize,
+    /// Watermarks advance between polls, so smaller polls would make more records late. They shrink only if one has
+    /// taken longer than the deadline.
+    has_watermarks: bool,
+    has_exceeded_deadline: bool,
+    /// The batches since the last change of the size, and the longest time that one of them has taken.
+    batches: u32,
     slowest: Duration,
 }
 
 impl SlowStart {
-    /// With watermarks, the first poll has the usual size, so that no record of a small unsorted file is late.
     pub(crate) fn new(deadline: Duration, has_watermarks: bool) -> Self {
-        Self { bytes: FIRST_BYTES, deadline, is_exempt: has_watermarks, polls: 0, slowest: Duration::ZERO }
+        let slowest = Duration::ZERO;
+        Self { bytes: FIRST_BYTES, deadline, has_watermarks, has_exceeded_deadline: false, batches: 0, slowest }
+    }
+
+    /// Returns the limit on the batches for other tasks.
+    pub(crate) fn batch_bytes(&self) -> u32 {
+        if self.bytes < BATCH_BYTES { self.bytes } else { u32::MAX }
     }
 
     /// Returns the size of the next poll, if it has to be smaller than usual.
-    pub(crate) fn limit(&self) -> Option<u32> {
-        (!self.is_exempt && self.bytes < BATCH_BYTES).then_some(self.bytes)
+    pub(crate) fn poll_limit(&self) -> Option<u32> {
+        let may_shrink = !self.has_watermarks || self.has_exceeded_deadline;
+        (may_shrink && self.bytes < BATCH_BYTES).then_some(self.bytes)
     }
 
     /// Notes how much a poll has read. `took` includes backpressure.
     pub(crate) fn polled(&mut self, bytes: u64, took: Duration) {
-        let is_backlog = bytes >= u64::from(self.bytes / 2);
-        if !is_backlog {
+        let batches = (bytes as f64 / f64::from(self.bytes)).round() as u32;
+        if batches == 0 {
             return;
         }
 
-        self.is_exempt = false;
-        self.polls += 1;
-        self.slowest = self.slowest.max(took);
+        self.batches += batches;
+        self.slowest = self.slowest.max(took / batches);
         let is_too_slow = took > self.deadline;
-        if !is_too_slow && self.polls < POLLS_TO_FILL_QUEUE {
+        self.has_exceeded_deadline |= is_too_slow;
+        if !is_too_slow && self.batches < BATCHES_TO_FILL_QUEUE {
             return;
         }
 
@@ -57,7 +66,7 @@ impl SlowStart {
         if is_too_slow || factor > 1.0 {
             self.bytes = ((f64::from(self.bytes) * factor) as u32).clamp(BYTES_MIN, BATCH_BYTES);
         }
-        self.polls = 0;
+        self.batches = 0;
         self.slowest = Duration::ZERO;
     }
 }
@@ -66,26 +75,27 @@ impl SlowStart {
 mod tests {
     use super::*;
 
-    fn limit_after(start: &mut SlowStart, polls: usize, bytes: u64, took_ms: u64) -> Option<u32> {
+    fn limit_after(start: &mut SlowStart, polls: u32, bytes: u64, took_ms: u64) -> Option<u32> {
         for _ in 0..polls {
             start.polled(bytes, Duration::from_millis(took_ms));
         }
-        start.limit()
+        start.poll_limit()
     }
 
     #[test]
     fn polls_follow_the_speed_of_the_consumer_on_a_backlog() {
         let mut start = SlowStart::new(Duration::from_secs(8), false);
         assert_eq!(limit_after(&mut start, 100, 50, 0), Some(2048), "a trickle proves nothing");
-        assert_eq!(limit_after(&mut start, POLLS_TO_FILL_QUEUE, 2048, 1000), Some(4096));
-        assert_eq!(limit_after(&mut start, POLLS_TO_FILL_QUEUE, 4096, 0), None);
+        assert_eq!(limit_after(&mut start, BATCHES_TO_FILL_QUEUE, 2048, 1000), Some(4096));
+        assert_eq!(limit_after(&mut start, BATCHES_TO_FILL_QUEUE, 4096, 0), None);
         assert_eq!(limit_after(&mut start, 1, 65_536, 16_000), Some(8192));
     }
 
     #[test]
-    fn the_first_poll_with_watermarks_is_not_limited() {
+    fn with_watermarks_polls_shrink_only_after_one_has_exceeded_the_deadline() {
         let mut start = SlowStart::new(Duration::from_secs(8), true);
-        assert_eq!(limit_after(&mut start, 3, 0, 0), None);
-        assert_eq!(limit_after(&mut start, 1, 65_536, 0), Some(2048));
+        assert_eq!(limit_after(&mut start, 1, 8192, 0), None);
+        assert_eq!(start.batch_bytes(), 2048);
+        assert_eq!(limit_after(&mut start, 1, 65_536, 32_000), Some(4096));
     }
 }

@@ -431,15 +431,17 @@ impl Reader {
         if let Some(split) = self.queue.front() {
             let began = Instant::now();
             let read_before = chain.bytes_read();
-            let limit = self.slow_start.as_ref().and_then(SlowStart::limit);
+            if let Some(slow_start) = &self.slow_start {
+                chain.limit_batch_bytes(slow_start.batch_bytes());
+            }
+            let limit = self.slow_start.as_ref().and_then(SlowStart::poll_limit);
             let bytes = limit.unwrap_or_else(|| chain.demand().poll_bytes(self.poll_size.bytes()));
             let (offset, status) = chain.read(self.node, split, bytes).await?;
 
-            self.slow_start.take_if(|_| chain.has_run_program());
+            if self.slow_start.take_if(|_| chain.has_run_program()).is_some() {
+                chain.limit_batch_bytes(u32::MAX);
+            }
             if let Some(slow_start) = &mut self.slow_start {
-                if limit.is_some() && status == ReadStatus::More {
-                    chain.flush_outputs().await?;
-                }
                 slow_start.polled(chain.bytes_read() - read_before, began.elapsed());
             }
 

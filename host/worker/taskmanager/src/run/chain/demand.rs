@@ -3,7 +3,6 @@
 use super::Chain;
 use crate::run::guest::Demand;
 use crate::run::segment::Segment;
-use crate::run::shared::TaskError;
 use crate::run::slow_start::SlowStart;
 
 impl Chain {
@@ -27,13 +26,10 @@ impl Chain {
         self.segments.iter().any(|segment| matches!(segment, Segment::Guest(guest) if guest.has_run_program()))
     }
 
-    /// Sends partly filled batches to other tasks now.
-    pub(crate) async fn flush_outputs(&mut self) -> Result<(), TaskError> {
-        for segment in &mut self.segments {
-            if let Some(outlet) = segment.outlet() {
-                outlet.flush().await?;
-            }
+    /// Lowers the target size of the batches for other tasks.
+    pub(crate) fn limit_batch_bytes(&mut self, bytes: u32) {
+        for outlet in self.segments.iter_mut().filter_map(Segment::outlet) {
+            outlet.limit_batch_bytes(bytes);
         }
-        Ok(())
     }
 }
