@@ -30,6 +30,8 @@ fn files_and_variables_reach_a_program_from_every_client() -> Result<()> {
 
     // The form and `apply` arrive at the bundle that has just run.
     shell.run("curl -fsS -F 'file=@app/data/a;filename=data/a' -F jarfile=@probe.wasm $URL/jars/upload")?;
+    let encoded = shell.run("curl -s -F 'file=@in;encoder=base64' -F jarfile=@probe.wasm $URL/jars/upload")?;
+    assert!(encoded.contains("MIME-encoded"), "{encoded}");
     shell.run("millrace apply -f jobs.toml; millrace apply -f jobs.toml --check")?;
     assert_eq!(shell.run("curl -fsS $URL/jars")?.matches("\"uploaded\"").count(), 1);
 

@@ -18,6 +18,8 @@ const NAMED_FIELDS_MAX: usize = 10;
 pub(crate) struct Part {
     field: String,
     file_name: Option<String>,
+    /// Whether its name or content has an encoding from e-mail, which RFC 7578 does not ask a server to decode.
+    is_encoded: bool,
     /// The position of its content among the contents of all files.
     pub(crate) range: Range<usize>,
 }
@@ -25,7 +27,12 @@ pub(crate) struct Part {
 impl Part {
     /// Describes a part whose content will be written at `offset`.
     pub(crate) fn new(field: &Field<'_>, offset: usize) -> Self {
+        let encoding = field.headers().get("content-transfer-encoding").map(|it| it.as_bytes().to_ascii_lowercase());
+        let has_encoded_content = matches!(encoding.as_deref(), Some(b"base64" | b"quoted-printable"));
+        let has_encoded_name = field.file_name().is_some_and(|name| name.starts_with("=?") && name.ends_with("?="));
+
         Self {
+            is_encoded: has_encoded_content || has_encoded_name,
             field: field.name().unwrap_or_default().to_owned(),
             file_name: field.file_name().map(str::to_owned),
             range: offset..offset,
@@ -56,6 +63,13 @@ pub(crate) fn interpret(parts: Vec<Part>, contents: &Bytes) -> Result<(BundleUpl
         return Err(RestError::bad_request(
             "The upload has more than one jarfile: upload each bundle separately, and attach files as -F file=@data.csv",
         ));
+    }
+
+    if let Some(part) = files.iter().find(|part| part.is_encoded) {
+        return Err(RestError::bad_request(format!(
+            "The file {:?} has a MIME-encoded name or content: send a plain UTF-8 name and the raw bytes, or upload a zip",
+            part.file_name.as_deref().unwrap_or_default()
+        )));
     }
 
     let named_content = |part: Part| (part.file_name.unwrap_or_default(), contents.slice(part.range));
