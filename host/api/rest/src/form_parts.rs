@@ -61,7 +61,7 @@ pub(crate) fn interpret(parts: Vec<Part>, contents: &Bytes) -> Result<(BundleUpl
     let bundle = files.remove(files.iter().position(|part| part.field == BUNDLE_FIELD).unwrap_or(0));
     if files.iter().any(|part| part.field == BUNDLE_FIELD) {
         return Err(RestError::bad_request(
-            "The upload has more than one jarfile: upload each bundle separately, and attach files as -F file=@data.csv",
+            "The upload has more than one jarfile: upload each bundle separately, and attach files as -F file=@prices.csv",
         ));
     }
 
@@ -87,7 +87,7 @@ fn warning_about(ignored: &[Part]) -> Option<String> {
     let names: Vec<_> = ignored.iter().take(NAMED_FIELDS_MAX).map(|part| format!("{:?}", part.field)).collect();
     let more = if ignored.len() > NAMED_FIELDS_MAX { " and more" } else { "" };
     Some(format!(
-        "form fields without a file were ignored: {}{more}. Attach a file as -F file=@data.csv, and send arguments and \
+        "form fields without a file were ignored: {}{more}. Attach a file as -F file=@prices.csv, and send arguments and \
          variables when you run the bundle",
         names.join(", ")
     ))

@@ -108,7 +108,7 @@ impl ComponentError {
             }
             Self::NoEntryPoint { remedy, .. } => remedy,
             Self::ProgramImport { .. } => {
-                "link the program statically for the target wasip1 or wasip2, without threads or --import-memory"
+                "link the program statically for the target wasip1 or wasip2, without threads or an imported memory"
             }
             Self::ProgramLink { .. } => {
                 "compile for the target wasip1 or wasip2, without threads or bindings for JavaScript or another host"

@@ -112,7 +112,7 @@ fn insert_file(files: &mut ComponentFiles, stated_path: &str, content: Vec<u8>) 
     let path = normalize_path(stated_path);
     if path.is_empty() || path.split('/').any(|part| part == "..") {
         return Err(DispatcherError::Invalid(format!(
-            "a file cannot be attached as {stated_path:?}: give it a name such as data.csv or lib/util.py, without \"..\""
+            "a file cannot be attached as {stated_path:?}: give it a name such as prices.csv or lib/util.py, without \"..\""
         )));
     }
 
