@@ -24,14 +24,13 @@ export!(Faulty);
 const ROWS: u32 = 100_000;
 
 /// Offset of the row count in a batch.
-const ROW_COUNT: std::ops::Range<usize> = 8..12;
+const ROW_COUNT_AT: usize = 8;
 
 /// A batch without rows.
 const EMPTY_BATCH: &[u8] = b"MRB1\0\0\0\0\0\0\0\0\x10\0\0\0";
 
 thread_local! {
     static FAULT: Cell<&'static str> = const { Cell::new("") };
-    static ROWS_SEEN: Cell<u32> = const { Cell::new(0) };
     /// The URL that `fetches` requests; cleared after the request.
     static URL: Cell<Option<String>> = const { Cell::new(None) };
 }
@@ -152,10 +151,13 @@ fn recurse(depth: u64) -> u64 {
 
 /// A named function, so that a backtrace has something to show.
 #[inline(never)]
-fn fail_at_record_1000(rows: u32) {
-    let seen = ROWS_SEEN.get() + rows;
-    ROWS_SEEN.set(seen);
-    if seen >= 1_000 {
+fn fail_at_record_1000(batch: &[u8]) {
+    let number = |at: usize| batch[at..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
+    let last_end = number(batch.len() - 4);
+    let last_start = if number(ROW_COUNT_AT) > 1 { number(batch.len() - 8) } else { EMPTY_BATCH.len() as u32 };
+
+    // The rows are ascending numbers. A count in memory would not do, since smaller batches in a new instance would pass.
+    if last_end - last_start >= "1000".len() as u32 {
         host::report_panic("panicked at record 1000");
         core::arch::wasm32::unreachable();
     }
@@ -177,9 +179,8 @@ impl operator::Guest for Faulty {
     }
 
     fn process(node: u32, port: u32, batch: Vec<u8>) -> Result<(), String> {
-        let rows = batch.get(ROW_COUNT).and_then(|bytes| bytes.try_into().ok()).map_or(0, u32::from_le_bytes);
         match FAULT.get() {
-            "panic-at-1000" => fail_at_record_1000(rows),
+            "panic-at-1000" => fail_at_record_1000(&batch),
             "never-returns" => loop {
                 std::hint::spin_loop();
             },

@@ -24,7 +24,10 @@ async fn run_says_once_why_a_job_fails_again_and_again() -> Result<()> {
     let delay = "restart-strategy.fixed-delay.delay=10ms";
     let bundle = repository::bundle("faulty")?.to_string_lossy().into_owned();
     let [first, second] = options;
-    let arguments = ["run", "-m", &address, "-D", first, "-D", second, "-D", delay, &bundle, "--", "panic-at-1000"];
+    // Otherwise only the later failures would name the record.
+    let careful = "execution.failed-records.careful-time=always";
+    let arguments =
+        ["run", "-m", &address, "-D", first, "-D", second, "-D", delay, "-D", careful, &bundle, "--", "panic-at-1000"];
     let mut run = Process::launch(folder.path(), "run", &repository::millrace()?, &arguments.map(str::to_owned))?;
     let expected = "failed and is restarting: ";
     until("the failure to be told", async || Ok(run.log()?.contains(expected).then_some(()))).await?;
