@@ -1,4 +1,4 @@
-//! Keeps the batches of a source small until the program behind it has shown that it keeps up.
+//! Keeps the batches of a source small until the downstream program has shown that it keeps up.
 //!
 //! A barrier waits for the current poll, and for the batches that are queued in front of a keyed program. At 20 ms for a
 //! record, a queue of full batches could outlast the checkpoint's timeout.

@@ -10,7 +10,7 @@ impl Chain {
         self.segments.iter_mut().map(Segment::demand).fold(Demand::ANY, Demand::and)
     }
 
-    /// Returns a slow start if a connector feeds a program, whether that runs in this task or behind a key exchange.
+    /// Returns a slow start if a connector feeds a program, whether that runs in this task or after a key exchange.
     pub(crate) fn slow_start(&self) -> Option<SlowStart> {
         let [Segment::Source(source), rest @ ..] = &self.segments[..] else { return None };
         let deadline = rest.iter().find_map(|segment| match segment {
