@@ -155,7 +155,9 @@ impl Guest {
             return Err(error(GuestErrorKind::Discarded, name, node, message));
         }
         self.store.set_epoch_deadline(1);
+        let gc_heap_bytes = self.store.gc_heap_capacity();
         let data = self.store.data_mut();
+        data.limiter.gc_heap_bytes = gc_heap_bytes;
         data.call = Call { name, node, output_bytes: 0 };
         data.panic = None;
         data.limiter.take_refusal();

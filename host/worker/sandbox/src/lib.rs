@@ -54,6 +54,7 @@ mod faults;
 mod files;
 #[doc(hidden)]
 pub mod fuzzing;
+mod gc_heap;
 mod graph;
 mod guest;
 mod host;

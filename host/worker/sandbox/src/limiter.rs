@@ -74,6 +74,8 @@ pub(crate) struct Limiter {
     account: Arc<MemoryAccount>,
     /// Size of the last admitted growth, in case it fails after all.
     last_growth_bytes: u64,
+    /// Size of the garbage-collected heap. Wasmtime reports it only between calls, so the limiter follows it during one.
+    pub gc_heap_bytes: usize,
     table_elements: u64,
     table_elements_max: u64,
     is_program: bool,
@@ -160,6 +162,7 @@ impl Limiter {
         Self {
             account: Arc::new(account),
             last_growth_bytes: 0,
+            gc_heap_bytes: 0,
             table_elements: 0,
             table_elements_max: u64::from(limits.table_elements_max),
             is_program: false,
@@ -186,6 +189,15 @@ impl Limiter {
         usage.memory_bytes.load(Ordering::Relaxed) + usage.ended_program_bytes.load(Ordering::Relaxed)
     }
 
+    /// Returns whether there is room for a growth that only saves time. Memory is never given back, so a quarter of the
+    /// instance's limit and half of the tenant's quota are kept for growth that is necessary.
+    pub(crate) fn can_spare(&self, growth: u64) -> bool {
+        let account = &self.account;
+        let of_instance = account.bytes.load(Ordering::Relaxed).saturating_add(growth);
+        let of_tenant = account.tenant_bytes.load(Ordering::Relaxed).saturating_add(growth);
+        of_instance <= account.bytes_max / 4 * 3 && of_tenant <= account.tenant_bytes_max / 2
+    }
+
     /// Returns whether the instance or one of its programs was ever refused memory that its own limit allows.
     pub(crate) fn was_crowded_out(&self) -> bool {
         self.account.usage.was_crowded_out.load(Ordering::Relaxed)
@@ -207,6 +219,11 @@ impl Limiter {
 
         self.account.reserve(growth)?;
         self.last_growth_bytes = growth;
+
+        // Wasmtime does not say which memory grows, but the heap always at least doubles.
+        if current > 0 && current == self.gc_heap_bytes && desired / 2 >= current {
+            self.gc_heap_bytes = desired;
+        }
         Ok(())
     }
 }

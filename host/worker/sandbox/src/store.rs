@@ -23,6 +23,7 @@ use crate::connector_host::ConnectorHost;
 use crate::environment::GuestEnvironment;
 use crate::error::GuestError;
 use crate::files::Files;
+use crate::gc_heap::HeapWatch;
 use crate::host::OperatorHost;
 use crate::limiter::Limiter;
 use crate::log_gate::{LogGate, LogLine};
@@ -202,7 +203,19 @@ pub(crate) fn new_store(
     store.set_hostcall_fuel(HOST_CALL_BYTES_MAX);
     store.set_max_component_handles(RESOURCES_MAX);
     store.limiter(|data| &mut data.limiter);
-    store.epoch_deadline_callback(|mut context| {
+
+    let mut heap_watch = HeapWatch::default();
+    store.epoch_deadline_callback(move |mut context| {
+        let limiter = &context.data().limiter;
+        let heap_bytes = limiter.gc_heap_bytes;
+        if heap_bytes > 0
+            && limiter.can_spare(heap_bytes as u64)
+            && let Err(error) = heap_watch.grow_if_crowded(&mut context, heap_bytes)
+        {
+            // The guest can continue with the heap that it has.
+            tracing::debug!(error = %error, "a garbage-collected heap could not grow early");
+        }
+
         let data = context.data_mut();
         data.drain_log();
         if data.host.as_ref().is_some_and(|host| host.wants_sample()) {
