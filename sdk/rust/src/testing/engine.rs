@@ -27,6 +27,21 @@ pub(super) struct Bounds {
     pub batch_bytes: u32,
     pub record_bytes_max: u32,
     pub state_cache_bytes: u32,
+    pub timers_per_call: usize,
+}
+
+impl Default for Bounds {
+    fn default() -> Self {
+        Self {
+            parallelism: 1,
+            max_parallelism: 128,
+            batch_bytes: 64 * 1024,
+            record_bytes_max: 16 << 20,
+            state_cache_bytes: 8 << 20,
+            // Few, so that tests cross the boundaries between calls.
+            timers_per_call: 3,
+        }
+    }
 }
 
 enum Content {
@@ -266,9 +281,10 @@ impl Engine {
     }
 
     fn fire(&mut self, place: Place, clock: Clock, up_to: i64) -> Result<()> {
+        let count_max = self.bounds.timers_per_call;
         loop {
             self.disturb(place)?;
-            if !self.task(place)?.fire(place.0, clock, up_to)? {
+            if !self.task(place)?.fire(place.0, clock, up_to, count_max)? {
                 return Ok(());
             }
             self.drain(place)?;

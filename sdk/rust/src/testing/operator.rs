@@ -56,13 +56,7 @@ impl<I: Data, O: Data> OperatorHarness<I, O> {
             };
             Program::build(builder, &[], 1)
         });
-        let bounds = Bounds {
-            parallelism: 1,
-            max_parallelism: 128,
-            batch_bytes: 64 * 1024,
-            record_bytes_max: 16 << 20,
-            state_cache_bytes,
-        };
+        let bounds = Bounds { state_cache_bytes, ..Bounds::default() };
         let engine = Engine::new(build, bounds, StandIns::default(), None)?;
         let missing = || Error::msg("the operators do not lead from the input to the output");
         let source = engine.find("harness", |kind| matches!(kind, NodeKind::NativeSource(_))).ok_or_else(missing)?;

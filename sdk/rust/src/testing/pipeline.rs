@@ -35,13 +35,7 @@ impl Default for PipelineOptions {
 impl PipelineOptions {
     /// Creates options without arguments and input, at parallelism 1.
     pub fn new() -> Self {
-        let bounds = Bounds {
-            parallelism: 1,
-            max_parallelism: 128,
-            batch_bytes: 64 * 1024,
-            record_bytes_max: 16 << 20,
-            state_cache_bytes: 8 << 20,
-        };
+        let bounds = Bounds::default();
         let inputs = BTreeMap::new();
         let stand_ins = StandIns::default();
         Self { args: Vec::new(), inputs, stand_ins, bounds, rows_per_batch: 100, seed: None }
@@ -61,10 +55,12 @@ impl PipelineOptions {
         self
     }
 
-    /// Sets the number of rows that a source emits at once. The results must not depend on it.
+    /// Sets the number of rows that a source emits at once, and of timers that fire at once. The results
+    /// must not depend on it.
     #[must_use]
     pub fn rows_per_batch(mut self, rows: usize) -> Self {
         self.rows_per_batch = rows.max(1);
+        self.bounds.timers_per_call = rows.max(1);
         self
     }
 

@@ -11,9 +11,6 @@ use crate::host::{Clock, Host, Subtask};
 use crate::program::Program;
 use crate::runtime::{Instance, OpenContext, Polled, StateDescriptor, StateKind};
 
-/// Number of timers delivered at once. It is small so that tests cross chunk boundaries.
-const TIMER_CHUNK: usize = 3;
-
 /// Builds the program again, as every instance does.
 pub(super) type BuildProgram = Rc<dyn Fn() -> Result<Program>>;
 
@@ -97,8 +94,8 @@ impl Task {
     }
 
     /// Delivers a chunk of due timers. Returns whether there was one.
-    pub fn fire(&mut self, node: u32, clock: Clock, up_to: i64) -> Result<bool> {
-        let Some(due) = self.host.take_due(node, clock, up_to, TIMER_CHUNK) else { return Ok(false) };
+    pub fn fire(&mut self, node: u32, clock: Clock, up_to: i64, count_max: usize) -> Result<bool> {
+        let Some(due) = self.host.take_due(node, clock, up_to, count_max) else { return Ok(false) };
         let watermark = match clock {
             Clock::EventTime => up_to.max(self.watermark_of(node)),
             Clock::ProcessingTime => self.watermark_of(node),
