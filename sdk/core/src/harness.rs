@@ -26,7 +26,7 @@ use serde_json::json;
 pub use self::run::Run;
 use crate::application;
 use crate::layer::{Function, Layer};
-use crate::settings::{Settings, Test};
+use crate::settings::{SHARING_EDITION, Settings, Test};
 
 /// The rows of sinks, by their names.
 pub type Rows = BTreeMap<String, Vec<String>>;
@@ -165,6 +165,9 @@ fn options_of(run: &Run) -> Result<PipelineOptions> {
     }
     if let Some(seed) = run.discard_instances {
         options = options.discard_instances(seed);
+    }
+    if run.edition >= Some(SHARING_EDITION) {
+        options = options.with_whole_chains();
     }
     Ok(match run.batch {
         Some(batch) => options.rows_per_batch(batch),

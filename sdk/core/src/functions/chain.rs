@@ -1,9 +1,8 @@
 //! Runs consecutive functions in one call, and emits the records of a reply (`PROTOCOL.md`).
 
-use std::cell::Cell;
 use std::fmt::Write;
 
-use millrace::bulk::{Care, Chained, Link, LinkKind, Outputs, Records, RunChain, care};
+use millrace::bulk::{Chained, Link, LinkKind, Outputs, Records, RunChain};
 use millrace::{Error, OutputTag, Result};
 use millrace_inspect::tags::canonical;
 
@@ -12,27 +11,28 @@ use crate::json::{self, Json};
 use crate::layer::Function;
 use crate::settings::{SHARING_EDITION, Settings};
 
-/// Number of inputs for which a chain on a cluster checks that its functions leave their records unchanged.
-const CHECKED_INPUTS: usize = 100;
-
-/// The start of a chain in one instance.
+/// How a function that starts a chain is called.
 #[derive(Clone)]
 pub(crate) struct Head {
-    /// The number of inputs that are still to be checked; `None` in an edition without checks.
-    unchecked: Cell<Option<usize>>,
+    /// Whether functions pass their objects on without encoding them.
+    shares_records: bool,
+    is_test: bool,
 }
 
 impl Head {
     pub fn new(settings: &Settings) -> Self {
-        let shares_records = settings.edition >= Some(SHARING_EDITION);
-        let inputs = if settings.test.is_some() { usize::MAX } else { CHECKED_INPUTS };
-        Self { unchecked: Cell::new(shares_records.then_some(inputs)) }
+        Self { shares_records: settings.edition >= Some(SHARING_EDITION), is_test: settings.test.is_some() }
     }
 
-    fn checks(&self, inputs: usize) -> bool {
-        let Some(unchecked) = self.unchecked.get() else { return false };
-        self.unchecked.set(Some(unchecked.saturating_sub(inputs)));
-        unchecked > 0 || care() == Care::Searching
+    /// Returns whether a chain may have several links of a kind.
+    const fn may_repeat(&self, kind: LinkKind) -> bool {
+        match kind {
+            // A reply has the latest time of only one operator.
+            LinkKind::Timestamps { .. } => false,
+            // A second flat map multiplies the size of a reply, but shared objects may be impossible to encode.
+            LinkKind::FlatMap => self.shares_records,
+            LinkKind::Map | LinkKind::Filter | LinkKind::Key => true,
+        }
     }
 }
 
@@ -52,14 +52,13 @@ impl Call {
 
         let mut links: Vec<Link> = Vec::new();
         for link in following {
-            // A reply has the latest time of only one operator, and a second flat map would multiply its size.
             let is_repeated = links.iter().any(|earlier| name_of(earlier.kind) == name_of(link.kind));
-            if is_repeated && matches!(link.kind, LinkKind::Timestamps { .. } | LinkKind::FlatMap) {
+            if is_repeated && !head.may_repeat(link.kind) {
                 break;
             }
             links.push(link);
         }
-        Self { links: Some(links), checks: head.checks(inputs), inputs }
+        Self { links: Some(links), checks: head.shares_records && head.is_test, inputs }
     }
 
     fn has(&self, kind: LinkKind) -> bool {

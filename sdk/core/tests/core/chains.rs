@@ -174,12 +174,23 @@ fn records_from_the_end_of_the_input_reach_later_windows() {
 }
 
 #[test]
-fn edition_2027_checks_all_records_in_a_test_and_the_first_ones_otherwise() {
-    let cases = [(None, true, [false, false]), (Some(2027), false, [true, false]), (Some(2027), true, [true, true])];
+fn only_tests_in_edition_2027_have_checks_that_can_fail() {
+    let cases = [(None, true, [false, false]), (Some(2027), false, [false, false]), (Some(2027), true, [true, true])];
     for (edition, is_test, expected) in cases {
         let mut job = Job::new(&[step("filter", 0, IS_EVEN)]);
         job.settings = Settings { edition, test: is_test.then(Test::default), ..Settings::default() };
         job.run(PipelineOptions::new().rows_per_batch(100), 0..200).unwrap();
         assert_eq!(job.log.borrow().checks, expected);
     }
+}
+
+#[test]
+fn edition_2027_does_not_encode_records_between_two_flat_maps() {
+    let mut job = Job::new(&[step("flatMap", 0, TWICE), step("flatMap", 1, TWICE)]);
+    job.settings.edition = Some(2027);
+
+    for options in variations() {
+        assert_eq!(job.run(options.with_whole_chains(), [1]).unwrap(), ["1"; 4]);
+    }
+    assert_eq!(job.chains(), ["flatMap flatMap"]);
 }

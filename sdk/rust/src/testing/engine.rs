@@ -28,6 +28,8 @@ pub(super) struct Bounds {
     pub record_bytes_max: u32,
     pub state_cache_bytes: u32,
     pub timers_per_call: usize,
+    /// Whether a run with a seed may divide a chain among several instances.
+    pub divides_chains: bool,
 }
 
 impl Default for Bounds {
@@ -40,6 +42,7 @@ impl Default for Bounds {
             state_cache_bytes: 8 << 20,
             // Few, so that tests cross the boundaries between calls.
             timers_per_call: 3,
+            divides_chains: true,
         }
     }
 }
@@ -87,7 +90,7 @@ impl Engine {
     pub fn new(build: BuildProgram, bounds: Bounds, stand_ins: StandIns, seed: Option<u64>) -> Result<Self> {
         let graph = build()?.graph().clone();
         let mut random = seed.map(Random);
-        let layout = Layout::new(&graph, random.as_mut());
+        let layout = Layout::new(&graph, if bounds.divides_chains { random.as_mut() } else { None });
         let mut engine = Self {
             build,
             graph,

@@ -136,6 +136,14 @@ impl PipelineOptions {
         self.bounds.state_cache_bytes = (seed % 4) as u32 * 500;
         self
     }
+
+    /// Keeps each chain in one instance, for functions that pass each other objects which cannot be encoded.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_whole_chains(mut self) -> Self {
+        self.bounds.divides_chains = false;
+        self
+    }
 }
 
 /// The rows that reached the sinks.

@@ -116,6 +116,13 @@ impl GuestPlan {
         [node].into_iter().chain(self.window_functions.get(&node).copied()).collect()
     }
 
+    /// Returns the operator in the segment that gets a node's main output, if there is exactly one.
+    fn only_reader_of(&self, node: NodeId) -> Option<NodeId> {
+        let mut edges = self.edges.iter().filter(|edge| edge.source == node && edge.source_port == 0);
+        let first = edges.next()?;
+        edges.next().is_none().then_some(first.target)
+    }
+
     /// Returns a record in a form that a node's function sees in the call that delivers it.
     fn seen_at_once(&self, node: NodeId, payload: &Bytes) -> Bytes {
         let is_put_off = legacy::has_core(&self.component) && self.window_functions.contains_key(&node);
@@ -148,6 +155,8 @@ pub(crate) struct GuestSegment {
     instance: Option<OperatorInstance<SegmentHost>>,
     /// The operators of the instance: all, except during a careful call. Empty once that has undone a call.
     opened: Vec<NodeId>,
+    /// The operators on which the search last tried a single record. Its experiments run the same ones.
+    isolated: Vec<NodeId>,
     /// When user code last failed; `None` unless calls are made carefully.
     careful_since: Option<Instant>,
     batching: Batching,
@@ -181,6 +190,7 @@ impl GuestSegment {
         let careful_since = reporter.settings.begins_carefully().then(Instant::now);
         let mut segment = Self {
             opened: plan.nodes(),
+            isolated: Vec::new(),
             plan,
             careful_since,
             batching: Batching::default(),

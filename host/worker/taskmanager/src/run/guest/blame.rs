@@ -42,7 +42,7 @@ impl Experiments for Trial<'_> {
         let segment = &mut *self.segment;
         let call = segment.delivering(self.node, self.call, records);
 
-        segment.run_anew(segment.plan.with_window_function(self.node)).await?;
+        segment.run_anew(segment.isolated.clone()).await?;
         segment.host().hold(Journal::hiding_state());
         segment.experiment(self.node, &call, self.failure).await
     }

@@ -167,8 +167,7 @@ impl GuestSegment {
 
     /// Makes a call with at most one record for its operator alone, and blames the record if that fails.
     async fn isolate(&mut self, step: Step, search: &mut Search<'_>) -> Result<(), TaskError> {
-        self.run_anew(self.plan.with_window_function(step.node)).await?;
-        let Some(undone) = self.take_step(&step, true, search).await? else { return Ok(()) };
+        let Some(undone) = Box::pin(self.take_step_alone(&step, search)).await? else { return Ok(()) };
         if undone.has_met_outage {
             return Err(undone.failure.into());
         }
@@ -201,6 +200,28 @@ impl GuestSegment {
         Box::pin(self.report(&step, &undone, verdict, search)).await
     }
 
+    /// Takes a step with as few operators as possible.
+    ///
+    /// The bridge's chained functions may pass each other objects that cannot be encoded, so an operator can fail merely
+    /// because it runs alone. While the failure differs from that of the whole segment, the next operator joins it.
+    async fn take_step_alone(&mut self, step: &Step, search: &mut Search<'_>) -> Result<Option<Undone>, TaskError> {
+        let has_chains = self.plan.component.reads_stored_state() && !self.plan.is_program();
+        self.isolated = self.plan.with_window_function(step.node);
+
+        loop {
+            self.run_anew(self.isolated.clone()).await?;
+            let Some(undone) = self.take_step(step, true, search).await? else { return Ok(None) };
+
+            let is_thrown = undone.failure.kind == FailureKind::GuestError && !undone.has_met_outage;
+            let is_same = search.failure.as_ref().is_some_and(|fused| fused.failure.message == undone.failure.message);
+            let next = self.isolated.last().and_then(|last| self.plan.only_reader_of(*last));
+            match next {
+                Some(next) if has_chains && is_thrown && !is_same && !undone.is_too_large => self.isolated.push(next),
+                _ => return Ok(Some(undone)),
+            }
+        }
+    }
+
     /// Lists a step's failure, and then repeats the step while the guest leaves out what fails.
     async fn skip_part(&mut self, step: &Step, undone: &Undone, search: &mut Search<'_>) -> Result<(), TaskError> {
         if step.call.rows() > 0 {
@@ -212,7 +233,7 @@ impl GuestSegment {
             self.set_aside(step.node, &step.call, undone, suspect).await?;
         }
 
-        self.run_anew(self.plan.with_window_function(step.node)).await?;
+        self.run_anew(self.isolated.clone()).await?;
         self.host().rejected.allows_parts = true;
         match self.take_step(step, false, search).await? {
             Some(again) => Err(again.failure.into()),

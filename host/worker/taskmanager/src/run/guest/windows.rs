@@ -122,7 +122,7 @@ impl GuestSegment {
     ) -> Result<Option<Entry>, TaskError> {
         while call.rows() == 0 && entries.len() > 1 {
             let (first, second) = entries.split_at(entries.len() / 2);
-            self.run_anew(self.plan.with_window_function(node)).await?;
+            self.run_anew(self.isolated.clone()).await?;
             self.host().hold(Journal::new(false));
             let has_failed = self.experiment(node, &of_keys(call, first), &undone.failure).await?.is_some();
             entries = if has_failed { first } else { second };
@@ -223,7 +223,7 @@ impl GuestSegment {
         last: &Bytes,
     ) -> Result<Option<Failure>, TaskError> {
         let Windows { node, call, failure, .. } = windows;
-        self.run_anew(self.plan.with_window_function(*node)).await?;
+        self.run_anew(self.isolated.clone()).await?;
         let value = self.edited(windows, edit).await?;
         self.host().hold(Journal::new(false));
         self.store(&windows.entry, value).await?;
