@@ -33,6 +33,8 @@ struct Context<'a> {
     args: BTreeMap<&'a str, Vec<Option<&'a str>>>,
     parallelism: u32,
     has_exact_values: bool,
+    /// Tells this bridge from older ones, which accept records only as a field of a reply.
+    takes_lines: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     edition: Option<u16>,
     /// The component's files that are text.
@@ -75,8 +77,14 @@ pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()
     let settings = layer.settings();
     let files = if settings.reads_files { BTreeMap::new() } else { layer.files() };
     let has_exact_values = settings.has_exact_values;
-    let context =
-        Context { args: given, parallelism: env.parallelism(), has_exact_values, edition: settings.edition, files };
+    let context = Context {
+        args: given,
+        parallelism: env.parallelism(),
+        has_exact_values,
+        takes_lines: true,
+        edition: settings.edition,
+        files,
+    };
     let plan = layer.build(&serde_json::to_string(&context)?).map_err(Error::msg)?;
     let plan: Plan = json::read(&plan)?;
     if has_exact_values && !plan.has_exact_values {

@@ -40,9 +40,10 @@ pub(crate) mod windows;
 use std::borrow::Cow;
 
 use millrace::{Accumulator, AverageAccumulator, DoubleCounter, DoubleMaximum, DoubleMinimum, LongCounter, Result};
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
 
-use crate::json::{Raw, fault};
+use crate::json::{self, Raw, fault};
 
 /// An emitted record: its value, an optional timestamp of its own, and an optional side output tag.
 #[derive(Debug, Deserialize)]
@@ -60,7 +61,8 @@ pub(crate) struct Reply<'a> {
     pub outputs: Vec<Vec<Emitted<'a>>>,
     /// With a chain: the index of the input that each record came from. The next three fields are further columns.
     pub from: Vec<usize>,
-    pub records: Vec<Raw<'a>>,
+    #[serde(deserialize_with = "texts")]
+    pub records: Vec<&'a str>,
     pub times: Vec<Option<i64>>,
     pub keys: Vec<Raw<'a>>,
     /// The greatest timestamp that the chain has assigned.
@@ -74,6 +76,25 @@ pub(crate) struct Reply<'a> {
     /// Timer changes: the key's index, the clock, the time, and `true` to set the timer or `false` to delete it.
     pub timers: Vec<(usize, &'a str, i64, bool)>,
     pub accumulated: Vec<Accumulated<'a>>,
+}
+
+impl<'a> Reply<'a> {
+    /// Parses an answer. Records that follow the object as lines are not parsed.
+    pub fn read(answer: &'a str) -> Result<Self> {
+        let mut values = serde_json::Deserializer::from_str(answer).into_iter::<Self>();
+        let mut reply = values.next().ok_or_else(|| fault("the reply is empty"))?.map_err(fault)?;
+
+        let lines = answer[values.byte_offset()..].trim_ascii();
+        if !lines.is_empty() {
+            reply.records = json::lines(lines);
+        }
+        Ok(reply)
+    }
+}
+
+fn texts<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<&'de str>, D::Error> {
+    let values = Vec::<Raw<'de>>::deserialize(deserializer)?;
+    Ok(values.into_iter().map(RawValue::get).collect())
 }
 
 /// A key's index, its state (`null` if cleared), and whether the function wrote the state.

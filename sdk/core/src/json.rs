@@ -1,7 +1,7 @@
 //! Records, keys and states as JSON texts, which every language can read and write.
 
 use std::borrow::Cow;
-use std::fmt::{Display, Write};
+use std::fmt::Display;
 
 use millrace::{Error, Result};
 use millrace_inspect::tags::unquote;
@@ -69,10 +69,21 @@ pub(crate) fn push_array<T>(items: impl IntoIterator<Item = T>, out: &mut Json, 
 /// Appends a timestamp, or `null`.
 pub(crate) fn push_time(time: Option<i64>, out: &mut Json) {
     match time {
-        // Writing to a string does not fail.
-        Some(time) => _ = write!(out, "{time}"),
+        Some(time) => out.push_str(itoa::Buffer::new().format(time)),
         None => out.push_str("null"),
     }
+}
+
+/// Splits a text at its line feeds. Unlike `str::split`, this uses SIMD.
+pub(crate) fn lines(text: &str) -> Vec<&str> {
+    let mut lines = Vec::new();
+    let mut start = 0;
+    for end in memchr::memchr_iter(b'\n', text.as_bytes()) {
+        lines.push(&text[start..end]);
+        start = end + 1;
+    }
+    lines.push(&text[start..]);
+    lines
 }
 
 /// Parses an answer of a language's layer.

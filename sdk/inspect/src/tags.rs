@@ -346,8 +346,16 @@ pub fn has_integer_beyond_64_bits(json: &str) -> Result<bool> {
 
 /// 2^53 has 16 digits. The digits of a fraction do not count.
 fn may_have_long_integer(json: &str) -> bool {
-    let numbers = json.as_bytes().split(|byte| !byte.is_ascii_digit() && *byte != b'.');
-    numbers.into_iter().any(|number| number.len() >= 16 && !number.contains(&b'.'))
+    const DIGITS: usize = 16;
+    let bytes = json.as_bytes();
+
+    // So many digits cover an aligned block of half their length, which rules out most records quickly.
+    if !bytes.chunks_exact(DIGITS / 2).any(|block| block.iter().all(u8::is_ascii_digit)) {
+        return false;
+    }
+
+    let mut numbers = bytes.split(|byte| !byte.is_ascii_digit() && *byte != b'.');
+    numbers.any(|number| number.len() >= DIGITS && !number.contains(&b'.'))
 }
 
 #[cfg(test)]

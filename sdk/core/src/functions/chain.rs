@@ -135,7 +135,7 @@ impl Call {
         }
 
         let records = reply.from.iter().enumerate().map(|(row, input)| {
-            let record = unchanged.map_or_else(|| reply.records[row].get(), |inputs| &inputs[*input]);
+            let record = unchanged.map_or_else(|| reply.records[row], |inputs| &inputs[*input]);
             let own_time = reply.times.get(row).copied().flatten();
             (record.to_owned(), own_time.or_else(|| time_of(*input)))
         });
@@ -201,7 +201,7 @@ impl Runner {
 
                 let is_unchanged = !call.has(LinkKind::Map) && !call.has(LinkKind::FlatMap);
                 let unchanged = is_unchanged.then_some(records.values);
-                call.emit_columns(&json::read(&answer)?, unchanged, &|input| records.time(input), outputs)?;
+                call.emit_columns(&Reply::read(&answer)?, unchanged, &|input| records.time(input), outputs)?;
             }
             Ok(())
         })
@@ -218,13 +218,13 @@ impl Runner {
             return Ok(Vec::new());
         }
         let answer = self.call_alone(Link { kind: LinkKind::Key, function }, &Records { values, times: &[] })?;
-        keys_of(&json::read(&answer)?, values.len())
+        keys_of(&Reply::read(&answer)?, values.len())
     }
 
     /// Runs only a timestamp function.
     pub fn timestamps(&self, link: Link, records: &Records<'_, Json>) -> Result<Vec<i64>> {
         let answer = self.call_alone(link, records)?;
-        let reply: Reply<'_> = json::read(&answer)?;
+        let reply = Reply::read(&answer)?;
         let time_of = |row: usize| reply.times.get(row).copied().flatten().or_else(|| records.time(row));
         Ok((0..records.values.len()).filter_map(time_of).collect())
     }

@@ -1,7 +1,5 @@
 //! Functions of two streams. The streams become one, in which the records of the second have a mark.
 
-use std::fmt::Write;
-
 use millrace::bulk::{BulkFunction, Records};
 use millrace::{ProcessContext, Result, Stream};
 
@@ -38,11 +36,12 @@ pub(crate) fn keys(first: Box<Keys>, second: Box<Keys>) -> impl Fn(&[Json]) -> R
 
 /// Appends an event: the index of its key, its record, its timestamp, and its cause unless that is the first stream.
 pub(crate) fn push_event(key: Option<usize>, record: &str, time: Option<i64>, cause: Option<&str>, out: &mut Json) {
+    out.push('[');
     match key {
-        // Writing to a string does not fail.
-        Some(key) => _ = write!(out, "[{key},"),
-        None => out.push_str("[null,"),
+        Some(key) => out.push_str(itoa::Buffer::new().format(key)),
+        None => out.push_str("null"),
     }
+    out.push(',');
     out.push_str(record);
     out.push(',');
     json::push_time(time, out);

@@ -208,7 +208,7 @@ impl Process {
     ) -> Result<()> {
         let (input, places) = self.input(opened, events, context);
         let answer = self.call(opened, call, &input).map_err(|error| call.failed(error, &mut context.outputs()))?;
-        let reply: Reply<'_> = json::read(&answer)?;
+        let reply = Reply::read(&answer)?;
         opened.decoded.borrow_mut().named_bytes = reply.named_bytes;
 
         let mut handles = HashMap::new();
@@ -239,7 +239,7 @@ impl Process {
         let call = Call::new(self.head.as_ref(), context.outputs().links(), 0);
         let input = Input { save: Some(0), keep, ..Input::at(context.current_watermark(), context.processing_time()) };
         let answer = self.call(opened, &call, &input)?;
-        let reply: Reply<'_> = json::read(&answer)?;
+        let reply = Reply::read(&answer)?;
 
         let decoded = &mut *opened.decoded.borrow_mut();
         let keys = reply.states.iter().map(|Used(place, ..)| decoded.key_at(*place).ok_or_else(|| unknown_key(*place)));
@@ -289,7 +289,7 @@ impl KeyedBulkFunction<Json, Json> for Process {
 
         let call = Call::new(self.head.as_ref(), context.outputs().links(), 1);
         let answer = self.call(opened, &call, &input).map_err(|error| call.failed(error, &mut context.outputs()))?;
-        let reply: Reply<'_> = json::read(&answer)?;
+        let reply = Reply::read(&answer)?;
         call.emit(&reply, &|_| time, &mut context.outputs())?;
         accumulate(context, &reply.accumulated)
     }

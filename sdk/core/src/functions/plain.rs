@@ -27,7 +27,7 @@ pub(crate) fn take(
     context: &mut Context,
 ) -> Result<()> {
     let answer = answer.map_err(|error| call.failed(error, &mut context.outputs()))?;
-    let reply: Reply<'_> = json::read(&answer)?;
+    let reply = Reply::read(&answer)?;
     call.emit(&reply, time_of, &mut context.outputs())?;
     accumulate(context, &reply.accumulated)
 }

@@ -159,6 +159,14 @@ impl Layer for Language {
         if function == CHAIN && !kinds.contains(&"map") && !kinds.contains(&"flatMap") {
             chain.reply["records"] = json!([]);
         }
-        Ok(chain.reply.to_string())
+
+        if self.settings.edition.is_none() {
+            return Ok(chain.reply.to_string());
+        }
+
+        // The tests with an edition cover the other form of a reply.
+        let records = chain.reply.as_object_mut().unwrap().remove("records").unwrap();
+        let lines: Vec<String> = [&chain.reply].into_iter().chain(list(&records)).map(Value::to_string).collect();
+        Ok(lines.join("\n"))
     }
 }
