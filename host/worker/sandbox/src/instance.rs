@@ -112,6 +112,7 @@ pub struct OperatorInstance<H> {
     operator: wit::Guest,
     failures: Option<failures::Guest>,
     stored_state: Option<stored_state::Guest>,
+    growing_cache: Option<diagnostics::GrowingCache>,
     care: Care,
     names: Vec<(NodeId, String)>,
     states: Vec<StateDescriptor>,
@@ -159,6 +160,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
             operator,
             failures,
             stored_state,
+            growing_cache: None,
             care: Care::None,
             names,
             states: Vec::new(),
@@ -166,7 +168,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
         spec.args.extend(options);
         let context = context(&spec);
         if let Some(caches) = caches {
-            opened.limit_caches(&caches, &spec.limits, context.state_cache_bytes).await?;
+            opened.limit_caches(caches, &spec.limits, context.state_cache_bytes).await?;
         }
         let started = opened.guest.begin("open", None)?;
         let outcome = started.run_boxed(Box::pin(opened.operator.call_open(&mut opened.guest.store, &context))).await;
@@ -232,6 +234,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
     /// # Errors
     /// As for every call: if the guest traps, returns an error or exceeds a limit.
     pub async fn process(&mut self, node: NodeId, port: u32, batch: &[u8]) -> Result<(), GuestError> {
+        self.watch_cache().await?;
         let started = self.guest.begin("process", Some(node))?;
         let call = self.operator.call_process(&mut self.guest.store, node.0, port, batch);
         let outcome = started.run(call).await;
@@ -294,6 +297,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
         watermark: EventTime,
         due: &[u8],
     ) -> Result<(), GuestError> {
+        self.watch_cache().await?;
         let started = self.guest.begin("timers", Some(node))?;
         let clock = match clock {
             TimerClock::EventTime => wit_host::Clock::EventTime,

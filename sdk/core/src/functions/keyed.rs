@@ -14,7 +14,9 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::fmt::Write;
 
+use foldhash::fast::RandomState;
 use millrace::bulk::{Care, Cause, KeyHandle, KeyedBulkFunction, KeyedEvent, care};
+use millrace::raw::cache_limit_bytes;
 use millrace::{BroadcastContext, Clock, KeyedContext, Result, StateTtlConfig, States, ValueState};
 
 use super::chain::{Call, Head, needs_no_times};
@@ -169,7 +171,7 @@ impl Process {
         let known = decoded.len();
 
         let mut input = Input::at(context.current_watermark(), context.processing_time());
-        let mut added: HashMap<KeyHandle, usize> = HashMap::new();
+        let mut added: HashMap<KeyHandle, usize, RandomState> = HashMap::default();
         let mut places = Vec::with_capacity(events.len());
         for event in events {
             context.turn_to(event.key, None);
@@ -211,7 +213,7 @@ impl Process {
         let reply = Reply::read(&answer)?;
         opened.decoded.borrow_mut().named_bytes = reply.named_bytes;
 
-        let mut handles = HashMap::new();
+        let mut handles = HashMap::with_hasher(RandomState::default());
         if !reply.states.is_empty() || !reply.timers.is_empty() {
             handles.extend(places.into_iter().zip(events.iter().map(|event| event.key)));
         }
@@ -236,21 +238,35 @@ impl Process {
 
     /// Stores all states that the language may have changed. It then keeps `keep` keys, or all.
     fn save(&self, opened: &Opened, keep: Option<usize>, context: &mut Context) -> Result<()> {
+        let earlier_bytes = opened.decoded.borrow().bytes();
+        let firsts = opened.decoded.borrow_mut().plan_saves();
+        for first in firsts {
+            self.save_from(opened, first, if first == 0 { keep } else { None }, context)?;
+        }
+
+        opened.decoded.borrow_mut().note_saved(earlier_bytes);
+        Ok(())
+    }
+
+    fn save_from(&self, opened: &Opened, first: usize, keep: Option<usize>, context: &mut Context) -> Result<()> {
         let call = Call::new(self.head.as_ref(), context.outputs().links(), 0);
-        let input = Input { save: Some(0), keep, ..Input::at(context.current_watermark(), context.processing_time()) };
+        let input =
+            Input { save: Some(first), keep, ..Input::at(context.current_watermark(), context.processing_time()) };
         let answer = self.call(opened, &call, &input)?;
         let reply = Reply::read(&answer)?;
 
         let decoded = &mut *opened.decoded.borrow_mut();
-        let keys = reply.states.iter().map(|Used(place, ..)| decoded.key_at(*place).ok_or_else(|| unknown_key(*place)));
-        let handles = context.load_keys(keys.collect::<Result<Vec<_>>>()?)?;
-        for (handle, used) in handles.into_iter().zip(&reply.states) {
+        decoded.named_bytes = reply.named_bytes;
+        let mut keys = Vec::with_capacity(reply.states.len());
+        for &Used(place, state, _) in &reply.states {
+            keys.push(decoded.key_at(place).ok_or_else(|| unknown_key(place))?.to_owned());
+            decoded.resize(place, state.get().len());
+        }
+
+        for (handle, used) in context.load_keys(&keys)?.into_iter().zip(&reply.states) {
             context.turn_to(handle, None);
             store(&opened.state, used);
         }
-
-        let sizes = reply.states.iter().map(|Used(place, state, _)| (*place, state.get().len()));
-        decoded.note_saved(sizes, reply.named_bytes);
         Ok(())
     }
 }
@@ -264,7 +280,8 @@ impl KeyedBulkFunction<Json, Json> for Process {
             states.with_ttl(StateTtlConfig::new(ttl_ms));
         }
         let state = states.value(STATE)?;
-        Ok(Opened { state, named: Declared::open(&self.states, states)?, decoded: RefCell::new(Decoded::new()) })
+        let decoded = RefCell::new(Decoded::new(cache_limit_bytes()));
+        Ok(Opened { state, named: Declared::open(&self.states, states)?, decoded })
     }
 
     fn process(&self, opened: &Opened, events: &[KeyedEvent<Json>], context: &mut Context) -> Result<()> {
@@ -313,6 +330,11 @@ impl KeyedBulkFunction<Json, Json> for Process {
     }
 
     fn trim(&self, opened: &Opened, context: &mut Context) -> Result<()> {
+        if opened.decoded.borrow().is_growing && cache_limit_bytes() == 0 {
+            self.write_back(opened, context)?;
+            opened.decoded.borrow_mut().stop_growing();
+        }
+
         // A record can be skipped only if its own call fails, also when it leaves a state that cannot be encoded.
         if care() != Care::None || opened.decoded.borrow().needs_measuring() {
             self.write_back(opened, context)?;

@@ -13,6 +13,15 @@ const CACHE_BYTES_MAX: u64 = 1 << 30;
 /// What a small instance keeps for its batches and results.
 const WORKING_BYTES: u64 = 48 << 20;
 
+/// The bridge's cache stops growing when the instance has used this fraction of its memory.
+const GROWING_MEMORY_DIVISOR: u64 = 3;
+
+/// A cache of the bridge, which cannot see how much memory its decoded values take.
+pub(super) struct GrowingCache {
+    exports: caches::Guest,
+    memory_bytes_max: u64,
+}
+
 /// Returns up to half of an instance's memory. If its tenant has a limit, that could be the memory of other instances, and so
 /// it is at most the `usual` size.
 fn cache_bytes(limits: &SandboxLimits, usual: u32) -> u32 {
@@ -24,11 +33,28 @@ fn cache_bytes(limits: &SandboxLimits, usual: u32) -> u32 {
 impl<H: OperatorHost> OperatorInstance<H> {
     pub(super) async fn limit_caches(
         &mut self,
-        caches: &caches::Guest,
+        caches: caches::Guest,
         limits: &SandboxLimits,
         usual_bytes: u32,
     ) -> Result<(), GuestError> {
-        let bytes = cache_bytes(limits, usual_bytes);
+        self.set_cache_limit(&caches, cache_bytes(limits, usual_bytes)).await?;
+        if self.stored_state.is_some() {
+            let memory_bytes_max = limits.memory_bytes_max / GROWING_MEMORY_DIVISOR;
+            self.growing_cache = Some(GrowingCache { exports: caches, memory_bytes_max });
+        }
+        Ok(())
+    }
+
+    /// Tells the bridge, once, that its cache has to stop growing.
+    pub(super) async fn watch_cache(&mut self) -> Result<(), GuestError> {
+        let memory_bytes = self.memory_bytes();
+        match self.growing_cache.take_if(|cache| memory_bytes > cache.memory_bytes_max) {
+            Some(cache) => self.set_cache_limit(&cache.exports, 0).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn set_cache_limit(&mut self, caches: &caches::Guest, bytes: u32) -> Result<(), GuestError> {
         let started = self.guest.begin("set-limit", None)?;
         let outcome = started.run_boxed(Box::pin(caches.call_set_limit(&mut self.guest.store, bytes))).await;
         self.end(outcome.map(|done| done.map(Ok)))
