@@ -140,3 +140,16 @@ fn a_drained_job_resumes_with_the_same_or_a_new_source_and_its_last_real_waterma
     assert_eq!(shell.run("curl -s $URL/streams/out")?, "a,10000,2\na,20000,1\na,30000,2\na,40000,1\na,50000,1\n");
     Ok(())
 }
+
+#[test]
+fn timestamps_in_seconds_cause_a_warning_that_names_the_unit() -> Result<()> {
+    let shell = Shell::start(&[])?;
+    shell.write("query.sql", QUERY)?;
+    shell.run(r#"curl -sf -d '{"k":"a","at":1711843200}' $URL/streams/in"#)?;
+
+    for command in [PROGRAM, "sql -f query.sql"] {
+        let job = start(&shell, command, "")?;
+        wait_for_warning(&shell, &job, "timestamps look like seconds")?;
+    }
+    Ok(())
+}

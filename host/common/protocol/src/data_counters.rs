@@ -28,6 +28,8 @@ pub enum DataCounter {
     FailedRecords,
     FutureTimestamps,
     FutureWatermarks,
+    /// The tasks whose timestamps seem to have another unit than milliseconds. That unit is the detail.
+    WrongTimeUnits,
     /// The files or records in which a source has looked for its columns.
     ColumnChecks,
     /// Those of them that lacked a column, whose name is the detail.
@@ -54,6 +56,7 @@ impl DataCounter {
         Self::FailedRecords,
         Self::FutureTimestamps,
         Self::FutureWatermarks,
+        Self::WrongTimeUnits,
         Self::ColumnChecks,
         Self::ColumnMisses,
         Self::ReducedBatches,
@@ -77,6 +80,7 @@ impl DataCounter {
             Self::FailedRecords => "numFailedRecordsSkipped",
             Self::FutureTimestamps => "numFutureTimestampsIgnored",
             Self::FutureWatermarks => "numFutureWatermarks",
+            Self::WrongTimeUnits => "numTasksWithWrongTimeUnit",
             Self::ColumnChecks => "numColumnChecks",
             Self::ColumnMisses => "numColumnMisses",
             Self::ReducedBatches => "numTasksWithReducedBatches",

@@ -270,9 +270,15 @@ impl TaskMetrics {
             let Some(operator) = restore.operators.get(&node.uid) else { continue };
             let mut counts = DataCounts::default();
             counts.add_notes(&operator.fingerprints);
-            // The restored operator warns again if its watermark is still in the future.
-            let persistent = counts.iter().filter(|(name, _)| *name != DataCounter::FutureWatermarks.name());
-            persistent.for_each(|(name, count)| self.add_count(*id, name, count));
+            for (name, count) in counts.iter() {
+                // The restored operator gives these warnings again if its timestamps are still wrong.
+                if !matches!(
+                    DataCounter::parse(name),
+                    Some((DataCounter::FutureWatermarks | DataCounter::WrongTimeUnits, _))
+                ) {
+                    self.add_count(*id, name, count);
+                }
+            }
         }
     }
 

@@ -34,6 +34,7 @@ mod stop;
 mod stored_watermarks;
 mod table;
 mod task;
+mod time_unit;
 mod upgrade;
 mod uploads;
 mod variables;

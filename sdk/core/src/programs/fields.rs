@@ -85,6 +85,15 @@ pub(super) fn time_of(record: &str, path: &str, unit_ns: u32) -> Result<i64> {
     let iso_ms = if written.starts_with('"') { parse_iso_ms(&value) } else { None };
     let time_ms = iso_ms.map(i128::from).or_else(|| parse_number_ms(&value, unit_ns));
 
+    if let Some(ms) = time_ms
+        && !TIMES_MS.contains(&ms)
+        && let Some((name, unit)) = likely_unit(&value)
+    {
+        return Err(Error::msg(format_args!(
+            "the field '{path}' is not a time\nIt is {value}, which looks like {name} since 1970. Use --time-unit {unit}."
+        )));
+    }
+
     time_ms.filter(|ms| TIMES_MS.contains(ms)).and_then(|ms| i64::try_from(ms).ok()).ok_or_else(|| {
         Error::msg(format_args!(
             "the field '{path}' is not a time\nIt is {}. Use ISO 8601, such as 2026-01-31T08:00:00Z, or a number in the \
@@ -92,6 +101,16 @@ pub(super) fn time_of(record: &str, path: &str, unit_ns: u32) -> Result<i64> {
             quoted(value.as_bytes())
         ))
     })
+}
+
+/// Returns the name and the symbol of the unit in which a large number is a date of this century.
+fn likely_unit(number: &str) -> Option<(&'static str, &'static str)> {
+    match number.bytes().take_while(u8::is_ascii_digit).count() {
+        13 => Some(("milliseconds", "ms")),
+        16 => Some(("microseconds", "us")),
+        19 => Some(("nanoseconds", "ns")),
+        _ => None,
+    }
 }
 
 fn parse_number_ms(text: &str, unit_ns: u32) -> Option<i128> {
@@ -258,5 +277,8 @@ mod tests {
         ] {
             assert_eq!(time_of(value, ".", unit_ns).ok(), expected, "{value}");
         }
+
+        let in_nanoseconds = time_of("1711843200000000000", ".", NS_PER_MS);
+        assert!(in_nanoseconds.is_err_and(|error| error.to_string().contains("--time-unit ns")));
     }
 }

@@ -94,6 +94,11 @@ fn warning(name: &str, count: u64) -> Option<DataWarning> {
             "Set pipeline.max-future-timestamp, for example to 1 h, so that wrong timestamps do not advance it. When \
              you resume from a savepoint, also set execution.state-recovery.watermark to the last correct event time",
         ),
+        DataCounter::WrongTimeUnits => (
+            format!("The timestamps look like {detail} since 1970, but windows and timers take them as milliseconds"),
+            "Convert them in the timestamp function. For a WASI program, correct --time-unit. In SQL, \
+             TO_TIMESTAMP_LTZ takes seconds with the precision 0, and milliseconds with 3",
+        ),
         DataCounter::ColumnMisses => (
             format!("The column `{detail}` is NULL in every row, because no file that was read has it"),
             "Check the spelling and the letter case of its name. Declare a nested field inside a ROW column, and a \

@@ -42,7 +42,8 @@ pub(crate) fn millis(time: &Value) -> Result<i64> {
         Value::Timestamp(millis, _) => Ok(*millis),
         _ => Err(Error::msg(
             "a row's event time is NULL; define the WATERMARK on a computed column that replaces NULL with \
-                 COALESCE",
+             COALESCE. TO_TIMESTAMP_LTZ also gives NULL for a number that is too large: milliseconds need the \
+             precision 3, and microseconds or nanoseconds have to be divided first",
         )),
     }
 }

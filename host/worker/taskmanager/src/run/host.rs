@@ -21,6 +21,7 @@ use crate::run::rejected::{REJECTED_PORT, Rejected};
 use crate::run::shared::{TaskError, TaskShared, wall_clock_ms};
 use crate::run::snapshot::OperatorParts;
 use crate::run::state::{Effort, FEW_KEYS_MAX, GuestState, StateAccess};
+use crate::run::time_unit::TimeUnitCheck;
 use crate::sampler::GuestSample;
 
 pub(crate) struct SegmentHost {
@@ -36,6 +37,7 @@ pub(crate) struct SegmentHost {
     pub watermarks: WatermarkSettings,
     /// Whether the guest has emitted a watermark that is too far in the future.
     pub has_ignored_watermark: bool,
+    time_units: TimeUnitCheck,
     states: SegmentStates,
     /// The operator that owns each state, indexed by the guest's state number.
     state_owners: Vec<NodeId>,
@@ -93,6 +95,7 @@ impl SegmentHost {
             frozen_ms: None,
             watermarks: WatermarkSettings::default(),
             has_ignored_watermark: false,
+            time_units: TimeUnitCheck::default(),
             states,
             state_owners,
             operators,
@@ -300,6 +303,10 @@ impl OperatorHost for SegmentHost {
         }
         if self.held.is_some() {
             return self.hold_back(node, Effect::Watermark(timestamp));
+        }
+
+        if let Some(unit) = self.time_units.wrong_unit(node, timestamp) {
+            self.shared.metrics.add_count(node, &format!("{}.{unit}", DataCounter::WrongTimeUnits.name()), 1);
         }
 
         // The SDKs apply this limit to each record. Older bundles and custom generators may exceed it.
