@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[3]
-PROGRAMS = Path(__file__).resolve().parent / "activity"
+PROGRAMS = Path(__file__).resolve().parent
 KEPT = Path(tempfile.gettempdir()) / "millrace-languages"
 TIMEOUT_S = 1_800
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -85,4 +85,4 @@ def wait_until(is_so: Callable[[], bool], pause_s: float = 0.2) -> None:
 
 
 def show(*cells: str) -> None:
-    print(f"{cells[0]:<38}" + "".join(f"{cell:>17}" for cell in cells[1:]), flush=True)
+    print(f"{cells[0]:<44}" + "".join(f"{cell:>17}" for cell in cells[1:]), flush=True)

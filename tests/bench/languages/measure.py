@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Measures one ordinary job in each language, beside what the language's users would run instead.
+"""Measures two ordinary jobs in each language, beside what the language's users would run instead.
 
-The job reads JSON lines of about 210 bytes, drops a fifth, keeps a small dict for each of 1,000 users, sums each user's
-events in tumbling windows of a minute, and writes JSON. Its programs are in activity/. `dataclasses` is the job in
-Python with dataclasses instead of dicts.
+`activity` reads flat JSON lines of about 210 bytes, drops a fifth, keeps a small dict for each of 1,000 users, sums each
+user's events in tumbling windows of a minute, and writes JSON. `dataclasses` is that job in Python without dicts.
+`orders` reads nested JSON of about 310 bytes, parses ISO timestamps, splits each order into lines with a regular expression,
+keeps a profile for each of 100,000 customers, and sums the lines of 300 groups in windows. Only `records` runs it.
 
   start    processor seconds from `millrace build` to the first rows: on a new machine, and after a changed line
   records  processor time of an event (the default): of the job, of a plain loop in the language's own runtime,
@@ -21,6 +22,7 @@ Bytewax limits to 3.11 or 3.12. Inputs, bundles and compiled code are kept below
 """
 
 import argparse
+import dataclasses
 import json
 import random
 import tempfile
@@ -37,13 +39,14 @@ import words
 from clusters import Cluster
 from common import (
     KEPT,
+    PROGRAMS,
     Program,
     Setting,
     replace,
     show,
     wait_until,
 )
-from inputs import FAST, SLOW, WINDOW_EVENTS, input_of
+from inputs import JOBS, WINDOW_EVENTS, input_of, large_count
 from peers import peers
 from projects import SOURCES, Project
 
@@ -55,41 +58,59 @@ WITH_LOOP = ("python", "js", "go", "java")
 COMPILED = ("rust", "c")
 
 
+def programs_of(setting: Setting, project: Project, stack: ExitStack) -> dict[str, tuple[Program, int]]:
+    """Returns the ways to run a project on Millrace, each with the size of its large input."""
+    count = large_count(project.job, is_fast=project.language in COMPILED)
+    bundle = project.built()
+    cluster = stack.enter_context(closing(Cluster(setting, project.compiled)))
+    programs = {"the job": partial(cluster.job, bundle, [])}
+
+    if project.language in WITH_LOOP and not setting.is_quick:
+        programs["the loop as one operator"] = partial(cluster.job, bundle, ["--loop"])
+    if setting.earlier:
+        bundle = Project(setting.earlier, project.job, project.language).built()
+        cluster = stack.enter_context(
+            closing(Cluster(dataclasses.replace(setting, binary=setting.earlier, port=0), project.compiled))
+        )
+        programs["the other release"] = partial(cluster.job, bundle, [])
+
+    # These runs compile the Wasm.
+    for name, program in programs.items():
+        input_of(project.job, 10).seconds(name, program)
+    return {name: (program, count) for name, program in programs.items()}
+
+
 def measure_records(setting: Setting, projects: list[Project]) -> dict[str, float]:
     show("an event", "µs", "least, most", "job's rate ÷ its")
-    small = input_of(WINDOW_EVENTS)
     ratios: dict[str, float] = {}
     job_us: dict[str, float] = {}
     for project in projects:
+        title = f"{project.job}/{project.language}"
+        small = input_of(project.job, WINDOW_EVENTS)
         with ExitStack() as stack:
-            bundle, is_fast = project.built(), project.language in COMPILED
-            cluster = stack.enter_context(closing(Cluster(setting, project.compiled)))
-            ours: dict[str, tuple[Program, int]] = {"the job": (partial(cluster.job, bundle, []), FAST if is_fast else SLOW)}
-            if project.language in WITH_LOOP and not setting.is_quick:
-                ours["the loop as one operator"] = partial(cluster.job, bundle, ["--loop"]), SLOW
-            input_of(10).seconds(project.language, ours["the job"][0])
+            ours = programs_of(setting, project, stack)
             programs = ours | peers(setting, project, stack)
             times: dict[str, list[float]] = {name: [] for name in programs}
-            for name, (program, windows) in [*programs.items()] * setting.rounds:
-                large = input_of(windows * setting.scale * WINDOW_EVENTS)
-                few, many = (each.seconds(f"{project.language}, {name}", program) for each in (small, large))
+            for name, (program, count) in [*programs.items()] * setting.rounds:
+                large = input_of(project.job, count * setting.scale)
+                few, many = (each.seconds(f"{title}, {name}", program) for each in (small, large))
                 times[name].append((many - few) / (large.count - small.count) * 1e6)
 
-        job_us[project.language] = median(times["the job"])
+        job_us[title] = median(times["the job"])
         for name, found in times.items():
-            ratio = median(found) / job_us[project.language]
-            show(f"{project.language}: {name}", f"{median(found):.1f}", f"{min(found):.1f}, {max(found):.1f}", f"{ratio:.3f}")
+            ratio = median(found) / job_us[title]
+            show(f"{title}: {name}", f"{median(found):.1f}", f"{min(found):.1f}, {max(found):.1f}", f"{ratio:.3f}")
             if name not in ours:
-                ratios[f"{project.language}/{name}"] = ratio
+                ratios[f"{title}/{name}"] = ratio
 
-    if "python" in job_us and "dataclasses" in job_us:
-        ratios["dataclasses/dicts"] = job_us["python"] / job_us["dataclasses"]
+    if "activity/python" in job_us and "activity/dataclasses" in job_us:
+        ratios["dataclasses/dicts"] = job_us["activity/python"] / job_us["activity/dataclasses"]
     return ratios
 
 
 def measure_start(setting: Setting, projects: list[Project]) -> dict[str, float]:
     show("processor seconds", "first build", "first run", "the same again", "edit: build", "edit: run")
-    few = input_of(10)
+    few = input_of("activity", 10)
     for project in projects:
         project.use_own_caches()
         times = [project.create()]
@@ -114,7 +135,7 @@ def measure_idle(setting: Setting, projects: list[Project]) -> dict[str, float]:
     for project in projects:
         bundle = project.built()
         with closing(Cluster(setting, project.compiled)) as cluster:
-            cluster.request("/streams/events", input_of(4_000).file.read_bytes())
+            cluster.request("/streams/events", input_of("activity", 4_000).file.read_bytes())
             empty_kb = cluster.figure("status", "VmRSS")
             add_idle_job(cluster, bundle, setting.folder)
             one_ms, one_kb, one_mb = cluster.at_rest()[0], cluster.figure("status", "VmRSS"), cluster.private_mb()
@@ -175,26 +196,33 @@ PARTS = {
 }
 
 
+def projects_of(setting: Setting, jobs: list[str], languages: list[str]) -> list[Project]:
+    return [
+        Project(setting.binary, job, language) for job in jobs for language in languages if (PROGRAMS / job / language).is_dir()
+    ]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("binary", type=Path)
     parser.add_argument("--part", action="append", choices=[*PARTS, "all"])
     parser.add_argument("--only", action="append", choices=SOURCES, help="a language")
+    parser.add_argument("--job", action="append", choices=JOBS, help="records: a job")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=int, default=1, help="multiplies the large inputs")
     parser.add_argument("--port", type=int, default=0, help="the first of nine ports; by default, any free ones")
     parser.add_argument("--quick", action="store_true", help="records: leaves out the loop as one operator, and on the JVM")
-    parser.add_argument("--against", type=lambda path: Path(path).resolve(), help="words: the binary of another release")
+    parser.add_argument("--against", type=lambda path: Path(path).resolve(), help="records, words: another release")
     options = parser.parse_args()
     ratios: dict[str, float] = {}
     with tempfile.TemporaryDirectory() as folder:
         setting = Setting(
             options.binary.resolve(), Path(folder), options.port, options.rounds, options.scale, options.quick, options.against
         )
-        projects = [Project(setting.binary, language) for language in options.only or SOURCES]
         for name, measure in PARTS.items():
             if {name, "all"} & set(options.part or ["records"]):
-                ratios |= measure(setting, projects)
+                jobs = (options.job or [*JOBS]) if name == "records" else ["activity"]
+                ratios |= measure(setting, projects_of(setting, jobs, options.only or [*SOURCES]))
                 print()
     if ratios:
         print("Millrace's rate ÷ the other's:", " ".join(f"{name}={ratio:.3f}" for name, ratio in ratios.items()))

@@ -1,4 +1,4 @@
-"""Runs the job without Millrace: on Bytewax, on Apache Flink, and as a plain loop in each language's own runtime."""
+"""Runs a job without Millrace: on Bytewax, on Apache Flink, and as a plain loop in each language's own runtime."""
 
 import shutil
 import subprocess
@@ -9,8 +9,8 @@ from pathlib import Path
 
 from clusters import CHECKPOINTS
 from common import PROGRAMS, Program, Setting, kept_for, own_seconds, replace, run, stat_seconds
-from inputs import FAST, SLOW, WINDOW_EVENTS, input_of
-from projects import SOURCES, Project
+from inputs import input_of, large_count
+from projects import Project
 
 FLINK_PACKAGES = [f"api.common.{name}" for name in ("eventtime", "functions", "state", "typeinfo")] + ["util"]
 FLINK_PACKAGES += [f"streaming.api.{name}" for name in ("datastream", "functions", "functions.windowing")]
@@ -21,14 +21,16 @@ BYTEWAX = "bytewax==0.21.1"
 class Jvm:
     """Flink has its state on the heap, object reuse and the parallel collector."""
 
-    def __init__(self, setting: Setting) -> None:
-        home = kept_for("jvm", ["peers", "java"])
+    def __init__(self, setting: Setting, job: str) -> None:
+        home = kept_for("jvm", [f"{job}/peers", f"{job}/java"])
         path = f"{home}:{home}/jars/*"
         if not (home / "app/OnJvm.class").exists():
-            shutil.copytree(PROGRAMS / "peers", home, dirs_exist_ok=True, copy_function=shutil.copyfile)
-            shutil.copyfile(PROGRAMS / "java" / SOURCES["java"], home / "Activity.java")
+            shutil.copytree(PROGRAMS / job / "peers", home, dirs_exist_ok=True, copy_function=shutil.copyfile)
+            shutil.copyfile(PROGRAMS / "flink-pom.xml", home / "pom.xml")
+            source = f"{job.title()}.java"
+            shutil.copyfile(PROGRAMS / job / "java/src/main/java/app" / source, home / source)
             imports = " ".join(f"import org.apache.flink.{name}.*;" for name in FLINK_PACKAGES)
-            replace(home / "Activity.java", "import millrace.api.*;", imports)
+            replace(home / source, "import millrace.api.*;", imports)
             run("mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DoutputDirectory=jars", cwd=home)
             run("javac", "-proc:none", "-cp", path, "-d", home, *home.glob("*.java"))
         hosts = (
@@ -72,7 +74,11 @@ class Jvm:
 
 
 def peers(setting: Setting, project: Project, stack: ExitStack) -> dict[str, tuple[Program, int]]:
-    """Returns what a language's users have without Millrace, each with the windows of its large input."""
+    """Returns what a language's users have without Millrace, each with the size of its large input."""
+    programs = PROGRAMS / project.job
+    slow = large_count(project.job, is_fast=False)
+    fast = large_count(project.job, is_fast=True)
+
     match project.language:
         case "python":
             home = kept_for("bytewax", [], BYTEWAX + sys.version)
@@ -80,24 +86,22 @@ def peers(setting: Setting, project: Project, stack: ExitStack) -> dict[str, tup
                 run(sys.executable, "-m", "venv", home)
                 run(home / "bin/pip", "install", "--disable-pip-version-check", BYTEWAX)
             return {
-                "Bytewax": (partial(run, home / "bin/python", PROGRAMS / "peers/on_bytewax.py"), SLOW),
-                "CPython": (partial(run, sys.executable, PROGRAMS / "python/plain.py"), FAST),
+                "Bytewax": (partial(run, home / "bin/python", programs / "peers/on_bytewax.py"), slow),
+                "CPython": (partial(run, sys.executable, programs / "python/plain.py"), fast),
             }
         case "js":
-            return {"Node": (partial(run, "node", PROGRAMS / "js/native.mjs"), FAST)}
+            return {"Node": (partial(run, "node", programs / "js/native.mjs"), fast)}
         case "go":
             run("go", "build", "-o", project.home / "native", "./native", cwd=project.folder)
-            return {"native": (partial(run, project.home / "native"), FAST)}
-        case "java":
-            jvm = stack.enter_context(closing(Jvm(setting)))
-            found: dict[str, tuple[Program, int]] = {
-                "Flink": (partial(jvm.job, "flink"), FAST),
-                "JVM": (partial(jvm.job, "loop"), FAST),
-            }
-            if setting.is_quick:
-                del found["JVM"]
+            return {"native": (partial(run, project.home / "native"), fast)}
+        case "java" | "rust":
+            jvm = stack.enter_context(closing(Jvm(setting, project.job)))
+            found: dict[str, tuple[Program, int]] = {"Flink": (partial(jvm.job, "flink"), fast)}
+            if project.language == "java" and not setting.is_quick:
+                found["JVM"] = partial(jvm.job, "loop"), fast
+
             # These runs let the JVM compile the code.
             for name, (program, _) in [*found.items()] * 2:
-                input_of(FAST * WINDOW_EVENTS).seconds(name, program)
+                input_of(project.job, fast).seconds(name, program)
             return found
     return {}

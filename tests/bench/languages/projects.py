@@ -1,11 +1,11 @@
-"""Builds the job in each language."""
+"""Builds a job in each language."""
 
 import shutil
 from pathlib import Path
 
 from common import KEPT, PROGRAMS, build_project, kept_for, replace, run
 
-# The file that has each language's job.
+# The file that has each language's `activity` job.
 SOURCES = {
     "python": "app.py",
     "dataclasses": "app.py",
@@ -15,21 +15,28 @@ SOURCES = {
     "java": "src/main/java/app/Activity.java",
     "rust": "src/lib.rs",
 }
+RUST_DEPENDENCIES = """[dependencies]
+chrono = { version = "0.4", default-features = false }
+regex = "1"
+serde = { version = "1", features = ["derive"] }"""
 # What a new project needs besides the programs: a file, a text in it, and its replacement.
 EDITS = {
     "python": ("millrace.toml", '["app.py"]', '["app.py", "plain.py"]'),
     "java": ("pom.xml", "app.WordCount", "app.Main"),
-    "rust": ("Cargo.toml", "[dependencies]", '[dependencies]\nserde = { version = "1", features = ["derive"] }'),
+    "rust": ("Cargo.toml", "[dependencies]", RUST_DEPENDENCIES),
 }
 
 
 class Project:
-    """The job in a project of `millrace new`."""
+    """A job in a project of `millrace new`."""
 
-    def __init__(self, binary: Path, language: str) -> None:
-        self.binary, self.language = binary, language
-        self.home = kept_for(language, [language], f"{binary.stat().st_size} {binary.stat().st_mtime}")
-        self.folder, self.bundle = self.home / "activity", self.home / "activity.mrb"
+    def __init__(self, binary: Path, job: str, language: str) -> None:
+        self.binary = binary
+        self.job = job
+        self.language = language
+        self.home = kept_for(f"{job}-{language}", [f"{job}/{language}"], f"{binary.stat().st_size} {binary.stat().st_mtime}")
+        self.folder = self.home / job
+        self.bundle = self.home / f"{job}.mrb"
         self.template = "python" if language == "dataclasses" else language
         self.compiled = KEPT / "compiled"
         self.caches: dict[str, str] = {}
@@ -46,7 +53,7 @@ class Project:
         run(self.binary, "new", "--lang", self.template, self.folder.name, cwd=self.home)
         for unused in [*self.folder.glob("main_test.go"), *self.folder.glob("src/**/WordCount*.java")]:
             unused.unlink()
-        shutil.copytree(PROGRAMS / self.language, self.folder, dirs_exist_ok=True, copy_function=shutil.copyfile)
+        shutil.copytree(PROGRAMS / self.job / self.language, self.folder, dirs_exist_ok=True, copy_function=shutil.copyfile)
         if self.language in EDITS:
             file, old, new = EDITS[self.language]
             # A build that finds local modules by itself needs no list of them.
@@ -58,7 +65,7 @@ class Project:
 
     def build(self, bundle: Path) -> float:
         seconds = build_project(self.binary, self.folder, self.caches)
-        shutil.copy(self.folder / "target/bundles/activity.mrb", bundle)
+        shutil.copy(self.folder / f"target/bundles/{self.job}.mrb", bundle)
         return seconds
 
     def built(self) -> Path:
