@@ -248,7 +248,7 @@ pub fn plain(json: &str) -> Result<Cow<'_, str>> {
 }
 
 fn plain_at(json: &str, depth: usize) -> Result<Cow<'_, str>> {
-    if json.starts_with('"') || !json.contains(MARKER) || !json.contains(QUOTED_MARKER) {
+    if json.starts_with('"') || !has_marker(json) || !json.contains(QUOTED_MARKER) {
         return Ok(Cow::Borrowed(json));
     }
     let depth = deeper(depth)?;
@@ -301,9 +301,9 @@ pub fn imported(json: &str, tags_long_integers: bool) -> Result<Cow<'_, str>> {
 }
 
 fn imported_at(json: &str, tags_long_integers: bool, depth: usize) -> Result<Cow<'_, str>> {
-    // Searching for a text is slow, and most records have no escapes.
-    let may_have_escaped_marker = json.contains('\\') && (json.contains("\\uf") || json.contains("\\uF"));
-    let may_have_marker = may_have_escaped_marker || json.contains(MARKER);
+    let may_have_escaped_marker =
+        json.split('\\').skip(1).any(|escape| escape.starts_with("uf") || escape.starts_with("uF"));
+    let may_have_marker = may_have_escaped_marker || has_marker(json);
     if json.starts_with('"') || !(may_have_marker || (tags_long_integers && may_have_long_integer(json))) {
         return Ok(Cow::Borrowed(json));
     }
@@ -323,6 +323,12 @@ fn imported_at(json: &str, tags_long_integers: bool, depth: usize) -> Result<Cow
         }
         _ => json.to_owned(),
     }))
+}
+
+/// Searching for one byte is several times faster than searching for the whole character.
+fn has_marker(json: &str) -> bool {
+    const FIRST_BYTE: u8 = QUOTED_MARKER.as_bytes()[1];
+    json.as_bytes().contains(&FIRST_BYTE) && json.contains(MARKER)
 }
 
 fn is_long_integer(number: &str) -> bool {
