@@ -205,3 +205,34 @@ async fn java_goes_on_without_bad_records_and_replays_them() -> Result<()> {
     let files = ["src/main/java/app/WordCount.java", "src/test/java/app/WordCountTest.java"];
     check_project("java", 28, Faults::Few, files, &["mvn", "--batch-mode", "--quiet", "test"]).await
 }
+
+const MATCHING_JOB: &str = r#"
+import re
+from millrace import application, native
+
+@application
+def job(env, args):
+    words = env.read(native("stream", "text", name="in")).flat_map(str.split)
+    matches = words.map(re.compile(r"n=(.+)").match, uid="match").filter(bool)
+    numbers = matches.flat_map(lambda match: [int(match[1])])
+    numbers.write(native("stream", "text", name="out"))
+"#;
+
+#[tokio::test]
+async fn the_search_does_not_blame_objects_that_only_chained_functions_see() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let project = Project::new(folder.path(), "python", "matching")?;
+    std::fs::write(project.folder.join("app.py"), MATCHING_JOB)?;
+    let bundle = project.build()?;
+
+    let hosted = Hosted::start(&[])?;
+    let user = hosted.tenant("matching").await?;
+    let job = super::start(&user, &bundle, &[SKIP, CHECKPOINTS]).await?;
+    user.append("in", "n=1 other n=two n=3\nn=4\n".to_owned()).await?;
+
+    assert_eq!(output_with(&user, &job, "4").await?, ["1", "3", "4"]);
+    let failed = failed(&user, &job).await?;
+    assert_eq!(failed.iter().map(uid_and_line).collect::<Vec<_>>(), [("match".to_owned(), "n=two".to_owned())]);
+    assert!(failed[0].error.contains("ValueError"), "{failed:?}");
+    Ok(())
+}
