@@ -1,5 +1,6 @@
 """A standalone cluster whose processor time and memory are measured."""
 
+import os
 import re
 import subprocess
 import sys
@@ -17,12 +18,13 @@ IDLE_S = 15
 
 
 class Cluster:
-    def __init__(self, setting: Setting, compiled: Path) -> None:
+    def __init__(self, setting: Setting, compiled: Path, caches: dict[str, str] | None = None) -> None:
         self.binary = setting.binary
         compiled.mkdir(mode=0o700, parents=True, exist_ok=True)
         command: list[Word] = [self.binary, "standalone", "--listen", f"127.0.0.1:{setting.port}", "--slots=24"]
         command += ["--data-dir", tempfile.mkdtemp(dir=setting.folder), f"-Dtaskmanager.sandbox.compile.cache={compiled}"]
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+        environment = os.environ | (caches or {})
+        self.process = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
         assert self.process.stdout
         if not (address := re.search(r"127\.0\.0\.1:\d+", self.process.stdout.readline())):
             self.close()

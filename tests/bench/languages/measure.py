@@ -114,7 +114,7 @@ def measure_start(setting: Setting, projects: list[Project]) -> dict[str, float]
     for project in projects:
         project.use_own_caches()
         times = [project.create()]
-        with closing(Cluster(setting, project.compiled)) as cluster:
+        with closing(Cluster(setting, project.compiled, project.caches)) as cluster:
             times += [few.seconds(project.language, partial(cluster.whole_job, project.bundle)) for _ in range(2)]
             replace(project.folder / SOURCES[project.language], '"totals"', '"sums"')
             times.append(project.build(edited := setting.folder / "edited.mrb"))
