@@ -22,7 +22,12 @@ pub(super) fn encode<T: Serialize>(value: &T, out: &mut Vec<u8>) -> serde_json::
 /// Reads a value.
 #[inline]
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
-    serde_json::from_slice(bytes).or_else(|error| decode_again(bytes, error))
+    // Validating the whole record once is faster than letting `serde_json` validate each of its strings.
+    match std::str::from_utf8(bytes) {
+        Ok(text) => serde_json::from_str(text).or_else(|error| decode_again(bytes, error)),
+        // The invalid bytes may be in a field that the type ignores.
+        Err(_) => read::from_slice(bytes).map_err(|error| DecodeError::Refused(explained(bytes, &error))),
+    }
 }
 
 /// Reads a value that `serde_json` has refused. Only values with a named float pay for the slower reader.
