@@ -114,6 +114,11 @@ impl CompiledComponent {
         self.files.iter().flat_map(|files| files.keys()).map(String::as_str).collect()
     }
 
+    /// Returns the size of its attached files and their names, in bytes.
+    pub(crate) fn attached_bytes(&self) -> usize {
+        self.files.iter().flat_map(|files| files.iter()).map(|(name, content)| name.len() + content.len()).sum()
+    }
+
     pub(crate) fn files(&self) -> Option<Files> {
         self.files.clone()
     }

@@ -68,9 +68,13 @@ pub fn split_files(component: &Bytes) -> Result<(Bytes, BTreeMap<String, Bytes>)
     Ok((component.slice(..code_length(component)), files))
 }
 
-/// Like [`split_files`], but returns `None` if the component has no section of files.
+/// Like [`split_files`], but copies the files, because a cached slice would keep the whole upload in memory. Returns `None`
+/// if the component has no section of files.
 pub(crate) fn part(component: &Bytes) -> Result<Option<(Bytes, Files)>, ComponentError> {
-    let (code, files) = split_files(component)?;
+    let (code, mut files) = split_files(component)?;
+    for content in files.values_mut() {
+        *content = Bytes::copy_from_slice(content);
+    }
     Ok((code.len() < component.len()).then(|| (code, Arc::new(files))))
 }
 
@@ -181,6 +185,14 @@ mod tests {
             let found: Vec<_> = found.iter().map(|(name, content)| (name.as_str(), content.as_ref())).collect();
             assert_eq!(found, files.iter().map(|(name, text)| (*name, text.as_bytes())).collect::<Vec<_>>());
         }
+    }
+
+    #[test]
+    fn the_files_do_not_keep_their_component_in_memory() {
+        let component = with(&[("app.py", "print(1)")]);
+        let (code, _files) = part(&component).unwrap().unwrap();
+        drop(code);
+        assert!(component.is_unique());
     }
 
     #[test]

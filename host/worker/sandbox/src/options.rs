@@ -48,13 +48,15 @@ impl Default for CompileLimits {
 pub struct CacheLimits {
     /// Number of components kept ready in memory. Components that are in use may exceed this limit.
     pub components_max: usize,
+    /// Total size of those components' attached files, in bytes. The newest component may exceed this limit.
+    pub attached_bytes_max: usize,
     /// Compiled code kept on disk, in bytes.
     pub file_bytes_max: u64,
 }
 
 impl Default for CacheLimits {
     fn default() -> Self {
-        Self { components_max: 256, file_bytes_max: 2 * 1024 * 1024 * 1024 }
+        Self { components_max: 256, attached_bytes_max: 128 * 1024 * 1024, file_bytes_max: 2 * 1024 * 1024 * 1024 }
     }
 }
 

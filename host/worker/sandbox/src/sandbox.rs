@@ -107,6 +107,11 @@ impl Sandbox {
         self.0.compiler.forget(is_gone);
     }
 
+    /// Frees the cached files of a deleted component. Instances that still run are not affected.
+    pub fn forget_files(&self, tenant: &TenantId, digest: &Digest) {
+        self.0.compiler.forget_files(tenant, digest);
+    }
+
     /// Returns whether one more component can be cached without evicting another.
     pub fn has_room(&self) -> bool {
         let (ready, ready_max) = self.0.compiler.ready_count();

@@ -86,8 +86,13 @@ impl TenantDispatcher {
     /// Removes a bundle; jobs that run from it continue.
     pub async fn delete_bundle(&self, id: &BundleId) -> Result<(), DispatcherError> {
         self.catalog().check_no_function_in(id)?;
+        let bundle = self.bundle(id)?;
         let command = Command::RemoveBundle { tenant: self.tenant.clone(), bundle: id.clone() };
         self.services.records.write(command).await?;
+
+        for digest in bundle.components.values() {
+            self.services.bundles.sandbox().forget_files(&self.tenant, digest);
+        }
         Ok(())
     }
 

@@ -33,6 +33,8 @@ type Outcome = Result<CompiledComponent, ComponentError>;
 struct Ready {
     compilation: Arc<Compilation<CompiledComponent>>,
     used: u64,
+    /// The size of the component's files, once it is ready.
+    attached_bytes: usize,
 }
 
 #[derive(Default)]
@@ -85,7 +87,11 @@ impl Compiler {
 
         let mut entries = self.entries();
         match &outcome {
-            Ok(_) => entries.evict_ready(self.options.cache.components_max),
+            Ok(component) => {
+                entries.note_files(&key, component.attached_bytes());
+                entries.evict_ready(self.options.cache.components_max);
+                entries.evict_files(self.options.cache.attached_bytes_max, &key);
+            }
             // Failures are not cached: their cause may be temporary.
             Err(_) => entries.forget_ready(&key, &compilation),
         }
@@ -126,6 +132,12 @@ impl Compiler {
         self.loader.forget(is_gone);
     }
 
+    /// Removes a component if it has files. Its code is a separate entry, which stays.
+    pub(crate) fn forget_files(&self, tenant: &TenantId, digest: &Digest) {
+        let key = (tenant.clone(), *digest);
+        self.entries().ready.retain(|other, ready| *other != key || ready.attached_bytes == 0);
+    }
+
     /// Returns the number of ready components, and its maximum.
     pub(crate) fn ready_count(&self) -> (usize, usize) {
         let entries = self.entries();
@@ -140,7 +152,8 @@ impl Compiler {
 
     async fn produce(self: &Arc<Self>, key: &Key, bytes: Bytes, urgency: CompileUrgency) -> Outcome {
         let (tenant, digest) = key.clone();
-        if let Some((code, files)) = files::part(&bytes)? {
+        let whole = bytes.clone();
+        if let Some((code, files)) = blocking(move || files::part(&whole)).await? {
             let length = code.len();
             let code_digest = blocking(move || digest_of_code(&bytes, length, &digest)).await?;
             return Ok(self.get(&tenant, &code_digest, code, urgency).await?.with_files(digest, files));
@@ -209,6 +222,21 @@ impl Entries {
     fn forget_ready(&mut self, key: &Key, compilation: &Arc<Compilation<CompiledComponent>>) {
         if self.ready.get(key).is_some_and(|ready| Arc::ptr_eq(&ready.compilation, compilation)) {
             self.ready.remove(key);
+        }
+    }
+
+    fn note_files(&mut self, key: &Key, attached_bytes: usize) {
+        if let Some(ready) = self.ready.get_mut(key) {
+            ready.attached_bytes = attached_bytes;
+        }
+    }
+
+    /// Evicts the least recently used components with files, except `newest`, until the remaining files fit.
+    fn evict_files(&mut self, bytes_max: usize, newest: &Key) {
+        while self.ready.values().map(|ready| ready.attached_bytes).sum::<usize>() > bytes_max {
+            let others = self.ready.iter().filter(|(key, ready)| *key != newest && ready.attached_bytes > 0);
+            let Some(key) = others.min_by_key(|(_, ready)| ready.used).map(|(key, _)| key.clone()) else { return };
+            self.ready.remove(&key);
         }
     }
 
