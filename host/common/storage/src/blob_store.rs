@@ -1,6 +1,7 @@
 //! The blob store.
 
 mod ledger;
+mod runtimes;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
 
 use crate::checkpoint::{remove_old, with_root_cause};
 use crate::{StorageLocation, digest_of};
+pub use runtimes::StoredRuntime;
 
 /// An unfinished file of this age counts as abandoned. Writing a blob takes only seconds.
 const UNFINISHED_AGE: Duration = Duration::from_secs(24 * 60 * 60);
@@ -64,6 +66,14 @@ pub enum StorageError {
         blob: String,
         /// The digest of the bytes that were read.
         found: Digest,
+    },
+    /// A runtime's bytes do not match its digest.
+    #[error(
+        "the runtime {blob} is damaged: an administrator must restore that file, or run `millrace runtimes install`"
+    )]
+    CorruptRuntime {
+        /// The runtime's file, by its full name.
+        blob: String,
     },
     /// A blob cannot be deleted.
     #[error("cannot delete the blob {blob}: {}", with_root_cause(cause.as_ref()))]
@@ -149,13 +159,22 @@ impl BlobStore {
     /// # Errors
     /// [`StorageError::Missing`], [`StorageError::Corrupt`] or [`StorageError::Read`].
     pub async fn get(&self, key: &BlobKey) -> Result<Bytes, StorageError> {
+        self.read_verified(&self.path(key), self.name(key), key.digest).await
+    }
+
+    async fn read_verified(
+        &self,
+        path: &object_store::path::Path,
+        blob: String,
+        digest: Digest,
+    ) -> Result<Bytes, StorageError> {
         let failed = |cause| match cause {
-            object_store::Error::NotFound { .. } => StorageError::Missing { blob: self.name(key) },
-            cause => StorageError::Read { blob: self.name(key), cause: Box::new(cause) },
+            object_store::Error::NotFound { .. } => StorageError::Missing { blob: blob.clone() },
+            cause => StorageError::Read { blob: blob.clone(), cause: Box::new(cause) },
         };
-        let bytes = self.store.get(&self.path(key)).await.map_err(failed)?.bytes().await.map_err(failed)?;
+        let bytes = self.store.get(path).await.map_err(failed)?.bytes().await.map_err(failed)?;
         let found = digest_in_background(bytes.clone()).await?;
-        if found == key.digest { Ok(bytes) } else { Err(StorageError::Corrupt { blob: self.name(key), found }) }
+        if found == digest { Ok(bytes) } else { Err(StorageError::Corrupt { blob, found }) }
     }
 
     /// Returns whether a blob exists. Does not check its bytes.
@@ -257,7 +276,7 @@ impl BlobStore {
     /// remaining blobs stay where they were, and another call continues with them.
     pub async fn take_over(&self, other: &Self) -> Result<usize, StorageError> {
         let tenants = other.tenants().await?.into_iter();
-        let mut moved = 0;
+        let mut moved = self.take_over_runtimes(other).await?;
         for (tenant, kind) in tenants.flat_map(|tenant| BlobKind::ALL.map(|kind| (tenant.clone(), kind))) {
             for key in other.list(&tenant, kind).await? {
                 match other.get(&key).await {

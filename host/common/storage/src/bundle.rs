@@ -1,9 +1,12 @@
 //! Bundles: a zip of `millrace.toml` and components, or one bare component. A WASI program counts as a component.
+//!
+//! A source file, or a zip of them, is read as a hand-made bundle whose component has files but no code.
 
 mod archive;
 mod error;
 mod files;
 mod limits;
+mod sources;
 mod wasm;
 mod write;
 
@@ -13,11 +16,12 @@ use bytes::Bytes;
 use millrace_types::Digest;
 
 use crate::digest_of;
-use crate::manifest::{Application, ComponentSpec, Manifest, is_component_name};
-use archive::Archive;
+use crate::manifest::{Application, ComponentSpec, Manifest, Runtime, is_component_name};
+use archive::{Archive, is_zip};
 pub use error::BundleError;
 pub use files::{ComponentFiles, normalize_path, select_paths};
 pub use limits::BundleLimits;
+pub use wasm::EMPTY_COMPONENT;
 use wasm::Preamble;
 pub use write::write_bundle;
 
@@ -30,6 +34,17 @@ pub struct Component {
     /// The SHA-256 of its bytes.
     pub digest: Digest,
     pub bytes: Bytes,
+}
+
+impl Component {
+    /// Hashes the bytes.
+    pub fn new(bytes: Bytes) -> Self {
+        Self { digest: digest_of(&bytes), bytes }
+    }
+
+    fn empty() -> Self {
+        Self::new(Bytes::from_static(EMPTY_COMPONENT))
+    }
 }
 
 /// A parsed bundle.
@@ -55,7 +70,7 @@ pub struct HandMade {
     pub skipped: Vec<String>,
 }
 
-/// Reads an untrusted bundle. For a bare component, the application is named after `file_name`. Do not call this on an
+/// Reads an untrusted bundle. Without a manifest, the application is named after `file_name`. Do not call this on an
 /// async worker thread: it hashes and inflates the content.
 ///
 /// # Errors
@@ -63,6 +78,10 @@ pub struct HandMade {
 pub fn read_bundle(bytes: Bytes, file_name: &str, limits: &BundleLimits) -> Result<Bundle, BundleError> {
     let (manifest, archive) = open(&bytes, file_name, limits)?;
     let Some(mut archive) = archive else {
+        if Preamble::of(&bytes).is_none() {
+            return read_source_file(manifest, bytes);
+        }
+
         let digest = digest_of(&bytes);
         let component = Component { digest, bytes: bytes.clone() };
         let components = manifest.components.keys().map(|name| (name.clone(), component.clone())).collect();
@@ -71,16 +90,34 @@ pub fn read_bundle(bytes: Bytes, file_name: &str, limits: &BundleLimits) -> Resu
 
     let mut components = BTreeMap::new();
     for (name, spec) in &manifest.components {
+        if files::has_source(&archive, spec) {
+            components.insert(name.clone(), Component::empty());
+            continue;
+        }
+
         let missing = || BundleError::MissingComponent { component: name.clone(), path: spec.path.clone() };
         let bytes = Bytes::from(archive.read(&spec.path)?.ok_or_else(missing)?);
         check_is_wasm(&spec.path, &bytes)?;
-        components.insert(name.clone(), Component { digest: digest_of(&bytes), bytes });
+        components.insert(name.clone(), Component::new(bytes));
     }
 
     let files = files::read_listed(&mut archive, &manifest, limits)?;
     let is_hand_made = !files.is_empty() || !archive.skipped.is_empty() || archive.has_adjusted_paths;
     let hand_made = is_hand_made.then_some(HandMade { files, skipped: archive.skipped });
     Ok(Bundle { manifest, components, digest: digest_of(&bytes), bytes, hand_made })
+}
+
+/// Makes a single file the entry file of the manifest's only component.
+fn read_source_file(manifest: Manifest, bytes: Bytes) -> Result<Bundle, BundleError> {
+    let mut components = BTreeMap::new();
+    let mut hand_made = HandMade::default();
+    for (name, spec) in &manifest.components {
+        let mut files = ComponentFiles::from(sources::generated_files(&manifest, name, spec)?);
+        files.extend(spec.files.iter().map(|entry_file| (entry_file.clone(), bytes.to_vec())));
+        hand_made.files.insert(name.clone(), files);
+        components.insert(name.clone(), Component::empty());
+    }
+    Ok(Bundle { manifest, components, digest: digest_of(&bytes), bytes, hand_made: Some(hand_made) })
 }
 
 /// Returns a digest of a bundle's manifest and components. It does not depend on how or when they were packed.
@@ -104,7 +141,7 @@ pub fn read_manifest(bytes: &[u8], file_name: &str, limits: &BundleLimits) -> Re
     open(bytes, file_name, limits).map(|(manifest, _)| manifest)
 }
 
-/// Reads a bundle's manifest. There is no archive if the bundle is a bare component.
+/// Reads a bundle's manifest. There is no archive if the bundle is a bare component or a source file.
 fn open<'a>(
     bytes: &'a [u8],
     file_name: &str,
@@ -118,9 +155,20 @@ fn open<'a>(
         check_is_wasm(file_name, bytes)?;
         return Ok((manifest_of_bare(file_name), None));
     }
+
+    // A stored source file is a zip that has kept its name.
+    if !is_zip(bytes)
+        && let Some(runtime) = Runtime::of_source_file(file_name)
+    {
+        return Ok((manifest_of_source(file_name, runtime), None));
+    }
+
     let mut archive = Archive::open(bytes, limits)?;
-    let manifest = archive.read(MANIFEST_FILE)?.ok_or(BundleError::NoManifest)?;
-    Ok((Manifest::parse(&manifest)?, Some(archive)))
+    let manifest = match archive.read(MANIFEST_FILE)? {
+        Some(text) => Manifest::parse(&text)?,
+        None => manifest_of_source(file_name, sources::language_of(&archive)?),
+    };
+    Ok((manifest, Some(archive)))
 }
 
 fn check_is_wasm(path: &str, bytes: &[u8]) -> Result<(), BundleError> {
@@ -130,6 +178,11 @@ fn check_is_wasm(path: &str, bytes: &[u8]) -> Result<(), BundleError> {
         Some(Preamble::Other) => Err(BundleError::UnknownWasm { path }),
         None => Err(BundleError::NotWasm { path }),
     }
+}
+
+fn manifest_of_source(file_name: &str, runtime: Runtime) -> Manifest {
+    let stem = file_name.rsplit_once('.').map_or(file_name, |(stem, _)| stem);
+    sources::manifest_for(runtime, manifest_of_bare(stem))
 }
 
 /// Returns the manifest of a bundle that is one component, named after its file.

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - A blob is named by its tenant and the SHA-256 of its bytes. Writes are idempotent and durable on return. Reads
-//!   verify the digest.
+//!   verify the digest. Only a [`StoredRuntime`] belongs to no tenant.
 //! - A bundle is untrusted. Its declarations are verified, and nothing in it is inflated beyond [`BundleLimits`].
 //! - A [`Bundle`] has a complete manifest and contains every component that the manifest names. This crate checks only
 //!   the first bytes of a component.
@@ -24,10 +24,10 @@ mod savepoint_archive;
 mod state_writer;
 
 pub use access::StorageAccess;
-pub use blob_store::{BlobStore, StorageError};
+pub use blob_store::{BlobStore, StorageError, StoredRuntime};
 pub use bundle::{
-    Bundle, BundleError, BundleLimits, Component, ComponentFiles, HandMade, MANIFEST_FILE, content_digest,
-    normalize_path, read_bundle, read_manifest, select_paths, write_bundle,
+    Bundle, BundleError, BundleLimits, Component, ComponentFiles, EMPTY_COMPONENT, HandMade, MANIFEST_FILE,
+    content_digest, normalize_path, read_bundle, read_manifest, select_paths, write_bundle,
 };
 pub use checkpoint::{
     CheckpointFileWriter, CheckpointStore, CheckpointStoreError, ListedFile, METADATA_FILE, RangedFile, StoredObject,
@@ -37,7 +37,7 @@ pub use local::{CopyKey, CopyOwner, CopyWriter, LocalCopies, LocalStats};
 pub use location::{LocationError, S3Roots, StorageLocation};
 pub use manifest::{
     Application, Capabilities, ComponentLimits, ComponentSpec, Duration, Manifest, ManifestEdge, ManifestError,
-    ManifestGraph, ManifestNode, MemorySize, NativeSpec, Runtime, Values, parse_toml,
+    ManifestGraph, ManifestNode, MemorySize, NativeSpec, Runtime, SdkVersion, Values, parse_toml,
 };
 pub use s3::S3Options;
 pub use savepoint_archive::{ArchiveError, SavepointArchive, check_scratch_room, pack_savepoint};

@@ -4,6 +4,7 @@ mod check;
 mod error;
 mod graph;
 mod quantity;
+mod runtime;
 mod toml_depth;
 mod toml_text;
 
@@ -16,6 +17,7 @@ pub(crate) use check::{check_path, is_component_name};
 pub use error::ManifestError;
 pub use graph::{ManifestEdge, ManifestGraph, ManifestNode, NativeSpec};
 pub use quantity::{Duration, MemorySize};
+pub use runtime::{Runtime, SdkVersion};
 pub use toml_text::parse_toml;
 
 /// Maximum length of a manifest, in bytes.
@@ -72,6 +74,12 @@ pub struct ComponentSpec {
     /// The interpreter that runs the application in `files`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runtime: Option<Runtime>,
+    /// Whether `millrace build` leaves the interpreter out, so that the cluster supplies it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub thin: bool,
+    /// The oldest SDK that the cluster's runtime may have. `millrace build` sets it in a thin bundle.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sdk_version: Option<SdkVersion>,
     /// Files and folders that become part of the component.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<String>,
@@ -96,18 +104,6 @@ pub enum Values {
     Json,
     /// A value comes back as it went in, or is refused.
     Exact,
-}
-
-/// An interpreter that `millrace build` turns into a component.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Runtime {
-    /// CPython. The application is the module `app`.
-    Python,
-    /// QuickJS. The application is the one script among the files.
-    Javascript,
-    /// Streaming SQL. The application is the `.sql` files, in the order of their names.
-    Sql,
 }
 
 /// Tightens the cluster's limits for a component's instances. Values above the cluster's limits have no effect.

@@ -15,5 +15,7 @@ mod hostile;
 mod lost_answers;
 #[path = "storage/manifests.rs"]
 mod manifests;
+#[path = "storage/sources.rs"]
+mod sources;
 #[path = "storage/support.rs"]
 mod support;

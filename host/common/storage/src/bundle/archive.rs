@@ -12,7 +12,7 @@ use zip::read::{ArchiveOffset, Config, OwnedZipFileEntry, ZipFileEntry, ZipReadO
 use zip::unstable::read::ZipIterable;
 
 use super::{BundleError, BundleLimits, MANIFEST_FILE};
-use crate::manifest::check_path;
+use crate::manifest::{Runtime, check_path};
 
 /// The signatures that a zip can begin with: a local file header, or the end record of an empty zip.
 const MAGICS: [&[u8]; 2] = [b"PK\x03\x04", b"PK\x05\x06"];
@@ -24,6 +24,10 @@ const MODE_FOLDER: u32 = 0o040_000;
 
 /// Files and folders that Finder and Explorer add without showing them to the user.
 const FILE_MANAGER_NAMES: [&str; 4] = ["__MACOSX", ".DS_Store", "Thumbs.db", "desktop.ini"];
+
+pub(super) fn is_zip(bytes: &[u8]) -> bool {
+    MAGICS.iter().any(|magic| bytes.starts_with(magic))
+}
 
 /// An open zip.
 pub(super) struct Archive<'a> {
@@ -42,7 +46,7 @@ pub(super) struct Archive<'a> {
 impl<'a> Archive<'a> {
     /// Reads the directory and checks every entry in it.
     pub(super) fn open(bytes: &'a [u8], limits: &'a BundleLimits) -> Result<Self, BundleError> {
-        if !MAGICS.iter().any(|magic| bytes.starts_with(magic)) {
+        if !is_zip(bytes) {
             return Err(BundleError::NotABundle);
         }
         let config = Config { archive_offset: ArchiveOffset::Known(0) };
@@ -139,10 +143,15 @@ impl<'a> Archive<'a> {
     }
 }
 
-/// Returns the folder, with its trailing '/', that holds the manifest and all other files. A zip has one if the user packed
-/// a folder instead of its contents.
+/// Returns the folder, with its trailing '/', that holds the manifest or an entry file, and all other files. A zip has one if
+/// the user packed a folder instead of its contents.
 fn enclosing_folder(files: &BTreeMap<String, OwnedZipFileEntry>) -> Option<String> {
-    let folders = files.keys().filter_map(|path| path.strip_suffix(MANIFEST_FILE));
+    let entry_files = Runtime::INTERPRETERS.into_iter().filter_map(Runtime::entry_file);
+    std::iter::once(MANIFEST_FILE).chain(entry_files).find_map(|name| enclosing_folder_with(files, name))
+}
+
+fn enclosing_folder_with(files: &BTreeMap<String, OwnedZipFileEntry>, name: &str) -> Option<String> {
+    let folders = files.keys().filter_map(|path| path.strip_suffix(name));
     let folder = folders.filter(|folder| folder.ends_with('/')).min_by_key(|folder| folder.len())?;
     files.keys().all(|path| path.starts_with(folder)).then(|| folder.to_owned())
 }

@@ -17,7 +17,7 @@ pub enum BundleError {
     },
     #[error(
         "this is neither a zip nor a Wasm component; create a bundle with `millrace build`, or upload a component \
-         or a WASI program (.wasm)"
+         or a WASI program (.wasm), or a source file whose name ends in .py or .js"
     )]
     NotABundle,
     #[error("the bundle is not a valid zip archive: {0}; rebuild it with `millrace build`")]
@@ -68,8 +68,10 @@ pub enum BundleError {
         /// The largest ratio allowed.
         ratio: u64,
     },
-    #[error("the bundle has no millrace.toml at its root; create the bundle with `millrace build`")]
+    #[error("the bundle has no millrace.toml at its root, and no app.py or app.js: add one, or run `millrace build`")]
     NoManifest,
+    #[error("the zip has both app.py and app.js: remove one, or add a millrace.toml that names the runtime")]
+    TwoLanguages,
     #[error(transparent)]
     Manifest(#[from] ManifestError),
     /// A file that the manifest does not name.
@@ -111,7 +113,7 @@ impl BundleError {
             Self::BadPath { .. } | Self::DuplicatePath { .. } => "MR-BUNDLE-PATH",
             Self::NotAPlainFile { .. } => "MR-BUNDLE-ENTRY",
             Self::ZipBomb { .. } => "MR-BUNDLE-ZIP-BOMB",
-            Self::NoManifest | Self::Manifest(_) => "MR-BUNDLE-MANIFEST",
+            Self::NoManifest | Self::TwoLanguages | Self::Manifest(_) => "MR-BUNDLE-MANIFEST",
             Self::UnknownFile { .. } | Self::MissingComponent { .. } | Self::UnknownComponent { .. } => {
                 "MR-BUNDLE-COMPONENTS"
             }

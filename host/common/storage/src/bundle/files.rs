@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::archive::Archive;
+use super::sources::{generated_files, is_in_tool_directory};
 use super::{BundleError, BundleLimits, MANIFEST_FILE};
-use crate::manifest::Manifest;
+use crate::manifest::{ComponentSpec, Manifest, Runtime};
 
 /// The contents of files, by the paths under which a component reads them.
 pub type ComponentFiles = BTreeMap<String, Vec<u8>>;
@@ -24,6 +25,13 @@ pub fn select_paths<'a, T>(
     files.get_key_value(path).into_iter().chain(below).map(|(found, _)| found)
 }
 
+/// Returns whether a zip has a component's source instead of its Wasm.
+pub(super) fn has_source(archive: &Archive<'_>, spec: &ComponentSpec) -> bool {
+    let Some(entry_file) = spec.runtime.and_then(Runtime::entry_file) else { return false };
+    let entry_path = normalize_path(&format!("{}/{entry_file}", spec.folder.as_deref().unwrap_or_default()));
+    !archive.files.contains_key(&spec.path) && archive.files.contains_key(&entry_path)
+}
+
 /// Reads the listed files, by component. A bundle from `millrace build` has none, because its components contain them.
 pub(super) fn read_listed(
     archive: &mut Archive<'_>,
@@ -33,6 +41,8 @@ pub(super) fn read_listed(
     let code: BTreeSet<&str> = manifest.components.values().map(|spec| spec.path.as_str()).collect();
     let is_data = |path: &&String| *path != MANIFEST_FILE && !code.contains(path.as_str());
 
+    let mut files = BTreeMap::<String, ComponentFiles>::new();
+    let mut from_source = BTreeSet::new();
     let mut selected = Vec::new();
     for (component, spec) in &manifest.components {
         let folder = normalize_path(spec.folder.as_deref().unwrap_or_default());
@@ -40,7 +50,15 @@ pub(super) fn read_listed(
             continue;
         }
 
-        for listed in &spec.files {
+        let mut wanted: Vec<&str> = spec.files.iter().map(String::as_str).collect();
+        if has_source(archive, spec) {
+            // No build has followed the imports, so the application may need any file of its folder.
+            wanted = vec!["."];
+            from_source.insert(component);
+            files.insert(component.clone(), generated_files(manifest, component, spec)?.into());
+        }
+
+        for listed in wanted {
             let listed = normalize_path(&format!("{folder}/{listed}"));
             for path in select_paths(&archive.files, &listed).filter(is_data) {
                 selected.push((component, normalize_path(&path[folder.len()..]), path.clone()));
@@ -57,8 +75,10 @@ pub(super) fn read_listed(
         return Err(BundleError::UnknownFile { path: path.clone() });
     }
 
-    let mut files = BTreeMap::<String, ComponentFiles>::new();
     for (component, name, path) in BTreeSet::from_iter(selected) {
+        if from_source.contains(component) && is_in_tool_directory(&name) {
+            continue;
+        }
         let content = archive.read(&path)?.unwrap_or_default();
         files.entry(component.clone()).or_default().insert(name, content);
     }

@@ -8,6 +8,9 @@ pub(super) enum Preamble {
     Other,
 }
 
+/// A component without sections. With files added it is a thin component, for which the cluster supplies the code.
+pub const EMPTY_COMPONENT: &[u8] = b"\0asm\x0d\0\x01\0";
+
 const MAGIC: &[u8; 4] = b"\0asm";
 
 /// The layer of components; core modules have layer 0.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use millrace_types::MAX_PARALLELISM_PER_VERTEX;
 
-use super::{ComponentSpec, Manifest, ManifestError};
+use super::{ComponentSpec, Manifest, ManifestError, Runtime};
 
 /// Maximum length of an application's name or version, in bytes.
 const NAME_BYTES_MAX: usize = 128;
@@ -131,6 +131,12 @@ fn check_component(name: &str, component: &ComponentSpec) -> Result<(), Manifest
         return Err(ManifestError::invalid(
             key("build"),
             "the command is empty: use a list such as [\"make\", \"app\"]",
+        ));
+    }
+    if component.thin && !matches!(component.runtime, Some(Runtime::Python | Runtime::Javascript)) {
+        return Err(ManifestError::invalid(
+            key("thin"),
+            "only Python and JavaScript components can be thin: remove it",
         ));
     }
     if component.runtime.is_some() && component.files.is_empty() {

@@ -1,7 +1,7 @@
 //! Tests of the blob store.
 
 use bytes::Bytes;
-use millrace_storage::{BlobStore, StorageError, digest_of};
+use millrace_storage::{BlobStore, Runtime, SdkVersion, StorageError, StoredRuntime, digest_of};
 use millrace_types::{BlobKey, BlobKind, TenantId};
 
 fn tenant(name: &str) -> TenantId {
@@ -103,4 +103,29 @@ async fn blobs_move_to_another_store_whole_or_not_at_all() {
     assert!(!new.contains(&damaged).await.unwrap(), "what is damaged is not spread");
     assert!(old.contains(&damaged).await.unwrap(), "nor lost");
     assert_eq!(new.take_over(&old).await.unwrap(), 0, "there is nothing left to move");
+}
+
+#[tokio::test]
+async fn runtimes_move_with_the_blobs_and_are_the_only_code_that_all_tenants_read() {
+    let folder = tempfile::tempdir().unwrap();
+    let [old, new] = ["old", "new"].map(|name| BlobStore::open_local(&folder.path().join(name)).unwrap());
+    let runtimes = [9, 10].map(|number| StoredRuntime {
+        number,
+        language: Runtime::Python,
+        sdk_version: SdkVersion::of_this_release(),
+        is_shipped: number == 9,
+        digest: digest_of(b"runtime"),
+        size_bytes: 7,
+    });
+    for runtime in &runtimes {
+        old.put_runtime(runtime, Bytes::from("runtime")).await.unwrap();
+    }
+    let private = old.put(&tenant("a"), BlobKind::Component, Bytes::from("private")).await.unwrap();
+
+    assert_eq!(new.take_over(&old).await.unwrap(), 3);
+    assert!(old.list_runtimes().await.unwrap().is_empty());
+    assert_eq!(new.list_runtimes().await.unwrap(), runtimes);
+
+    assert_eq!(new.get_code(&tenant("b"), runtimes[0].digest).await.unwrap(), "runtime");
+    assert!(matches!(new.get_code(&tenant("b"), private.digest).await, Err(StorageError::Missing { .. })));
 }

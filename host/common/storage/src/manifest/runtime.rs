@@ -1,0 +1,104 @@
+//! The interpreters that run applications, and the versions of the SDKs inside them.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+/// An interpreter that `millrace build` turns into a component.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Runtime {
+    /// CPython. The application is the module `app`.
+    Python,
+    /// QuickJS. The application is the one bundled script among the files, or the module `app.js`.
+    Javascript,
+    /// Streaming SQL. The application is the `.sql` files, in the order of their names.
+    Sql,
+}
+
+impl Runtime {
+    /// The runtimes that a cluster can supply to thin components.
+    pub const INTERPRETERS: [Self; 2] = [Self::Python, Self::Javascript];
+
+    /// Returns its name in a manifest.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Python => "python",
+            Self::Javascript => "javascript",
+            Self::Sql => "sql",
+        }
+    }
+
+    /// Finds one of [`Self::INTERPRETERS`] by its name.
+    pub fn interpreter(name: &str) -> Option<Self> {
+        Self::INTERPRETERS.into_iter().find(|runtime| runtime.name() == name)
+    }
+
+    /// Finds the interpreter of a source file by its extension.
+    pub fn of_source_file(file_name: &str) -> Option<Self> {
+        match file_name.rsplit_once('.')?.1 {
+            "py" => Some(Self::Python),
+            "js" | "mjs" => Some(Self::Javascript),
+            _ => None,
+        }
+    }
+
+    /// Returns the file with which an uploaded application starts.
+    pub const fn entry_file(self) -> Option<&'static str> {
+        match self {
+            Self::Python => Some("app.py"),
+            Self::Javascript => Some("app.js"),
+            Self::Sql => None,
+        }
+    }
+}
+
+/// The release of an SDK, such as `0.6`. Patch releases add no API, so they all have the same version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct SdkVersion {
+    major: u16,
+    minor: u16,
+}
+
+impl SdkVersion {
+    pub fn of_this_release() -> Self {
+        Self {
+            major: env!("CARGO_PKG_VERSION_MAJOR").parse().unwrap_or_default(),
+            minor: env!("CARGO_PKG_VERSION_MINOR").parse().unwrap_or_default(),
+        }
+    }
+}
+
+impl FromStr for SdkVersion {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let mut numbers = text.split('.').map(str::parse::<u16>);
+        match (numbers.next(), numbers.next()) {
+            (Some(Ok(major)), Some(Ok(minor))) => Ok(Self { major, minor }),
+            _ => Err(format!("\"{text:.40}\" is not an SDK version: name a release, such as 0.6")),
+        }
+    }
+}
+
+impl TryFrom<String> for SdkVersion {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
+    }
+}
+
+impl From<SdkVersion> for String {
+    fn from(version: SdkVersion) -> Self {
+        version.to_string()
+    }
+}
+
+impl fmt::Display for SdkVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.major, self.minor)
+    }
+}

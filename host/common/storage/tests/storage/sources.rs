@@ -1,0 +1,54 @@
+//! Tests of uploads that contain source instead of Wasm.
+
+use millrace_storage::{Bundle, BundleError, BundleLimits, EMPTY_COMPONENT, Runtime, read_bundle};
+
+use crate::support::{bundle, read, zip_of};
+
+const PROJECT: &str = "application = { name = 'shop', version = '1', entry = 'shop' }
+[components.shop]
+path = 'shop.wasm'
+runtime = 'javascript'
+files = ['target/app.js']
+";
+
+fn file_names(bundle: &Bundle, component: &str) -> Vec<String> {
+    let names = bundle.hand_made.as_ref().unwrap().files[component].keys();
+    names.filter(|name| !name.starts_with(".millrace/")).cloned().collect()
+}
+
+#[test]
+fn a_single_file_becomes_the_entry_file_of_a_thin_component() {
+    let limits = BundleLimits::default();
+    for (file_name, runtime) in [("orders.py", Runtime::Python), ("orders.mjs", Runtime::Javascript)] {
+        let read = read_bundle("source".into(), file_name, &limits).unwrap();
+        assert_eq!(read.manifest.components["orders"].runtime, Some(runtime));
+        assert_eq!(read.components["orders"].bytes, EMPTY_COMPONENT);
+        assert_eq!(file_names(&read, "orders"), [runtime.entry_file().unwrap()]);
+    }
+
+    let stored = read_bundle(bundle().into(), "app.py", &limits).unwrap();
+    assert_eq!(stored.hand_made, None);
+}
+
+#[test]
+fn a_zipped_folder_needs_no_manifest() {
+    let paths = ["shop/app.py", "shop/lib/app.py", "shop/.prices", "shop/.git/HEAD", "shop/lib/__pycache__/app.pyc"];
+    let zipped = read(zip_of(&paths.map(|path| (path, b"".as_slice())))).unwrap();
+    assert_eq!(file_names(&zipped, "upload"), [".prices", "app.py", "lib/app.py"]);
+
+    assert_eq!(read(zip_of(&[("app.py", b""), ("app.js", b"")])).unwrap_err(), BundleError::TwoLanguages);
+}
+
+#[test]
+fn a_zipped_project_keeps_its_settings() {
+    let project = |manifest: &str| read(zip_of(&[("millrace.toml", manifest.as_bytes()), ("app.js", b"")]));
+
+    let files = project(PROJECT).unwrap().hand_made.unwrap().files;
+    assert_eq!(
+        files["shop"][".millrace/settings.json"],
+        br#"{"edition":null,"hasExactValues":false,"readsFiles":false}"#
+    );
+
+    let error = project(&format!("{PROJECT}locales = ['de']")).unwrap_err();
+    assert!(error.to_string().contains("run `millrace build`"), "{error}");
+}
