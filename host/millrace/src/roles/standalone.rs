@@ -11,7 +11,7 @@ use millrace_jobmanager::{GatewayError, TaskManagerGateway};
 use millrace_protocol::{Answer, LogRequest, LogWanted, Question, ToTaskManager};
 use millrace_storage::BlobStore;
 use millrace_taskmanager::{ComponentSource, TaskManager, TaskManagerHandle, TaskManagerOptions};
-use millrace_types::{BlobKey, BlobKind, Digest, Failure, FailureKind, TaskManagerId, TenantId};
+use millrace_types::{Digest, Failure, FailureKind, TaskManagerId, TenantId};
 use tokio::sync::watch;
 
 use crate::cli::Standalone;
@@ -147,10 +147,9 @@ struct StoredComponents(BlobStore);
 #[async_trait]
 impl ComponentSource for StoredComponents {
     async fn fetch(&self, tenant: &TenantId, digest: &Digest) -> Result<Bytes, Failure> {
-        let key = BlobKey { tenant: tenant.clone(), kind: BlobKind::Component, digest: *digest };
         let lost = |error: millrace_storage::StorageError| {
             Failure::new(FailureKind::Internal, error.to_string()).with_remedy("upload the bundle again")
         };
-        self.0.get(&key).await.map_err(lost)
+        self.0.get_code(tenant, *digest).await.map_err(lost)
     }
 }

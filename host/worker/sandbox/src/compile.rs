@@ -15,8 +15,10 @@ mod loader;
 mod parent;
 mod request;
 mod rewrite;
+mod runtimes;
 
 pub(crate) use cache::Compiler;
 pub use child::compile_child_main;
 pub use compilation::CompileUrgency;
 pub use disk_cache::CACHE_SUBDIRECTORY;
+pub use runtimes::LoadedRuntime;

@@ -18,6 +18,7 @@ use crate::store::StoreData;
 /// A component that is ready for instances. Cheap to clone.
 #[derive(Clone)]
 pub struct CompiledComponent {
+    tenant: TenantId,
     digest: Digest,
     /// The digest without the attached files.
     code_digest: Digest,
@@ -28,10 +29,9 @@ pub struct CompiledComponent {
     program: Option<Arc<CompiledProgram>>,
 }
 
-millrace_types::prove_once!(CompiledComponent { digest, code_digest, linked, files, program }: Send + Sync);
+millrace_types::prove_once!(CompiledComponent { tenant, digest, code_digest, linked, files, program }: Send + Sync);
 
 pub(crate) struct Linked {
-    tenant: TenantId,
     info: ComponentInfo,
     pub(crate) instance: InstancePre<StoreData>,
     /// `None` for a component without a builder.
@@ -45,7 +45,7 @@ pub(crate) struct Linked {
 }
 
 millrace_types::prove_once!(Linked {
-    tenant, info, instance, program, operator, caches, description, failures, stored_state
+    info, instance, program, operator, caches, description, failures, stored_state
 }: Send + Sync);
 
 impl CompiledComponent {
@@ -74,13 +74,18 @@ impl CompiledComponent {
         let failures = has("failures").then(|| failures::GuestIndices::new(&instance)).transpose().map_err(link)?;
         let stored_state =
             has("stored-state").then(|| stored_state::GuestIndices::new(&instance)).transpose().map_err(link)?;
-        let linked = Linked { tenant, info, instance, program, operator, caches, description, failures, stored_state };
-        Ok(Self { digest, code_digest: digest, linked: Arc::new(linked), files: None, program: None })
+        let linked = Linked { info, instance, program, operator, caches, description, failures, stored_state };
+        Ok(Self { tenant, digest, code_digest: digest, linked: Arc::new(linked), files: None, program: None })
     }
 
     /// Returns a component that shares this component's code, but has the given digest and files.
     pub(crate) fn with_files(&self, digest: Digest, files: Files) -> Self {
         Self { digest, files: Some(files), ..self.clone() }
+    }
+
+    /// Returns this runtime as a tenant's component, so that its instances count towards that tenant.
+    pub(crate) fn for_tenant(self, tenant: TenantId) -> Self {
+        Self { tenant, ..self }
     }
 
     /// Returns this adapter, paired with the program that has the given digest.
@@ -140,7 +145,7 @@ impl CompiledComponent {
 
     /// Returns the tenant that owns it.
     pub fn tenant(&self) -> &TenantId {
-        &self.linked.tenant
+        &self.tenant
     }
 
     /// Returns the SHA-256 of its bytes.

@@ -56,6 +56,9 @@ pub enum ComponentError {
     /// This binary cannot run WASI programs.
     #[error("{message}")]
     NoAdapter { message: String },
+    /// A thin component's runtime is not loaded.
+    #[error("the component is thin, and needs a cluster's runtime")]
+    NoRuntime,
     /// The bytes end too early.
     #[error(
         "the component is truncated: it ends at byte {length}, inside an item that begins at or before byte {offset}"
@@ -113,6 +116,7 @@ impl ComponentError {
             Self::ProgramLink { .. } => {
                 "compile for the target wasip1 or wasip2, without threads or bindings for JavaScript or another host"
             }
+            Self::NoRuntime => "upload it to a cluster, or build a self-contained bundle",
             Self::NoAdapter { .. } => "run the cluster with a complete binary",
             Self::NotWasm | Self::Truncated { .. } | Self::Invalid { .. } | Self::DigestMismatch { .. } => {
                 "build the component again and upload it again"

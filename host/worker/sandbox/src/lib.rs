@@ -20,7 +20,8 @@
 //! # Invariants
 //!
 //! - Only code that a compile child wrote is run, either directly or from a verified entry of the compile cache.
-//! - A component, its code and its instances belong to one tenant; nothing that a guest can reach is shared.
+//! - A component, its code and its instances belong to one tenant. Only the code of runtimes is shared, and nothing that
+//!   a guest can change.
 //! - Every call ends. A processor time limit bounds its running time, and a wall-clock limit bounds its waits in WASI.
 //!   A wait in `emit` is backpressure, and the task decides when it ends.
 //! - An instance is not entered again after a trap, an error or a call that was dropped before its end.
@@ -74,12 +75,13 @@ mod shared;
 mod shares;
 mod store;
 mod stored_state;
+mod thin;
 mod ticker;
 mod trap;
 mod turns;
 mod validate;
 
-pub use compile::{CACHE_SUBDIRECTORY, CompileUrgency, compile_child_main};
+pub use compile::{CACHE_SUBDIRECTORY, CompileUrgency, LoadedRuntime, compile_child_main};
 pub use component::CompiledComponent;
 pub use connector::{ConnectorContext, ConnectorInstance, ConnectorRole, ConnectorSpec};
 pub use connector_host::{ConnectorHost, Network, Transport};
@@ -102,3 +104,4 @@ pub use program::entry_point::check_entry_point;
 pub use query_budget::{QueryBudget, QueryScheduler};
 pub use sandbox::Sandbox;
 pub use stored_state::{Role, StateReader, StoredState, StoredStateName, WindowEdit};
+pub use thin::{bind_runtime, bound_runtime, is_thin, replace_code};

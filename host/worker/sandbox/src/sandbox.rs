@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use millrace_graph::StreamGraph;
-use millrace_types::{Digest, NodeId, SandboxLimits, TenantId};
+use millrace_types::{Digest, Failure, NodeId, SandboxLimits, TenantId};
 use wasmtime::component::Linker;
 
 use crate::builder::{self, BuildInput};
 use crate::capability;
-use crate::compile::{CompileUrgency, Compiler};
+use crate::compile::{CompileUrgency, Compiler, LoadedRuntime};
 use crate::component::CompiledComponent;
 use crate::connector::{ConnectorInstance, ConnectorSpec};
 use crate::connector_host::ConnectorHost;
@@ -24,6 +24,7 @@ use crate::postgres::PostgresInstance;
 use crate::shared::Shared;
 use crate::shares::Shares;
 use crate::stored_state::StateReader;
+use crate::thin::bound_runtime;
 use crate::ticker::Ticker;
 
 /// Returns the number of reserve instances. Tenants with few instances use them if other tenants exhaust the limit.
@@ -54,7 +55,7 @@ impl Sandbox {
     }
 
     /// Checks and compiles a component, or takes it from the cache. It is compiled only once for all concurrent
-    /// callers.
+    /// callers. For a thin component, the caller must hold the result of [`Sandbox::load_runtime`].
     ///
     /// # Errors
     /// If the component is refused, does not compile within its limits, or the disk fails.
@@ -67,18 +68,40 @@ impl Sandbox {
         self.0.compiler.get(tenant, digest, bytes, CompileUrgency::Awaited).await
     }
 
-    /// Like [`Sandbox::compile`], but with low priority, for a component that nobody waits for yet. If a caller starts
-    /// to wait meanwhile, the compilation restarts with normal priority.
+    /// Returns a stored component. Unless it is cached, fetches and compiles it, and also its runtime if it is thin. If a
+    /// caller starts to wait for a compilation with low priority, that restarts with normal priority.
     ///
     /// # Errors
-    /// As [`Sandbox::compile`].
-    pub async fn compile_ahead(
+    /// As [`Sandbox::compile`], or the failure of `fetch`.
+    pub async fn load<F: Future<Output = Result<Bytes, Failure>>>(
         &self,
         tenant: &TenantId,
-        digest: &Digest,
-        bytes: Bytes,
-    ) -> Result<CompiledComponent, ComponentError> {
-        self.0.compiler.get(tenant, digest, bytes, CompileUrgency::Ahead).await
+        digest: Digest,
+        urgency: CompileUrgency,
+        fetch: impl Fn(Digest) -> F,
+    ) -> Result<CompiledComponent, Failure> {
+        if let Some(ready) = self.compiled(tenant, &digest) {
+            return Ok(ready);
+        }
+
+        let bytes = Box::pin(fetch(digest)).await?;
+        let _runtime = match bound_runtime(&bytes) {
+            Some(runtime) => Some(self.load_runtime(runtime, Box::pin(fetch(runtime))).await?),
+            None => None,
+        };
+        Ok(self.0.compiler.get(tenant, &digest, bytes, urgency).await?)
+    }
+
+    /// Fetches and compiles one of the cluster's runtimes, once for all tenants. Never pass it a tenant's own code.
+    ///
+    /// # Errors
+    /// As [`Sandbox::load`].
+    pub async fn load_runtime(
+        &self,
+        digest: Digest,
+        fetch: impl Future<Output = Result<Bytes, Failure>>,
+    ) -> Result<LoadedRuntime, Failure> {
+        self.0.compiler.load_runtime(digest, fetch).await
     }
 
     /// Lets all tenants share the machine code of a component without files. The caller has to run the returned future

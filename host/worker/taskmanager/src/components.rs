@@ -7,14 +7,14 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_registry::ComponentLoader;
-use millrace_sandbox::{CompiledComponent, Sandbox};
+use millrace_sandbox::{CompileUrgency, CompiledComponent, Sandbox};
 use millrace_types::{Digest, Failure, TenantId};
 use tokio::sync::OnceCell;
 
 /// Source of the components' bytes: the blob store.
 #[async_trait]
 pub trait ComponentSource: Send + Sync + 'static {
-    /// Returns the bytes of a tenant's component.
+    /// Returns the bytes of a tenant's component, or of one of the cluster's runtimes.
     ///
     /// # Errors
     /// If the bytes are not available: the failure says why, and what to do.
@@ -43,14 +43,7 @@ impl Components {
     /// Returns the component, ready to be instantiated.
     pub(crate) async fn get(&self, tenant: &TenantId, digest: Digest) -> Result<(Held, CompiledComponent), Failure> {
         let held = self.hold(tenant, digest);
-        let compile = || async {
-            if let Some(component) = self.sandbox.compiled(tenant, &digest) {
-                return Ok(component);
-            }
-            let bytes = self.source.fetch(tenant, &digest).await?;
-            self.sandbox.compile(tenant, &digest, bytes).await.map_err(Failure::from)
-        };
-        let component = held.get_or_try_init(compile).await?.clone();
+        let component = held.get_or_try_init(|| self.compile(tenant, digest, CompileUrgency::Awaited)).await?.clone();
         Ok((held, component))
     }
 
@@ -62,9 +55,17 @@ impl Components {
         if !self.sandbox.has_room() {
             return Ok(false);
         }
-        let bytes = self.source.fetch(tenant, &digest).await?;
-        let compiled = self.sandbox.compile_ahead(tenant, &digest, bytes).await;
-        compiled.map(|_| true).map_err(Failure::from)
+        self.compile(tenant, digest, CompileUrgency::Ahead).await.map(|_| true)
+    }
+
+    async fn compile(
+        &self,
+        tenant: &TenantId,
+        digest: Digest,
+        urgency: CompileUrgency,
+    ) -> Result<CompiledComponent, Failure> {
+        let fetch = |wanted: Digest| async move { self.source.fetch(tenant, &wanted).await };
+        self.sandbox.load(tenant, digest, urgency, fetch).await
     }
 
     fn hold(&self, tenant: &TenantId, digest: Digest) -> Held {

@@ -1,14 +1,14 @@
 //! Keeps a bounded number of linked components in memory, by tenant and digest.
 //!
-//! Invariant: tenants share only code that is compiled whether or not one of them uses it. Otherwise the time of an upload
-//! would tell a tenant what another one runs.
+//! Invariant: tenants share only the code of built-in runtimes and of an administrator's. If they shared their own code,
+//! the time of an upload would tell a tenant what another one runs.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use millrace_types::{Digest, TenantId};
+use millrace_types::{Digest, Failure, TenantId};
 use ring::digest::{Context, SHA256};
 use wasmtime::Engine;
 use wasmtime::component::{Component, Linker};
@@ -16,6 +16,7 @@ use wasmtime::component::{Component, Linker};
 use super::compilation::{Compilation, CompileUrgency};
 use super::disk_cache::Owner;
 use super::loader::{Loader, blocking};
+use super::runtimes::{LoadedRuntime, Runtimes};
 use crate::component::CompiledComponent;
 use crate::error::{ComponentError, SandboxError};
 use crate::files;
@@ -24,6 +25,7 @@ use crate::options::SandboxOptions;
 use crate::program::code::CompiledProgram;
 use crate::program::detect::is_program;
 use crate::store::StoreData;
+use crate::thin::{bound_runtime, is_thin};
 
 type Key = (TenantId, Digest);
 type Outcome = Result<CompiledComponent, ComponentError>;
@@ -42,6 +44,7 @@ struct Entries {
     ready: BTreeMap<Key, Ready>,
     /// The machine code that all tenants share. It is never evicted.
     shared: BTreeMap<Digest, Arc<Compilation<Component>>>,
+    runtimes: Runtimes,
     /// Counts uses, to find the least recent one.
     clock: u64,
 }
@@ -121,6 +124,31 @@ impl Compiler {
         outcome
     }
 
+    /// Loads one of the cluster's runtimes. Only the first of several concurrent callers awaits `fetch`.
+    pub(crate) async fn load_runtime(
+        self: &Arc<Self>,
+        digest: Digest,
+        fetch: impl Future<Output = Result<Bytes, Failure>>,
+    ) -> Result<LoadedRuntime, Failure> {
+        let runtime = self.entries().runtimes.entry(digest);
+        let turn = Arc::clone(&runtime.loading).lock_owned().await;
+        if runtime.component.get().is_some() {
+            return Ok(runtime);
+        }
+
+        let bytes = fetch.await?;
+        let this = Arc::clone(self);
+        // In a task of its own, so that a cancelled upload or job does not make other tenants start over.
+        let compiling = tokio::spawn(async move {
+            let component = this.produce_runtime(digest, bytes).await?;
+            runtime.component.get_or_init(|| component);
+            drop(turn);
+            Ok::<_, ComponentError>(runtime)
+        });
+        let outcome = compiling.await.map_err(|error| ComponentError::Compiler { message: error.to_string() })?;
+        Ok(outcome?)
+    }
+
     /// Returns the component if it is ready.
     pub(crate) fn ready(&self, tenant: &TenantId, digest: &Digest) -> Option<CompiledComponent> {
         self.entries().use_ready(&(tenant.clone(), *digest))
@@ -154,9 +182,17 @@ impl Compiler {
         let (tenant, digest) = key.clone();
         let whole = bytes.clone();
         if let Some((code, files)) = blocking(move || files::part(&whole)).await? {
+            let needs_runtime = is_thin(&bytes);
+            let runtime = bound_runtime(&bytes).and_then(|runtime| self.entries().runtimes.ready(&runtime));
             let length = code.len();
             let code_digest = blocking(move || digest_of_code(&bytes, length, &digest)).await?;
-            return Ok(self.get(&tenant, &code_digest, code, urgency).await?.with_files(digest, files));
+
+            let compiled = if needs_runtime {
+                runtime.ok_or(ComponentError::NoRuntime)?.for_tenant(tenant)
+            } else {
+                self.get(&tenant, &code_digest, code, urgency).await?
+            };
+            return Ok(compiled.with_files(digest, files));
         }
 
         let limits = self.options.inspect;
@@ -174,6 +210,22 @@ impl Compiler {
 
         let this = Arc::clone(self);
         blocking(move || CompiledComponent::link(tenant, digest, info, &component, &this.linker)).await
+    }
+
+    /// Compiles a runtime. The priority is always normal, because raising it later would restart the compiler.
+    async fn produce_runtime(self: Arc<Self>, digest: Digest, bytes: Bytes) -> Outcome {
+        let limits = self.options.inspect;
+        let checked = bytes.clone();
+        let info = blocking(move || check(&checked, &digest, &limits)).await?.ok_or(ComponentError::NoOperator)?;
+
+        let is_shared = self.entries().shared.contains_key(&digest);
+        let component = if is_shared {
+            self.load_shared(digest, &bytes, CompileUrgency::Awaited).await?
+        } else {
+            self.loader.load(Owner::AllTenants, digest, &bytes, CompileUrgency::Awaited).await?
+        };
+        blocking(move || CompiledComponent::link(TenantId::default_tenant(), digest, info, &component, &self.linker))
+            .await
     }
 
     /// Compiles a WASI program, and pairs it with the adapter.

@@ -1,11 +1,14 @@
 //! Refused components and runaway compilers.
 
+use std::cell::Cell;
 use std::fmt::Write as _;
+use std::future::ready;
 use std::time::Duration;
 
 use bytes::Bytes;
 use millrace_sandbox::{
-    CompileUrgency, CompilerCommand, ComponentError, InspectLimits, SandboxOptions, add_files, inspect_component,
+    CompileUrgency, CompilerCommand, ComponentError, InspectLimits, SandboxOptions, add_files, bind_runtime,
+    inspect_component,
 };
 use millrace_types::{Digest, Failure, FailureKind, TenantId};
 
@@ -164,7 +167,7 @@ async fn who_waits_for_a_component_does_not_wait_for_a_compiler_that_gives_way()
     let tenant = TenantId::default_tenant();
     let digest = digest(&bytes);
     // The second call finds the first one in progress.
-    let ahead = fixture.sandbox.compile_ahead(&tenant, &digest, bytes.clone());
+    let ahead = fixture.sandbox.load(&tenant, digest, CompileUrgency::Ahead, |_| ready(Ok(bytes.clone())));
     let (ahead, awaited) = tokio::join!(ahead, fixture.sandbox.compile(&tenant, &digest, bytes.clone()));
     assert_eq!((ahead.unwrap().digest(), awaited.unwrap().digest()), (digest, digest));
     assert_eq!((fixture.sandbox.compilations(), fixture.sandbox.components_ready()), (1, 1));
@@ -184,9 +187,10 @@ async fn what_was_given_up_puts_nothing_out() {
     for number in 1..4 {
         let bytes = Bytes::from(guest(number));
         let digest = digest(&bytes);
+        let ahead = fixture.sandbox.load(&tenant, digest, CompileUrgency::Ahead, |_| ready(Ok(bytes.clone())));
         tokio::select! {
             biased;
-            outcome = fixture.sandbox.compile_ahead(&tenant, &digest, bytes) => panic!("{:?}", outcome.map(|_| ())),
+            outcome = ahead => panic!("{:?}", outcome.map(|_| ())),
             () = tokio::task::yield_now() => {}
         }
     }
@@ -235,4 +239,61 @@ async fn a_restarted_sandbox_reuses_only_shared_code_and_the_tenants_own() {
 async fn a_sandbox_works_without_a_usable_cache_directory() {
     let file = tempfile::NamedTempFile::new().unwrap();
     assert_works(&fixture(|options| options.cache_dir = file.path().to_owned())).await;
+}
+
+fn application_with_file(content: &[u8]) -> Vec<u8> {
+    let mut component = Guest::application().component();
+    add_files(&mut component, &[("file".to_owned(), content.to_vec())].into()).unwrap();
+    component
+}
+
+#[tokio::test]
+async fn cached_files_are_limited_and_can_be_freed_without_their_code() {
+    let fixture = fixture(|options| options.cache.attached_bytes_max = 2_500);
+    let tenant = TenantId::default_tenant();
+    let versions = [1, 2, 3].map(|byte| application_with_file(&[byte; 1_000]));
+    let cached = || versions.each_ref().map(|bytes| fixture.sandbox.compiled(&tenant, &digest(bytes)).is_some());
+
+    for version in &versions {
+        fixture.try_compile(version).await.unwrap();
+    }
+    assert_eq!(cached(), [false, true, true]);
+
+    fixture.sandbox.forget_files(&tenant, &digest(&versions[2]));
+    assert_eq!(cached(), [false, true, false]);
+    assert_eq!(fixture.sandbox.compilations(), 1);
+}
+
+#[tokio::test]
+async fn a_runtime_is_fetched_and_compiled_once_for_all_tenants_even_if_the_first_gives_up() {
+    let fixture = fixture(|options| options.cache.file_bytes_max = 1);
+    let runtime = Bytes::from(Guest::application().component());
+    let thin = Bytes::from(bind_runtime(&application_with_file(b"source"), digest(&runtime)));
+    assert_eq!(fixture.try_compile(&thin).await.unwrap_err(), ComponentError::NoRuntime);
+
+    let runtime_fetches = Cell::new(0);
+    let read = |wanted: Digest| {
+        if wanted == digest(&thin) {
+            return thin.clone();
+        }
+        runtime_fetches.set(runtime_fetches.get() + 1);
+        runtime.clone()
+    };
+    // A fetch counts only if it is awaited.
+    let fetch = |wanted| async move { Ok::<_, Failure>(read(wanted)) };
+
+    let tenants = ["ann", "bob"].map(|name| TenantId::new(name).unwrap());
+    tokio::select! {
+        biased;
+        _ = fixture.sandbox.load(&tenants[0], digest(&thin), CompileUrgency::Ahead, fetch) => panic!("it did not wait"),
+        () = ready(()) => {}
+    }
+
+    for tenant in &tenants {
+        let component = fixture.sandbox.load(tenant, digest(&thin), CompileUrgency::Awaited, fetch).await.unwrap();
+        assert_eq!(component.tenant(), tenant);
+        assert!(component.file_paths().contains("file"));
+    }
+    assert_eq!(runtime_fetches.get(), 1);
+    assert_eq!(fixture.sandbox.compilations(), 1);
 }
