@@ -9,6 +9,7 @@ mod native;
 mod own_storage;
 mod partitions;
 mod processes;
+mod runtimes;
 mod standalone;
 mod survival;
 mod systemd;

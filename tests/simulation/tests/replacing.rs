@@ -55,6 +55,7 @@ fn version(code: Code, parallelism: u32) -> Version {
     Version {
         bundle: BundleId::new(Digest::from_bytes([0; 32]), "a.mrb"),
         content: None,
+        rebinds: false,
         args: vec![format!("{code:?}")],
         env: Default::default(),
         parallelism: Some(parallelism),

@@ -154,17 +154,52 @@ impl Client {
 
     /// `POST /jars/upload`.
     pub async fn upload_bundle(&self, file_name: &str, bytes: Bytes) -> Result<Uploaded, ClientError> {
+        self.upload_bundle_with(file_name, bytes, &api::UploadQuery::default()).await
+    }
+
+    /// `POST /jars/upload`, with a choice of the runtime for source and thin bundles.
+    pub async fn upload_bundle_with(
+        &self,
+        file_name: &str,
+        bytes: Bytes,
+        query: &api::UploadQuery,
+    ) -> Result<Uploaded, ClientError> {
+        let route = match &query.job {
+            _ if query.rebind => "/jars/upload?rebind=true".to_owned(),
+            Some(job) => format!("/jars/upload?job={job}"),
+            None => "/jars/upload".to_owned(),
+        };
+
+        let uploaded: api::BundleUploaded = self.send_code(&route, file_name, bytes).await?;
+        let id = uploaded.filename.rsplit('/').next().unwrap_or_default();
+        Ok(Uploaded { id: id.to_owned(), warnings: uploaded.warnings })
+    }
+
+    /// `GET /runtimes`.
+    pub async fn runtimes(&self) -> Result<api::RuntimeList, ClientError> {
+        self.transport.get("/runtimes").await
+    }
+
+    /// `POST /runtimes/:language`, for a runtime that this release has built.
+    pub async fn install_runtime(&self, language: &str, component: Bytes) -> Result<api::RuntimeInfo, ClientError> {
+        let route = format!("/runtimes/{language}?sdk-version={}", env!("CARGO_PKG_VERSION"));
+        self.send_code(&route, "runtime.wasm", component).await
+    }
+
+    /// Posts a file as a form, and waits while the server compiles it.
+    async fn send_code<T: DeserializeOwned>(
+        &self,
+        route: &str,
+        file_name: &str,
+        bytes: Bytes,
+    ) -> Result<T, ClientError> {
         let form = || {
             let part = reqwest::multipart::Part::stream_with_length(bytes.clone(), bytes.len() as u64);
             reqwest::multipart::Form::new().part("jarfile", part.file_name(file_name.to_owned()))
         };
-        // A bundle's id is the digest of its contents, so repeating is safe. The server compiles the components before
-        // it answers.
-        let call = Call::keyed_post("/jars/upload");
-        let uploaded: api::BundleUploaded =
-            self.transport.answer(&call, |request| request.multipart(form()).timeout(COMPILED_WITHIN)).await?;
-        let id = uploaded.filename.rsplit('/').next().unwrap_or_default();
-        Ok(Uploaded { id: id.to_owned(), warnings: uploaded.warnings })
+        // Code is identified by its digest, so repeating is safe.
+        let call = Call::keyed_post(route);
+        self.transport.answer(&call, |request| request.multipart(form()).timeout(COMPILED_WITHIN)).await
     }
 
     /// `GET /jars`.

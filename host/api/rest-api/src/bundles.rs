@@ -69,6 +69,19 @@ pub struct ManifestComponent {
     pub memory_bytes: Option<u64>,
     /// Time limit of one call, in milliseconds. `null`: the cluster's default.
     pub call_deadline_ms: Option<u64>,
+    /// The SHA-256 of the cluster's runtime that it is bound to. Absent if it is self-contained.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runtime: Option<String>,
+}
+
+/// Query parameters of `POST /jars/upload`, for source and thin bundles. Millrace extension.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct UploadQuery {
+    /// Whether to bind the current runtime even if the source is unchanged.
+    pub rebind: bool,
+    /// The job that the upload will upgrade. If the job has the same source, the upload gets that job's runtime.
+    pub job: Option<String>,
 }
 
 /// `POST /jars/upload`.

@@ -15,6 +15,9 @@ pub struct DeclaredVersion {
     /// A SHA-256 of the bundle's content, in hexadecimal. Bundles with the same one count as equal.
     #[serde(default)]
     pub content: Option<String>,
+    /// Whether another `jarId` is a change despite equal content. Set it after an upload with `rebind`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rebind: bool,
     /// The application's arguments.
     #[serde(default)]
     pub program_args_list: Vec<String>,

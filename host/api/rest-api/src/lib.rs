@@ -22,6 +22,7 @@ mod peek;
 mod plan;
 mod processes;
 mod rescaling;
+mod runtimes;
 mod savepoints;
 mod sql;
 mod state;
@@ -43,7 +44,7 @@ pub use applications::{
 };
 pub use bundles::{
     ApplicationRunResponse, BundleFile, BundleList, BundleManifest, BundleUploaded, EntryPoint, ManifestComponent,
-    PlanRequest, RunRequest, RunResponse,
+    PlanRequest, RunRequest, RunResponse, UploadQuery,
 };
 pub use checkpoints::{
     AlignmentSpread, CheckpointConfig, CheckpointCounts, CheckpointEntry, CheckpointStatistics, CheckpointsSummary,
@@ -78,6 +79,7 @@ pub use rescaling::{
     RescaledSlots, RescaledVertex, RescalesOverview, RescalesSummary, ResourceRequirements, SchedulerStateSpan,
     VertexRequirements,
 };
+pub use runtimes::{RuntimeInfo, RuntimeList};
 pub use savepoints::{
     CheckpointOutcome, CheckpointTriggerRequest, DisposalOutcome, DisposalRequest, FailureCause, OperationState,
     OperationStatus, SavepointOutcome, SavepointTriggerRequest, StopRequest, TriggerResponse,

@@ -6,11 +6,13 @@ use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::HeaderMap;
-use millrace_jobmanager::{AskedCapability, RECOVERY_PATH, RunRequest as Run, recovery_options, split_arguments};
+use millrace_jobmanager::{
+    AskedCapability, Binding, RECOVERY_PATH, RunRequest as Run, recovery_options, split_arguments,
+};
 use millrace_metadata_core::BundleRecord;
 use millrace_rest_api::{
     ApplicationRunResponse, BundleFile, BundleList, BundleManifest, BundleUploaded, Empty, EntryPoint,
-    ManifestComponent, PlanRequest, PlanResponse, RunRequest, RunResponse,
+    ManifestComponent, PlanRequest, PlanResponse, RunRequest, RunResponse, UploadQuery,
 };
 use millrace_types::{BundleId, Digest, JobId, Quota};
 use schemars::JsonSchema;
@@ -75,11 +77,18 @@ async fn upload(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     audit: Audit,
+    Query(query): Query<UploadQuery>,
     form: Form,
 ) -> Answer<BundleUploaded> {
+    let binding = match query.job {
+        _ if query.rebind => Binding::Current,
+        Some(job) => Binding::AsInJob(query_parameter("job", &job)?),
+        None => Binding::Keep,
+    };
+
     let quota = tenant.quotas().quota(Quota::Uploads);
     let upload = state.uploads.receive(tenant.tenant(), quota, form).await?;
-    let (id, warnings) = tenant.upload_bundle(upload.content).await?;
+    let (id, warnings) = tenant.upload_bundle_with(upload.content, binding).await?;
     audit.name("bundle", [&id]);
     Ok(Json(BundleUploaded {
         filename: format!("/bundles/{}/{id}", tenant.tenant()),
@@ -113,6 +122,7 @@ async fn manifest(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<Bund
             digest: digest.to_string(),
             memory_bytes: limits.and_then(|limits| limits.memory.as_ref()).map(|memory| memory.bytes()),
             call_deadline_ms: limits.and_then(|limits| limits.call_deadline.as_ref()).map(|span| span.ms()),
+            runtime: record.runtimes.get(name).map(Digest::to_string),
         };
         (name.clone(), component)
     };

@@ -54,6 +54,7 @@ mod rescale_stats;
 mod rescaling;
 mod results;
 mod routes;
+mod runtimes;
 mod savepoints;
 mod secrets;
 mod server;

@@ -154,6 +154,7 @@ fn schema_of(name: &str) -> (Schema, &'static str) {
         "table" => of::<String>("The table's name."),
         "owner" => of::<String>("The `owner` in the jobs file."),
         "declared" => of::<String>("The declared job's name."),
+        "language" => of::<String>("`python` or `javascript`."),
         "secret" => of::<String>("The secret's name."),
         "path" => of::<String>("A path in the tenant's directory. Its slashes need no escaping."),
         "savepointid" => of::<String>("The savepoint's `id`, from the list of savepoints."),

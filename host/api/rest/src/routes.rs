@@ -19,7 +19,7 @@ use crate::tenant::authenticate;
 use crate::{
     access, accumulators, alerts, applications, backpressure, bundles, checkpoints, cluster, events, failed_records,
     files, flame_graphs, formalities, group, jobs, metrics, operator_state, peek, processes, prometheus, rescaling,
-    results, savepoints, secrets, sql, stored_savepoints, streams, tables, upgrades, usage, vertices,
+    results, runtimes, savepoints, secrets, sql, stored_savepoints, streams, tables, upgrades, usage, vertices,
 };
 
 pub(crate) fn router(state: RestState) -> Router {
@@ -36,7 +36,7 @@ pub(crate) fn router(state: RestState) -> Router {
 
 /// Returns all paths without their version prefix, with their descriptions.
 pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
-    let code = bundles::routes().merge(upgrades::routes()).merge(sql::routes());
+    let code = bundles::routes().merge(upgrades::routes()).merge(sql::routes()).merge(runtimes::routes());
     let code = if options.submissions { code } else { code.layer(from_fn(no_submissions)) };
     code.merge(cluster::routes())
         .merge(events::routes())

@@ -16,6 +16,9 @@ pub struct Version {
     pub bundle: BundleId,
     /// A digest of the files in the bundle, which stays the same if they are packed again.
     pub content: Option<Digest>,
+    /// Whether another bundle with the same content is a change too, because it is bound to another runtime.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rebinds: bool,
     pub args: Vec<String>,
     /// Environment variables, with their references to secrets.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -138,10 +141,16 @@ pub struct Plan {
 }
 
 impl Version {
+    /// Returns whether a change to another version would leave the job's code as it is.
+    pub fn has_same_code(&self, to: &Self) -> bool {
+        let has_same_content = self.content.is_some() && self.content == to.content;
+        self.bundle.digest() == to.bundle.digest() || (has_same_content && !to.rebinds)
+    }
+
     /// Returns in words what a running job would notice of a change to another version.
     fn differences(&self, to: &Self) -> Vec<String> {
         let mut differences = Vec::new();
-        if self.bundle.digest() != to.bundle.digest() && (self.content.is_none() || self.content != to.content) {
+        if !self.has_same_code(to) {
             let named = |bundle: &BundleId| format!("{} ({:.8})", bundle.file_name(), bundle.digest().to_string());
             differences.push(format!("bundle: {} -> {}", named(&self.bundle), named(&to.bundle)));
         }
@@ -268,6 +277,7 @@ mod tests {
         Version {
             bundle: BundleId::new(Digest::from_bytes([file; 32]), "a.mrb"),
             content: Some(Digest::from_bytes([content; 32])),
+            rebinds: false,
             args: Vec::new(),
             env: BTreeMap::new(),
             parallelism: None,
@@ -285,6 +295,14 @@ mod tests {
             current: Some(Run { job: JOB, version: version(1, 1), from: None, scaled, end }),
             ..Default::default()
         }
+    }
+
+    #[test]
+    fn the_same_content_in_another_bundle_is_a_change_only_on_request() {
+        let running = version(1, 1);
+        assert!(running.has_same_code(&version(2, 1)));
+        assert!(running.has_same_code(&Version { rebinds: true, ..version(1, 1) }));
+        assert!(!running.has_same_code(&Version { rebinds: true, ..version(2, 1) }));
     }
 
     #[test]

@@ -19,6 +19,7 @@ mod leftovers;
 pub(crate) mod peeks;
 mod replacing;
 pub(crate) mod rescaling;
+mod runtimes;
 pub(crate) mod savepoints;
 pub(crate) mod services;
 pub(crate) mod sql_bundles;

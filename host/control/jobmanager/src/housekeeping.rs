@@ -42,6 +42,7 @@ pub(crate) fn start(services: &Arc<Services>) {
     tokio::spawn(measure_storage(services.clone()));
     tokio::spawn(collect_leftovers(services.clone()));
     tokio::spawn(delete_abandoned_output(services.clone()));
+    tokio::spawn(delete_unused_runtimes(services.clone()));
 
     let secrets = services.secrets.clone();
     tokio::spawn(async move {
@@ -121,6 +122,17 @@ async fn delete_abandoned_output(services: Arc<Services>) {
                     tracing::warn!(%tenant, %error, "the uncommitted output of ended jobs could not be deleted")
                 }
             }
+        }
+    }
+}
+
+async fn delete_unused_runtimes(services: Arc<Services>) {
+    // Old metadata may lack the bundles that use a runtime.
+    services.jobs.records.ledger.compared_at_last().await;
+    loop {
+        sleep(EXPIRY_INTERVAL).await;
+        if let Err(error) = services.jobs.runtimes.delete_unused(&services.jobs.records).await {
+            tracing::warn!(%error, "unused runtimes could not be deleted");
         }
     }
 }

@@ -77,6 +77,7 @@ pub use monitoring::stats::ClusterStats;
 pub use monitoring::traces::TraceOptions;
 pub use options::JobManagerOptions;
 pub use planning::arguments::split_arguments;
+pub use planning::binding::Binding;
 pub use planning::headers::visible_arguments;
 pub use planning::instance_quotas::InstanceQuotas;
 pub use planning::planner::{Plan, PlanInput, Planner};

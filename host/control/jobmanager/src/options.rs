@@ -8,7 +8,7 @@ use millrace_job_core::{CheckpointOptions, RestartOptions, SchedulerOptions};
 use millrace_metadata_core::JobRetention;
 use millrace_protocol::CheckpointSettings;
 use millrace_resource_core::ResourceOptions;
-use millrace_storage::{BundleLimits, S3Roots, StorageAccess, StorageLocation};
+use millrace_storage::{BundleLimits, Runtime, S3Roots, StorageAccess, StorageLocation};
 use millrace_tls::PeerTls;
 use millrace_types::{
     AUTO_WATERMARK_INTERVAL_MS, BUFFER_TIMEOUT_MS, CrashPoints, SandboxLimits, Setter, Setting, StateBackendKind,
@@ -72,6 +72,8 @@ pub struct JobManagerOptions {
     /// Where in S3 clients may place and read checkpoints and savepoints.
     pub s3_roots: S3Roots,
     pub bundle_limits: BundleLimits,
+    /// Finds the runtime that came with this binary. Called on a blocking thread when a client first needs it.
+    pub shipped_runtime: fn(Runtime) -> Option<PathBuf>,
     /// The default limits of instances. A manifest may set its own.
     pub sandbox_limits: SandboxLimits,
     /// How long ended jobs are kept.
@@ -289,6 +291,7 @@ impl Default for JobManagerOptions {
             policy: AccessPolicy::none(),
             s3_roots: S3Roots::default(),
             bundle_limits: BundleLimits::default(),
+            shipped_runtime: |_| None,
             sandbox_limits: SandboxLimits::default(),
             retention: JobRetention::default(),
             resources: ResourceOptions::default(),

@@ -25,6 +25,9 @@ pub struct BundleRecord {
     pub entry: Option<String>,
     /// Digests of the components, by their names in the manifest.
     pub components: BTreeMap<String, Digest>,
+    /// Digests of the cluster's runtimes that its thin components are bound to, by component name.
+    #[serde(default, with = "millrace_types::named::only")]
+    pub runtimes: BTreeMap<String, Digest>,
 }
 
 /// A submitted job. A new leader can run the job from this record.
@@ -136,6 +139,9 @@ pub struct JobRecord {
     /// Whether attempts were recorded or adopted since the job was submitted, or last stopped at a barrier.
     #[serde(default, with = "millrace_types::named::only")]
     pub has_progressed: bool,
+    /// The bundle's runtimes, which are kept as long as its components.
+    #[serde(default, with = "millrace_types::named::only")]
+    pub runtimes: BTreeMap<String, Digest>,
 }
 
 impl JobRecord {

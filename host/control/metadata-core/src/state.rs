@@ -141,6 +141,14 @@ impl MetadataState {
         jobs.filter(|(_, job)| !job.status.is_terminal())
     }
 
+    /// Returns the cluster's runtimes that a bundle or an unfinished job of any tenant uses.
+    pub fn used_runtimes(&self) -> BTreeSet<Digest> {
+        let bundles = self.tenants.values().flat_map(|tenant| tenant.bundles.values());
+        let of_bundles = bundles.flat_map(|bundle| bundle.runtimes.values());
+        let of_jobs = self.unfinished_jobs().flat_map(|(_, job)| job.runtimes.values());
+        of_bundles.chain(of_jobs).copied().collect()
+    }
+
     /// Returns the blobs that are marked for deletion and not yet confirmed as deleted.
     pub fn condemned(&self) -> impl Iterator<Item = &BlobKey> {
         self.tenants.values().flat_map(|tenant| &tenant.condemned)

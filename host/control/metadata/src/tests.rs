@@ -56,6 +56,7 @@ fn history() -> Vec<Command> {
             name: "app".to_owned(),
             version: "1".to_owned(),
             components: Default::default(),
+            runtimes: Default::default(),
         };
         let submission = JobSubmission {
             id: job,

@@ -8,7 +8,7 @@ const DEVELOPER: Option<Role> = Some(Role::Developer);
 const ADMIN: Option<Role> = Some(Role::Admin);
 
 /// Method, path and lowest role; `None`: everybody.
-pub(crate) const ROUTES: [(&str, &str, Option<Role>); 31] = [
+pub(crate) const ROUTES: [(&str, &str, Option<Role>); 33] = [
     ("GET", "/streams", VIEWER),
     ("GET", "/streams/{stream}", VIEWER),
     ("POST", "/streams/{stream}", OPERATOR),
@@ -34,6 +34,8 @@ pub(crate) const ROUTES: [(&str, &str, Option<Role>); 31] = [
     ("DELETE", "/tokens", DEVELOPER),
     ("PATCH", "/tenants/{tenant}", ADMIN),
     ("DELETE", "/tenants/{tenant}/usage", ADMIN),
+    ("GET", "/runtimes", VIEWER),
+    ("POST", "/runtimes/{language}", ADMIN),
     ("GET", "/cluster/jobs", ADMIN),
     ("GET", "/cluster/usage", ADMIN),
     ("GET", "/cluster/usage.csv", ADMIN),

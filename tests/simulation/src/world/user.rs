@@ -72,6 +72,7 @@ impl World {
             version: "1".to_owned(),
             entry: None,
             components: BTreeMap::new(),
+            runtimes: Default::default(),
         };
         decide(Command::AddBundle { tenant: tenant(), upload, bundle });
     }

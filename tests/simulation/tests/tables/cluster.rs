@@ -220,6 +220,7 @@ fn new_record(number: u64, now: Timestamp) -> JobRecord {
         replaces: None,
     };
     JobRecord {
+        runtimes: Default::default(),
         submission,
         components: BTreeMap::new(),
         highest_attempt: 0,

@@ -35,6 +35,7 @@ fn version_of(stated: DeclaredVersion) -> Result<Version, RestError> {
     Ok(Version {
         bundle: stated.jar_id,
         content: content.map_err(|_| RestError::bad_request("content must be 64 hexadecimal digits"))?,
+        rebinds: stated.rebind,
         args: stated.program_args_list,
         env: stated.env,
         parallelism: stated.parallelism,

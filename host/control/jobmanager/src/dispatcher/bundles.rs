@@ -15,6 +15,7 @@ use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::jobs::RunRequest;
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
+use crate::planning::binding::{Binding, bound_runtimes};
 use crate::planning::instance_quotas::{InstanceQuotas, check_parallelism};
 use crate::planning::offers;
 use crate::planning::planner::{Plan, PlanInput};
@@ -27,10 +28,22 @@ impl TenantDispatcher {
     /// Checks and compiles a bundle, stores its bytes, then records it. The same bytes under the same name yield the
     /// same bundle. Returns its id, and warnings for the user.
     pub async fn upload_bundle(&self, sent: BundleUpload) -> Result<(BundleId, Vec<String>), DispatcherError> {
+        Box::pin(self.upload_bundle_with(sent, Binding::Keep)).await
+    }
+
+    /// Like [`Self::upload_bundle`], with a choice of the runtime for unchanged source.
+    pub async fn upload_bundle_with(
+        &self,
+        sent: BundleUpload,
+        binding: Binding,
+    ) -> Result<(BundleId, Vec<String>), DispatcherError> {
         let services = &self.services;
         // A bare component takes its application name from the file name, also when the stored bundle is read again.
         let file_name = BundleId::nearest_file_name(sent.file_name.rsplit(['/', '\\']).next().unwrap_or_default());
         let (bundle, warnings) = services.bundles.read(BundleUpload { file_name: file_name.clone(), ..sent }).await?;
+        // This precedes the measurement, because no tenant pays for compiling the cluster's runtimes.
+        let (bundle, _runtimes) = Box::pin(self.bind_runtimes(bundle, binding)).await?;
+
         let began = Instant::now();
         let checked = services.planner.check(&self.tenant, &bundle).await;
         let compile_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -52,6 +65,7 @@ impl TenantDispatcher {
             version: bundle.manifest.application.version.clone(),
             entry: bundle.manifest.application.entry.clone(),
             components: bundle.components.iter().map(|(name, part)| (name.clone(), part.digest)).collect(),
+            runtimes: bound_runtimes(&bundle),
         };
         let entered = async {
             for (key, bytes) in blobs {

@@ -4,10 +4,12 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use millrace_inspect::Capture;
 use millrace_rest_api::FailedRecords;
-use millrace_types::JobId;
+use millrace_sandbox::{bound_runtime, replace_code};
+use millrace_storage::Component;
+use millrace_types::{Digest, JobId};
 
 use crate::dispatcher::TenantDispatcher;
-use crate::error::DispatcherError;
+use crate::error::{DispatcherError, blocking};
 use crate::job::failed_record_store::{JobFolder, Name};
 
 /// Maximum size of the records in one answer, in bytes.
@@ -60,18 +62,33 @@ impl TenantDispatcher {
 
     /// Returns the parts of the file of `millrace capture`, for the newest record whose id begins with a prefix.
     pub async fn capture(&self, job: JobId, prefix: &str, has_component: bool) -> Result<Vec<Bytes>, DispatcherError> {
-        let json = self.captured_call(job, prefix).await?;
-        let digest = Capture::read(&json).map_err(unreadable)?.0.digest.parse().map_err(unreadable)?;
-        let mut parts = vec![json, Bytes::from_static(b"\n")];
-        if has_component {
-            parts.push(self.services.bundles.component(&self.tenant, digest).await.map_err(|failure| {
-                let why = failure.message;
-                DispatcherError::Gone(format!(
-                    "{why}: upload the job's bundle again, or capture the record without its component"
-                ))
-            })?);
+        let mut json = self.captured_call(job, prefix).await?;
+        let mut capture = Capture::read(&json).map_err(unreadable)?.0;
+        let separator = Bytes::from_static(b"\n");
+        if !has_component {
+            return Ok(vec![json, separator]);
         }
-        Ok(parts)
+
+        let digest = capture.digest.parse().map_err(unreadable)?;
+        let mut component = self.captured_code(digest).await?;
+        // A replay runs without the cluster, so the capture has to contain the runtime.
+        if let Some(runtime) = bound_runtime(&component) {
+            let runtime = self.captured_code(runtime).await?;
+            let joined = blocking(move || Ok(Component::new(replace_code(&component, &runtime).into()))).await?;
+            capture.digest = joined.digest.to_string();
+            json = serde_json::to_vec(&capture).map_err(unreadable)?.into();
+            component = joined.bytes;
+        }
+        Ok(vec![json, separator, component])
+    }
+
+    async fn captured_code(&self, digest: Digest) -> Result<Bytes, DispatcherError> {
+        self.services.bundles.component(&self.tenant, digest).await.map_err(|failure| {
+            let why = failure.message;
+            DispatcherError::Gone(format!(
+                "{why}: upload the job's bundle again, or capture the record without its component"
+            ))
+        })
     }
 
     async fn captured_call(&self, job: JobId, prefix: &str) -> Result<Bytes, DispatcherError> {

@@ -17,6 +17,7 @@ use crate::monitoring::stats::StatsStore;
 use crate::options::JobManagerOptions;
 use crate::planning::bundle_store::BundleStore;
 use crate::planning::planner::Planner;
+use crate::planning::runtime_store::RuntimeStore;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
@@ -29,6 +30,7 @@ pub(crate) struct JobServices {
     pub(crate) options: Arc<JobManagerOptions>,
     pub(crate) records: Records,
     pub(crate) bundles: BundleStore,
+    pub(crate) runtimes: RuntimeStore,
     pub(crate) planner: Planner,
     pub(crate) folders: FolderUsers,
     pub(crate) gateways: Gateways,
@@ -49,7 +51,7 @@ pub(crate) struct JobServices {
 }
 
 millrace_types::prove_once!(JobServices {
-    options, records, bundles, planner, folders, gateways, resources, registry, unready, operations, launcher,
+    options, records, bundles, runtimes, planner, folders, gateways, resources, registry, unready, operations, launcher,
     monitoring, calls, quotas, catalogs, runtime
 }: Send + Sync);
 

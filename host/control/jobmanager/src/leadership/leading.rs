@@ -39,6 +39,7 @@ use crate::monitoring::stats::StatsStore;
 use crate::monitoring::traces::Traces;
 use crate::planning::bundle_store::BundleStore;
 use crate::planning::planner::Planner;
+use crate::planning::runtime_store::RuntimeStore;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
@@ -240,6 +241,7 @@ async fn services(
         options: options.clone(),
         records,
         bundles,
+        runtimes: RuntimeStore::new(blobs.clone(), options.shipped_runtime),
         planner,
         folders,
         gateways,

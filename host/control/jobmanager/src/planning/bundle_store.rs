@@ -8,7 +8,7 @@ use millrace_connector_registry::{ComponentLoader, JobComponents};
 use millrace_graph::GuestCode;
 use millrace_job_core::JobSpec;
 use millrace_protocol::ComponentRef;
-use millrace_sandbox::{CompiledComponent, Sandbox, is_program};
+use millrace_sandbox::{CompileUrgency, CompiledComponent, Sandbox, is_program};
 use millrace_storage::{BlobStore, Bundle, BundleLimits, Manifest, StorageError, read_manifest};
 use millrace_types::{BlobKey, BlobKind, BundleId, Digest, Failure, FailureKind, NodeId, TenantId};
 
@@ -54,23 +54,21 @@ impl BundleStore {
 
     /// Returns the manifest of a stored bundle. That of a bare component depends on the file name in the id.
     pub(crate) async fn manifest(&self, tenant: &TenantId, id: &BundleId) -> Result<Manifest, Failure> {
-        let bytes = self.blob(tenant, BlobKind::Bundle, id.digest()).await?;
+        let key = BlobKey { tenant: tenant.clone(), kind: BlobKind::Bundle, digest: id.digest() };
+        let bytes = self.blobs.get(&key).await.map_err(|error| read_failure(&error))?;
         // The operator may have lowered the limit since the upload.
         read_manifest(&bytes, id.file_name(), &BundleLimits::highest())
             .map_err(|error| Failure::new(FailureKind::Internal, format!("{}: {error}", error.code())))
     }
 
+    /// Reads a tenant's component, or one of the cluster's runtimes.
     pub(crate) async fn component(&self, tenant: &TenantId, digest: Digest) -> Result<Bytes, Failure> {
-        self.blob(tenant, BlobKind::Component, digest).await
+        Box::pin(self.blobs.get_code(tenant, digest)).await.map_err(|error| read_failure(&error))
     }
 
     /// Returns a component that is ready to run; reads and compiles it if necessary.
     pub(crate) async fn compiled(&self, tenant: &TenantId, digest: Digest) -> Result<CompiledComponent, Failure> {
-        if let Some(ready) = self.sandbox.compiled(tenant, &digest) {
-            return Ok(ready);
-        }
-        let bytes = self.component(tenant, digest).await?;
-        self.sandbox.compile(tenant, &digest, bytes).await.map_err(Failure::from)
+        self.sandbox.load(tenant, digest, CompileUrgency::Awaited, |wanted| self.component(tenant, wanted)).await
     }
 
     /// Returns whether a component is a WASI program, without compiling it.
@@ -134,16 +132,16 @@ impl BundleStore {
             graph_digest: spec.graph_digest,
         }
     }
+}
 
-    async fn blob(&self, tenant: &TenantId, kind: BlobKind, digest: Digest) -> Result<Bytes, Failure> {
-        let read = self.blobs.get(&BlobKey { tenant: tenant.clone(), kind, digest }).await;
-        read.map_err(|error| match error {
-            StorageError::Missing { .. } | StorageError::Corrupt { .. } => {
-                Failure::new(FailureKind::Internal, error.to_string()).with_remedy("upload the bundle again")
-            }
-            // The blob may be intact, so report a temporary failure.
-            _ => Failure::new(FailureKind::Storage, error.to_string()),
-        })
+fn read_failure(error: &StorageError) -> Failure {
+    match error {
+        StorageError::Missing { .. } | StorageError::Corrupt { .. } => {
+            Failure::new(FailureKind::Internal, error.to_string()).with_remedy("upload the bundle again")
+        }
+        StorageError::CorruptRuntime { .. } => Failure::new(FailureKind::Internal, error.to_string()),
+        // The blob may be intact, so report a temporary failure.
+        _ => Failure::new(FailureKind::Storage, error.to_string()),
     }
 }
 

@@ -4,11 +4,14 @@
 //! - A stored bundle is a bare component, or a zip of only a manifest and components. Files are inside their components, so
 //!   nothing after the upload depends on how they arrived.
 //! - An upload that has this form already is stored unchanged. For any other, the result depends only on names and contents.
+//!   Only thin components change afterwards, when they are bound to a runtime.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use millrace_sandbox::{ComponentError, add_files, check_entry_point, describe_program, is_program, split_files};
+use millrace_sandbox::{
+    ComponentError, add_files, check_entry_point, describe_program, is_program, is_thin, split_files,
+};
 use millrace_storage::{
     Bundle, BundleError, BundleLimits, Component, ComponentFiles, ComponentSpec, HandMade, MANIFEST_FILE, Manifest,
     digest_of, normalize_path, read_bundle, select_paths, write_bundle,
@@ -21,7 +24,7 @@ use crate::error::DispatcherError;
 #[derive(Debug)]
 pub struct BundleUpload {
     pub file_name: String,
-    /// A zip, a component or a WASI program.
+    /// A zip, a component, a WASI program or a source file.
     pub bytes: Bytes,
     /// Further files for the entry component, with their paths.
     pub attached: Vec<(String, Bytes)>,
@@ -75,6 +78,9 @@ impl BundleUpload {
 pub fn inspect_components(bundle: &Bundle) -> Result<Vec<String>, Failure> {
     let mut warnings = Vec::new();
     for (name, component) in &bundle.components {
+        if is_thin(&component.bytes) {
+            continue;
+        }
         check_entry_point(&component.bytes).map_err(|error| in_component(name, error))?;
 
         // The compiler explains best what is wrong with a damaged module.
@@ -94,7 +100,7 @@ pub(crate) fn in_component(name: &str, error: ComponentError) -> Failure {
     failure
 }
 
-fn rejected(error: &BundleError) -> DispatcherError {
+pub(super) fn rejected(error: &BundleError) -> DispatcherError {
     DispatcherError::Invalid(format!("{}: {error}", error.code()))
 }
 
@@ -158,11 +164,11 @@ fn embed(
             limit: limits.entry_bytes_max,
         }));
     }
-    Ok(Component { digest: digest_of(&bytes), bytes: bytes.into() })
+    Ok(Component::new(bytes.into()))
 }
 
 /// Makes a bundle's bytes match its components.
-fn repack(bundle: &mut Bundle, is_bare: bool, limits: &BundleLimits) -> Result<(), BundleError> {
+pub(super) fn repack(bundle: &mut Bundle, is_bare: bool, limits: &BundleLimits) -> Result<(), BundleError> {
     if is_bare && let Some(component) = bundle.components.values().next() {
         bundle.bytes = component.bytes.clone();
         bundle.digest = component.digest;

@@ -105,6 +105,7 @@ impl TenantTables {
         Ok(Version {
             bundle: self.dispatcher().sql_bundle(version.query.functions.as_deref()).await?,
             content: None,
+            rebinds: false,
             args,
             env: Default::default(),
             parallelism: version.parallelism,

@@ -78,7 +78,7 @@ impl MetadataState {
             return Ok(Applied::nothing());
         }
         let bundle = self.bundle(tenant, &submission.bundle);
-        let components = bundle.ok_or_else(|| Rejection::NoSuchBundle(submission.bundle.clone()))?.components.clone();
+        let bundle = bundle.cloned().ok_or_else(|| Rejection::NoSuchBundle(submission.bundle.clone()))?;
         check_size("the job's arguments, settings and graphs", submission.bytes(), JOB_BYTES_MAX)?;
         let old_bytes = old.bytes();
         let old_blobs = blobs_of(tenant, &old.submission.bundle, &old.components);
@@ -88,7 +88,9 @@ impl MetadataState {
         let Some(state) = self.tenant_mut(tenant) else { return Err(Rejection::NoSuchJob(id)) };
         let Some(job) = state.jobs.get_mut(&id).map(Arc::make_mut) else { return Err(Rejection::NoSuchJob(id)) };
         let mut next = job.clone();
-        (next.submission, next.components) = (submission, components);
+        next.submission = submission;
+        next.components = bundle.components.clone();
+        next.runtimes = bundle.runtimes.clone();
         (next.checkpoints, next.highest_checkpoint) = (checkpoints, highest);
         let bytes = state.unfinished_bytes - old_bytes + next.bytes();
         check_size("all jobs that have not ended", bytes, UNFINISHED_BYTES_PER_TENANT_MAX)?;

@@ -21,6 +21,7 @@ impl MetadataState {
         self.check_active(tenant)?;
         let Some(bundle) = self.bundle(tenant, &job.bundle) else { return Err(Rejection::NoSuchBundle(job.bundle)) };
         let components = bundle.components.clone();
+        let runtimes = bundle.runtimes.clone();
         // Job ids are unique in the whole cluster, since tasks and slots are identified by them.
         if self.tenants.values().any(|owner| owner.jobs.contains_key(&job.id)) {
             return Err(Rejection::JobExists(job.id));
@@ -45,6 +46,7 @@ impl MetadataState {
             spared: replaced.map(|replaced| replaced.spared.clone()).unwrap_or_default(),
             has_progressed: false,
             components,
+            runtimes,
             highest_attempt: 0,
             attempts: Vec::new(),
             takeovers: Vec::new(),

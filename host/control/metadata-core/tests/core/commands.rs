@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::support::{
-    add_bundle, blob, bundle, complete_upgrade, done, job_id, set_checkpoints, set_status, status_command, submission,
-    tenant,
+    add_bundle, blob, blobs, bundle, complete_upgrade, digest, done, job_id, set_checkpoints, set_status,
+    status_command, submission, tenant,
 };
 use bytes::Bytes;
 use millrace_metadata_core::limits::{TAKEOVER_REASON_BYTES_MAX, VERTICES_PER_JOB_MAX};
@@ -83,6 +83,27 @@ fn blobs_stay_while_a_bundle_or_a_running_job_needs_them() {
     let free = vec![blob(&tenant, BlobKind::Bundle, 1), blob(&tenant, BlobKind::Component, 7)];
     assert_eq!(ended.condemned, free, "component 8 belongs to the other bundle, too");
     assert_eq!(state.condemned().cloned().collect::<Vec<_>>(), free);
+}
+
+#[test]
+fn a_runtime_is_used_until_its_last_bundle_and_unfinished_job_are_gone() {
+    let mut state = MetadataState::default();
+    let tenant = tenant(0);
+    let mut thin = bundle(1, &[7]);
+    thin.runtimes.insert("c7".to_owned(), digest(9));
+
+    let begun = done(&mut state, Command::BeginUpload { tenant: tenant.clone(), blobs: blobs(&tenant, 1, &[7]) });
+    let Response::Upload(upload) = begun.response else { panic!("{begun:?}") };
+    done(&mut state, Command::AddBundle { tenant: tenant.clone(), upload, bundle: thin.clone() });
+    assert!(state.used_runtimes().contains(&digest(9)));
+
+    done(&mut state, Command::AddJob { tenant: tenant.clone(), job: Box::new(submission(1, 1)) });
+    done(&mut state, Command::RemoveBundle { tenant: tenant.clone(), bundle: thin.id });
+    assert!(state.used_runtimes().contains(&digest(9)));
+
+    set_status(&mut state, &tenant, 1, JobStatus::Running, 10);
+    set_status(&mut state, &tenant, 1, JobStatus::Finished, 20);
+    assert!(state.used_runtimes().is_empty());
 }
 
 #[test]

@@ -107,6 +107,7 @@ fn story(wild: &Wild) -> Vec<Command> {
         version: wild.text(2),
         entry: Some(wild.text(3)),
         components: BTreeMap::from([(wild.text(3), digest(2))]),
+        runtimes: Default::default(),
     };
     let submission = JobSubmission {
         id: job,

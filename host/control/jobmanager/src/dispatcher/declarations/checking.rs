@@ -50,7 +50,7 @@ impl TenantDispatcher {
             }
         }
         // A missing bundle that both versions have is about to be uploaded again.
-        match declaration.running().filter(|run| run.version.bundle != to.bundle || self.bundle(&to.bundle).is_ok()) {
+        match declaration.running().filter(|run| !run.version.has_same_code(to) || self.bundle(&to.bundle).is_ok()) {
             Some(run) => self.check_way_back(name, run).await.map(|()| plan),
             None => Ok(plan),
         }

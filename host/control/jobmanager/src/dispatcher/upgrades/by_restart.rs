@@ -27,6 +27,7 @@ fn run_of(info: &JobInfo) -> Run {
     let version = Version {
         bundle: submission.bundle.clone(),
         content: None,
+        rebinds: false,
         args: submission.args.clone(),
         env: submission.env.variables.clone(),
         parallelism: Some(submission.default_parallelism),
