@@ -2,5 +2,6 @@
 
 mod features;
 mod projects;
+mod source_commands;
 mod tutorial;
 mod variables;

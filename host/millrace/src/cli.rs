@@ -13,6 +13,7 @@ mod mirror;
 mod program;
 mod project;
 mod run;
+mod runtimes;
 mod sql;
 mod top;
 mod upgrade;
@@ -40,6 +41,7 @@ pub(crate) use mirror::Mirror;
 pub(crate) use program::{Check, ProgramArgs};
 pub(crate) use project::{Build, BuildWheels, Dev, Language, New, UpdateSdk};
 pub(crate) use run::Run;
+pub(crate) use runtimes::{Runtimes, RuntimesAction};
 pub(crate) use sql::Sql;
 pub(crate) use top::Top;
 pub(crate) use upgrade::Upgrade;
@@ -76,7 +78,7 @@ pub(crate) enum Command {
     Application(Application),
     /// Start, inspect or stop a cluster on YARN.
     Yarn(Yarn),
-    /// Upload a bundle or a WASI program, run it as a job and show its progress until it ends.
+    /// Upload a bundle, a source file or a WASI program, run it as a job and show its progress until it ends.
     Run(Run),
     /// Check on sample input that a WASI program's output does not depend on batch boundaries.
     Check(Check),
@@ -121,6 +123,8 @@ pub(crate) enum Command {
     Secret(Secret),
     /// Manage the JobManager group, drain TaskManagers, and back up or restore metadata.
     Cluster(Cluster),
+    /// List, install and build the Python and JavaScript runtimes that a cluster supplies.
+    Runtimes(Runtimes),
     /// Save a cluster's address and token, and make it the default cluster.
     Login(Login),
     /// Remove a saved cluster and its token.
@@ -139,7 +143,7 @@ pub(crate) enum Command {
     Build(Build),
     /// Compile a Python project's NumPy and pydantic 2 for WebAssembly, and cache them.
     BuildWheels(BuildWheels),
-    /// Build a project, run it, and replace the running code whenever a file is saved.
+    /// Run a project or a source file, and replace the running code whenever a file is saved.
     Dev(Dev),
     /// Print the effective configuration.
     Config(Config),
@@ -329,7 +333,7 @@ pub(crate) struct TaskManager {
   millrace application target/bundles/wordcount.mrb -p 4 --data-dir wc --file-root /data \\
     -- --input /data/book.txt --output /data/counts")]
 pub(crate) struct Application {
-    /// The bundle, or a single Wasm component.
+    /// The bundle, Python or JavaScript source, or a single Wasm component.
     pub(crate) bundle: PathBuf,
     /// The parallelism of operators that do not set their own.
     #[arg(short = 'p', long)]
@@ -364,7 +368,7 @@ pub(crate) struct List {
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace info target/bundles/wordcount.mrb -- --input book.txt --output counts")]
 pub(crate) struct Info {
-    /// The bundle, a single Wasm component, or a WASI program.
+    /// The bundle, Python or JavaScript source, a single Wasm component, or a WASI program.
     pub(crate) bundle: PathBuf,
     /// The parallelism of operators that do not set their own.
     #[arg(short = 'p', long, default_value_t = 1)]

@@ -30,6 +30,7 @@ mod own_cluster;
 mod prompt;
 pub(crate) mod replay;
 pub(crate) mod run;
+pub(crate) mod runtimes;
 pub(crate) mod savepoint;
 pub(crate) mod savepoints;
 pub(crate) mod secret;

@@ -49,6 +49,7 @@ fn main() -> ExitCode {
         Command::Files(options) => commands::block_on(commands::files::run(options)),
         Command::Secret(options) => commands::block_on(commands::secret::run(options)),
         Command::Cluster(options) => commands::block_on(commands::cluster::run(options)),
+        Command::Runtimes(options) => commands::block_on(commands::runtimes::run(options)),
         Command::Login(options) => commands::block_on(commands::login::run(options)),
         Command::Logout(options) => commands::login::forget(&options),
         Command::Token(options) => commands::block_on(commands::token::run(options)),

@@ -19,6 +19,7 @@ use millrace_tests::{checkpoints, wait};
 use reqwest::Method;
 use serde_json::json;
 
+use crate::cli::commands::succeeds;
 use crate::hosting::customer_server::{CustomerServer, PASSWORD};
 use crate::state::object_storage::stored_in;
 
@@ -115,6 +116,7 @@ async fn a_customer_needs_only_a_url_and_a_token() -> Result<()> {
     let mut cluster = Processes::start_group_with(Access::hosted(), &data, 3, 1, 2, &arguments).await?;
     let leader = cluster.leader().await?;
     let address = cluster.job_managers[(leader + 1) % 3].rest.clone();
+    succeeds(folder.path(), &["runtimes", "install", "python", "-m", &address, "--token", ADMIN])?;
     let user = User::new(&address, &welcome(&User::new(&address, ADMIN)?, "acme", &server).await?)?;
 
     let archive = first_day(&user, &bundle).await?;

@@ -31,6 +31,9 @@ pub(crate) struct Apply {
     /// Like --dry-run, but exit with status 3 if the cluster differs from the file.
     #[arg(long)]
     pub(crate) check: bool,
+    /// Use the cluster's current Python or JavaScript runtime even if the source is unchanged.
+    #[arg(long, conflicts_with_all = ["dry_run", "check"])]
+    pub(crate) rebind: bool,
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
 }

@@ -49,7 +49,7 @@ pub(crate) struct Replay {
     /// Run this bundle instead of the captured code.
     #[arg(long, value_name = "BUNDLE")]
     pub(crate) bundle: Option<PathBuf>,
-    /// If --bundle is a WASI program: a file or directory that it can read; may be repeated.
+    /// If --bundle is a WASI program or a source file: a file or directory that it can read; may be repeated.
     #[arg(long, value_name = "PATH", requires = "bundle")]
     pub(crate) attach: Vec<PathBuf>,
     #[command(flatten)]

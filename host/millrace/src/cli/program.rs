@@ -75,7 +75,7 @@ pub(crate) struct ProgramArgs {
     /// The version of the protocol for calls and answers. Defaults to 1.
     #[arg(long, value_name = "VERSION")]
     protocol: Option<String>,
-    /// Upload a file or directory with the program, which can read it in /; may be repeated.
+    /// Upload a file or directory with the program or source file, which can read it in /; may be repeated.
     #[arg(long, value_name = "PATH")]
     pub(crate) attach: Vec<PathBuf>,
 }

@@ -62,14 +62,27 @@ pub(crate) struct Build {
     /// Skip the build commands and package the existing files.
     #[arg(long)]
     pub(crate) no_build: bool,
+    /// Include the Python or JavaScript runtime in the bundle, even if millrace.toml has `thin = true`.
+    #[arg(long)]
+    pub(crate) self_contained: bool,
+}
+
+impl Build {
+    /// Returns the default options for a project.
+    pub(crate) fn of(project: PathBuf) -> Self {
+        Self { project, output: None, no_build: false, self_contained: false }
+    }
 }
 
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  millrace dev my-app -- --input lines.txt --output counts")]
 pub(crate) struct Dev {
-    /// The project directory, which contains millrace.toml.
+    /// The project directory, which contains millrace.toml, or Python or JavaScript source.
     #[arg(default_value = ".")]
     pub(crate) project: PathBuf,
+    /// Upload and watch a further file or directory, such as a module that the source imports; may be repeated.
+    #[arg(long, value_name = "PATH")]
+    pub(crate) attach: Vec<PathBuf>,
     /// REST address of the cluster to run on. By default, the command starts a temporary cluster.
     #[arg(short = 'm', long, value_name = "HOST:PORT")]
     pub(crate) jobmanager: Option<String>,

@@ -11,18 +11,19 @@ use super::{ClusterArgs, StateArgs};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
+  millrace run app.py -- --input book.txt --output counts
   millrace run target/bundles/wordcount.mrb -- --input book.txt --output counts
   millrace run -p 4 -d target/bundles/flights.mrb -- --input flights.csv --output delays
   millrace run wordcount.mrb --upload book.txt --download counts -- --input book.txt --output counts
   millrace run filter.wasm --from events.jsonl --to out/
   millrace run count.wasm --from stream:orders --key user --to stream:counts
 
-A WASI program gets a temporary cluster if none is named or running.
+Source or a WASI program gets a temporary cluster if none is named or running.
 
 Local paths in the application's arguments are made absolute before the job is submitted. This applies to values \
 that start with ./ or ../, and to arguments named input, output, path, dir or file.")]
 pub(crate) struct Run {
-    /// The bundle, a single Wasm component, or a WASI program.
+    /// The bundle, Python or JavaScript source (one file or a ZIP), a single Wasm component, or a WASI program.
     pub(crate) bundle: PathBuf,
     /// The parallelism of operators that do not set their own.
     #[arg(short = 'p', long)]
@@ -44,6 +45,9 @@ pub(crate) struct Run {
     /// are replaced with a temporary path on the cluster.
     #[arg(long, value_name = "PATH", conflicts_with = "detached", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) download: Vec<String>,
+    /// Use the cluster's current Python or JavaScript runtime even if the source is unchanged.
+    #[arg(long)]
+    pub(crate) rebind: bool,
     #[command(flatten)]
     pub(crate) variables: VariableArgs,
     #[command(flatten)]

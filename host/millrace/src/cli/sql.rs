@@ -39,7 +39,7 @@ pub(crate) struct Sql {
     /// Define a variable to substitute in SQL string literals; may be repeated.
     #[arg(long = "var", value_name = "NAME=VALUE")]
     pub(crate) variables: Vec<String>,
-    /// A project or bundle that provides user-defined functions for CREATE FUNCTION.
+    /// A project, bundle or source file that provides user-defined functions for CREATE FUNCTION.
     #[arg(long, value_name = "PATH")]
     pub(crate) functions: Option<PathBuf>,
     /// Use a temporary local cluster, even if another cluster is selected or running.

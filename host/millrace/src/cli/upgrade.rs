@@ -19,7 +19,7 @@ running job are reused, unless they are overridden. Any --env replaces all of th
 pub(crate) struct Upgrade {
     /// The job id, or a unique prefix of it.
     pub(crate) job: String,
-    /// The new bundle, a single Wasm component, or a WASI program.
+    /// The new bundle, Python or JavaScript source, a single Wasm component, or a WASI program.
     pub(crate) bundle: PathBuf,
     /// New parallelism of operators that do not set their own.
     #[arg(short = 'p', long)]
@@ -43,6 +43,9 @@ pub(crate) struct Upgrade {
     /// to 5 min.
     #[arg(long, value_name = "DURATION", value_parser = millrace_types::parse_duration_ms)]
     pub(crate) timeout: Option<u64>,
+    /// Use the cluster's current Python or JavaScript runtime even if the source is unchanged.
+    #[arg(long)]
+    pub(crate) rebind: bool,
     #[command(flatten)]
     pub(crate) variables: VariableArgs,
     /// Remove all of the job's environment variables.

@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use millrace_client::Client;
-use millrace_client::api::{DeclarationPlan, DeclarationRequest, DeclaredJob};
+use millrace_client::api::{DeclarationPlan, DeclarationRequest, DeclaredJob, UploadQuery};
 use millrace_types::JobStatus;
 use serde_json::{Value, json};
 
 use crate::cli::Apply;
-use crate::commands::uploading::upload_packed;
+use crate::commands::uploading::{pack, send};
 use crate::commands::{client, print_json};
 use crate::progress::{Progress, println_stdout};
 use file::{Declared, Wanted};
@@ -86,9 +86,20 @@ async fn apply(options: &Apply, is_dry: bool, steps: &mut Vec<Step>) -> Result<(
     let is_left = |job: &&DeclaredJob| jobs.get(&job.name).is_none_or(Option::is_none);
     let left: Vec<_> = known.iter().filter(is_left).filter(|job| runs(job) || job.state.is_some()).collect();
     jobs.extend(left.iter().filter(|job| runs(job)).map(|job| (job.name.clone(), None)));
-    for (name, wanted) in jobs {
+    for (name, mut wanted) in jobs {
+        let refused = || format!("nothing was changed: job {name}");
+
+        // The plan depends on the runtime that the upload binds.
+        if let Some(wanted) = &mut wanted
+            && wanted.is_thin
+            && options.rebind
+        {
+            wanted.version.rebind = true;
+            upload(&client, wanted, None, &progress).await.with_context(refused)?;
+        }
+
         let plan = client.preview_declaration(&owner, &name, &request(wanted.as_ref())).await;
-        let plan = plan.with_context(|| format!("nothing was changed: job {name}"))?;
+        let plan = plan.with_context(refused)?;
         let job = known.iter().find(|job| job.name == name).cloned();
         let result = if plan.action == "keep" { "unchanged" } else { "planned" };
         steps.push(Step { name, wanted, plan, job, result });
@@ -100,15 +111,12 @@ async fn apply(options: &Apply, is_dry: bool, steps: &mut Vec<Step>) -> Result<(
     if is_dry {
         return Ok(());
     }
-    for step in steps.iter().filter(|step| step.changes()) {
-        let Some(wanted) = &step.wanted else { continue };
+    for step in steps.iter_mut().filter(|step| step.changes()) {
+        let Some(wanted) = &mut step.wanted else { continue };
         let refused = || format!("nothing was changed: job {}", step.name);
-        let uploaded = upload_packed(&client, &wanted.bundle, &wanted.attach, &progress).await.with_context(refused)?;
-        ensure!(
-            uploaded.id == wanted.version.jar_id.to_string(),
-            "{} has just changed on disk, so the plan is out of date\nRerun `millrace apply`.",
-            wanted.bundle.display()
-        );
+        if !wanted.version.rebind {
+            upload(&client, wanted, step.job.as_ref(), &progress).await.with_context(refused)?;
+        }
         // Now that the cluster has the bundle, this also builds the job's graph.
         client.preview_declaration(&owner, &step.name, &request(Some(wanted))).await.with_context(refused)?;
     }
@@ -118,6 +126,21 @@ async fn apply(options: &Apply, is_dry: bool, steps: &mut Vec<Step>) -> Result<(
         say(&step.outcome());
     }
     progress.done();
+    Ok(())
+}
+
+/// Uploads a job's bundle, and replaces the expected id with the one that the cluster has assigned.
+async fn upload(client: &Client, wanted: &mut Wanted, job: Option<&DeclaredJob>, progress: &Progress) -> Result<()> {
+    let (bundle, warnings) = pack(&wanted.bundle, &wanted.attach)?;
+    ensure!(
+        bundle.digest == wanted.version.jar_id.digest(),
+        "{} has just changed on disk, so the plan is out of date\nRerun `millrace apply`.",
+        wanted.bundle.display()
+    );
+
+    let query = UploadQuery { rebind: wanted.version.rebind, job: job.and_then(|job| job.job_id.clone()) };
+    let uploaded = send(client, &wanted.bundle, bundle.bytes, warnings, &query, progress).await?;
+    wanted.version.jar_id = uploaded.id.parse()?;
     Ok(())
 }
 

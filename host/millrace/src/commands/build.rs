@@ -6,6 +6,7 @@ mod compilers;
 mod component;
 pub(super) mod files;
 mod loading;
+pub(crate) mod local_runtimes;
 mod packages;
 mod programs;
 mod runtimes;
@@ -18,8 +19,8 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
 use millrace_core::settings::{self, Settings, Test};
-use millrace_sandbox::{InspectLimits, add_files, inspect_component, is_program};
-use millrace_storage::{ComponentSpec, Manifest, Runtime, Values, write_bundle};
+use millrace_sandbox::{InspectLimits, add_files, inspect_component, is_program, is_thin};
+use millrace_storage::{ComponentSpec, EMPTY_COMPONENT, Manifest, Runtime, SdkVersion, Values, write_bundle};
 use millrace_types::format_bytes;
 
 use self::compilers::Call;
@@ -84,13 +85,16 @@ pub(super) fn bundle(options: &Build, test: Option<&ForTest>) -> Result<PathBuf>
     let mut components = BTreeMap::new();
     for (name, spec) in &manifest.components {
         let test = test.filter(|_| manifest.builder() == Some(name));
-        let component = component(&project, name, spec, edition, options.no_build, test)
+        let component = component(&project, name, spec, edition, options, test)
             .with_context(|| format!("the component \"{name}\""))?;
         components.insert(name.clone(), component);
     }
-    // Only the build needs the field, and a cluster of an earlier release would refuse this value.
-    for spec in manifest.components.values_mut() {
+    for (name, spec) in &mut manifest.components {
+        // Only the build needs these values, and a cluster of an earlier release would refuse them.
         spec.runtime.take_if(|runtime| *runtime == Runtime::Sql);
+        spec.thin = false;
+
+        spec.sdk_version = is_thin(&components[name]).then(SdkVersion::of_this_release);
     }
     let bundle = write_bundle(&manifest, &components)?;
     let folder = options.output.clone().unwrap_or_else(|| project.join("target/bundles"));
@@ -105,14 +109,14 @@ fn component(
     name: &str,
     spec: &ComponentSpec,
     edition: Option<u16>,
-    no_build: bool,
+    options: &Build,
     test: Option<&ForTest>,
 ) -> Result<Bytes> {
     let folder = project.join(spec.folder.as_deref().unwrap_or_default());
     let mut artifact = folder.join(spec.artifact.as_deref().unwrap_or(&spec.path));
     if let Some(command) = &spec.build {
         let call = compilers::call(&folder, command, name, spec)?;
-        if !no_build {
+        if !options.no_build {
             // Some compilers do not create their output folder.
             if let Some(folder) = call.artifact.parent() {
                 std::fs::create_dir_all(folder)?;
@@ -123,14 +127,26 @@ fn component(
     }
     let mut files = attached(&folder, spec, edition, test)?;
     let mut bytes = if let Some(runtime) = spec.runtime {
-        let progress = Progress::new(false);
-        progress.set_step("building the runtime");
-        let bytes = runtimes::make(&folder, runtime, &mut files)?;
+        let has_extensions =
+            runtime == Runtime::Python && files.iter().any(|(name, content)| files::is_extension_module(name, content));
+        let needs_own_runtime = has_extensions || runtime == Runtime::Sql;
+
+        // A thin bundle omits the runtime, but the check below and a standalone cluster on this machine need it.
+        let bytes = if needs_own_runtime {
+            let progress = Progress::new(false);
+            progress.set_step("building the runtime");
+            runtimes::make(&folder, runtime, &mut files)?
+        } else {
+            local_runtimes::obtain(&folder, runtime)?
+        };
         if test.is_none() {
+            let progress = Progress::new(false);
             progress.set_step("loading the packages");
             loading::check(&folder, runtime, &bytes, &files)?;
         }
-        bytes
+
+        let omits_runtime = spec.thin && !options.self_contained && !needs_own_runtime;
+        if omits_runtime { EMPTY_COMPONENT.to_vec() } else { bytes }
     } else {
         let bytes = std::fs::read(&artifact).with_context(|| {
             format!(

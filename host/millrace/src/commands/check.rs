@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 
 use anyhow::{Context, Result, bail, ensure};
-use millrace_client::api::RunRequest;
+use millrace_client::api::{RunRequest, UploadQuery};
 use millrace_client::{Client, ClientOptions};
 use millrace_connector_api::PLACEHOLDER;
 use millrace_types::BATCH_BYTES;
@@ -50,7 +50,8 @@ async fn check(options: &Check) -> Result<()> {
     let cluster = OwnCluster::start_for_command(1, capabilities, &[], &CLUSTER_OPTIONS).await?;
     let client = Client::new(&cluster.address, &ClientOptions::default())?;
     let progress = Progress::new(false);
-    let bundle = upload(&client, &options.bundle, &options.program.attach, &progress).await?.id;
+    let bundle =
+        upload(&client, &options.bundle, &options.program.attach, &UploadQuery::default(), &progress).await?.id;
 
     let mut program = options.program.clone();
     program.from = Some(sample.path().display().to_string());

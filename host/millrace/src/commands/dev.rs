@@ -1,4 +1,4 @@
-//! `millrace dev`: builds a project, runs it, and replaces the running code at each save.
+//! `millrace dev`: runs a project or a source file, and replaces the running code at each save.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result};
-use millrace_client::api::{RunRequest, UpgradeRequest};
+use millrace_client::api::{RunRequest, UpgradeRequest, UploadQuery};
 use millrace_client::{Client, ClientOptions};
 
 use crate::cli::{Build, Dev};
@@ -23,8 +23,6 @@ use crate::text;
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 /// Maximum number of files in a project. With more, the folder is probably not a single project.
 const FILES_MAX: usize = 20_000;
-/// Folders that compilers and package managers write to. Hidden folders are skipped too.
-const WRITTEN: [&str; 3] = ["target", "node_modules", "__pycache__"];
 
 /// A sink shows its rows at checkpoints, so a job has them often unless the user says otherwise.
 const CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
@@ -41,6 +39,7 @@ pub(crate) async fn run(options: Dev) -> Result<()> {
     ));
     let mut session = Session {
         client: Client::new(address, &ClientOptions::default())?,
+        attached: options.attach.clone(),
         args: absolute_arguments(&options.args, &folder),
         env: options.variables.to_map(),
         parallelism: options.parallelism.map(i64::from),
@@ -91,6 +90,12 @@ fn print_error(error: &anyhow::Error) {
 type Sources = BTreeMap<PathBuf, SystemTime>;
 
 fn sources(project: &Path, data: &[PathBuf]) -> Result<Sources> {
+    if let Ok(about) = project.metadata()
+        && about.is_file()
+    {
+        return Ok(Sources::from([(project.to_owned(), about.modified()?)]));
+    }
+
     let mut found = BTreeMap::new();
     let mut folders = vec![project.to_owned()];
     while let Some(folder) = folders.pop() {
@@ -99,7 +104,7 @@ fn sources(project: &Path, data: &[PathBuf]) -> Result<Sources> {
         for entry in entries.flatten() {
             let path = entry.path();
             let name = entry.file_name().to_string_lossy().into_owned();
-            if name.starts_with('.') || WRITTEN.contains(&name.as_str()) || data.contains(&path) {
+            if build::files::belongs_to_tools(&name) || data.contains(&path) {
                 continue;
             }
             let Ok(about) = path.metadata() else { continue };
@@ -120,6 +125,7 @@ fn sources(project: &Path, data: &[PathBuf]) -> Result<Sources> {
 
 struct Session {
     client: Client,
+    attached: Vec<PathBuf>,
     args: Vec<String>,
     env: BTreeMap<String, String>,
     parallelism: Option<i64>,
@@ -139,7 +145,11 @@ impl Session {
         seen: &mut Option<Sources>,
     ) -> Result<(String, Instant)> {
         loop {
-            let now = sources(project, data)?;
+            let mut now = sources(project, data)?;
+            for path in &self.attached {
+                now.extend(sources(path, data)?);
+            }
+
             if seen.as_ref() != Some(&now) {
                 *seen = Some(now);
                 let began = Instant::now();
@@ -161,9 +171,15 @@ impl Session {
     }
 
     async fn build(&self, project: &Path) -> Result<String> {
-        let options = Build { project: project.to_owned(), output: None, no_build: false };
-        let bundle = tokio::task::spawn_blocking(move || build::bundle(&options, None)).await??;
-        Ok(upload(&self.client, &bundle, &[], &Progress::new(true)).await?.id)
+        let bundle = if project.is_dir() {
+            let options = Build::of(project.to_owned());
+            tokio::task::spawn_blocking(move || build::bundle(&options, None)).await??
+        } else {
+            project.to_owned()
+        };
+
+        let query = UploadQuery { rebind: false, job: self.job.clone() };
+        Ok(upload(&self.client, &bundle, &self.attached, &query, &Progress::new(true)).await?.id)
     }
 
     /// Starts a job, or upgrades the running job.
@@ -252,5 +268,8 @@ mod tests {
         let data = ["counts", "in.txt"].map(|name| folder.path().join(name));
         let found = sources(folder.path(), &data).unwrap();
         assert_eq!(found.into_keys().collect::<Vec<_>>(), [folder.path().join("src/app.ts")]);
+
+        let file = folder.path().join("src/app.ts");
+        assert_eq!(sources(&file, &data).unwrap().into_keys().collect::<Vec<_>>(), [file]);
     }
 }

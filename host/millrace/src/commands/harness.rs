@@ -1,6 +1,7 @@
 //! `millrace test-harness`: run by the test tools of other languages (`sdk/core/src/harness.rs`).
 
 mod built;
+mod source;
 
 use std::io::{BufRead, BufReader, stdin, stdout};
 use std::path::Path;
@@ -10,6 +11,7 @@ use millrace_core::harness::{Run, conclude, serve};
 use millrace_storage::Values;
 
 use super::build;
+use super::uploading::pack;
 
 /// Set this variable to run a project's tests on its built component.
 const BUILT: &str = "MILLRACE_TEST_BUILT";
@@ -20,6 +22,9 @@ pub(crate) fn run() -> Result<()> {
     input.read_line(&mut line)?;
     let folder = std::env::current_dir()?;
     let project = folder.ancestors().find(|folder| folder.join("millrace.toml").is_file());
+    let source_file = source::find(&folder);
+    let project = project.or(source_file.as_deref());
+
     let outcome = match prepare(&line, project, &folder) {
         Ok((run, is_exact))
             if run.check.is_some()
@@ -30,7 +35,8 @@ pub(crate) fn run() -> Result<()> {
             return serve(&run, is_exact, input, stdout()).map_err(|error| anyhow!("{error}"));
         }
         Ok((run, is_exact)) => {
-            let project = project.context("tests of the built component must run in the project directory");
+            let project = project
+                .context("tests of the built component must run in the project directory, or beside app.py or app.js");
             project.and_then(|project| built::run(project, &run, is_exact))
         }
         Err(error) => Err(error),
@@ -46,6 +52,13 @@ fn prepare(line: &str, project: Option<&Path>, folder: &Path) -> Result<(Run, bo
         let is_exact = run.has_exact_values.unwrap_or_default();
         return Ok((run, is_exact));
     };
+    if project.is_file() {
+        let (bundle, _) = pack(project, &[])?;
+        run.edition = run.edition.or(bundle.manifest.application.edition);
+        let is_exact = run.has_exact_values.unwrap_or(true);
+        return Ok((run, is_exact));
+    }
+
     let manifest = build::manifest(project)?;
     run.edition = run.edition.or(manifest.application.edition);
 

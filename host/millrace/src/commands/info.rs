@@ -15,6 +15,7 @@ use millrace_types::{JobId, SandboxLimits, TenantId, format_bytes};
 use serde_json::json;
 
 use crate::cli::Info;
+use crate::commands::build::local_runtimes;
 use crate::commands::uploading::pack;
 use crate::commands::{offline, print_json};
 use crate::programs::job_arguments;
@@ -24,7 +25,9 @@ use crate::progress::{Progress, explain_if_slow, plural, println_stdout};
 const LISTED_FILES_MAX: usize = 20;
 
 pub(crate) async fn run(options: Info) -> Result<()> {
-    let (bundle, mut warnings) = pack(&options.bundle, &[])?;
+    let (mut bundle, mut warnings) = pack(&options.bundle, &[])?;
+    let as_uploaded = bundle.clone();
+    local_runtimes::add_to(&mut bundle)?;
     warnings.extend(inspect_components(&bundle)?);
     Progress::new(true).warnings(&warnings);
 
@@ -45,7 +48,8 @@ pub(crate) async fn run(options: Info) -> Result<()> {
                     eprintln!("Compiling the bundle. Later commands reuse the compiled code.");
                 }
             };
-            Some(explain_if_slow(sandbox.compile(&tenant, &component.digest, component.bytes.clone()), explain).await?)
+            let compiling = local_runtimes::compile(&sandbox, &component.digest, component.bytes.clone());
+            Some(explain_if_slow(compiling, explain).await?)
         }
         None => None,
     };
@@ -72,7 +76,7 @@ pub(crate) async fn run(options: Info) -> Result<()> {
         let plan = plan_of(&plan.job_graph, JobId::from_bytes([0; 16]), &plan.stream_graph.name);
         return print_json(&PlanResponse { plan });
     }
-    describe_bundle(&bundle);
+    describe_bundle(&as_uploaded);
     describe_graph(&plan.job_graph);
     Ok(())
 }
@@ -123,6 +127,9 @@ fn describe_bundle(bundle: &Bundle) {
     for (name, component) in &bundle.components {
         let entry = if application.entry.as_deref() == Some(name) { ", entry" } else { "" };
         println_stdout(&format!("Component    {name} ({}{entry})", format_bytes(component.bytes.len() as u64)));
+    }
+    for (name, runtime) in local_runtimes::thin_components(bundle) {
+        println_stdout(&format!("Runtime      {} for {name}, supplied by the cluster", runtime.name()));
     }
     let asked = &bundle.manifest.capabilities;
     for (what, names) in [("environment", &asked.env), ("HTTP", &asked.http), ("sockets", &asked.sockets)] {

@@ -20,7 +20,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use millrace_client::api::{MirroredState, PlanRequest, RunRequest};
+use millrace_client::api::{MirroredState, PlanRequest, RunRequest, UploadQuery};
 use millrace_client::{Client, ClientError};
 use millrace_connector_api::{AccessPolicy, ConnectorError};
 use serde_json::json;
@@ -421,7 +421,7 @@ async fn upload_bundle(client: &Client, plan: &Plan, progress: &Progress) -> Res
     let folder = tempfile::tempdir()?;
     let path = folder.path().join("mirror.mrb");
     std::fs::write(&path, plan.bundle()?)?;
-    Ok(upload(client, &path, &[], progress).await?.id)
+    Ok(upload(client, &path, &[], &UploadQuery::default(), progress).await?.id)
 }
 
 /// Starts the job, from the newest checkpoint or savepoint that an earlier one has left.

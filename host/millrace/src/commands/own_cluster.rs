@@ -10,7 +10,8 @@ use millrace_client::api::TenantGrants;
 use millrace_client::{Client, ClientOptions};
 use millrace_storage::{BundleLimits, Capabilities};
 
-use super::build;
+use super::build::{self, local_runtimes};
+use super::uploading::pack;
 use crate::cli::ClusterArgs;
 use crate::clusters;
 use crate::config::{BUNDLE_MAX, COMPILE_CACHE, COMPILE_PREPARE};
@@ -30,11 +31,17 @@ pub(super) struct OwnCluster {
 
 impl OwnCluster {
     /// Starts the cluster, and grants a project what its manifest asks for, and further origins: the user wrote both.
+    /// The project is a directory, a source file or a ZIP of sources.
     pub(super) async fn start(project: &Path, slots: u32, origins: &[String]) -> Result<Self> {
-        let own = Self::spawn(slots, |_| {})?;
-        // A manifest that cannot be read is reported by the build.
-        let wanted = build::manifest(project).map(|manifest| manifest.capabilities).unwrap_or_default();
-        own.grant(wanted, origins).await
+        let wanted = if project.is_file() {
+            let (bundle, _) = pack(project, &[])?;
+            local_runtimes::prepare_for(&bundle)?;
+            bundle.manifest.capabilities
+        } else {
+            // A manifest that cannot be read is reported by the build.
+            build::manifest(project).map(|manifest| manifest.capabilities).unwrap_or_default()
+        };
+        Self::spawn(slots, |_| {})?.grant(wanted, origins).await
     }
 
     /// Starts a cluster that survives Ctrl-C but not this thread. Each of `options` is `KEY=VALUE`.

@@ -12,10 +12,11 @@ use millrace_inspect::{Capture, CapturedCall};
 use millrace_sandbox::{GuestEnvironment, GuestError, OpenSpec, OperatorInstance, OperatorSpec};
 use millrace_sdk::testing::{ReplayHost, Replayed};
 use millrace_types::{
-    BATCH_BYTES, Digest, Failure, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, SandboxLimits, TenantId, TimerClock,
+    BATCH_BYTES, Digest, Failure, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, SandboxLimits, TimerClock,
 };
 
 use crate::cli::Replay;
+use crate::commands::build::local_runtimes;
 use crate::commands::offline;
 use crate::commands::uploading::pack;
 use crate::progress::{Progress, print_json_text, println_stdout};
@@ -27,7 +28,10 @@ pub(crate) async fn run(options: Replay) -> Result<()> {
     let (mut capture, component) = Capture::read(&file).with_context(unreadable)?;
     let (digest, bytes) = match &options.bundle {
         Some(path) => {
-            let mut components = pack(path, &options.attach)?.0.components;
+            let (mut bundle, _) = pack(path, &options.attach)?;
+            local_runtimes::add_to(&mut bundle)?;
+
+            let mut components = bundle.components;
             let only = (components.len() == 1).then(|| components.pop_first()).flatten().map(|(_, only)| only);
             let found = only.or_else(|| components.remove(&capture.component));
             let found = found.with_context(|| format!("the bundle has no component \"{}\"", capture.component))?;
@@ -44,7 +48,7 @@ pub(crate) async fn run(options: Replay) -> Result<()> {
     let progress = Progress::new(options.json);
     progress.set_step("compiling the component");
     let (_cache, sandbox) = offline::sandbox()?;
-    let compiled = sandbox.compile(&TenantId::default_tenant(), &digest, bytes).await;
+    let compiled = local_runtimes::compile(&sandbox, &digest, bytes).await;
     progress.done();
     let compiled = compiled?;
     progress.warn(&format!("Operator \"{}\" receives the record {}", capture.operators[0].name, capture.record));

@@ -6,7 +6,7 @@ mod temporary;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use millrace_client::api::{JobDetails, RunRequest, RunResponse};
+use millrace_client::api::{JobDetails, RunRequest, RunResponse, UploadQuery};
 use millrace_client::{Client, ClientOptions};
 use millrace_types::JobStatus;
 use serde_json::json;
@@ -44,7 +44,8 @@ async fn run_staged(options: &Run, staging: &mut Staging) -> Result<()> {
     };
     let folder = std::env::current_dir().context("cannot determine the current directory")?;
     let progress = Progress::new(options.cluster.json);
-    let bundle = upload(&client, &options.bundle, &options.program.attach, &progress).await?;
+    let query = UploadQuery { rebind: options.rebind, job: None };
+    let bundle = upload(&client, &options.bundle, &options.program.attach, &query, &progress).await?;
     let mut configuration = parse_definitions(&options.define)?;
     if let Some(name) = &options.name {
         configuration.insert("pipeline.name".to_owned(), name.clone());

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use millrace_client::api::{UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest};
+use millrace_client::api::{UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest, UploadQuery};
 use millrace_client::{Client, ClientError};
 use serde_json::json;
 use tokio::time::Instant;
@@ -26,7 +26,8 @@ pub(crate) async fn run(options: Upgrade) -> Result<()> {
     let json = options.cluster.json;
     let job = resolve_job(&client, &options.job).await?;
     let progress = Progress::new(json);
-    let bundle = upload(&client, &options.bundle, &options.program.attach, &progress).await?.id;
+    let query = UploadQuery { rebind: options.rebind, job: Some(job.clone()) };
+    let bundle = upload(&client, &options.bundle, &options.program.attach, &query, &progress).await?.id;
     let request = request_of(bundle, &options)?;
     warn_of_removed_variables(&client, &job, &request, &progress).await?;
     progress.set_step("validating the new code and waiting for it to start");

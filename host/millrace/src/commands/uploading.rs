@@ -1,18 +1,19 @@
-//! Reads and uploads a local bundle or program, together with the files of `--attach`.
+//! Reads and uploads a local bundle, source file or program, together with the files of `--attach`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
+use millrace_client::api::UploadQuery;
 use millrace_client::{Client, Uploaded};
 use millrace_jobmanager::BundleUpload;
 use millrace_storage::{Bundle, BundleLimits};
 
-use crate::commands::build::files;
+use crate::commands::build::{files, local_runtimes};
 use crate::progress::{Progress, explain_if_slow};
 
-/// Returns the bundle that a cluster would store, and warnings about its files.
+/// Returns the bundle that a cluster would store, except for the binding to a runtime, and warnings about its files.
 pub(super) fn pack(path: &Path, attached: &[PathBuf]) -> Result<(Bundle, Vec<String>)> {
     let mut upload = BundleUpload::new(&file_name(path), read(path)?);
     upload.attached = read_all(attached)?.into_iter().map(|(name, content)| (name, content.into())).collect();
@@ -24,42 +25,50 @@ pub(super) async fn upload(
     client: &Client,
     path: &Path,
     attached: &[PathBuf],
+    query: &UploadQuery,
     progress: &Progress,
 ) -> Result<Uploaded> {
     // The cluster may be of a newer release, so it alone judges a file that needs no packing.
     if attached.is_empty() {
-        return send(client, path, read(path)?, Vec::new(), progress).await;
+        return send(client, path, read(path)?, Vec::new(), query, progress).await;
     }
-    upload_packed(client, path, attached, progress).await
-}
-
-/// Uploads the result of [`pack`]. The cluster stores it unchanged, so its id is known in advance.
-pub(super) async fn upload_packed(
-    client: &Client,
-    path: &Path,
-    attached: &[PathBuf],
-    progress: &Progress,
-) -> Result<Uploaded> {
     let (bundle, warnings) = pack(path, attached)?;
-    send(client, path, bundle.bytes, warnings, progress).await
+    send(client, path, bundle.bytes, warnings, query, progress).await
 }
 
-async fn send(
+/// Uploads bytes under the name of `path`. The cluster stores a result of [`pack`] unchanged, unless it is thin.
+pub(super) async fn send(
     client: &Client,
     path: &Path,
     bytes: Bytes,
     mut local_warnings: Vec<String>,
+    query: &UploadQuery,
     progress: &Progress,
 ) -> Result<Uploaded> {
+    let name = file_name(path);
+    let is_thin = needs_runtime(&name, &bytes);
+    if is_thin && client.runtimes().await.is_err_and(|error| error.is_status(404)) {
+        bail!("this cluster is too old to supply runtimes: upgrade it, or use `millrace build --self-contained`");
+    }
+
+    // Older clusters reject the query, which matters only for runtimes.
+    let query = if is_thin { query } else { &UploadQuery::default() };
+
     progress.set_step(format!("uploading {} and compiling its new components", path.display()));
     let explain =
         || progress.note("Waiting for the cluster to receive and compile the bundle. It caches the compiled code.");
-    let mut uploaded = explain_if_slow(client.upload_bundle(&file_name(path), bytes), explain).await?;
+    let mut uploaded = explain_if_slow(client.upload_bundle_with(&name, bytes, query), explain).await?;
 
     local_warnings.retain(|warning| !uploaded.warnings.contains(warning));
     uploaded.warnings.extend(local_warnings);
     progress.warnings(&uploaded.warnings);
     Ok(uploaded)
+}
+
+/// Returns whether a file is source or a thin bundle. The upload reports an invalid file.
+fn needs_runtime(file_name: &str, bytes: &Bytes) -> bool {
+    let packed = BundleUpload::new(file_name, bytes.clone()).into_bundle(&BundleLimits::highest());
+    packed.is_ok_and(|(bundle, _)| !local_runtimes::thin_components(&bundle).is_empty())
 }
 
 fn file_name(path: &Path) -> String {

@@ -3,9 +3,11 @@
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
 use millrace_jobmanager::{BundleUpload, Dispatcher, RunRequest};
+use millrace_storage::BundleLimits;
 use millrace_types::{JobId, JobStatus, TenantId};
 
 use crate::cli::Application;
+use crate::commands::build::local_runtimes;
 use crate::programs::job_arguments;
 use crate::progress::println_stdout;
 use crate::roles::jobmanager::{Core, Plan, Start, announce, bind_rest};
@@ -27,13 +29,20 @@ pub(crate) fn run(options: &Application) -> Result<()> {
     let bytes = std::fs::read(&options.bundle).with_context(|| format!("cannot read {}", options.bundle.display()))?;
     let file = options.bundle.file_name().map_or_else(|| "application".into(), |name| name.to_string_lossy());
     let file = file.into_owned();
+
+    // Nobody can install a runtime before the job is submitted. The upload reports an invalid bundle.
+    let bytes = Bytes::from(bytes);
+    if let Ok((bundle, _)) = BundleUpload::new(&file, bytes.clone()).into_bundle(&BundleLimits::highest()) {
+        local_runtimes::prepare_for(&bundle)?;
+    }
+
     block_on(async move {
         let mut stop = Box::pin(stop_signal()?);
         let core = Core::start(
             &plan.configuration,
             &plan.data_dir,
             plan.policy.clone(),
-            Start { adopts: true, driver: plan.driver.clone(), ..Start::default() },
+            Start { adopts: true, uses_cached_runtimes: true, driver: plan.driver.clone(), ..Start::default() },
         )
         .await?;
         let control = plan.listen(&core)?;
@@ -46,7 +55,7 @@ pub(crate) fn run(options: &Application) -> Result<()> {
             bail!("the process was stopped before the job started\nRestart it with the same --data-dir.");
         };
         let submitting = services.dispatcher.clone();
-        let submission = async move { submit(&submitting, &file, Bytes::from(bytes), request).await };
+        let submission = async move { submit(&submitting, &file, bytes, request).await };
         let job = services.spawn(submission).await.context("the submission was aborted")??;
         println_stdout(&format!("Job {job} has been submitted."));
         let (ending, ended) = tokio::sync::oneshot::channel();

@@ -16,6 +16,7 @@ use millrace_storage::BlobStore;
 use millrace_types::{CrashPoint, CrashPoints};
 
 use crate::cli::{self, JobManagerArgs};
+use crate::commands::build::local_runtimes;
 use crate::config::{self, Configuration};
 use crate::progress::println_stdout;
 use crate::roles::{block_on, folder, machine, members, native, own_key, sandbox, setup, stop_signal, tokens};
@@ -114,6 +115,8 @@ pub(crate) struct Start {
     pub(crate) adopts: bool,
     /// Whether this is the cluster's only process, so that a key for secrets can lie in its data folder.
     pub(crate) is_standalone: bool,
+    /// Whether runtimes may come from the user's cache, and not only from the package.
+    pub(crate) uses_cached_runtimes: bool,
     /// How many slots of this process's own TaskManager are only for materialized tables.
     pub(crate) table_slots: u32,
     pub(crate) crash_points: CrashPoints,
@@ -154,6 +157,8 @@ impl Core {
         let mut options = setup::job_manager_options(configuration, data_dir, storage, policy)?;
         options.secret_keys = own_key::secret_keys(configuration, data_dir, start.is_standalone)?;
         options.restore_marker = Some(millrace_metadata::restore_marker(&of_metadata.path));
+        options.shipped_runtime =
+            if start.uses_cached_runtimes { local_runtimes::packaged_or_cached } else { local_runtimes::packaged };
         options.crash_points = start.crash_points;
         options.resources.table_slots = start.table_slots;
         options.resources.slots_per_task_manager_max += start.table_slots;

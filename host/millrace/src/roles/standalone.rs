@@ -46,7 +46,7 @@ pub(crate) fn run(options: &Standalone) -> Result<()> {
 
     block_on(async move {
         let mut stop = Box::pin(stop_signal()?);
-        let start = Start { is_standalone: true, table_slots, ..Start::default() };
+        let start = Start { is_standalone: true, uses_cached_runtimes: true, table_slots, ..Start::default() };
         let core = Core::start(&configuration, &data_dir, policy, start).await?;
         task_manager.policy = task_manager.policy.with_leader(core.job_manager.leader());
         // The TaskManager registers only once, so there must be a leader.

@@ -144,6 +144,7 @@ class Bank:
         run("env", f"--chdir={project.parent}", BINARY, "new", "--lang", "python", project.name)
         (project / "app.py").write_text(APPLICATION)
         run(BINARY, "build", project)
+        self.group.command("runtimes", "install", "python")
         self.group.command("run", "-d", "-p2", "-Dexecution.checkpointing.interval=200ms", project / "target/bundles/bank.mrb")
         until(lambda: bool(self.user.rows("balances")))
 

@@ -10,6 +10,7 @@ use millrace_storage::{BundleLimits, content_digest, parse_toml};
 use millrace_types::{BundleId, parse_duration_ms};
 use serde::Deserialize;
 
+use crate::commands::build::local_runtimes::thin_components;
 use crate::commands::uploading::pack;
 use crate::paths::make_absolute;
 use crate::programs::job_arguments;
@@ -59,6 +60,8 @@ pub(super) struct Wanted {
     pub(super) version: DeclaredVersion,
     /// Whether the file says what the job starts from.
     pub(super) states_start: bool,
+    /// Whether the cluster supplies a runtime, in which case only the upload reveals the bundle's id.
+    pub(super) is_thin: bool,
 }
 
 #[derive(Debug)]
@@ -107,8 +110,10 @@ fn wanted(job: Job, folder: &Path) -> Result<Wanted> {
         start_from: job.start_from.as_deref().filter(|from| *from != NOTHING).map(located),
         allow_non_restored_state: job.allow_non_restored_state,
         timeout_ms,
+        rebind: false,
     };
-    Ok(Wanted { bundle, attach, version, states_start: job.start_from.is_some() })
+    let is_thin = !thin_components(&packed).is_empty();
+    Ok(Wanted { bundle, attach, version, states_start: job.start_from.is_some(), is_thin })
 }
 
 /// Collects options, whose dotted names TOML reads as nested tables unless they are quoted.

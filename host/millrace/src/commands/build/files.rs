@@ -43,12 +43,7 @@ fn read_folder(folder: &Path, name: &str, only_texts: bool, files: &mut BTreeMap
         let Ok(within) = entry.file_name().into_string() else { continue };
         let name = if name.is_empty() { within.clone() } else { format!("{name}/{within}") };
         if path.is_dir() {
-            read_folder(
-                &path,
-                &name,
-                only_texts || within.starts_with('.') || OF_TOOLS.contains(&within.as_str()),
-                files,
-            )?;
+            read_folder(&path, &name, only_texts || belongs_to_tools(&within), files)?;
             continue;
         }
         let content = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
@@ -64,12 +59,22 @@ fn read_folder(folder: &Path, name: &str, only_texts: bool, files: &mut BTreeMap
     Ok(())
 }
 
+/// Returns whether a file or folder is hidden, or is written by compilers and package managers.
+pub(crate) fn belongs_to_tools(name: &str) -> bool {
+    name.starts_with('.') || OF_TOOLS.contains(&name)
+}
+
+/// Returns whether a file is a Python extension module that was built for WASI.
+pub(super) fn is_extension_module(name: &str, content: &[u8]) -> bool {
+    Path::new(name).extension().is_some_and(|end| end == "so") && is_wasm(content)
+}
+
 pub(super) fn is_wasm(content: &[u8]) -> bool {
     content.starts_with(b"\0asm")
 }
 
 /// Writes a temporary file next to the target first, so that nobody reads an incomplete bundle.
-pub(super) fn write(target: &Path, bytes: &[u8]) -> Result<()> {
+pub(crate) fn write(target: &Path, bytes: &[u8]) -> Result<()> {
     let folder = target.parent().context("the path has no parent directory")?;
     fs::create_dir_all(folder)?;
     // By default only its owner can read a temporary file. The umask applies to this mode, as for any new file.

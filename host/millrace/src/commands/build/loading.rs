@@ -8,8 +8,8 @@ use std::path::Path;
 use anyhow::{Result, anyhow};
 use millrace_sandbox::add_files;
 use millrace_storage::{Runtime, digest_of};
-use millrace_types::TenantId;
 
+use super::local_runtimes;
 use crate::commands::{block_on, offline};
 
 /// An application that imports each package. `install.py` leaves it whenever it has installed them anew.
@@ -50,6 +50,6 @@ async fn load(component: Vec<u8>) -> Result<()> {
     let (_folder, mut options) = offline::options()?;
     options.builder.sandbox.call_deadline_ms = DEADLINE_MS;
     let sandbox = millrace_sandbox::Sandbox::new(options)?;
-    let compiled = sandbox.compile(&TenantId::default_tenant(), &digest_of(&component), component.into()).await?;
+    let compiled = local_runtimes::compile(&sandbox, &digest_of(&component), component.into()).await?;
     sandbox.build_graph(&compiled, &[], 1).await.map(drop).map_err(|error| anyhow!("{}", error.message))
 }

@@ -13,6 +13,7 @@ use millrace_core::harness::{Rows, Run};
 use millrace_core::settings::{Folders, ROWS_READ, Test};
 use millrace_types::JobStatus;
 
+use super::source;
 use crate::cli::Build;
 use crate::commands::build::{self, ForTest};
 use crate::commands::own_cluster::OwnCluster;
@@ -23,6 +24,7 @@ const CLUSTER: &str = "MILLRACE_TEST_CLUSTER";
 
 type Inputs<'a> = BTreeMap<&'a str, Vec<Vec<u8>>>;
 
+/// `project` is a directory or a source file.
 pub(super) fn run(project: &Path, run: &Run, has_exact_values: bool) -> Result<Rows> {
     let work = tempfile::tempdir()?;
     let inputs = run.rows().map_err(|error| anyhow!("{error}"))?;
@@ -33,10 +35,16 @@ pub(super) fn run(project: &Path, run: &Run, has_exact_values: bool) -> Result<R
         sinks: run.sinks.iter().map(String::as_str).enumerate().map(|sink| place("sink", sink)).collect(),
         are_monitored: run.discard_instances.is_some(),
     };
-    let options = Build { project: project.to_owned(), output: Some(work.path().to_owned()), no_build: false };
     let test = Test { batch: run.batch, tables: run.tables.clone(), folders: Some(folders.clone()) };
     let test = ForTest { test, has_exact_values, edition: run.edition };
-    let bundle = build::bundle(&options, Some(&test))?;
+    let bundle = if project.is_file() {
+        let file = work.path().join("app.mrb");
+        fs::write(&file, source::bundle(project, &test)?)?;
+        file
+    } else {
+        let options = Build { output: Some(work.path().to_owned()), ..Build::of(project.to_owned()) };
+        build::bundle(&options, Some(&test))?
+    };
 
     block_on(async {
         let given = std::env::var(CLUSTER).ok();

@@ -1,14 +1,17 @@
-//! Runs a WASI program on a temporary cluster, if no other cluster is named or running.
+//! Runs source or a WASI program on a temporary cluster, if no other cluster is named or running.
 
 use std::future::Future;
+use std::path::Path;
 use std::pin::pin;
 
 use anyhow::{Result, bail, ensure};
 use millrace_client::Client;
 use millrace_client::api::{JobDetails, StopRequest};
+use millrace_storage::Runtime;
 use millrace_types::{JobStatus, MAX_PARALLELISM_PER_VERTEX};
 
 use crate::cli::Run;
+use crate::commands::build::local_runtimes;
 use crate::commands::own_cluster::{OwnCluster, cluster_exists};
 use crate::commands::stop;
 use crate::commands::uploading::pack;
@@ -19,7 +22,10 @@ use crate::text;
 const CLUSTER_ENDPOINTS: [&str; 3] = ["stream:", "table:", "files:"];
 
 pub(super) async fn start_if_needed(options: &Run) -> Result<Option<OwnCluster>> {
-    if options.program.from.is_none() || cluster_exists(&options.cluster).await? {
+    // Detached source waits for a cluster that is still starting, as any bundle does.
+    let runs_source = !options.detached && is_source(&options.bundle);
+    let may_start = runs_source || options.program.from.is_some();
+    if !may_start || cluster_exists(&options.cluster).await? {
         return Ok(None);
     }
     ensure!(
@@ -28,9 +34,10 @@ pub(super) async fn start_if_needed(options: &Run) -> Result<Option<OwnCluster>>
          Start one with `millrace standalone`, or select one with -m."
     );
 
-    let capabilities = pack(&options.bundle, &[])?.0.manifest.capabilities;
+    let (bundle, _) = pack(&options.bundle, &[])?;
+    local_runtimes::prepare_for(&bundle)?;
     let slots = options.parallelism.unwrap_or_default().min(MAX_PARALLELISM_PER_VERTEX);
-    let cluster = OwnCluster::start_for_command(slots, capabilities, &[], &[]).await?;
+    let cluster = OwnCluster::start_for_command(slots, bundle.manifest.capabilities, &[], &[]).await?;
 
     let mut endpoints = options.program.from.iter().chain(&options.program.to);
     if endpoints.any(|endpoint| CLUSTER_ENDPOINTS.iter().any(|prefix| endpoint.starts_with(prefix))) {
@@ -39,8 +46,18 @@ pub(super) async fn start_if_needed(options: &Run) -> Result<Option<OwnCluster>>
              Its streams and tables are deleted when the command ends. To keep them, run `millrace standalone` first.",
             cluster.address
         );
+    } else if runs_source {
+        eprintln!("No cluster is running, so this command has started a temporary one at {}", cluster.address);
     }
     Ok(Some(cluster))
+}
+
+/// Returns whether a file is Python or JavaScript source, or a ZIP of it. The upload reports an unreadable file.
+fn is_source(path: &Path) -> bool {
+    if path.extension().is_some_and(|extension| extension == "zip") {
+        return pack(path, &[]).is_ok_and(|(bundle, _)| !local_runtimes::thin_components(&bundle).is_empty());
+    }
+    Runtime::of_source_file(&path.to_string_lossy()).is_some()
 }
 
 /// Waits for the end of the job, and prints its log, which is about to be deleted. Ctrl-C stops the job cleanly, so that

@@ -1,10 +1,12 @@
 //! Finds or starts the cluster of `millrace sql`, and gives it the user's functions.
 
 use anyhow::{Result, ensure};
+use millrace_client::api::UploadQuery;
 use millrace_client::{Client, ClientOptions};
 use millrace_types::MAX_PARALLELISM_PER_VERTEX;
 
 use crate::cli::{Build, Sql};
+use crate::commands::build::local_runtimes;
 use crate::commands::own_cluster::{OwnCluster, cluster_exists};
 use crate::commands::uploading::{pack, upload};
 use crate::commands::{build, client};
@@ -23,9 +25,7 @@ pub(super) struct Connection {
 impl Connection {
     pub(super) async fn open(options: &Sql) -> Result<Self> {
         let bundle = match options.functions.clone() {
-            Some(project) if project.is_dir() => {
-                Some(build::bundle(&Build { project, output: None, no_build: false }, None)?)
-            }
+            Some(project) if project.is_dir() => Some(build::bundle(&Build::of(project), None)?),
             bundle => bundle,
         };
         let mut own = None;
@@ -38,13 +38,18 @@ impl Connection {
                  Start one with `millrace standalone`, or select one with -m."
             );
             let functions = bundle.as_deref().map(|path| pack(path, &[])).transpose()?.map(|(bundle, _)| bundle);
+            if let Some(bundle) = &functions {
+                local_runtimes::prepare_for(bundle)?;
+            }
             let wanted = functions.map(|bundle| bundle.manifest.capabilities).unwrap_or_default();
             let slots = options.parallelism.unwrap_or_default().min(MAX_PARALLELISM_PER_VERTEX) + SPARE_SLOTS;
             let own = own.insert(OwnCluster::start_for_command(slots, wanted, &options.http_origin, &[]).await?);
             Client::new(&own.address, &ClientOptions::default())?
         };
         let functions = match bundle {
-            Some(bundle) => Some(upload(&client, &bundle, &[], &Progress::new(options.cluster.json)).await?.id),
+            Some(bundle) => Some(
+                upload(&client, &bundle, &[], &UploadQuery::default(), &Progress::new(options.cluster.json)).await?.id,
+            ),
             None => None,
         };
         Ok(Self { client, functions, own })
