@@ -61,11 +61,13 @@ demo: (_demo "" "wordcount")
 install:
     {{linted}} cargo build --locked --workspace --bin millrace
     @scripts/install target/debug/millrace
+    target/debug/millrace runtimes build
     @echo 'This build has all features but is unoptimised. For production and benchmarks, run `just install-release`.'
 
 # Put the optimised `millrace` on your PATH. This is a separate and much longer build.
 install-release: build
     @scripts/install {{millrace}}
+    {{millrace}} runtimes build
 
 # Start a Kafka broker with real text and a cluster, and count words from topic to topic until Ctrl-C.
 demo-kafka: (_setup "--kafka") (_demo "millrace-cli/kafka" "wordcount")
@@ -297,6 +299,10 @@ bench-mirror PART *ARGS: build compile
 # Measure stored tables: reads beside PostgreSQL (`speed`, `panels`), or their cost without input (`idle`).
 bench-tables PART *ARGS: build compile
     scripts/python tests/bench/tables.py {{PART}} target/release/millrace {{ARGS}}
+
+# Measure what each tenant with a Python file costs a cluster.
+bench-tenants *ARGS: build
+    scripts/python tests/bench/tenants.py {{millrace}} {{ARGS}}
 
 # Measure WASI programs as operators beside the same modules in bare Wasmtime.
 bench-programs *ARGS: build (_setup "--programs")

@@ -24,7 +24,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: github.ref_type == 'tag'
         run: scripts/release check-tag "$GITHUB_REF_NAME"
-      - run: apt-get update && apt-get install --yes python3-pip
+      - run: apt-get update && apt-get install --yes python3-pip python3-venv
       - run: scripts/setup
       - run: just package
       - uses: actions/upload-artifact@v5
