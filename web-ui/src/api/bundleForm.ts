@@ -1,12 +1,12 @@
 /** Builds the upload form from files that the user has chosen together. */
 
-/** In order of precedence: a zip beside a program is data, such as an interpreter's library. */
-const BUNDLE_ENDINGS = [".mrb", ".wasm", ".zip"];
+/** In order of precedence: a zip beside a program is data, such as an interpreter's library, and so is a script. */
+const BUNDLE_NAMES = [/\.mrb$/i, /\.wasm$/i, /\.zip$/i, /^app\.(py|js)$/, /\.(py|m?js)$/];
 
 function findBundle(files: File[]): File {
-  const byEnding = BUNDLE_ENDINGS.map((ending) => files.filter(({ name }) => name.toLowerCase().endsWith(ending)));
-  const [bundle, another] = byEnding.find((found) => found.length > 0) ?? files;
-  if (bundle === undefined || another !== undefined) throw new Error("Choose exactly one bundle or program, together with any files that it reads.");
+  const candidates = BUNDLE_NAMES.map((pattern) => files.filter(({ name }) => pattern.test(name)));
+  const [bundle, another] = candidates.find((found) => found.length > 0) ?? files;
+  if (bundle === undefined || another !== undefined) throw new Error("Choose exactly one bundle, program, app.py or app.js, together with any files that it reads.");
   return bundle;
 }
 

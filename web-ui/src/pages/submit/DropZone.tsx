@@ -25,12 +25,12 @@ export function DropZone({ onFiles }: { onFiles: (files: File[]) => Promise<bool
         event.preventDefault();
         setOver(false);
         const hasDirectory = [...event.dataTransfer.items].some((item) => item.webkitGetAsEntry()?.isDirectory === true);
-        if (hasDirectory) showWarnings("Nothing was uploaded", ["To upload a directory, zip it with the program and a millrace.toml that lists it"]);
+        if (hasDirectory) showWarnings("Nothing was uploaded", ["To upload a directory, zip it with app.py or app.js, or with the program and a millrace.toml that lists it"]);
         else void take([...event.dataTransfer.files]);
       }}>
       <Icon name="submit" size={22} />
       <strong>{busy ? "Uploading…" : "Drop a bundle here"}</strong>
-      <span className="dim small">a .mrb, .zip or .wasm file, together with any files that it reads</span>
+      <span className="dim small">a .py, .js, .mrb, .zip or .wasm file, together with any files that it reads</span>
       <label className="choose">
         Choose files
         <input ref={input} className="visually-hidden" type="file" multiple aria-label="Bundle" disabled={busy} onChange={(event) => void take([...event.currentTarget.files ?? []])} />

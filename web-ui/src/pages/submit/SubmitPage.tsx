@@ -39,7 +39,7 @@ export default function SubmitPage({ route }: { route: Route }) {
           <Panel title="Bundles" flush>
             <Shown of={bundles} what="Bundles">
               {({ files }) => files.length === 0
-                ? <Notice title="No bundle is uploaded">Create one with millrace build: target/bundles/my-app.mrb.</Notice>
+                ? <Notice title="No bundle is uploaded">Upload an app.py or app.js, or create a bundle with millrace build.</Notice>
                 : <BundleList bundles={files} chosen={route.query.get("bundle")} onChoose={choose} />}
             </Shown>
           </Panel>
