@@ -98,6 +98,15 @@ async fn the_timer_guide_works() -> Result<()> {
     run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "timers").await
 }
 
+#[tokio::test]
+async fn the_guide_to_source_files_works() -> Result<()> {
+    let (script, mut promised) = script("write/source.md", "JavaScript")?;
+    promised.push(r#""status":"success""#.to_owned());
+
+    let script = format!("millrace runtimes build javascript\nmillrace standalone &\n{script}");
+    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "source").await
+}
+
 /// Installs the binary as `just install` does, and runs everything that follows the build commands.
 #[tokio::test]
 async fn the_readme_works_from_top_to_bottom() -> Result<()> {
@@ -108,13 +117,15 @@ async fn the_readme_works_from_top_to_bottom() -> Result<()> {
     let mut script = PRELUDE.to_owned();
     writeln!(script, "export MILLRACE_INSTALL_DIR=$PWD/bin PATH=$PWD/bin:$PATH")?;
     writeln!(script, "'{}/scripts/install' '{}'", root.display(), repository::millrace()?.display())?;
+    writeln!(script, "millrace runtimes build python")?;
 
     let mut promised = Vec::new();
     for block in examples.split("```").skip(1).step_by(2) {
         match block.split_once('\n').context("a block of code")? {
             ("sh", commands) => script.push_str(commands),
             ("text", output) => promised.push(output.to_owned()),
-            // A test of `millrace new` compares the source code with the templates.
+            ("python", source) => write!(script, "cat >app.py <<'END'\n{source}END\n")?,
+            // A test of `millrace new` compares the Rust code with its template.
             _ => {}
         }
     }
