@@ -1,24 +1,32 @@
-// The JavaScript runtime. `millrace build` compiles it to one component that all JavaScript applications share. An
-// application is a script among the component's files. The script defines `application` and may have a source map. Its SDK
-// may be of any released version.
+// The JavaScript runtime, which all JavaScript applications share. `native/component.c` calls its exports.
 //
-// No module of the runtime uses `async`: see `runtime/promise.js`.
+// An application is among the component's files, either as ES modules or as one bundled script. Such a script defines
+// `application`, may have a source map, and contains its own SDK of any released version.
+
+import engine from "millrace:engine";
 
 import "./runtime/globals.js";
 
 import { useLocales } from "./runtime/locales.js";
 import { finishTurn, wait } from "./runtime/loop.js";
+import { importApplication, withOwnFrames } from "./runtime/modules.js";
+import { guardOlderScript } from "./runtime/older-sdk.js";
 import { forgetSeed } from "./runtime/random.js";
-import { request } from "./runtime/services.js";
 import { SourceMap } from "./runtime/source-map.js";
-import { guardOlderScript } from "./runtime/unlowered.js";
 import { loadVariables } from "./runtime/variables.js";
 
 /**
- * @typedef {{ build(context: string, host: object): string, call(number: number, input: string, host: object): string }} Functions
+ * @typedef {object} Functions
+ * @property {(context: string, host: object) => string} build
+ * @property {(number: number, input: string, host: object) => string} call
+ * @property {(number: number, input: import("./application.js").Input, host: object) => string | ArrayBuffer} [callParsed]
+ *   SDKs up to release 0.5 lack it.
  */
 
-const HOST = { request, wait };
+const HOST = { request: engine.request, wait };
+
+/** The cluster adds this file to source that no bundler has seen. */
+const IS_SOURCE = ".millrace/source";
 
 /** `millrace build` adds this file to find out whether the script loads. It has no arguments for the builder. */
 const ONLY_LOAD = ".millrace/only-load";
@@ -32,11 +40,13 @@ function emptyPlan(hasExactValues) {
 
 /** @type {Functions | undefined} */
 let functions;
-let map = new SourceMap();
+/** Only a bundled script has one. @type {SourceMap | undefined} */
+let map;
 
 /** Describes an error, with positions in the application's source files. @param {unknown} error */
 function told(error) {
-  return map.translate(error instanceof Error ? `${error}\n${error.stack}` : String(error)).toWellFormed();
+  const text = error instanceof Error ? `${error}\n${error.stack}` : String(error);
+  return (map ? map.translate(text) : withOwnFrames(text)).toWellFormed();
 }
 
 /** @param {string} script */
@@ -45,53 +55,61 @@ function evaluated(script) {
     // oxlint-disable-next-line no-eval -- the script is the application, and the sandbox is around it
     return (0, eval)(script);
   } catch (error) {
-    const name = error instanceof Error && map.packageOf(error, script);
+    const name = error instanceof Error && map?.packageOf(error, script);
     if (!name) throw error;
     throw `the package ${name} fails while the application loads. If it needs Node.js or a browser, use another: ${error}`;
   }
 }
 
-/** @param {Record<string, string>} files @returns {Functions} */
-function load(files = {}, hasExactValues = false) {
+/** Evaluates a bundled script, and returns its exports. @param {Record<string, string>} files */
+function loadScript(files) {
   const scripts = Object.keys(files).filter((name) => name.endsWith(".js"));
   if (scripts.length !== 1) {
     throw new Error(`the component has ${scripts.length} scripts among its files, but needs exactly one`);
   }
   const [script] = scripts;
   map = new SourceMap(files[`${script}.map`]);
-  useLocales(files[".millrace/locales.json"], hasExactValues);
-  const found = evaluated(`${guardOlderScript(files[script], map)}\n;application.functions`);
-  if (!found) throw new Error("the application exports no `functions`: export const functions = application(…)");
-  return found;
+  return evaluated(`${guardOlderScript(files[script], map)}\n;application`);
 }
 
-/** The interface `functions` of sdk/core/wit. */
-const exported = {
-  /** @param {string} context */
-  build(context) {
-    try {
-      const { files, ...others } = JSON.parse(context);
-      functions = load(files, others.hasExactValues);
-      const plan = ONLY_LOAD in files ? emptyPlan(others.hasExactValues) : functions.build(JSON.stringify(others), HOST);
-      finishTurn();
-      return plan;
-    } catch (error) {
-      throw told(error);
-    } finally {
-      // The host's random numbers are constant while a builder runs.
-      forgetSeed();
+export function build() {
+  try {
+    const [{ files = {}, ...context }] = engine.readInput();
+    useLocales(files[".millrace/locales.json"], context.hasExactValues);
+
+    const exported = IS_SOURCE in files ? wait(importApplication(files)) : loadScript(files);
+    functions = exported?.functions;
+    if (typeof functions?.build !== "function") {
+      throw new Error("the application exports no `functions`: export const functions = application(…)");
     }
-  },
-  /** @param {number} number @param {string} input */
-  call(number, input) {
-    try {
-      loadVariables();
-      const answer = /** @type {Functions} */ (functions).call(number, input, HOST);
-      finishTurn();
-      return answer;
-    } catch (error) {
-      throw told(error);
-    }
-  },
-};
-export { exported as functions };
+
+    const plan = ONLY_LOAD in files ? emptyPlan(context.hasExactValues) : functions.build(JSON.stringify(context), HOST);
+    finishTurn();
+    return plan;
+  } catch (error) {
+    throw told(error);
+  } finally {
+    // The host's random numbers are constant while a builder runs.
+    forgetSeed();
+  }
+}
+
+/** @param {Functions} application @param {number} number */
+function answer(application, number) {
+  if (!application.callParsed) return application.call(number, engine.inputText(), HOST);
+
+  const input = engine.readInput();
+  return application.callParsed(number, { parsed: input[0], hasTags: input[1], text: engine.inputText }, HOST);
+}
+
+/** @param {number} number */
+export function call(number) {
+  try {
+    loadVariables();
+    const reply = answer(/** @type {Functions} */ (functions), number);
+    finishTurn();
+    return reply;
+  } catch (error) {
+    throw told(error);
+  }
+}

@@ -1,10 +1,11 @@
 // Reads dates from texts. The language defines only one format, and leaves all others to the engine. These rules give what
 // Node.js gives in the time zone UTC.
 
+import engine from "millrace:engine";
+
+const { parseIsoTime } = engine;
 const EngineDate = Date;
 
-/** The engine reads this format correctly, and much faster. */
-const USUAL = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])T(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d{3})?Z$/;
 const ISO_DAY = /^(\d{4}|(?!-0{6})[+-]\d{6})(?!\d)(?:-(?:(0[1-9]|1[0-2])(?!\d)(?:-(0[1-9]|[12]\d|3[01])(?!\d)|-)?)?)?/;
 const ISO_TIME = /^T([01]\d|2[0-4]):([0-5]\d)(?::([0-5]\d)(?:\.(\d+))?)?(?:Z|([+-])([01]\d|2[0-3]):?([0-5]\d))?$/i;
 
@@ -147,8 +148,11 @@ class Parts {
 
 /** @param {unknown} given */
 function parse(given) {
-  const whole = `${given}`;
-  if (USUAL.test(whole)) return EngineDate.parse(whole);
+  return parseIsoTime(given) ?? parseAnyFormat(`${given}`);
+}
+
+/** @param {string} whole */
+function parseAnyFormat(whole) {
   const [text] = whole.split("\0", 1);
   const [start = "", ...fields] = ISO_DAY.exec(text) ?? [];
   const [date, rest] = [fields.filter(Boolean).map(Number), text.slice(start.length)];
@@ -166,6 +170,7 @@ function parse(given) {
 function ParsingDate(...given) {
   if (!new.target) return EngineDate();
   if (given.length === 1 && typeof given[0] === "string") given[0] = parse(given[0]);
+  if (given.length === 1 && new.target === ParsingDate) return new EngineDate(/** @type {number} */ (given[0]));
   return Reflect.construct(EngineDate, given, new.target);
 }
 Object.defineProperties(ParsingDate, Object.getOwnPropertyDescriptors(EngineDate));

@@ -1,5 +1,7 @@
 // Adds to QuickJS what programs and packages expect of every JavaScript runtime.
 
+import engine from "millrace:engine";
+
 import { AbortController, AbortSignal } from "./abort.js";
 import { structuredClone } from "./clone.js";
 import { Collator, stringMethods } from "./collator.js";
@@ -9,14 +11,10 @@ import { Date } from "./date-text.js";
 import { TextDecoder, TextEncoder } from "./encoding.js";
 import { Headers, Response, fetch } from "./fetch.js";
 import { callable, isLenient } from "./locales.js";
-import { clearTimeout, queueMicrotask, setInterval, setTimeout } from "./loop.js";
+import { clearTimeout, setInterval, setTimeout } from "./loop.js";
 import { NumberFormat, numberMethods } from "./number-format.js";
-import { Promise } from "./promise.js";
 import { crypto, random } from "./random.js";
-import "./regexp.js";
 import { sortMethods } from "./sort.js";
-// It takes the engine's `Promise` before this module replaces it.
-import "./unlowered.js";
 import { URL, URLSearchParams } from "./url.js";
 
 /** Maximum number of frames of an error. Those of packages count, although they are not shown. */
@@ -58,22 +56,15 @@ const Intl = {
   ...Object.fromEntries(lacking),
 };
 
-define(globalThis, { Promise, queueMicrotask, setTimeout, setInterval, clearTimeout, clearInterval: clearTimeout });
+// A bundled SDK cannot import the codec.
+Object.defineProperty(globalThis, Symbol.for("millrace.codec"), { value: engine.codec });
+define(globalThis, { setTimeout, setInterval, clearTimeout, clearInterval: clearTimeout });
 define(globalThis, { console, crypto, structuredClone, Intl, TextDecoder, TextEncoder, URL, URLSearchParams });
 define(globalThis, { fetch, Headers, Response, AbortController, AbortSignal });
 define(globalThis, { Date });
 define(Date.prototype, { constructor: Date });
 define(Math, { random });
 for (const prototype of [Array.prototype, Object.getPrototypeOf(Int8Array.prototype)]) define(prototype, sortMethods(prototype));
-// The engine's returns negative numbers if the width is a multiple of 32.
-const { asUintN } = BigInt;
-define(BigInt, {
-  /** @param {number} bits @param {bigint} value */
-  asUintN(bits, value) {
-    const result = asUintN(bits, value);
-    return result < 0n ? result + (1n << BigInt(Math.trunc(bits))) : result;
-  },
-});
 localize(Date.prototype, dateMethods);
 localize(Number.prototype, numberMethods);
 localize(BigInt.prototype, numberMethods);
@@ -93,6 +84,14 @@ for (const name of [..."123456789&+`'_"].map((end) => `$${end}`).concat("lastMat
     },
   });
 }
-// It would return a promise of the engine's. Node.js 20 lacks it too.
-Reflect.deleteProperty(Array, "fromAsync");
+// The engine escapes only the other two line terminators.
+const engineSource = /** @type {() => string} */ (Object.getOwnPropertyDescriptor(RegExp.prototype, "source")?.get);
+Object.defineProperty(RegExp.prototype, "source", {
+  get() {
+    const escaped = (/** @type {string} */ found) =>
+      found.endsWith("\u2028") ? "\\u2028" : found.endsWith("\u2029") ? "\\u2029" : found;
+    const source = engineSource.call(this);
+    return source.includes("\u2028") || source.includes("\u2029") ? source.replace(/\\?[^]/g, escaped) : source;
+  },
+});
 Error.stackTraceLimit = FRAMES_MAX;

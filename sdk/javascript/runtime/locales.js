@@ -1,4 +1,7 @@
-// The locales that `millrace build` has had Node.js describe (`build/locales.mjs`, which defines their form).
+// The locales that `millrace build` has had Node.js describe (`build/locales.mjs`, which defines their form). Uploaded
+// source has none of its own, and uses those of the runtime.
+
+import engine from "millrace:engine";
 
 /** @type {string | undefined} */
 let text;
@@ -14,8 +17,7 @@ export function useLocales(file, hasExactValues) {
 
 /** Returns what all locales share. */
 export function shared() {
-  if (text === undefined) throw new Error("the component has no locales: `millrace build` adds them if the script mentions Intl");
-  return (all ??= JSON.parse(text));
+  return (all ??= JSON.parse(text ?? engine.usualLocales()));
 }
 
 /** @param {unknown} given A locale, a list of them, or nothing. @returns {string[]} */
@@ -31,7 +33,10 @@ const known = (tag) => (Object.hasOwn(shared().names, tag.toLowerCase()) ? share
 export function localeOf(given, part) {
   const [tag = "en-US"] = tagsOf(given);
   const name = known(tag === "default" ? "en-US" : tag);
-  if (!name) throw new RangeError(`the component lacks the locale '${tag}': add it to \`locales\` in millrace.toml`);
+  if (!name) {
+    const advice = "add it to `locales` in millrace.toml, and run `millrace build`";
+    throw new RangeError(`the component lacks the locale '${tag}': ${advice}`);
+  }
   const parts = shared().locales[name];
   if (typeof parts[part] === "string") parts[part] = JSON.parse(parts[part]);
   if (!parts[part]) throw new RangeError(`the ${part} of the locale '${tag}' are not supported: use another locale`);

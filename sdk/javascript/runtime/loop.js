@@ -1,5 +1,7 @@
 // The event loop. It runs inside a call of the core: while a function's promise is awaited, and once before the call returns.
 
+import engine from "millrace:engine";
+
 import { ask } from "./services.js";
 
 /** Maximum number of timers that are set. */
@@ -7,15 +9,6 @@ const TIMERS_MAX = 10_000;
 /** As in Node.js, a longer delay counts as 1 ms. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
-export const NOT_LOWERED =
-  "promises and async functions cannot work as they were bundled: run `millrace update-sdk`, and add " +
-  "--supported:async-await=false to esbuild's arguments in package.json. If the promise comes from import(), " +
-  "its module was not bundled: write the path as a string literal";
-
-const EnginePromise = Promise;
-
-/** @type {(() => void)[]} */
-let microtasks = [];
 /** Sorted by `due`. @type {{ id: number, due: number, everyMs?: number, run(): void }[]} */
 let timers = [];
 let lastId = 0;
@@ -23,13 +16,12 @@ let lastId = 0;
 let nowMs = 0;
 let idleSince = 0;
 /** The reasons of rejected promises without a handler, by their promises. @type {Map<object, unknown>} */
-export const unhandled = new Map();
+const unhandled = new Map();
 
-/** @param {() => void} run */
-export function queueMicrotask(run) {
-  if (typeof run !== "function") throw new TypeError("queueMicrotask() takes a function");
-  microtasks.push(run);
-}
+engine.onRejection((promise, reason, isHandled) => {
+  if (isHandled) unhandled.delete(promise);
+  else unhandled.set(promise, reason);
+});
 
 /** @param {(typeof timers)[number]} timer */
 function insert(timer) {
@@ -60,11 +52,7 @@ export function clearTimeout(id) {
 
 /** Runs all microtasks. Like Node.js, fails if a rejected promise then has no handler. */
 function drain() {
-  while (microtasks.length > 0) {
-    const due = microtasks;
-    microtasks = [];
-    for (let at = 0; at < due.length; at++) due[at]();
-  }
+  engine.runMicrotasks();
   if (unhandled.size === 0) return;
   const [reason] = unhandled.values();
   unhandled.clear();
@@ -80,7 +68,6 @@ function fireNext() {
 
 /** Runs the loop until a promise settles, and returns its value. @param {PromiseLike<unknown>} promise */
 export function wait(promise) {
-  if (promise instanceof EnginePromise) throw new TypeError(NOT_LOWERED);
   /** @type {{ value?: unknown, isRejected?: boolean } | undefined} */
   let outcome;
   Promise.resolve(promise).then(

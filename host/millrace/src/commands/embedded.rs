@@ -42,8 +42,10 @@ pub(super) struct SdkJavascript;
 /// The source from which `millrace build` makes the JavaScript runtime.
 #[derive(RustEmbed)]
 #[folder = "$CARGO_MANIFEST_DIR/../../sdk/javascript"]
-#[include = "runtime.js"]
-#[include = "runtime/*.js"]
+#[include = "*.js"]
+#[include = "build/*"]
+#[include = "native/*"]
+#[exclude = "test*"]
 pub(super) struct JavascriptRuntime;
 
 /// The scripts that `millrace build` runs in Node.js.

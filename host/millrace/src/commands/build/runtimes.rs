@@ -10,6 +10,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 use millrace_sandbox::{InspectLimits, inspect_component};
 use millrace_storage::{Runtime, digest_of};
+use tempfile::TempDir;
 
 use super::{component, files, programs, sql};
 use crate::commands::embedded::{CoreWit, JavascriptRuntime, PythonRuntime, copy};
@@ -20,53 +21,89 @@ const EXTENSIONS: &str = "extensions";
 /// The compiled extension module of `sdk/python/native`; empty in the demo's binary.
 const PYTHON_NATIVE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/python.wasm"));
 
-/// How to call the compiler of an interpreter. Its input is in the current folder.
-struct Compiler {
-    program: &'static str,
-    install: &'static str,
-    arguments: &'static [&'static str],
+const PYTHON_COMPILER: &str = "componentize-py";
+
+/// The file that a compiler writes. It runs in the folder of its input.
+const OUTPUT: &str = "runtime.wasm";
+
+const PYTHON_ARGUMENTS: &[&str] = &[
+    "--wit-path",
+    "wit",
+    "--world",
+    "language",
+    "componentize",
+    // The runtime expects this path to be the first.
+    "--python-path",
+    EXTENSIONS,
+    "--python-path",
+    "sdk",
+    "--python-path",
+    "sdk/runtime",
+    "--output",
+    OUTPUT,
+    "millrace_runtime",
+];
+
+/// Returns the component of a runtime, which is built unless it is cached. Takes the extension modules out of the
+/// application's files.
+pub(super) fn make(project: &Path, runtime: Runtime, attached: &mut BTreeMap<String, Vec<u8>>) -> Result<Vec<u8>> {
+    if runtime == Runtime::Sql {
+        return sql::runtime(attached);
+    }
+
+    let work = write_input(runtime, attached)?;
+    let mut name = cache_name(runtime, work.path())?;
+    let mut compiler;
+    if runtime == Runtime::Python {
+        let path = find_program(project, PYTHON_COMPILER, "run `pip install componentize-py==0.25.1`")?;
+        name = format!("{name}-{}", digest_of(&version(&path)?));
+        compiler = Command::new(path);
+        compiler.args(PYTHON_ARGUMENTS);
+    } else {
+        compiler = Command::new(find_program(project, "node", "install Node.js 20 or newer")?);
+        compiler.arg("sdk/build/runtime.mjs").arg(cache()?).arg(OUTPUT);
+    }
+
+    let kept = cache()?.join(format!("{name}.wasm"));
+    if let Ok(component) = fs::read(&kept) {
+        return Ok(component);
+    }
+
+    // Another build may be making the same runtime, which takes minutes.
+    let _lock = lock_cache(runtime)?;
+    if let Ok(component) = fs::read(&kept) {
+        return Ok(component);
+    }
+
+    let component = component::finish(compile(compiler, work.path())?)?;
+    inspect_component(&component, &InspectLimits::default())?;
+    files::write(&kept, &component).with_context(|| format!("cannot write {}", kept.display()))?;
+    Ok(component)
 }
 
-const PYTHON: Compiler = Compiler {
-    program: "componentize-py",
-    install: "pip install componentize-py==0.25.1",
-    arguments: &[
-        "--wit-path",
-        "wit",
-        "--world",
-        "language",
-        "componentize",
-        // The runtime expects this path to be the first.
-        "--python-path",
-        EXTENSIONS,
-        "--python-path",
-        "sdk",
-        "--python-path",
-        "sdk/runtime",
-        "--output",
-        "runtime.wasm",
-        "millrace_runtime",
-    ],
-};
+/// Finds the newest cached runtime without extension modules that was made from this binary's sources. Needs no compiler.
+pub(super) fn cached(runtime: Runtime) -> Option<PathBuf> {
+    let work = write_input(runtime, &mut BTreeMap::new()).ok()?;
+    let name = cache_name(runtime, work.path()).ok()?;
 
-const JAVASCRIPT: Compiler = Compiler {
-    program: "componentize-qjs",
-    install: "npm install -D componentize-qjs@0.4.3",
-    arguments: &["--sync", "--wit", "wit", "--world", "language", "--js", "sdk/runtime.js", "--output", "runtime.wasm"],
-};
+    let entries = fs::read_dir(cache().ok()?).ok()?.flatten();
+    let matching = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(&name));
+    let newest = matching.max_by_key(|entry| entry.metadata().and_then(|file| file.modified()).ok())?;
+    Some(newest.path())
+}
 
-/// Returns the component of a runtime. If it is not cached, builds it with the project's compiler. Takes the
-/// extension modules out of the application's files.
-pub(super) fn make(project: &Path, runtime: Runtime, attached: &mut BTreeMap<String, Vec<u8>>) -> Result<Vec<u8>> {
-    let compiler = match runtime {
-        Runtime::Python => &PYTHON,
-        Runtime::Javascript => &JAVASCRIPT,
-        Runtime::Sql => return sql::runtime(attached),
-    };
-    let Compiler { program, install, .. } = compiler;
+fn find_program(project: &Path, program: &str, advice: &str) -> Result<PathBuf> {
     let Some(path) = programs::find(project, program) else {
-        bail!("building the runtime needs {program}, which is not installed: run `{install}` in {}", project.display());
+        bail!("building the runtime needs {program}, which is not installed: {advice}");
     };
+    Ok(std::path::absolute(path)?)
+}
+
+/// Writes a compiler's input to a new folder.
+fn write_input(runtime: Runtime, attached: &mut BTreeMap<String, Vec<u8>>) -> Result<TempDir> {
+    let has_bridge = component::shared_modules().into_iter().all(files::is_wasm);
+    ensure!(has_bridge, crate::included::lacks("support for languages other than Rust"));
+
     let work = tempfile::tempdir()?;
     copy::<CoreWit>(&work.path().join("wit"), "")?;
     let sdk = work.path().join("sdk");
@@ -78,14 +115,18 @@ pub(super) fn make(project: &Path, runtime: Runtime, attached: &mut BTreeMap<Str
     } else {
         copy::<JavascriptRuntime>(&sdk, "")?;
     }
-    let kept = cache()?.join(format!("{program}-{}.wasm", key(&path, work.path())?));
-    if let Ok(component) = fs::read(&kept) {
-        return Ok(component);
-    }
-    let component = component::finish(compile(compiler, &path, work.path())?)?;
-    inspect_component(&component, &InspectLimits::default())?;
-    files::write(&kept, &component).with_context(|| format!("cannot write {}", kept.display()))?;
-    Ok(component)
+    Ok(work)
+}
+
+/// Waits until no other process is making a runtime of this language. Closing the file releases the lock.
+fn lock_cache(runtime: Runtime) -> Result<fs::File> {
+    let folder = cache()?;
+    fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
+
+    let path = folder.join(format!("{}.lock", runtime.name()));
+    let file = fs::File::create(&path).with_context(|| format!("cannot write {}", path.display()))?;
+    file.lock().with_context(|| format!("cannot lock {}", path.display()))?;
+    Ok(file)
 }
 
 /// Moves the extension modules that were built for WASI to a folder. Empty files stay, by which Python finds them.
@@ -100,31 +141,24 @@ fn take_extensions(attached: &mut BTreeMap<String, Vec<u8>>, folder: &Path) -> R
     Ok(())
 }
 
-fn compile(compiler: &Compiler, path: &Path, folder: &Path) -> Result<Vec<u8>> {
-    let output = Command::new(path).args(compiler.arguments).current_dir(folder).output();
-    let output = output.with_context(|| format!("cannot run {}", path.display()))?;
+fn compile(mut compiler: Command, folder: &Path) -> Result<Vec<u8>> {
+    let output = compiler.current_dir(folder).output();
+    let output = output.with_context(|| format!("cannot run {}", compiler.get_program().display()))?;
     let text = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{} failed ({}):\n{}", compiler.program, output.status, text.trim_end());
-    Ok(fs::read(folder.join("runtime.wasm"))?)
+    ensure!(output.status.success(), "building the runtime failed ({}):\n{}", output.status, text.trim_end());
+    Ok(fs::read(folder.join(OUTPUT))?)
 }
 
 /// Returns the compiler's version for the cache key, so that projects share one runtime. The key cannot use the
 /// compiler's path, which may differ between projects, or its output, which differs between runs.
 fn version(compiler: &Path) -> Result<Vec<u8>> {
-    let file = compiler.canonicalize()?;
-    // Not every npm program can print its version, so use the `package.json` of its package.
-    if let Some(package) =
-        file.ancestors().skip(1).take(2).find_map(|folder| fs::read(folder.join("package.json")).ok())
-    {
-        return Ok(package);
-    }
     let output = Command::new(compiler).arg("--version").output();
     Ok(output.with_context(|| format!("cannot run {}", compiler.display()))?.stdout)
 }
 
-/// Returns a key for everything that a runtime is built from: the compiler, its input and the bridge.
-fn key(compiler: &Path, work: &Path) -> Result<String> {
-    let mut parts = version(compiler)?;
+/// Returns the start of a runtime's name in the cache, which identifies the compiler's input and the bridge.
+fn cache_name(runtime: Runtime, work: &Path) -> Result<String> {
+    let mut parts = Vec::new();
     for module in component::shared_modules() {
         parts.extend_from_slice(digest_of(module).as_bytes());
     }
@@ -141,7 +175,7 @@ fn key(compiler: &Path, work: &Path) -> Result<String> {
             }
         }
     }
-    Ok(digest_of(&parts).to_string())
+    Ok(format!("{}-{}", runtime.name(), digest_of(&parts)))
 }
 
 /// Returns the cache folder.

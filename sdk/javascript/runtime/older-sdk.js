@@ -1,9 +1,6 @@
-// Makes async functions fail if they were bundled as they are, as older projects do. They return the engine's promises,
-// which never settle (`promise.js`), and the SDK of those projects takes a promise for a result.
+// Makes async functions fail if the script has an SDK from before they were supported. It would take a promise for a result.
 
-import { NOT_LOWERED, queueMicrotask } from "./loop.js";
-
-const EnginePromise = Promise;
+const ADVICE = "this project's SDK does not support promises and async functions: run `millrace update-sdk`";
 
 /** How that SDK calls a filter. */
 const OLDER_FILTER = "Boolean(function_(record))";
@@ -14,12 +11,12 @@ const MODULE = /^ {2}\/\/ \S+\.[cm]?[jt]sx?$/;
 
 /** @returns {never} */
 function refuse() {
-  throw new TypeError(NOT_LOWERED);
+  throw new TypeError(ADVICE);
 }
 
 /** Replaces an `await`. The async function would swallow an exception, so the event loop throws it too. */
 function refuseLater() {
-  const error = new TypeError(NOT_LOWERED);
+  const error = new TypeError(ADVICE);
   queueMicrotask(() => {
     throw error;
   });
@@ -29,9 +26,6 @@ function refuseLater() {
 /** @param {any} result */
 const isKept = (result) => (typeof result?.then === "function" ? refuse() : Boolean(result));
 
-for (const name of ["toJSON", "then"]) Object.defineProperty(EnginePromise.prototype, name, { value: refuse });
-Object.defineProperties(globalThis, { $aw: { value: refuseLater }, $refuse: { value: refuse }, $isKept: { value: isKept } });
-
 /**
  * Returns a script in which each such mistake fails when it is reached. Positions stay as they are.
  * @param {string} script @param {import("./source-map.js").SourceMap} map
@@ -39,16 +33,18 @@ Object.defineProperties(globalThis, { $aw: { value: refuseLater }, $refuse: { va
 export function guardOlderScript(script, map) {
   // In QuickJS, `split` searches much faster than `includes`.
   const has = (/** @type {string} */ text) => script.split(text, 2).length === 2;
-  const hasOlderSdk = has(OLDER_FILTER);
-  if (!hasOlderSdk && (!has("await ") || has("var __async = "))) return script;
-  if (hasOlderSdk) Object.defineProperty(Promise.prototype, "toJSON", { value: refuse, configurable: true });
+  if (!has(OLDER_FILTER)) return script;
+
+  Object.defineProperty(Promise.prototype, "toJSON", { value: refuse, configurable: true });
+  Object.defineProperties(globalThis, { $aw: { value: refuseLater }, $refuse: { value: refuse }, $isKept: { value: isKept } });
+
   let isOwn = true;
   const guarded = (/** @type {string} */ line, /** @type {number} */ number) => {
     if (MODULE.test(line)) isOwn = !OF_OTHERS.test(line);
     if (!isOwn) return line;
     // The source map tells the keyword from the same word in a string.
     const awaited = line.replace(/(?<!for )\bawait /g, (word, column) => (map.ownTokenAt(number, column) ? "$aw()+" : word));
-    return hasOlderSdk ? awaited.replaceAll("__async(", () => "$refuse(") : awaited;
+    return awaited.replaceAll("__async(", () => "$refuse(");
   };
   const filtered = script.replace(OLDER_FILTER, () => "$isKept(function_(record))");
   return has("await ") || has("__async(") ? filtered.split("\n").map(guarded).join("\n") : filtered;
