@@ -15,6 +15,7 @@ mod control;
 mod copies;
 mod functions;
 mod instructions;
+mod jumps;
 mod module;
 mod sections;
 

@@ -5,7 +5,7 @@ use wasmparser::FunctionBody;
 
 use super::functions::Added;
 use super::sections::Parsed;
-use super::{control, copies};
+use super::{control, copies, jumps};
 
 /// Only functions within these limits may grow, so that they stay within the validator's limits.
 const BODY_BYTES_MAX: usize = 128 * 1024;
@@ -33,6 +33,7 @@ pub(super) fn rewrite(body: &FunctionBody<'_>, parameters: usize, added: &mut Ad
         SCRATCH_LOCALS.encode(&mut rewritten);
         ValType::I32.encode(&mut rewritten);
         if code.len() <= BODY_BYTES_MAX {
+            code = jumps::rewrite(&code)?.unwrap_or(code);
             code = control::rewrite(&code, scratch, unrolls)?;
         }
     }

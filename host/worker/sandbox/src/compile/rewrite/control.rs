@@ -47,7 +47,7 @@ pub(super) fn rewrite(original: &[u8], scratch: u32, unrolls: bool) -> Parsed<Ve
 
 /// Accepts the instructions of Wasm 1.0, tail calls, bulk memory and SIMD. Other instructions may define or use labels,
 /// which this pass would fail to renumber.
-fn is_understood((_, bytes): &Instruction<'_>) -> bool {
+pub(super) fn is_understood((_, bytes): &Instruction<'_>) -> bool {
     matches!(bytes.first(), Some(0x00..=0x05 | 0x0b..=0x13 | 0x1a..=0x1c | 0x20..=0xc4 | 0xfc | 0xfd))
 }
 

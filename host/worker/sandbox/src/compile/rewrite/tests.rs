@@ -5,6 +5,7 @@
 mod bulk;
 mod components;
 mod generated;
+mod jumps;
 
 use std::sync::LazyLock;
 
