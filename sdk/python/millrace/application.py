@@ -25,6 +25,8 @@ R = TypeVar("R")
 _OURS = (str(Path(__file__).parent), str(Path(json.__file__).parent), str(Path(importlib.__file__).parent), "<frozen importlib")
 """Path prefixes of this SDK and the modules it uses. Tracebacks omit their frames."""
 
+_CHAIN_INPUT_START = '{"steps":'
+
 _NOT_IN_BUNDLE = (
     "The build includes the local modules that import statements name. List other modules and data files under `files` "
     "in millrace.toml, and packages in requirements.txt"
@@ -46,6 +48,7 @@ class Application:
         self._describe = describe
         self._functions: list[Function] = []
         self._values = JSON
+        self._takes_lines = False
         self._caches: defaultdict[int, Cache] = defaultdict(Cache)
         """They outlive a plan, because all instances of a test share this object and each runs the builder."""
 
@@ -56,6 +59,7 @@ class Application:
     def _build(self, context: dict[str, Any]) -> str:
         is_exact = bool(context.get("hasExactValues"))
         self._values = Values(is_exact=is_exact, edition=context.get("edition", 2026))
+        self._takes_lines = bool(context.get("takesLines"))
         plan = Plan([], self._values, self._caches)
 
         env, args = Environment(context["parallelism"], plan), Args(context["args"])
@@ -68,11 +72,23 @@ class Application:
 
     def call(self, function: int, input: str) -> str:
         """Calls a function of the plan with many records."""
-        called = self._functions[function]
+        return guarded(lambda: self._call(self._functions[function], input))
+
+    def _call(self, function: Function, text: str) -> str:
         # The check reads its input itself, since that is what may fail.
-        return guarded(
-            lambda: called(input) if isinstance(called, Check) else self._values.write(called(self._values.read(input)))
-        )
+        if isinstance(function, Check):
+            return function(text)
+
+        values = self._values
+        if not text.startswith(_CHAIN_INPUT_START):
+            return values.write(function(values.read(text)))
+
+        reply = function(values.read_batch(text))
+        if not self._takes_lines:
+            return values.write(reply)
+
+        records = reply.pop("records", ())
+        return values.write_lines([reply, *records])
 
 
 def guarded(run: Callable[[], R]) -> R:

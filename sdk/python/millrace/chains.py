@@ -157,6 +157,7 @@ class Chain:
 
     def _flat_map(self, index: int, step: Step, rest: Push) -> Push:
         function, records_of = step.function, step.results.records
+        only_yields = step.results.only_yields
         is_last = index == len(self._steps) - 1
 
         def push(record: Any) -> None:
@@ -169,7 +170,7 @@ class Chain:
                         self._times += self._all_times[-1:] * len(result)
                     return
 
-                for item in records_of(result):
+                for item in result if only_yields else records_of(result):
                     rest(item)
             except (Exception, SystemExit) as error:
                 raise StepFailed(index, error, step, record) from error

@@ -134,7 +134,7 @@ class Context:
 class KeyedContext(Context):
     """The context of a function with state and timers for each key."""
 
-    __slots__ = ("_before", "_encoded_before", "_entries", "_has_ttl", "_timers", "_used", "now", "watermark")
+    __slots__ = ("_before", "_encoded_before", "_entries", "_has_ttl", "_large", "_timers", "_used", "now", "watermark")
 
     def __init__(
         self, values: Values, handles: dict[str, str], cache: Cache, watermark: float | None, now: int, *, has_ttl: bool
@@ -149,6 +149,7 @@ class KeyedContext(Context):
         """The wall clock, in milliseconds since 1970."""
         self._entries = cache.entries
         self._used = cache.used
+        self._large = cache.large
         self._has_ttl = has_ttl
         self._before: Any = None
         """The object that the state was at the start of this event."""
@@ -181,8 +182,7 @@ class KeyedContext(Context):
             place = self._here()
             entry = self._entry = self._entries[place]
             # A state that was read is always saved, because it may have been changed in place.
-            if place not in self._used:
-                self._used[place] = False
+            self._used[place] = 1
 
             self._encoded_before = entry.encoded
             if entry.encoded is not None:
@@ -192,13 +192,14 @@ class KeyedContext(Context):
 
     @state.setter
     def state(self, value: Any) -> None:
-        place = self._here()
         entry = self._entry
         if entry is None:
+            place = self._here()
+            self._used[place] = 1
             entry = self._entry = self._entries[place]
             entry.encoded = self._encoded_before = self._before = None
 
-        self._used[place] = True
+        entry.is_written = True
         entry.state = value
 
     def _keep_state(self, entry: Entry) -> None:
@@ -210,9 +211,12 @@ class KeyedContext(Context):
             entry.encode(self._values)
             # The core cannot see a change that a later record undoes, but it renews the time to live.
             if self._encoded_before is not None and self._encoded_before != entry.encoded:
-                self._used[self._here()] = True
+                entry.is_written = True
         elif (is_replaced or not self._values.shares_objects) and type(entry.state) not in self._values.storable_atoms:
             entry.separate(self._values, is_replaced=is_replaced)
+
+        if entry.is_large and not self._values.shares_objects:
+            self._large.add(entry)
 
     def set_timer(self, at: float | datetime, clock: Clock = "event") -> None:
         """Sets a timer for the key, in milliseconds since 1970. A timer that is set twice fires once."""

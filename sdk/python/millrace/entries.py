@@ -2,6 +2,7 @@
 
 import gc
 import sys
+from collections.abc import Iterator
 from typing import Any
 
 from millrace.tags import Refused
@@ -17,7 +18,7 @@ _MEASURED_LEVELS_MAX = 6
 class Entry:
     """The state of a key, or the accumulator of a window."""
 
-    __slots__ = ("encoded", "is_large", "key", "key_text", "state")
+    __slots__ = ("encoded", "is_large", "is_written", "key", "key_text", "state")
 
     def __init__(self, key: Any, state: Any, key_text: str | None = None) -> None:
         self.key = key
@@ -26,6 +27,8 @@ class Entry:
         self.encoded: bytes | None = None
         """If set, this is the state, and ``state`` is not valid until ``decode`` is called."""
         self.is_large = False
+        self.is_written = False
+        """Whether the state was assigned since it was last saved."""
 
     def separate(self, values: Values, *, is_replaced: bool) -> None:
         """Replaces the state with a copy, so that it shares nothing with other keys or the application's variables."""
@@ -109,17 +112,26 @@ class Cache:
 
     def __init__(self) -> None:
         self.entries: list[Entry] = []
-        self.used: dict[int, bool] = {}
-        """The positions of the states that were used since they were last saved, and whether each was assigned."""
+        self.used = bytearray()
+        """For each entry, 1 if its state was used since it was last saved."""
+        self.large: set[Entry] = set()
+        """The large states that this call has used. Edition 2026 copies them when the call ends."""
         self.sharing_check: SharingCheck | None = None
         """Set while the bridge asks for checks."""
 
-    def take_used(self, first: int) -> list[tuple[int, bool]]:
-        """Removes and returns the items of ``used`` from a position on."""
-        used = self.used
-        if first > 0:
-            return [(place, used.pop(place)) for place in range(first, len(self.entries)) if place in used]
+    def extend(self, entries: list[Entry]) -> None:
+        """Adds the keys of a call."""
+        self.entries += entries
+        self.used += bytes(len(entries))
 
-        taken = list(used.items())
-        used.clear()
-        return taken
+    def truncate(self, length: int) -> None:
+        """Drops the entries from a position on."""
+        del self.entries[length:]
+        del self.used[length:]
+
+    def take_used(self, first: int) -> Iterator[int]:
+        """Yields the positions of the used states from ``first`` on, and marks them as unused."""
+        place = first
+        while (place := self.used.find(1, place)) >= 0:
+            self.used[place] = 0
+            yield place

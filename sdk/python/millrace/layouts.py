@@ -7,6 +7,7 @@ import dataclasses
 import inspect
 import json
 import sys
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -23,6 +24,7 @@ CLASSES_MAX = 1_024
 """The number of classes that each cache holds."""
 
 _LEAVES = (bytes, date, datetime, time, timedelta, Decimal, UUID)
+_COLLECTIONS = (set, frozenset, deque, Counter, OrderedDict, defaultdict)
 
 
 class Layout(NamedTuple):
@@ -69,20 +71,26 @@ def _plain_fields(kind: Any) -> tuple[str, ...] | None:
     return tuple(map(sys.intern, names))
 
 
-def _leaf_parts(value: Any) -> list[Any] | None:
-    """Returns the parts of a tag. The native codec uses them only if all are atoms."""
+def _parts(value: Any) -> list[Any] | None:
+    """Returns the parts of a tag. The native codec uses those of a leaf only if all are atoms."""
     parts: list[Any] = tags.tagged(value, lambda inner: inner)[MARKER]
     return None if parts[0] == "pickled" else parts
 
 
 @lru_cache(CLASSES_MAX)
 def exact(kind: Any) -> Any:
-    """Returns how a class is converted with ``values = "exact"``: a layout, a function for an immutable leaf, or None."""
+    """Returns how a class is converted with ``values = "exact"``.
+
+    That is a layout, a function for an immutable leaf, a pair of functions for a collection, or None.
+    """
     if kind is tuple:
         return tuple(Layout(*_around("tuple"), tuple))
 
     if kind in _LEAVES or issubclass(kind, Enum):
-        return _leaf_parts
+        return _parts
+
+    if kind in _COLLECTIONS:
+        return _parts, lambda parts: tags.thaw({MARKER: parts})
 
     if _is_plain_named_tuple(kind):
         around = _around("namedtuple", tags.name_of(kind), " ".join(kind._fields), hints.stamp(kind))

@@ -64,7 +64,7 @@ class Process:
             reply["timers"] = context._timers
         return reply
 
-    def _handle(self, events: list[list[Any]], context: KeyedContext, chain: Chain, cache: Cache) -> None:
+    def _handle(self, events: Iterable[list[Any]], context: KeyedContext, chain: Chain, cache: Cache) -> None:
         push, attributes = chain.push, context.__dict__
         on_record = self._handlers.get(None)
         sharing_check = cache.sharing_check
@@ -94,7 +94,7 @@ class Process:
                 else:
                     result = function(context, cause)
 
-                for emitted in results.records(result):
+                for emitted in result if results.only_yields else results.records(result):
                     push(emitted)
 
                 if context._new_sides or context._views or attributes:
@@ -125,9 +125,13 @@ def _cache(plan: Plan, given: dict[str, Any]) -> Cache:
     """Returns an operator's cache, with the keys that a call adds."""
     cache = plan.caches[given["cache"]]
     if given.get("states"):
-        cache.entries += [Entry(key, state, key_text) for key, state, key_text in given["keys"]]
+        cache.extend([Entry(key, state, key_text) for key, state, key_text in given["keys"]])
     else:
-        cache.entries += [Entry(row[0], row[1], None) for row in given["keys"]]
+        cache.extend([Entry(row[0], row[1], None) for row in given["keys"]])
+
+    # The check in `_saved` reads the events again.
+    if given["checks"]:
+        given["events"] = list(given["events"])
     return cache
 
 
@@ -135,21 +139,22 @@ def _saved(cache: Cache, given: dict[str, Any], values: Values, function: User |
     """Ends a call. Returns the states that the bridge asks for, and drops those that it no longer keeps."""
     entries, states = cache.entries, []
     try:
-        # Edition 2026 copies a large state once for each call.
-        if not values.shares_objects:
-            for event in given["events"]:
-                if event[0] is not None and (entry := entries[event[0]]).is_large:
-                    entry.encode(values)
-        elif given["checks"]:
+        while cache.large:
+            entry = cache.large.pop()
+            if entry.is_large:
+                entry.encode(values)
+
+        if given["checks"] and values.shares_objects:
             # Otherwise a state that cannot be stored would fail only the next checkpoint, which a test may not have.
-            for place in {event[0] for event in given["events"] if event[0] in cache.used}:
+            for place in {event[0] for event in given["events"] if event[0] is not None and cache.used[event[0]]}:
                 entry = entries[place]
                 values.write(entry.frozen(values))
 
         if given["save"] is not None:
-            for place, is_written in cache.take_used(given["save"]):
+            for place in cache.take_used(given["save"]):
                 entry = entries[place]
-                states.append((place, entry.frozen(values), is_written))
+                states.append((place, entry.frozen(values), entry.is_written))
+                entry.is_written = False
     except Exception as error:
         blame(error, function, "key of the state", entry.key)
         raise
@@ -157,7 +162,7 @@ def _saved(cache: Cache, given: dict[str, Any], values: Values, function: User |
     if given["keep"] is not None:
         if cache.sharing_check is not None:
             cache.sharing_check.forget(entries[given["keep"] :])
-        del entries[given["keep"] :]
+        cache.truncate(given["keep"])
     return states
 
 
@@ -171,24 +176,27 @@ def running(plan: Plan, function: User) -> Function:
         chain = Chain(plan.functions, values, given, values.state, has_state=True)
         entries, used, push = cache.entries, cache.used, chain.push
 
-        try:
-            for chain.origin, (place, record, _time) in enumerate(given["events"]):
+        for chain.origin, (place, record, _time) in enumerate(given["events"]):
+            try:
                 entry = entries[place]
                 if entry.encoded is not None:
                     entry.decode(values)
 
                 before = entry.state
                 entry.state = function(before, record)
-                used[place] = True
+                entry.is_written = True
+                used[place] = 1
 
                 key = entry.key
                 push((key if type(key) is str else values.key_of(key), entry.state))
 
                 if type(entry.state) not in ATOMS and (entry.state is not before or not values.shares_objects):
                     entry.separate(values, is_replaced=entry.state is not before)
-        except Exception as error:
-            blame(error, function, "record", record)
-            raise
+                if entry.is_large and not values.shares_objects:
+                    cache.large.add(entry)
+            except Exception as error:
+                blame(error, function, "record", record)
+                raise
 
         return {**chain.reply(), "states": _saved(cache, given, values, function)}
 
@@ -253,8 +261,8 @@ def ended(plan: Plan, finish: Callable[[Any, Any, TimeWindow | None, Context], I
         push, attributes = chain.push, context.__dict__
         window = last_bounds = None
 
-        try:
-            for chain.origin, (key, bounds, first, second) in enumerate(given["windows"]):
+        for chain.origin, (key, bounds, first, second) in enumerate(given["windows"]):
+            try:
                 # The windows of many keys end together.
                 if bounds != last_bounds:
                     window, last_bounds = bounds and TimeWindow(*bounds), bounds
@@ -265,9 +273,9 @@ def ended(plan: Plan, finish: Callable[[Any, Any, TimeWindow | None, Context], I
 
                 if context._new_sides or attributes:
                     context._end_event(chain.origin)
-        except Exception as error:
-            blame(error, function, "key of the window", key)
-            raise
+            except Exception as error:
+                blame(error, function, "key of the window", key)
+                raise
 
         return {**chain.reply(), "sides": context._sides, "accumulated": context._added}
 

@@ -53,7 +53,7 @@ def _never_returns_value(function: Callable[..., Any]) -> bool:
     plain = function.__func__ if isinstance(function, MethodType) else function
     if not isinstance(plain, FunctionType) or plain.__code__.co_name == "<lambda>":
         return False
-    if plain.__code__.co_flags & (inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR):
+    if plain.__code__.co_flags & (inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR):
         return False
 
     for before, step in pairwise(dis.get_instructions(plain)):
@@ -68,7 +68,7 @@ def _never_returns_value(function: Callable[..., Any]) -> bool:
 
 def returning(function: Callable[..., Any], values: Values) -> Callable[..., Any]:
     """Makes a function report its missing ``return``. Other functions are not wrapped, since None is a valid result."""
-    if not _never_returns_value(function):
+    if inspect.isgeneratorfunction(function) or not _never_returns_value(function):
         return function
 
     results = Results(function, values)
@@ -93,6 +93,8 @@ class Results:
         self._is_strict = values.edition >= 2027
         self._may_be_none = may_be_none
         self._has_warned = False
+        self.only_yields = inspect.isgeneratorfunction(function) and _never_returns_value(function)
+        """Whether each result is a generator that needs no check by ``records``."""
 
     def records(self, result: Any) -> Iterable[Any]:
         """Returns the records of a result."""

@@ -7,7 +7,7 @@ import pickle
 from base64 import b64decode, b64encode
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Sequence
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import MAX_PREC, Context, Decimal
 from enum import Enum
 from functools import cache, reduce
@@ -107,7 +107,7 @@ def _time(value: datetime | time, freeze: Freeze) -> Any:
     kind, zone = type(value).__name__, value.tzinfo
     if type(zone) is ZoneInfo and zone.key is not None:
         return tag(kind, value.isoformat(), value.fold, zone.key)
-    if zone is None or (type(zone) is timezone and str(zone) == str(timezone(zone.utcoffset(None)))):
+    if zone is None or zone is UTC or (type(zone) is timezone and str(zone) == str(timezone(zone.utcoffset(None)))):
         return tag(kind, value.isoformat(), value.fold)
     return pickled(value, value.isoformat())
 
@@ -287,6 +287,8 @@ def _map(pairs: list[list[Any]], kind: str = "", factory: str | None = None) -> 
 
 
 def _zoned(value: datetime | time, fold: int, zone: str | None = None) -> Any:
+    if not fold and not zone:
+        return value
     return value.replace(fold=fold, tzinfo=ZoneInfo(zone) if zone else value.tzinfo)
 
 

@@ -14,6 +14,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import lru_cache, partial
+from itertools import chain
 from typing import Any
 
 from millrace import layouts, sharing, tags
@@ -108,6 +109,7 @@ class Values:
         """Like ``key``, if the frozen key is only written."""
         self.write: Callable[[Any], str] = self._write
         """Returns the JSON of frozen values."""
+        self.write_lines: Callable[[list[Any]], str] = lambda items: "\n".join(map(self._write, items))
         self.decode: Callable[[Any], Any] = lambda text: self._read(text.decode() if type(text) is bytes else text)
         """Parses JSON in a ``str`` or in ``bytes``."""
         self.copy: Freeze = lambda record: self.decode(self.write(self.record(record)))
@@ -116,6 +118,7 @@ class Values:
         self.small_copy: Freeze = lambda _state: None
         """Like ``copy_state``, but returns None unless the state is small and quick to copy."""
 
+        self._native = native
         if native is not None:
             self._accelerate(native)
 
@@ -127,6 +130,7 @@ class Values:
         self.state = partial(native.freeze, of_values, True, self.state)
         self.selected_key = partial(native.freeze, of_keys, not self.is_exact, self.key)
         self.write = partial(native.write, self._write)
+        self.write_lines = partial(native.write_lines, self._write)
         self.decode = partial(native.read, layouts.dataclass_named, self.thaw, self._read)
         self.copy = partial(native.copy, of_values, self.copy)
         self.copy_state = partial(native.copy, of_values, self.copy_state)
@@ -135,6 +139,32 @@ class Values:
     def read(self, text: str, thaw: Callable[[dict[str, Any]], Any] | None = None) -> Any:
         """Parses JSON from the core. ``thaw`` replaces the conversion of tags."""
         return self.decode(text) if thaw is None else self._read(text, thaw)
+
+    def read_batch(self, text: str) -> Any:
+        """Parses the input of a chain. Its records, events or windows can be iterated only once.
+
+        They are parsed a few at a time, so that their objects stay in the processor's cache, and are freed before they
+        cause a garbage collection.
+        """
+        head = None if self._native is None else self._native.read_head(layouts.dataclass_named, self.thaw, text)
+        if head is None:
+            return self._read(text)
+
+        given, name, offset = head
+        given[name] = chain.from_iterable(self._parts(text, name, offset))
+        return given
+
+    def _parts(self, text: str, name: str, offset: int) -> Iterator[list[Any]]:
+        count = 0
+        while part := self._native.read_part(layouts.dataclass_named, self.thaw, text, offset):
+            items, offset = part
+            if not items:
+                return
+            count += len(items)
+            yield items
+
+        # The next part has an unusual value.
+        yield self._read(text)[name][count:]
 
     def _read(self, text: str, thaw: Callable[[dict[str, Any]], Any] | None = None) -> Any:
         decode = _decoder((thaw or self.thaw) if MARKER in text else None)

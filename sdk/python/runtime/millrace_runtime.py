@@ -4,6 +4,7 @@ The application's files are the component's file system. The standard library is
 becomes part of the component's initial memory.
 """
 
+import gc
 import importlib
 import json
 import os
@@ -120,6 +121,10 @@ zoneinfo.reset_tzpath(["/usr/share/zoneinfo"])
 services.request = _request
 
 _application = Application(lambda _env, _args: None)
+
+# A collection writes to each object that it visits, which would give every instance its own copy of these pages.
+gc.collect()
+gc.freeze()
 
 
 def _load() -> Application:

@@ -80,6 +80,7 @@ GENERAL = Values(is_exact=True, native=None)
 def compare_value(fast, general, value, seed):
     conversions = [
         lambda values: values.write([values.record(value), values.state(value)]),
+        lambda values: values.write_lines([{}, values.record(value)]),
         lambda values: values.write(values.selected_key(value)),
         lambda values: described(values.read(general.write(general.record(value)))),
         lambda values: described(values.copy(value)),

@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 import sys
+from collections import Counter, OrderedDict, defaultdict, deque
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -82,6 +83,31 @@ def test_a_truncated_text_is_an_error(fast):
             fast.read(text[:length])
 
 
+@pytest.mark.parametrize("unusual", [None, "keys", "events"])
+@pytest.mark.parametrize("count", [0, 1, 2_000])
+def test_a_batch_is_read_in_parts(fast, count, unusual):
+    given = {"steps": [], "keys": [{"events": []}], "events": [[number, "ü]"] for number in range(count)]}
+    if unusual:
+        given[unusual].insert(count // 2, "\ud83d")
+
+    found = fast.read_batch(fast.write(given))
+    assert {**found, "events": list(found["events"])} == given
+
+
+def test_similar_strings_are_not_confused(fast):
+    texts = [f"{'a' * before}{middle}{'a' * after}" for before in range(11) for after in range(11) for middle in "ab\0"]
+    value = [{text: text} for text in texts]
+    assert fast.read(json.dumps(value)) == value
+
+
+def test_collections_are_written_natively(fast):
+    value = [{1, (2, 3)}, frozenset("a"), deque([[1]], 2), Counter("aab"), OrderedDict(a=[]), defaultdict(list, a=[1])]
+    assert type(fast.state(value)) is bytes
+
+    for each in (value, [value, value[0]], [value, value[-1]["a"]]):
+        codec_checks.compare_value(fast, codec_checks.GENERAL, each, None)
+
+
 def test_a_copy_shares_no_mutable_part(fast):
     value = {"a": [Open(Pair([], ({},)))]}
     inner = fast.copy(value)["a"][0].inner
@@ -93,7 +119,7 @@ def test_a_copy_shares_no_mutable_part(fast):
 def test_no_objects_leak(fast):
     def blocks_after_a_round():
         for number in range(300):
-            for last in (b"usual", {number}):
+            for last in (b"usual", {number}, {number: 1}):
                 value = {"a": [Open(Pair(f"{number}\n", (number + 0.5, 10**30 + number)))], "last": last}
                 fast.read(fast.write([fast.record(fast.copy(value))]))
         gc.collect()

@@ -35,6 +35,10 @@ impl Copier<'_> {
             Kind::Tuple | Kind::Bytes | Kind::Other => match &*form_of(&value.class()?, self.layouts)? {
                 Form::General => Err(Stop::Unusual),
                 Form::Leaf(_) => Ok(value),
+                Form::Collection { parts_of, from_parts } => {
+                    self.seen.note(&value, depth)?;
+                    from_parts.call(&self.items(&parts_of.call(&value)?, depth)?)
+                }
                 Form::Sequence(layout) => layout.make.call(&self.items(&value, depth)?),
                 Form::Dataclass(layout) => self.dataclass(&value, layout, depth),
             },

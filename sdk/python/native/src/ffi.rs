@@ -6,7 +6,8 @@ pub const METH_FASTCALL: c_int = 0x80;
 
 #[repr(C)]
 pub struct PyObject {
-    references: isize,
+    /// The low half of the count on a 64-bit machine, which has to be little-endian.
+    pub references: u32,
     pub class: *mut PyObject,
 }
 
@@ -46,7 +47,6 @@ unsafe extern "C" {
     pub static mut _Py_TrueStruct: PyObject;
 
     pub fn Py_DecRef(object: Raw);
-    pub fn Py_IncRef(object: Raw);
     pub fn PyBytes_AsStringAndSize(bytes: Raw, start: &mut *const u8, length: &mut isize) -> c_int;
     pub fn PyBytes_FromStringAndSize(start: *const u8, length: isize) -> Raw;
     pub fn PyDict_Copy(dict: Raw) -> Raw;

@@ -17,6 +17,11 @@ pub enum Form {
     General,
     /// An immutable value such as a `datetime`, with the function that returns the parts of its tag.
     Leaf(Object),
+    /// A `set`, a `Counter` or the like, with the functions that convert it to the parts of its tag and back.
+    Collection {
+        parts_of: Object,
+        from_parts: Object,
+    },
     /// A tuple or a named tuple.
     Sequence(Layout),
     Dataclass(Layout),
@@ -76,6 +81,10 @@ impl Form {
         }
 
         let parts = description.items().collect::<Result<Vec<_>>>()?;
+        if let [parts_of, from_parts] = &parts[..] {
+            return Ok(Self::Collection { parts_of: parts_of.clone(), from_parts: from_parts.clone() });
+        }
+
         let [opening, closing, make, names, has_dict, is_mutable] = &parts[..] else { return Err(Stop::Unusual) };
         let mut layout = Layout {
             opening: opening.bytes()?.to_vec(),

@@ -46,6 +46,11 @@ fn write([general, frozen]: &[Object; 2]) -> Result<Object> {
     Object::from_utf8(&writer::frozen(frozen, general)?)
 }
 
+/// `write_lines(general, items)` is like `write`, with one line for each item of a list.
+fn write_lines([general, items]: &[Object; 2]) -> Result<Object> {
+    Object::from_utf8(&writer::frozen_lines(items, general)?)
+}
+
 /// `read(classes, thaw, general, json)` parses a `str`, or the `bytes` that `freeze` has returned.
 fn read([classes, thaw, general, json]: &[Object; 4]) -> Result<Object> {
     let is_bytes = json.kind() == Kind::Bytes;
@@ -55,6 +60,24 @@ fn read([classes, thaw, general, json]: &[Object; 4]) -> Result<Object> {
         Err(Stop::Unusual) if is_bytes => general.call(&Object::from_utf8(json.bytes()?)?),
         Err(Stop::Unusual) => general.call(json),
         value => value,
+    }
+}
+
+/// `read_head(classes, thaw, json)` returns the results of [`reader::read_head`], or None for an unusual text.
+fn read_head([classes, thaw, json]: &[Object; 3]) -> Result<Object> {
+    tuple_or_none(reader::read_head(json.utf8()?, classes, thaw))
+}
+
+/// `read_part(classes, thaw, json, offset)` returns the results of [`reader::read_part`], or None for an unusual text.
+fn read_part([classes, thaw, json, offset]: &[Object; 4]) -> Result<Object> {
+    let offset = offset.to_i64().and_then(|offset| usize::try_from(offset).ok()).ok_or(Stop::Unusual)?;
+    tuple_or_none(reader::read_part(json.utf8()?, offset, classes, thaw))
+}
+
+fn tuple_or_none(results: Result<Vec<Object>>) -> Result<Object> {
+    match results {
+        Err(Stop::Unusual) => Object::none(),
+        results => Object::tuple(results?.drain(..)),
     }
 }
 
@@ -109,7 +132,10 @@ extern "C" fn PyInit_millrace_native() -> *mut PyObject {
         method!(c"freeze", freeze),
         method!(c"copy", copy),
         method!(c"write", write),
+        method!(c"write_lines", write_lines),
         method!(c"read", read),
+        method!(c"read_head", read_head),
+        method!(c"read_part", read_part),
         end,
     ]);
     let definition = Box::new(PyModuleDef {

@@ -39,16 +39,30 @@ pub enum Kind {
 #[repr(transparent)]
 pub struct Object(NonNull<PyObject>);
 
+/// An object with this count is never freed, and its count must not change.
+const IMMORTAL_REFERENCES_MIN: u32 = 1 << 30;
+
+// References are counted here, because each call to the interpreter crosses between two Wasm modules.
 impl Clone for Object {
+    #[inline]
     fn clone(&self) -> Self {
-        unsafe { ffi::Py_IncRef(self.raw()) };
+        let references = unsafe { &mut (*self.raw()).references };
+        if *references < IMMORTAL_REFERENCES_MIN {
+            *references += 1;
+        }
         Self(self.0)
     }
 }
 
 impl Drop for Object {
+    #[inline]
     fn drop(&mut self) {
-        unsafe { ffi::Py_DecRef(self.raw()) };
+        let references = unsafe { &mut (*self.raw()).references };
+        if *references == 1 {
+            unsafe { ffi::Py_DecRef(self.raw()) };
+        } else if *references < IMMORTAL_REFERENCES_MIN {
+            *references -= 1;
+        }
     }
 }
 
@@ -59,10 +73,8 @@ unsafe fn owned(raw: *mut PyObject) -> Result<Object> {
 
 /// Adds a reference to a borrowed object.
 unsafe fn borrowed(raw: *mut PyObject) -> Result<Object> {
-    unsafe {
-        ffi::Py_IncRef(raw);
-        owned(raw)
-    }
+    let object = ManuallyDrop::new(unsafe { owned(raw) }?);
+    Ok(Object::clone(&object))
 }
 
 fn checked(status: c_int) -> Result<()> {

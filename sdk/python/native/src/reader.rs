@@ -15,15 +15,57 @@ const DATACLASS_TAG: &[u8] = "\"\u{fdd0}\":[\"dataclass\",{".as_bytes();
 /// An `i64` holds every number with this many digits.
 const SHORT_DIGITS_MAX: usize = 18;
 
+/// The names of the array that ends the input of a chain (`sdk/core/PROTOCOL.md`).
+const BATCH_NAMES: [&[u8]; 3] = [b"records", b"events", b"windows"];
+
+/// The objects of this much JSON fit into the processor's cache.
+const PART_BYTES: usize = 4 * 1024;
+
 /// Parses a text. `classes` finds a dataclass by its name, and `thaw` converts the other tags.
 pub fn read(text: &[u8], classes: &Object, thaw: &Object) -> Result<Object> {
-    let mut reader = Reader { rest: text, stack: Vec::with_capacity(64), classes, thaw };
+    let mut reader = Reader::new(text, classes, thaw);
     let value = reader.value(0)?;
 
     if !reader.rest.trim_ascii().is_empty() {
         return Err(Stop::Unusual);
     }
     Ok(value)
+}
+
+/// Parses the input of a chain up to its batch. Returns the other fields, the batch's name and its offset.
+pub fn read_head(text: &[u8], classes: &Object, thaw: &Object) -> Result<Vec<Object>> {
+    let mut reader = Reader::new(text, classes, thaw);
+    let fields = Object::dict(&[])?;
+
+    reader.require(b'{')?;
+    loop {
+        reader.require(b'"')?;
+        let field = reader.string()?;
+        reader.require(b':')?;
+
+        if BATCH_NAMES.contains(&&*field) {
+            reader.require(b'[')?;
+            return Ok(vec![fields, name(&field)?, reader.offset_in(text)?]);
+        }
+
+        fields.insert(&name(&field)?, &reader.value(1)?)?;
+        reader.require(b',')?;
+    }
+}
+
+/// Parses the next items of a batch. Returns their list, which is empty at the end, and the offset after them.
+pub fn read_part(text: &[u8], offset: usize, classes: &Object, thaw: &Object) -> Result<Vec<Object>> {
+    let unread = text.get(offset..).ok_or(Stop::Unusual)?;
+    let mut reader = Reader::new(unread, classes, thaw);
+
+    while unread.len() - reader.rest.len() < PART_BYTES && reader.peek()? != b']' {
+        let item = reader.value(2)?;
+        reader.stack.push(item);
+        if reader.peek()? != b']' {
+            reader.require(b',')?;
+        }
+    }
+    Ok(vec![Object::list(reader.stack.drain(..))?, reader.offset_in(text)?])
 }
 
 struct Reader<'a> {
@@ -35,6 +77,15 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
+    fn new(text: &'a [u8], classes: &'a Object, thaw: &'a Object) -> Self {
+        Self { rest: text, stack: Vec::with_capacity(64), classes, thaw }
+    }
+
+    fn offset_in(&self, text: &[u8]) -> Result<Object> {
+        let offset = text.len() - self.rest.len();
+        Object::from_i64(offset.try_into().map_err(|_| Stop::Unusual)?)
+    }
+
     fn value(&mut self, depth: usize) -> Result<Object> {
         if depth > DEPTH_MAX {
             return Err(Stop::Unusual);

@@ -11,7 +11,23 @@ const SLOTS: usize = 2_048;
 const NAME_BYTES_MAX: usize = 96;
 const VALUE_BYTES_MAX: usize = 12;
 
+/// The fingerprint of a text up to this length holds all of its bytes.
+const FINGERPRINT_BYTES: usize = 16;
+
+/// An odd number that spreads a fingerprint's bits over the high half of the product.
+const MIXER: u64 = 0x9e37_79b9_7f4a_7c15;
+
+/// The length of a text, and its first and last bytes, which may overlap.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Fingerprint {
+    length: usize,
+    first: u64,
+    last: u64,
+}
+
 struct Slot {
+    fingerprint: Fingerprint,
+    /// Set only for a text that is longer than its fingerprint.
     text: Vec<u8>,
     object: Option<Object>,
 }
@@ -42,20 +58,48 @@ pub fn value(text: &[u8]) -> Result<Object> {
 impl Cache {
     #[expect(clippy::large_stack_arrays, reason = "it only initialises statics")]
     const fn new() -> Self {
-        Self(ManuallyDrop::new(RefCell::new([const { Slot { text: Vec::new(), object: None } }; SLOTS])))
+        const EMPTY: Slot =
+            Slot { fingerprint: Fingerprint { length: 0, first: 0, last: 0 }, text: Vec::new(), object: None };
+        Self(ManuallyDrop::new(RefCell::new([EMPTY; SLOTS])))
     }
 
     fn get(&self, text: &[u8], create: fn(&[u8]) -> Result<Object>) -> Result<Object> {
-        let hash = text.iter().fold(0_usize, |hash, byte| hash.wrapping_mul(75).wrapping_add(usize::from(*byte)));
-        let slot = &mut self.0.borrow_mut()[hash % SLOTS];
+        let fingerprint = Fingerprint::of(text);
+        let is_short = text.len() <= FINGERPRINT_BYTES;
+
+        let slot = &mut self.0.borrow_mut()[fingerprint.slot()];
         if let Some(known) = &slot.object
-            && slot.text == text
+            && slot.fingerprint == fingerprint
+            && (is_short || slot.text == text)
         {
             return Ok(known.clone());
         }
 
         let object = create(text)?;
-        text.clone_into(&mut slot.text);
+        slot.fingerprint = fingerprint;
+        if !is_short {
+            text.clone_into(&mut slot.text);
+        }
         Ok(slot.object.insert(object).clone())
+    }
+}
+
+impl Fingerprint {
+    fn of(text: &[u8]) -> Self {
+        let length = text.len();
+        if let (Some(first), Some(last)) = (text.first_chunk(), text.last_chunk()) {
+            return Self { length, first: u64::from_le_bytes(*first), last: u64::from_le_bytes(*last) };
+        }
+        if let (Some(first), Some(last)) = (text.first_chunk(), text.last_chunk()) {
+            return Self { length, first: u32::from_le_bytes(*first).into(), last: u32::from_le_bytes(*last).into() };
+        }
+
+        let first = text.iter().fold(0, |word, byte| word << 8 | u64::from(*byte));
+        Self { length, first, last: 0 }
+    }
+
+    fn slot(self) -> usize {
+        let hash = (self.first.wrapping_mul(MIXER) ^ self.last).wrapping_mul(MIXER);
+        (hash >> 53) as usize % SLOTS
     }
 }

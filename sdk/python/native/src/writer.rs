@@ -21,6 +21,17 @@ pub fn frozen(frozen: &Object, general: &Object) -> Result<Vec<u8>> {
     Ok(out)
 }
 
+/// Like [`frozen`] for each item of a list, with line feeds between them.
+pub fn frozen_lines(items: &Object, general: &Object) -> Result<Vec<u8>> {
+    let mut out = Vec::with_capacity(INITIAL_BYTES);
+    for item in items.items() {
+        frozen_part(&item?, general, 0, &mut out)?;
+        out.push(b'\n');
+    }
+    out.pop();
+    Ok(out)
+}
+
 fn frozen_part(part: &Object, general: &Object, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     let start = out.len();
 
@@ -126,6 +137,12 @@ impl Writer<'_> {
         match &*form_of(&value.class()?, self.layouts)? {
             Form::General => return Err(Stop::Unusual),
             Form::Leaf(parts_of) => self.leaf(&parts_of.call(value)?)?,
+            Form::Collection { parts_of, .. } => {
+                self.seen.note(value, depth)?;
+                self.out.extend_from_slice("{\"\u{fdd0}\":".as_bytes());
+                self.items(&parts_of.call(value)?, depth)?;
+                self.out.push(b'}');
+            }
             Form::Sequence(layout) => {
                 self.out.extend_from_slice(&layout.opening);
                 self.items(value, depth)?;
