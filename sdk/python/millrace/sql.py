@@ -10,7 +10,8 @@ from functools import partial
 from typing import Any
 
 from millrace.results import Results
-from millrace.values import Values
+from millrace.tags import MARKER
+from millrace.values import JSON, Values
 
 Reader = Callable[[Any], Any]
 
@@ -27,7 +28,14 @@ _READERS: dict[str, Reader] = {
     "TIMESTAMP": datetime.fromisoformat,
 }
 
-_encode = json.JSONEncoder(check_circular=False, separators=(",", ":")).encode
+_UNCONVERTED = frozenset({str, int, bool, type(None)})
+
+
+def _parse(request: str) -> Any:
+    # SQL's values have no tags, so a map whose key may be the marker must bypass the SDK's codec.
+    if MARKER in request or "\\u" in request:
+        return json.loads(request)
+    return JSON.decode(request)
 
 
 def _read(value: Any, kind: Any) -> Any:
@@ -45,8 +53,11 @@ def _read(value: Any, kind: Any) -> Any:
 
 
 def _written(value: Any) -> Any:
+    if type(value) in _UNCONVERTED:
+        return value
+
     match value:
-        case None | str() | int():
+        case str() | int():
             return value
         case float():
             return value if math.isfinite(value) else json.dumps(value)
@@ -79,9 +90,9 @@ def answering(name: str, function: Callable[..., Any], values: Values, *, is_tab
     write = partial(_rows, Results(function, values, may_be_none=False)) if is_table else _written
 
     def answer(request: str) -> str:
-        context, calls, kinds = json.loads(request)
+        context, calls, kinds = _parse(request)
         try:
-            return _encode([context, [write(function(*map(_read, call, kinds))) for call in calls]])
+            return JSON.write([context, [write(function(*map(_read, call, kinds))) for call in calls]])
         except Exception as error:
             error.add_note(f"In the SQL function {name}")
             raise

@@ -34,6 +34,7 @@ def ask(function, calls, types, offer=Environment.scalar_function):
         ("TIMESTAMP", "2026-01-31T08:00:00.000001+00:00", datetime(2026, 1, 31, 8, 0, 0, 1, UTC)),
         ("TIMESTAMP_NANOS", "2026-01-31T08:00:00.000000001", "2026-01-31T08:00:00.000000001"),
         (["MAP", "BOOLEAN", ["ARRAY", "DATE"]], {"false": ["2026-01-31", None]}, {False: [date(2026, 1, 31), None]}),
+        (["MAP", "STRING", ["ARRAY", "STRING"]], {"\ufdd0": ["float", "1"]}, {"\ufdd0": ["float", "1"]}),
         (["ROW", [["a", "DECIMAL"]]], {"a": "1.0"}, {"a": Decimal("1.0")}),
     ],
 )
