@@ -19,6 +19,7 @@ from millrace.environment import Environment
 from millrace.hints import Unreadable
 from millrace.plan import Plan
 from millrace.values import JSON, Values
+from millrace.watcher import Watcher
 
 R = TypeVar("R")
 
@@ -51,6 +52,7 @@ class Application:
         self._takes_lines = False
         self._caches: defaultdict[int, Cache] = defaultdict(Cache)
         """They outlive a plan, because all instances of a test share this object and each runs the builder."""
+        self._watcher = Watcher()
 
     def build(self, context: str) -> str:
         """Runs the builder and returns the application's plan."""
@@ -60,12 +62,12 @@ class Application:
         is_exact = bool(context.get("hasExactValues"))
         self._values = Values(is_exact=is_exact, edition=context.get("edition", 2026))
         self._takes_lines = bool(context.get("takesLines"))
-        plan = Plan([], self._values, self._caches)
+        plan = Plan([], self._values, self._caches, self._watcher)
 
         env, args = Environment(context["parallelism"], plan), Args(context["args"])
         self._describe(env, args)
 
-        chain = plan.register(partial(chains.run, plan.functions, self._values))
+        chain = plan.register(partial(chains.run, plan.functions, self._values, self._watcher))
         self._functions = plan.functions
         described = {"name": env.name, "args": args.asked, "steps": plan.steps, "operators": env._operators}
         return json.dumps({**described, "chain": chain, "hasExactValues": is_exact})
@@ -83,7 +85,10 @@ class Application:
         if not text.startswith(_CHAIN_INPUT_START):
             return values.write(function(values.read(text)))
 
-        reply = function(values.read_batch(text))
+        given = values.read_batch(text)
+        self._watcher.is_test = given["checks"]
+
+        reply = function(given)
         if not self._takes_lines:
             return values.write(reply)
 

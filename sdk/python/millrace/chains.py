@@ -10,8 +10,9 @@ from typing import Any, TypeAlias
 from millrace import calls
 from millrace.calls import User
 from millrace.results import Results
-from millrace.tags import ATOMS, Freeze, Refused
+from millrace.tags import ATOMS, Freeze
 from millrace.values import EXACT, Values
+from millrace.watcher import Watcher
 from millrace.windows import time_ms
 
 Push: TypeAlias = Callable[[Any], None]
@@ -39,9 +40,9 @@ class StepFailed(BaseException):
         self.error = error
 
 
-def run(functions: Sequence[Any], values: Values, given: dict[str, Any]) -> dict[str, Any]:
+def run(functions: Sequence[Any], values: Values, watcher: Watcher, given: dict[str, Any]) -> dict[str, Any]:
     """The plan's function ``chain``, for records that come from the bridge."""
-    chain = Chain(functions, values, given)
+    chain = Chain(functions, values, watcher, given)
     push = chain.push
     for chain.origin, record in enumerate(given["records"]):
         push(record)
@@ -51,23 +52,27 @@ def run(functions: Sequence[Any], values: Values, given: dict[str, Any]) -> dict
 class Chain:
     """The steps and the reply of one call.
 
-    If an operator's function starts the chain, ``freeze`` freezes its records. With ``has_state``, they may be part of
-    its state.
+    If an operator's function starts the chain, that is ``head``, and ``freeze`` freezes its records. With ``has_state``,
+    they may be part of its state.
     """
 
     def __init__(
         self,
         functions: Sequence[Any],
         values: Values,
+        watcher: Watcher,
         given: dict[str, Any],
         freeze: Freeze | None = None,
         *,
+        head: User | None = None,
         has_state: bool = False,
     ) -> None:
         self.origin = 0
         """The index of the input that is being handled."""
         self._values = values
-        self._checks = given["checks"] and values.shares_objects
+        self._watcher = watcher
+        self._head = head
+        self._numbers: list[int] = [number for _, number in given["steps"]]
         self._steps: list[tuple[str, Step]] = [(kind, functions[number]) for kind, number in given["steps"]]
 
         self._origins: list[int] = []
@@ -84,7 +89,9 @@ class Chain:
         """Passes one record through the steps."""
 
         if values.shares_objects and has_state and has_producer:
-            self.push = _with_copy(self.push, values.copy)
+            self.push = _with_copy(self.push, values.detach)
+        elif head is not None:
+            self.push = self._watched(0, self.push)
 
     def reply(self) -> dict[str, Any]:
         """Ends the call, and returns the columns of the records that have left the chain."""
@@ -103,7 +110,7 @@ class Chain:
 
         kind, step = self._steps[index]
         if kind in _PRODUCERS:
-            rest = self._from(index + 1, self._values.record)
+            rest = self._watched(index + 1, self._from(index + 1, self._values.record))
             push = self._map(index, step, rest) if kind == "map" else self._flat_map(index, step, rest)
             copy = self._copier(index, freeze)
             return push if copy is None else _with_copy(push, copy)
@@ -114,14 +121,8 @@ class Chain:
     def _copier(self, index: int, freeze: Freeze | None) -> Freeze | None:
         """Returns the function that prepares a record for a step, if any. Its errors belong to the record's producer."""
         values = self._values
-
-        def validate(record: Any) -> Any:
-            # Whether a job works must not depend on where its chains end.
-            values.record(record)
-            return record
-
         if values.shares_objects:
-            return validate if self._checks else None
+            return None
 
         is_last_use = self._steps[index][0] in _PRODUCERS or index == len(self._steps) - 1
         if freeze is None:
@@ -132,17 +133,18 @@ class Chain:
     def _observer(self, index: int) -> User:
         """Returns the function of a step that must not change its record."""
         kind, step = self._steps[index]
-        if not self._checks:
-            return step.function
+        return self._watcher.observing(step.function, _OBSERVERS[kind], self._values)
 
-        def checked(record: Any) -> Any:
-            before = self._values.encode_state(record)
-            result = step.function(record)
-            if self._values.encode_state(record) != before:
-                raise Refused(f"{_OBSERVERS[kind]} must not change its record; change it in a map instead")
-            return result
+    def _watched(self, index: int, push: Push) -> Push:
+        """In a test, checks how the steps from an index on change the records that are emitted to them."""
+        if not self._watcher.is_test or not self._values.shares_objects:
+            return push
+        if not any(kind in _PRODUCERS for kind, _ in self._steps[index:]):
+            return push
 
-        return checked
+        functions = [step.function for _, step in self._steps]
+        earlier = functions[:index] if self._head is None else [self._head, *functions[:index]]
+        return self._watcher.emitting(push, self._numbers[index], earlier, functions[index:])
 
     def _map(self, index: int, step: Step, rest: Push) -> Push:
         function = step.function

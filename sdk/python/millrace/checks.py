@@ -22,6 +22,7 @@ from typing import Any, get_args
 
 from millrace import hints, tags
 from millrace.hints import Unreadable
+from millrace.snapshots import attributes_of
 from millrace.states import State
 from millrace.tags import MARKER, Refused
 from millrace.values import Values, any_digits
@@ -182,14 +183,8 @@ def _unpickled(doubts: _Doubts, pickled: bytes) -> Any:
         kind = type(part)
         is_of_library = kind.__module__.partition(".")[0] in sys.stdlib_module_names
         if not is_of_library and not isinstance(part, type | tuple) and id(part) not in unpickler.checked:
-            _check_instance(doubts, kind, _attributes(part))
+            _check_instance(doubts, kind, attributes_of(part))
     return value
-
-
-def _attributes(value: Any) -> dict[str, Any]:
-    # This is the instance's `__dict__`, or that and its slots.
-    state: Any = object.__getstate__(value) if hasattr(type(value), "__slots__") else getattr(value, "__dict__", None)
-    return {**(state[0] or {}), **state[1]} if isinstance(state, tuple) else dict(state or {})
 
 
 def _check_instance(doubts: _Doubts, kind: type, stored: dict[str, Any]) -> None:

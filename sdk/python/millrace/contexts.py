@@ -1,6 +1,7 @@
 """The contexts of functions."""
 
 import math
+from collections.abc import Callable
 from copy import deepcopy
 from datetime import datetime
 from typing import Any, NamedTuple, TypeVar, overload
@@ -9,6 +10,7 @@ from millrace.entries import Cache, Entry
 from millrace.states import BroadcastState, ListState, MapState, State, StoredList, StoredMap
 from millrace.tags import ATOMS, is_flat_tuple
 from millrace.values import Values
+from millrace.watcher import Watcher
 from millrace.windows import Clock, is_processing_time, time_ms
 
 K = TypeVar("K")
@@ -40,13 +42,15 @@ class Context:
         "_sides",
         "_values",
         "_views",
+        "_watcher",
         "timestamp",
     )
 
-    def __init__(self, values: Values, handles: dict[str, str] | None = None) -> None:
+    def __init__(self, values: Values, handles: dict[str, str] | None = None, watcher: Watcher | None = None) -> None:
         self.timestamp: int | None = None
         """The timestamp of the record being handled, in milliseconds since 1970, or None if it has none."""
         self._values = values
+        self._watcher = watcher if values.edition >= 2027 else None
         self._handles = handles or {}
         self._views: dict[str, StoredList[Any] | StoredMap[Any, Any]] = {}
         self._is_broadcast = False
@@ -70,12 +74,24 @@ class Context:
                 raise KeyError(f"the state {state.name!r} is not among the `states` of this operator")
             place = f"{self._handles[state.name]},{self._key_text() if state.is_keyed else 'null'}"
             read_only = state.name if isinstance(state, BroadcastState) and not self._is_broadcast else None
-            is_list = isinstance(state, ListState)
-            self._views[state.name] = StoredList(self._values, place) if is_list else StoredMap(self._values, place, read_only)
+            if isinstance(state, ListState):
+                self._views[state.name] = StoredList(self._values, place, state.name, self._watcher)
+            else:
+                self._views[state.name] = StoredMap(self._values, place, read_only)
         return self._views[state.name]
 
     def _key_text(self) -> str:
         raise TypeError("this record has no key, so it has only broadcast and operator state")
+
+    def _note_states(self, watcher: Watcher, function: Callable[..., Any]) -> None:
+        """Shows the states that an event has used to the checks of a test."""
+        owner = object() if self._entry is None else self._entry
+        if self._entry is not None:
+            watcher.note_state(function, self._entry.state, self._entry)
+
+        for view in self._views.values():
+            if isinstance(view, StoredMap):
+                watcher.note_state(function, [value for _, value in view._lent.values()], owner)
 
     def _end_event(self, origin: int) -> None:
         """Collects the side outputs of an event, writes its named states, and removes attributes that it has added."""
@@ -137,9 +153,17 @@ class KeyedContext(Context):
     __slots__ = ("_before", "_encoded_before", "_entries", "_has_ttl", "_large", "_timers", "_used", "now", "watermark")
 
     def __init__(
-        self, values: Values, handles: dict[str, str], cache: Cache, watermark: float | None, now: int, *, has_ttl: bool
+        self,
+        values: Values,
+        watcher: Watcher,
+        handles: dict[str, str],
+        cache: Cache,
+        watermark: float | None,
+        now: int,
+        *,
+        has_ttl: bool,
     ) -> None:
-        super().__init__(values, handles)
+        super().__init__(values, handles, watcher)
         self.watermark = watermark
         """The operator's watermark, in milliseconds since 1970: records up to this time should have arrived.
 

@@ -5,10 +5,9 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-from millrace.tags import Refused
 from millrace.values import Values
 
-_SMALL_BYTES_MAX = 1_024
+SMALL_BYTES_MAX = 1_024
 """An exact state with more JSON is large. Copying it for each record would take long, and change nothing that pickling keeps."""
 
 _SMALL_MEMORY_BYTES_MAX = 2_048
@@ -53,7 +52,7 @@ class Entry:
         """Completes a copy."""
         if self.encoded is not None:
             self.state = values.decode(self.encoded)
-            self.is_large = values.is_exact and len(self.encoded) > _SMALL_BYTES_MAX
+            self.is_large = values.is_exact and len(self.encoded) > SMALL_BYTES_MAX
             self.encoded = None
 
     def frozen(self, values: Values) -> Any:
@@ -75,38 +74,6 @@ class Entry:
         return False
 
 
-class SharingCheck:
-    """Detects that a small state has changed between two events of its key, which only a shared object can cause."""
-
-    def __init__(self, values: Values) -> None:
-        self._values = values
-        self._texts: dict[Entry, bytes | None] = {}
-        """Each state after its last event, or None once it is too large to encode for every event."""
-
-    def before_event(self, entry: Entry) -> None:
-        """Fails unless the state is as its last event left it."""
-        expected = self._texts.get(entry)
-        if expected is not None and expected != self._text_of(entry):
-            raise Refused(
-                "the state of this key was changed while another key was processed, because they share an object. "
-                "Copy a shared object, such as a default, before you put it into a state"
-            )
-
-    def after_event(self, entry: Entry) -> None:
-        """Remembers the state."""
-        if self._texts.get(entry, b"") is not None:
-            text = self._text_of(entry)
-            self._texts[entry] = text if len(text) <= _SMALL_BYTES_MAX else None
-
-    def forget(self, entries: list[Entry]) -> None:
-        """Releases entries that leave the cache."""
-        for entry in entries:
-            self._texts.pop(entry, None)
-
-    def _text_of(self, entry: Entry) -> bytes:
-        return entry.encoded or self._values.encode_state(entry.state)
-
-
 class Cache:
     """The decoded states of one operator. The bridge limits their number and size."""
 
@@ -116,8 +83,6 @@ class Cache:
         """For each entry, 1 if its state was used since it was last saved."""
         self.large: set[Entry] = set()
         """The large states that this call has used. Edition 2026 copies them when the call ends."""
-        self.sharing_check: SharingCheck | None = None
-        """Set while the bridge asks for checks."""
 
     def extend(self, entries: list[Entry]) -> None:
         """Adds the keys of a call."""

@@ -32,7 +32,7 @@ class Environment:
         ``build`` gets their records and returns the stream that is sent back. A component that offers operators cannot
         read sources.
         """
-        plan = Plan(self._plan.functions, self._plan.values, self._plan.caches)
+        plan = Plan(self._plan.functions, self._plan.values, self._plan.caches, self._plan.watcher)
         # Step 0 stands for the incoming records.
         plan.steps.append({})
         output = build(Stream(plan, 0))._input()

@@ -7,12 +7,13 @@ from typing import Any
 from millrace.calls import Function, User, blame, check
 from millrace.chains import Chain
 from millrace.contexts import Context, KeyedContext
-from millrace.entries import Cache, Entry, SharingCheck
+from millrace.entries import Cache, Entry
 from millrace.plan import Plan
 from millrace.results import Results
 from millrace.states import State
 from millrace.tags import ATOMS, Refused
 from millrace.values import Values
+from millrace.watcher import Watcher
 from millrace.windows import TimeWindow
 
 
@@ -39,7 +40,10 @@ class Process:
         values = self._plan.values
         is_keyed = self._does == "processKeyed"
         cache = _cache(self._plan, given) if is_keyed else Cache()
-        chain = Chain(self._plan.functions, values, given, values.record, has_state=is_keyed or bool(self._states))
+        watcher = self._plan.watcher
+        function, _ = self._handlers.get(None, (None, None))
+        has_state = is_keyed or bool(self._states)
+        chain = Chain(self._plan.functions, values, watcher, given, values.record, head=function, has_state=has_state)
 
         context: Any
         if self._does == "process":
@@ -48,26 +52,22 @@ class Process:
             named = zip(self._states, given.get("states", ()), strict=True)
             handles = {state.name: values.write(handle) for state, handle in named}
             watermark = float("inf") if given["watermark"] == "end" else given["watermark"]
-            context = KeyedContext(values, handles, cache, watermark, given["now"], has_ttl=self._has_ttl)
-
-        if given["checks"] and values.shares_objects:
-            cache.sharing_check = cache.sharing_check or SharingCheck(values)
-        else:
-            cache.sharing_check = None
+            context = KeyedContext(values, watcher, handles, cache, watermark, given["now"], has_ttl=self._has_ttl)
 
         self._handle(given["events"], context, chain, cache)
 
         reply = {**chain.reply(), "sides": context._sides, "accumulated": context._added}
         if is_keyed:
-            function, _ = self._handlers.get(None, (None, None))
-            reply["states"] = _saved(cache, given, values, function)
+            reply["states"] = _saved(cache, given, self._plan, function)
             reply["timers"] = context._timers
         return reply
 
     def _handle(self, events: Iterable[list[Any]], context: KeyedContext, chain: Chain, cache: Cache) -> None:
         push, attributes = chain.push, context.__dict__
         on_record = self._handlers.get(None)
-        sharing_check = cache.sharing_check
+        values = self._plan.values
+        watcher = self._plan.watcher
+        is_sampling = values.shares_objects
 
         for chain.origin, event in enumerate(events):
             if len(event) == 3:
@@ -84,8 +84,9 @@ class Process:
             function, results = handler
 
             try:
-                if sharing_check is not None and event[0] is not None:
-                    sharing_check.before_event(cache.entries[event[0]])
+                is_sampling = is_sampling and watcher.take_sample(id(self))
+                if is_sampling and event[0] is not None:
+                    watcher.before_event(function, cache.entries[event[0]], values)
 
                 if cause is None or cause in ("second", "broadcast"):
                     result = function(record, context)
@@ -97,14 +98,16 @@ class Process:
                 for emitted in result if results.only_yields else results.records(result):
                     push(emitted)
 
+                if watcher.is_test:
+                    context._note_states(watcher, function)
                 if context._new_sides or context._views or attributes:
                     context._end_event(chain.origin)
                 if context._entry is not None:
                     # A reference from here would make a new state look shared.
                     result = emitted = None
                     context._keep_state(context._entry)
-                    if sharing_check is not None:
-                        sharing_check.after_event(cache.entries[event[0]])
+                    if is_sampling:
+                        watcher.after_event(cache.entries[event[0]], values)
             except Exception as error:
                 _blame_event(error, function, cause, record, context)
                 raise
@@ -135,8 +138,9 @@ def _cache(plan: Plan, given: dict[str, Any]) -> Cache:
     return cache
 
 
-def _saved(cache: Cache, given: dict[str, Any], values: Values, function: User | None) -> list[Any]:
+def _saved(cache: Cache, given: dict[str, Any], plan: Plan, function: User | None) -> list[Any]:
     """Ends a call. Returns the states that the bridge asks for, and drops those that it no longer keeps."""
+    values = plan.values
     entries, states = cache.entries, []
     try:
         while cache.large:
@@ -160,8 +164,7 @@ def _saved(cache: Cache, given: dict[str, Any], values: Values, function: User |
         raise
 
     if given["keep"] is not None:
-        if cache.sharing_check is not None:
-            cache.sharing_check.forget(entries[given["keep"] :])
+        plan.watcher.forget(entries[given["keep"] :])
         cache.truncate(given["keep"])
     return states
 
@@ -173,7 +176,7 @@ def running(plan: Plan, function: User) -> Function:
 
     def call(given: dict[str, Any]) -> dict[str, Any]:
         cache = _cache(plan, given)
-        chain = Chain(plan.functions, values, given, values.state, has_state=True)
+        chain = Chain(plan.functions, values, plan.watcher, given, values.state, has_state=True)
         entries, used, push = cache.entries, cache.used, chain.push
 
         for chain.origin, (place, record, _time) in enumerate(given["events"]):
@@ -186,6 +189,8 @@ def running(plan: Plan, function: User) -> Function:
                 entry.state = function(before, record)
                 entry.is_written = True
                 used[place] = 1
+                if plan.watcher.is_test:
+                    plan.watcher.note_state(function, entry.state, entry)
 
                 key = entry.key
                 push((key if type(key) is str else values.key_of(key), entry.state))
@@ -198,12 +203,12 @@ def running(plan: Plan, function: User) -> Function:
                 blame(error, function, "record", record)
                 raise
 
-        return {**chain.reply(), "states": _saved(cache, given, values, function)}
+        return {**chain.reply(), "states": _saved(cache, given, plan, function)}
 
     return call
 
 
-def folded(function: User, kept: Sequence[Any], values: Values | None, is_used: bool = True) -> Any:
+def folded(function: User, kept: Sequence[Any], values: Values | None, watcher: Watcher, is_used: bool = True) -> Any:
     """Folds the records that a window has kept into its accumulator.
 
     With ``values``, the accumulator is copied between records as the edition requires, because the bridge may store it
@@ -213,11 +218,12 @@ def folded(function: User, kept: Sequence[Any], values: Values | None, is_used: 
     shares_objects = values is not None and values.shares_objects
     entry = None
     rest = iter(records)
+    fold = watcher.folding(function) if watcher.is_test else function
 
     try:
         for record in rest:
             before = state
-            state = function(before, record)
+            state = fold(before, record)
             if type(state) is int or (state is before and shares_objects) or type(state) in ATOMS or values is None:
                 continue
 
@@ -256,7 +262,7 @@ def ended(plan: Plan, finish: Callable[[Any, Any, TimeWindow | None, Context], I
     results = Results(function, values)
 
     def call(given: dict[str, Any]) -> dict[str, Any]:
-        chain = Chain(plan.functions, values, given, values.record)
+        chain = Chain(plan.functions, values, plan.watcher, given, values.record, head=function)
         context = Context(values)
         push, attributes = chain.push, context.__dict__
         window = last_bounds = None

@@ -16,6 +16,7 @@ from millrace.custom import CustomSink, CustomSource, SinkWriter, SourceReader
 from millrace.custom_calls import Driver
 from millrace.entries import Cache
 from millrace.values import Values
+from millrace.watcher import Watcher
 from millrace.windows import positive
 
 _STARTS_CHAIN = frozenset({"process", "coProcess", "processKeyed", "fold", "window", "coGroup"})
@@ -38,11 +39,12 @@ class About(TypedDict, total=False):
 class Plan:
     """The steps and functions of an application, or of an operator that it offers."""
 
-    def __init__(self, functions: list[Any], values: Values, caches: defaultdict[int, Cache]) -> None:
+    def __init__(self, functions: list[Any], values: Values, caches: defaultdict[int, Cache], watcher: Watcher) -> None:
         self.steps: list[dict[str, Any]] = []
         self.functions = functions
         self.values = values
         self.caches = caches
+        self.watcher = watcher
 
     def register(self, function: Function | Step) -> int:
         """Adds a function and returns its number."""

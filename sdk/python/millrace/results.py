@@ -134,16 +134,13 @@ class Results:
 
     def _check_tuple(self, result: tuple[Any, ...]) -> None:
         """Reports ``return key, value``. Items of one type may be meant as records, so they cause only a warning."""
-        if self._has_warned:
-            return
-
         mistake = (
             "a function returned a tuple where records are expected, which turns each of its items into a record. "
             f"{_ADVICE}. If you want the items, return `list(value)`"
         )
         if len(set(map(type, result))) > 1:
             self._report(mistake)
-        else:
+        elif not self._has_warned:
             self._warn(mistake)
 
     def _yielded(self, generator: Generator[Any, None, Any]) -> Iterator[Any]:

@@ -8,10 +8,15 @@ from typing import Any, ClassVar, Generic, TypeVar
 from millrace import services, tags
 from millrace.tags import ATOMS
 from millrace.values import Values
+from millrace.watcher import Watcher, text_of
 from millrace.windows import length_ms
 
 K = TypeVar("K")
 V = TypeVar("V")
+
+_SAMPLED_AT_EACH_END = 16
+_SAMPLED_MAX = 256
+"""The limits of the check for lost changes, in elements of a list: for one loop, and for one event."""
 
 
 @dataclass(frozen=True)
@@ -86,6 +91,13 @@ class _Stored:
 class StoredList(_Stored, Generic[V]):
     """The list of the current key or subtask. Its elements are copies: to change one, ``replace`` the list."""
 
+    def __init__(self, values: Values, place: str, name: str, watcher: Watcher | None) -> None:
+        super().__init__(values, place)
+        self._name = name
+        self._watcher = watcher
+        self._sampled: list[tuple[V, bytes | None]] = []
+        """Mutable elements that the function has read, each with its text at that time."""
+
     def append(self, value: V) -> None:
         """Adds an element, without reading the others."""
         self._ask("add", self._text(value))
@@ -98,6 +110,7 @@ class StoredList(_Stored, Generic[V]):
     def clear(self) -> None:
         """Removes all elements."""
         self._ask("clear")
+        self._sampled.clear()
 
     def replace(self, values: Iterable[V]) -> None:
         """Replaces all elements."""
@@ -106,13 +119,27 @@ class StoredList(_Stored, Generic[V]):
         self.extend(values)
 
     def __iter__(self) -> Iterator[V]:
-        yield from self._values.read(self._ask("elements"))
+        elements = self._values.read(self._ask("elements"))
+        if elements and self._watcher is not None and self._watcher.take_sample(self._name):
+            # Functions mostly change the oldest elements, the newest or all of them.
+            ends = elements[:_SAMPLED_AT_EACH_END] + elements[_SAMPLED_AT_EACH_END:][-_SAMPLED_AT_EACH_END:]
+            if len(self._sampled) < _SAMPLED_MAX:
+                self._sampled += [(element, text_of(element, self._values)) for element in ends if type(element) not in ATOMS]
+        yield from elements
 
     def __len__(self) -> int:
         return len(self._values.read(self._ask("elements")))
 
     def __repr__(self) -> str:
         return repr([*self.__iter__()])
+
+    def _end(self) -> None:
+        if self._watcher is not None and any(text_of(element, self._values) != text for element, text in self._sampled):
+            self._watcher.warn(
+                f"The state is {self._name!r}",
+                "a change to an element of a list state is lost, because the element is a copy. "
+                "To update the state, pass the elements to `replace`",
+            )
 
 
 class StoredMap(_Stored, MutableMapping[K, V]):

@@ -4,6 +4,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
 from datetime import datetime, timedelta
 from functools import partial
+from itertools import product
 from typing import Any, Generic, Literal, TypedDict, TypeVar, Unpack, get_args
 
 from millrace import calls, operators
@@ -14,6 +15,7 @@ from millrace.plan import About, Plan, options
 from millrace.results import returning
 from millrace.states import State
 from millrace.triggers import Custom, Trigger
+from millrace.values import EXACT
 from millrace.windows import Clock, TimeWindow, Windows, gap_ms, length_ms, milliseconds, time_ms
 
 K = TypeVar("K")
@@ -467,13 +469,13 @@ class WindowedStream(Generic[K, T]):
         is_stored = merge is not None or "tumbling" in kind or "endOfInput" in kind
         stores = values if is_stored or values.shares_objects else None
 
-        folded = partial(operators.folded, function, values=stores)
+        folded = partial(operators.folded, function, values=stores, watcher=plan.watcher)
         more = {"fold": plan.register(calls.stored(partial(folded, is_used=False), values, function))}
         if merge is not None:
             more["merge"] = plan.register(calls.stored(lambda both: merge(*map(folded, both)), values, merge))
 
         def finish(key: K, kept: Any, window: TimeWindow | None, _context: Context) -> Iterable[Any]:
-            state = operators.folded(function, kept, stores)
+            state = operators.folded(function, kept, stores, plan.watcher)
             # A state that JSON would change is refused even if the window was too small to store it.
             if not values.is_exact and not stores:
                 values.state(state)
@@ -497,7 +499,11 @@ class WindowedStream(Generic[K, T]):
         function = returning(function, self._keyed._plan.values)
 
         def pairs(_: K, first: list[T], second: list[V], *__: Any) -> Iterable[U]:
-            return (function(one, another) for one in first for another in second)
+            for one, another in product(first, second):
+                # The function may change a record that is also part of other pairs.
+                left = EXACT.copy(one) if len(second) > 1 else one
+                right = EXACT.copy(another) if len(first) > 1 else another
+                yield function(left, right)
 
         return self.co_group(other, pairs, **about)
 

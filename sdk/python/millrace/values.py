@@ -12,12 +12,13 @@ import math
 import re
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import lru_cache, partial
 from itertools import chain
 from typing import Any
 
 from millrace import layouts, sharing, tags
+from millrace.snapshots import copy_data
 from millrace.tags import ATOMS, MARKER, Freeze, Refused, freezer, tag
 
 try:
@@ -175,6 +176,12 @@ class Values:
                 raise
         with any_digits():
             return decode(text)
+
+    def detach(self, record: Any) -> Any:
+        """Copies a record for the next function of a chain. It may hold objects that cannot be encoded."""
+        with suppress(Exception):
+            return self.copy(record)
+        return copy_data(record)
 
     def encode_state(self, state: Any) -> bytes:
         """Returns the JSON of a state."""

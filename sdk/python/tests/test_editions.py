@@ -11,6 +11,7 @@ from test_mistakes import rows
 
 from millrace import ListState, OperatorListState, chains, windows
 from millrace.values import JSON
+from millrace.watcher import Watcher
 
 both_editions = pytest.mark.parametrize("edition", [2026, 2027])
 
@@ -131,7 +132,7 @@ def test_a_flat_json_accumulator_may_hold_infinity_until_it_is_stored():
 def test_a_filter_gets_a_received_record_without_the_conversions_of_json(text):
     seen = []
     given = {"steps": [["filter", 0], ["key", 0]], "checks": False, "records": [JSON.read(text)]}
-    chains.run([chains.Step(seen.append, JSON)], JSON, given)
+    chains.run([chains.Step(seen.append, JSON)], JSON, Watcher(), given)
     assert seen == given["records"]
 
 
@@ -205,7 +206,7 @@ def test_one_record_in_place_of_several_is_an_error_or_a_warning(place, function
     [
         (lambda ones: ones.process(lambda one, _: Open(one)), "not iterable.*`yield record`"),
         (lambda ones: ones.filter(returns_from_generator), "always true"),
-        (lambda ones: ones.map(returns_from_generator).map(list), "generator cannot be passed on"),
+        (lambda ones: ones.map(returns_from_generator), "generator cannot be passed on"),
     ],
 )
 def test_other_wrong_results_are_explained(build, message):

@@ -66,3 +66,8 @@ def test_a_returned_pair_is_an_error_or_a_warning(place, capsys):
 def test_a_tuple_may_hold_records(place, result, warnings, capsys):
     assert len(rows(lambda ones: PLACES[place](ones, lambda *_: result), [1, 1], edition=2027)) == 2 * len(result)
     assert capsys.readouterr().err.count("returned a tuple") == warnings
+
+
+def test_an_earlier_warning_does_not_hide_an_error():
+    with pytest.raises(RuntimeError, match="returned a tuple"):
+        rows(lambda records: records.process(lambda record, _: (record, 1)), [1, "a"], edition=2027)
