@@ -26,8 +26,15 @@ R = TypeVar("R")
 _OURS = (str(Path(__file__).parent), str(Path(json.__file__).parent), str(Path(importlib.__file__).parent), "<frozen importlib")
 """Path prefixes of this SDK and the modules it uses. Tracebacks omit their frames."""
 
+_LOADERS = ("millrace_runtime.py", "millrace_imports.py")
+"""The runtime's files that load the application. Tracebacks omit them too."""
+
 _CHAIN_INPUT_START = '{"steps":'
 
+SOURCE_MARKER = "/.millrace/source"
+"""Exists if the application was uploaded as source files, without ``millrace build``."""
+
+_NOT_UPLOADED = "Upload other modules and data files in a ZIP together with app.py. To use packages, run `millrace build`"
 _NOT_IN_BUNDLE = (
     "The build includes the local modules that import statements name. List other modules and data files under `files` "
     "in millrace.toml, and packages in requirements.txt"
@@ -122,10 +129,12 @@ def _told(error: BaseException) -> str:
     """Returns the traceback of an exception, with only the application's own frames."""
     shown = traceback.TracebackException.from_exception(error)
     frames = [frame for frame in shown.stack if not frame.filename.startswith(_OURS)]
+    frames = [frame for frame in frames if Path(frame.filename).name not in _LOADERS]
     shown.stack = traceback.StackSummary.from_list(frames)
     # The component's files are at the root of its file system. Users know them by their paths in the project.
     text = "".join(shown.format()).strip()
     text = text.replace('File "/', 'File "') if sys.platform == "wasi" else text
     if sys.platform == "wasi" and isinstance(error, ModuleNotFoundError | FileNotFoundError):
-        text += f"\n{_NOT_IN_BUNDLE}"
+        advice = _NOT_UPLOADED if Path(SOURCE_MARKER).exists() else _NOT_IN_BUNDLE
+        text += f"\n{advice}"
     return text.encode(errors="backslashreplace").decode()

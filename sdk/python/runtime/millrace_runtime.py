@@ -20,6 +20,7 @@ from types import CodeType, ModuleType
 
 import millrace_extensions
 import millrace_http
+import millrace_imports
 import millrace_random
 import millrace_select
 import millrace_socket
@@ -29,7 +30,7 @@ from componentize_py_types import Err
 from wit_world.imports import services as imported
 
 from millrace import services
-from millrace.application import Application, Failed, guarded
+from millrace.application import SOURCE_MARKER, Application, Failed, guarded
 
 _FOLDERS = ["/", "/packages"]
 """Where the application's modules and its third-party packages are."""
@@ -135,6 +136,10 @@ def _load() -> Application:
     millrace_extensions.install()
     sys.path_importer_cache.clear()
     sys.dont_write_bytecode = True
+
+    if os.path.exists(SOURCE_MARKER):
+        millrace_imports.check(Path("/"))
+
     import app
 
     found = [value for value in vars(app).values() if isinstance(value, Application)]

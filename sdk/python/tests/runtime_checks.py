@@ -4,6 +4,7 @@ import importlib.resources
 import io
 import os
 import random
+import secrets
 import socket
 import urllib.error
 import urllib.request
@@ -88,7 +89,7 @@ def write_file(_url):
 
 
 def draw(_url):
-    return f"{random.random()} {OWN.random()} {uuid.uuid4()} {SEEDED.random()} {RESTORED.random()}"
+    return f"{random.random()} {OWN.random()} {uuid.uuid4()} {SEEDED.random()} {RESTORED.random()} {secrets.token_hex()}"
 
 
 def post(url):

@@ -47,5 +47,5 @@ def test_the_component_has_files_requests_and_its_own_random_numbers():
     assert "only connectors have sockets" in found["connect"][0]
     assert found["compare_codecs"][0] == "bytes"
     first, second = (row.split() for row in found["draw"])
-    assert [one == other for one, other in zip(first, second, strict=True)] == [False, False, False, True, True]
+    assert [one == other for one, other in zip(first, second, strict=True)] == [False, False, False, True, True, False]
     assert float(first[3]) == float(first[4]) == random.Random(7).random()

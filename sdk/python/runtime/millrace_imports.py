@@ -1,0 +1,146 @@
+"""Checks the syntax and imports of uploaded source files, without running them.
+
+An import inside a function would otherwise fail only when a record reaches it.
+"""
+
+import ast
+import importlib.util
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+from millrace.application import Failed
+
+_UNUSABLE = {"bz2", "ctypes", "curses", "lzma", "pty", "tty", "turtle"}
+"""Modules of the standard library that need an extension module which the runtime lacks."""
+
+_CATCHES = {"ImportError", "ModuleNotFoundError", "Exception", "BaseException"}
+_ABOUT_PLATFORM = {"TYPE_CHECKING", "__name__", "find_spec", "os", "platform", "sys"}
+"""Names in a condition which suggest that its imports are meant for another environment."""
+
+
+def check(root: Path) -> None:
+    """Raises ``Failed`` for the first mistake in ``app.py`` or in a file that it imports."""
+    waiting = [root / "app.py"]
+    seen = set(waiting)
+
+    while waiting:
+        path = waiting.pop()
+        relative = path.relative_to(root)
+
+        source = path.read_bytes()
+        # The parser alone misses some errors, such as a `return` outside a function. Python compiles app.py right after this.
+        if relative != Path("app.py"):
+            compile(source, path, "exec")
+
+        for statement in _unguarded(compile(source, path, "exec", ast.PyCF_ONLY_AST), is_in_function=False):
+            try:
+                files = _imported_files(root, statement, ".".join(relative.parent.parts))
+            except ImportError as error:
+                raise Failed(f'File "{relative}", line {statement.lineno}: {type(error).__name__}: {error}') from None
+
+            waiting += sorted(set(files) - seen)
+            seen.update(files)
+
+
+def _unguarded(node: ast.AST, *, is_in_function: bool) -> Iterator[ast.Import | ast.ImportFrom]:
+    """Yields the imports that have to succeed."""
+    if isinstance(node, ast.Import | ast.ImportFrom):
+        yield node
+    elif not isinstance(node, ast.expr) and not _is_guard(node, is_in_function=is_in_function):
+        for child in ast.iter_child_nodes(node):
+            yield from _unguarded(child, is_in_function=is_in_function or isinstance(node, ast.FunctionDef))
+
+
+def _is_guard(node: ast.AST, *, is_in_function: bool) -> bool:
+    match node:
+        case ast.Try(handlers=handlers) | ast.TryStar(handlers=handlers):
+            return any(handler.type is None or _mentions(handler.type, _CATCHES) for handler in handlers)
+        case ast.With(items=items):
+            return any(_mentions(item, _CATCHES) for item in items)
+        case ast.If(test=test):
+            is_switch = isinstance(test, ast.Name) and test.id.isupper()
+            return not is_in_function or is_switch or _mentions(test, _ABOUT_PLATFORM)
+    return False
+
+
+def _mentions(node: ast.AST, names: set[str]) -> bool:
+    return any(getattr(part, "id", None) in names or getattr(part, "attr", None) in names for part in ast.walk(node))
+
+
+def _imported_files(root: Path, statement: ast.Import | ast.ImportFrom, package: str) -> list[Path]:
+    """Returns the application's files that a statement runs. Raises ``ImportError`` if it would fail."""
+    if isinstance(statement, ast.Import):
+        return [file for alias in statement.names for file in _files_of(root, alias.name)]
+
+    module = importlib.util.resolve_name("." * statement.level + (statement.module or ""), package)
+    files = _files_of(root, module)
+    if not _is_local(root, module):
+        return files
+
+    for alias in statement.names:
+        try:
+            files += _files_of(root, f"{module}.{alias.name}")
+        except ImportError:
+            if not _may_define(_source_of(root, module), alias.name):
+                raise ImportError(f"cannot import name {alias.name!r} from {module!r}") from None
+    return files
+
+
+def _may_define(source: Path | None, name: str) -> bool:
+    if name == "*":
+        return True
+    if source is None:
+        return False
+
+    text = source.read_text("utf-8", errors="replace")
+    return name in text or re.search(r"import\s*\*|__getattr__|globals\(|setattr\(", text) is not None
+
+
+def _source_of(root: Path, module: str) -> Path | None:
+    path = module.replace(".", "/")
+    for file in (root / path / "__init__.py", root / f"{path}.py"):
+        if file.is_file():
+            return file
+    return None
+
+
+def _is_local(root: Path, module: str) -> bool:
+    top = module.partition(".")[0]
+    if top == "millrace":
+        return False
+    if _source_of(root, top) is not None:
+        return True
+
+    # A folder without `__init__.py` does not hide another module.
+    return (root / top).is_dir() and top not in sys.stdlib_module_names and _source_of(root / "packages", top) is None
+
+
+def _files_of(root: Path, module: str) -> list[Path]:
+    """Returns the application's files of a module and of the packages around it."""
+    parts = module.split(".")
+    top = parts[0]
+
+    if _is_local(root, module):
+        if top in sys.stdlib_module_names and top in sys.modules:
+            raise ImportError(f"the standard library's module {top!r} hides the uploaded one. Rename the file")
+        if _source_of(root, module) is None and not root.joinpath(*parts).is_dir():
+            raise ModuleNotFoundError(f"No module named {module!r}. Upload its file together with app.py")
+
+        sources = [_source_of(root, ".".join(parts[: index + 1])) for index in range(len(parts))]
+        return [source for source in sources if source is not None]
+
+    if top in sys.stdlib_module_names or top == "millrace":
+        if top in _UNUSABLE or not _exists(module):
+            raise ModuleNotFoundError(f"No module named {module!r} in Millrace's Python, which runs as WebAssembly")
+    elif not _exists(top):
+        raise ModuleNotFoundError(
+            f"No module named {top!r}. If it is your own, upload it in a ZIP together with app.py. The cluster does not "
+            "install packages: list them in a project's requirements.txt, and run `millrace build`"
+        )
+    return []
+
+
+def _exists(module: str) -> bool:
+    return module in sys.modules or importlib.util.find_spec(module) is not None
