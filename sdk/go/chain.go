@@ -75,7 +75,9 @@ type chain struct {
 	hasTime, hasLatest bool
 
 	// The columns of the reply, with a comma after each item.
-	from, records, times, keys []byte
+	from, times, keys []byte
+	// records has a line feed before each record. It follows the reply's object, so that the core need not parse it.
+	records []byte
 	// untimed counts the records since the last that has an item in times.
 	untimed int
 	// uncountedBytes is what the core has to add to the size of the operator's cache.
@@ -149,8 +151,8 @@ type column struct {
 }
 
 func (c *chain) reply(more ...column) []byte {
-	columns := slices.Concat([]column{{"from", c.from}, {"records", c.records}, {"times", c.times}, {"keys", c.keys}}, more)
-	size := len(`{"latest":-9223372036854775808,"namedBytes":4294967295}`)
+	columns := slices.Concat([]column{{"from", c.from}, {"times", c.times}, {"keys", c.keys}}, more)
+	size := len(`{"latest":-9223372036854775808,"namedBytes":4294967295}`) + len(c.records)
 	for _, column := range columns {
 		size += len(`"":[],`) + len(column.name) + len(column.items)
 	}
@@ -168,7 +170,7 @@ func (c *chain) reply(more ...column) []byte {
 	if c.hasLatest {
 		out = writeInt64(append(out, `"latest":`...), c.latest)
 	}
-	return closeItems(out, '}')
+	return append(closeItems(out, '}'), c.records...)
 }
 
 // blame has to be deferred. It fails the call if a step has panicked, even if an earlier function recovers.

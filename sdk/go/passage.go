@@ -132,7 +132,7 @@ func (p *passage[T]) receive(text []byte) {
 func (p *passage[T]) send(record T) {
 	c := p.chain
 	if p.first == len(c.steps) {
-		c.records = append(p.write(c.records, record), ',')
+		c.records = p.write(append(c.records, '\n'), record)
 		c.addRows(1)
 		return
 	}
@@ -159,7 +159,7 @@ func (p *passage[T]) sendAll(records []T) {
 
 	out := c.records
 	for _, record := range records {
-		out = append(p.write(out, record), ',')
+		out = p.write(append(out, '\n'), record)
 	}
 	c.records = out
 	c.addRows(len(records))
@@ -191,7 +191,7 @@ func (p *passage[T]) run() {
 
 	if c.hasRecords {
 		c.at = p.first - 1
-		c.records = append(p.appendText(c.records), ',')
+		c.records = p.appendText(append(c.records, '\n'))
 	}
 	if p.key != nil {
 		c.at = len(c.steps) - 1

@@ -65,8 +65,11 @@ func (o *outlet) writeString(out []byte, value string) []byte {
 func (o *outlet) writeRaw(out []byte, value json.RawMessage) []byte {
 	// White space needs a supplement to come back.
 	isSpaced := o.keepsSpelling() && bytes.ContainsAny(value, " \t\r\n")
-	if !isSpaced && json.Valid(value) && utf8.Valid(value) && !bytes.Contains(value, tagStart) {
-		return append(out, value...)
+	// Line feeds separate the records of a reply.
+	line := bytes.Trim(value, " \t\r\n")
+	isOneLine := bytes.IndexByte(line, '\n') < 0
+	if !isSpaced && isOneLine && json.Valid(line) && utf8.Valid(line) && !bytes.Contains(line, tagStart) {
+		return append(out, line...)
 	}
 	return o.write(out, reflect.ValueOf(value))
 }

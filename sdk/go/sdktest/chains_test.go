@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -24,7 +25,12 @@ func callStep(app *millrace.Application, chain int, kind, records, column string
 	if err != nil {
 		return nil, err
 	}
-	return decoded[map[string]json.RawMessage](reply)[column], nil
+
+	parts := bytes.Split(reply, []byte("\n"))
+	if column == "records" {
+		return fmt.Appendf(nil, "[%s]", bytes.Join(parts[1:], []byte(","))), nil
+	}
+	return decoded[map[string]json.RawMessage](parts[0])[column], nil
 }
 
 // chainOf returns the number of the function that runs a plan's chains.
@@ -239,4 +245,12 @@ func TestChangingAMapThatTwoStatesShareIsAnError(t *testing.T) {
 	expectRows(t, "copies", must(run(2026, "a", "b", "a", "b", "a", "b")), []string{"1", "1"})
 	_, err := run(2027, "a", "b", "a", "b", "a", "b")
 	expectError(t, err, "they share an object")
+}
+
+func TestRawJSONMayContainLineFeeds(t *testing.T) {
+	rows, err := runLines(func(s lines) {
+		raw := millrace.Map(s, func(line string) json.RawMessage { return []byte(strings.ReplaceAll(line, "|", "\n")) })
+		raw.Write(millrace.WriteJSON[json.RawMessage]("out")).Name("rows")
+	}, millracetest.Options{Sinks: []string{"rows"}}, "[|1,|2|]", " 3|")
+	expectRows(t, "rows", must(rows, err), []string{"[1,2]", "3"})
 }
