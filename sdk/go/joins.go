@@ -2,33 +2,65 @@
 
 package millrace
 
-import "time"
+import (
+	"reflect"
+	"time"
+	"unsafe"
+)
 
 // Join pairs the records of both streams that have the same key, in the same window. Maps each pair to one record.
+// Each pair gets its own copies of the records.
 func Join[K, A, B, U any](first WindowedStream[K, A], second KeyedStream[K, B], f func(A, B) U) Stream[U] {
-	return CoGroup(first, second, func(_ K, first []A, second []B, _ *Window, c *Context[U]) {
-		for _, one := range first {
-			for _, other := range second {
-				c.Emit(f(one, other))
+	readFirst, readSecond := copyingReader[A](), copyingReader[B]()
+	return coGrouped(first, second, func(_ ended[K], ones, others []byte, c *Context[U]) {
+		seconds := listOf(readSecond, others)
+		for _, copyFirst := range listOf(readFirst, ones) {
+			for _, copySecond := range seconds {
+				c.Emit(f(copyFirst(), copySecond()))
 			}
 		}
 	})
 }
 
+// copyingReader returns a reader whose result makes a new copy of the record each time that it is called.
+func copyingReader[T any]() func(text []byte) func() T {
+	read := readerOf[T]()
+	clones := copier{root: codecOf(reflect.TypeFor[T]())}
+	var clone T
+
+	return func(text []byte) func() T {
+		record := read(text)
+		return func() T {
+			clone = record
+			if clones.detach(unsafe.Pointer(&clone)) {
+				return clone
+			}
+			return read(text)
+		}
+	}
+}
+
 // CoGroup passes the records of both streams that have the same key, in the same window, to a function. Either list may
 // be empty. The window is nil for [EndOfInput].
 func CoGroup[K, A, B, U any](first WindowedStream[K, A], second KeyedStream[K, B], f func(key K, first []A, second []B, window *Window, c *Context[U])) Stream[U] {
+	readFirst, readSecond := readerOf[A](), readerOf[B]()
+	return coGrouped(first, second, func(window ended[K], ones, others []byte, c *Context[U]) {
+		f(window.key, listOf(readFirst, ones), listOf(readSecond, others), window.window, c)
+	})
+}
+
+// coGrouped adds a step whose function gets the JSON lists of both streams' records in a window.
+func coGrouped[K, A, B, U any](first WindowedStream[K, A], second KeyedStream[K, B], f func(window ended[K], ones, others []byte, c *Context[U])) Stream[U] {
 	if w := first.windows; w.trigger != nil || w.kind == countKind || w.gap != nil {
 		refuse("the windows of a join cannot have a trigger, a count, or a gap that depends on the record")
 	}
 	if first.keyed.described["all"] != nil {
 		refuse("a join needs keys on both sides: use KeyBy with a constant instead of WindowAll")
 	}
-	readFirst, readSecond := readerOf[A](), readerOf[B]()
 	with := map[string]any{"with": second.in(first.keyed.plan)}
 	return finish(first, "coGroup", with, newEmitter[U](first.keyed.plan), func(window ended[K], c *Context[U]) {
 		// The core sends the first stream's records in place of a state.
-		f(window.key, listOf(readFirst, window.state), listOf(readSecond, window.records), window.window, c)
+		f(window, window.state, window.records, c)
 	}, storedByJoin(first.keyed, second))
 }
 

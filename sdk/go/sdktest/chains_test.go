@@ -254,3 +254,18 @@ func TestRawJSONMayContainLineFeeds(t *testing.T) {
 	}, millracetest.Options{Sinks: []string{"rows"}}, "[|1,|2|]", " 3|")
 	expectRows(t, "rows", must(rows, err), []string{"[1,2]", "3"})
 }
+
+func TestEachPairOfAWindowJoinGetsItsOwnRecords(t *testing.T) {
+	atEachBatch(t, func(s lines) {
+		twice := s.Filter(func(line string) bool { return line == "a" })
+		words := millrace.KeyBy(millrace.Map(twice, strings.Fields), func([]string) string { return "" })
+		// Raw JSON is copied through its text.
+		digits := millrace.KeyBy(constant(twice, json.RawMessage("1")), func(json.RawMessage) string { return "" })
+
+		write(millrace.Join(words.Window(millrace.EndOfInput()), digits, func(word []string, digit json.RawMessage) string {
+			word[0] += "!"
+			digit[0]++
+			return word[0] + string(digit)
+		}), "rows")
+	}, "a!2", "a!2", "a!2", "a!2")
+}
