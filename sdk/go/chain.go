@@ -63,8 +63,6 @@ type chain struct {
 	steps     []registered
 	// hasRecords is false if the core already has the records that leave the chain.
 	hasRecords bool
-	// checks asks whether a function changes a record that it must not.
-	checks bool
 
 	// at is the position of the running step, and input the index of the record, event or window being handled.
 	at, input int
@@ -102,7 +100,7 @@ func emptied(column []byte) []byte {
 }
 
 func (c *chain) begin(checks bool) {
-	c.checks = checks
+	c.functions.isTest = checks
 	c.from, c.records, c.times, c.keys = emptied(c.from), emptied(c.records), emptied(c.times), emptied(c.keys)
 	c.at, c.input, c.untimed = beforeChain, -1, 0
 	c.latest, c.hasTime, c.hasLatest = math.MinInt64, false, false

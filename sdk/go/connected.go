@@ -96,6 +96,7 @@ func (o *unkeyedOperator[U]) call(input []byte) []byte {
 			c.states.isBroadcast = o.isBroadcast
 			o.second(e.record, &c)
 		}
+		o.named.endEvent()
 	}
 	return c.reply()
 }

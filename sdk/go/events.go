@@ -78,8 +78,8 @@ type cachedKey[K, S any] struct {
 	state             *S
 	stored            []byte
 	isUsed, isWritten bool
-	// checked is the state's JSON after the key's last event, if that event was checked.
-	checked []byte
+	// checked describes the state after the key's last event, if that event was checked.
+	checked fingerprint
 	// uncountedBytes is as of when the state was last read or saved.
 	uncountedBytes int
 }
@@ -153,17 +153,19 @@ func (o *keyedOperator[K, S, U]) call(input []byte) []byte {
 		c.begin("record", e.record, e.timestamp)
 		if c.states.isBroadcast = e.cause == broadcastCause; c.states.isBroadcast {
 			o.broadcast(e.record, &c.Context)
+			o.named.endEvent()
 			continue
 		}
 
 		c.place = readInt(e.place)
 		key, isPassing := &cache.keys[c.place], c.place >= kept
-		if call.checks && o.state.staysInPlace {
+		if o.state.sharing.isDue() {
 			o.handleChecked(&e, key, c, isPassing)
 		} else {
-			key.checked = nil
+			key.checked = noFingerprint
 			o.handle(&e, key, c, isPassing)
 		}
+		o.named.endEvent()
 	}
 
 	var saved []byte
@@ -200,15 +202,19 @@ func (o *keyedOperator[K, S, U]) appendKeys(cache *keyCache[K, S], list []byte, 
 
 // handleChecked is handle with the checks that replace the copies of edition 2026.
 func (o *keyedOperator[K, S, U]) handleChecked(e *event, key *cachedKey[K, S], c *KeyedContext[K, S, U], isPassing bool) {
-	if key.checked != nil && !bytes.Equal(key.checked, o.appendState(nil, key)) {
-		refuse("the state of this key was changed while another key was processed, because they share an object. " +
+	if key.checked.differsFrom(fingerprintOf(key.state)) {
+		o.state.sharing.report("the state of this key was changed while another key was processed, because they share an object. " +
 			"Copy a shared object, such as a default, before you put it into a state")
 	}
 
 	o.handle(e, key, c, isPassing)
+	key.checked = fingerprintOf(key.state)
+	o.state.sharing.inspect(string(key.text), c.State)
 
-	// This also fails for a state that cannot be stored. A test may have no checkpoint that would.
-	key.checked = o.appendState(nil, key)
+	if o.functions.isTest && o.state.staysInPlace {
+		// This fails for a state that cannot be stored. A test may have no checkpoint that would.
+		o.appendState(nil, key)
+	}
 }
 
 // handle lends a key and its state to the function of one event. isPassing says that the key leaves with this call.

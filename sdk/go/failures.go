@@ -65,6 +65,14 @@ func (s stack) lines() (lines []string) {
 	return lines
 }
 
+// asStep returns the line of a message that says where the builder has added a step.
+func (s stack) asStep() string {
+	if lines := s.lines(); len(lines) > 0 {
+		return "\n    in the step added at " + lines[0]
+	}
+	return ""
+}
+
 // failure describes a panic that is being recovered. added is where the builder has added the function, if one ran.
 func failure(cause any, added stack, about *subject) error {
 	var wrong argumentError
@@ -78,8 +86,5 @@ func failure(cause any, added stack, about *subject) error {
 	for _, line := range callers().lines() {
 		text += "\n    at " + line
 	}
-	if lines := added.lines(); len(lines) > 0 {
-		text += "\n    in the step added at " + lines[0]
-	}
-	return errors.New(text + about.String())
+	return errors.New(text + added.asStep() + about.String())
 }

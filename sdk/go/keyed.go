@@ -122,6 +122,7 @@ func Fold[K, T, S any](keyed KeyedStream[K, T], f func(state S, record T) S) Str
 	foldGroup := func(out []byte, group *items) []byte {
 		*current = subject{"state", group.next()}
 		state := states.read(current.text)
+		owner := states.foldOwner(current.text)
 		current.what = "record"
 
 		var written []byte
@@ -135,6 +136,9 @@ func Fold[K, T, S any](keyed KeyedStream[K, T], f func(state S, record T) S) Str
 			}
 			current.text = record
 			state = f(state, read(record))
+			if owner != nil && states.sharing.isDue() {
+				states.sharing.inspect(owner, state)
+			}
 
 			// The state is written at once, because the next call may change it in place.
 			out = separate(out)

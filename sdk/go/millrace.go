@@ -78,6 +78,7 @@ func (a *Application) Build(context []byte) (plan []byte, err error) {
 		return nil, err
 	}
 	functions := &registry{isExact: told.HasExactValues, edition: told.Edition, request: a.functions.request, caches: a.functions.caches}
+	functions.isTest = !isInComponent
 	env, args := newEnvironment(told.Parallelism, functions), &Args{given: told.Args, asked: map[string]bool{}}
 	if err := a.build(env, args); err != nil {
 		return nil, err

@@ -44,6 +44,7 @@ func (s Stream[T]) chained(l link[T]) int {
 	s.records().demand(readAgain)
 	number := s.plan.register(nil)
 	s.plan.functions.all[number].link = l
+	s.plan.functions.all[number].sharing = newCheck(s.plan)
 	return number
 }
 
@@ -138,7 +139,7 @@ func (p *passage[T]) send(record T) {
 	}
 
 	p.record, p.text = record, nil
-	needsCopy := !p.isShared || c.checks || p.transform != nil || p.converted != nil
+	needsCopy := !p.isShared || p.transform != nil || p.converted != nil
 	if !needsCopy || p.detach(unsafe.Pointer(&p.record)) {
 		p.run()
 	} else {
@@ -170,9 +171,10 @@ func (p *passage[T]) run() {
 	c.at = p.first
 	for _, observe := range p.observers {
 		record := p.lend(p.text != nil && c.at == len(c.steps)-1)
+		before := p.sample(record)
 		isKept := observe(c, *record)
-		if c.checks {
-			p.check(record)
+		if before != noFingerprint {
+			p.checkUnchanged(record, before)
 		}
 		if !isKept {
 			return
@@ -196,9 +198,10 @@ func (p *passage[T]) run() {
 	if p.key != nil {
 		c.at = len(c.steps) - 1
 		record := p.lend(true)
+		before := p.sample(record)
 		c.keys = append(p.key(c.keys, *record), ',')
-		if c.checks {
-			p.check(record)
+		if before != noFingerprint {
+			p.checkUnchanged(record, before)
 		}
 	}
 	c.addRows(1)
@@ -208,7 +211,8 @@ func (p *passage[T]) run() {
 func (p *passage[T]) lend(isLastUse bool) *T {
 	needsClone := !p.clones.root.isSelfContained && !isLastUse
 	if p.isShared {
-		needsClone = p.chain.checks
+		// A failed test shows the record as it was before the change.
+		needsClone = p.chain.functions.isTest
 	}
 	if !needsClone {
 		return &p.record
@@ -221,9 +225,17 @@ func (p *passage[T]) lend(isLastUse bool) *T {
 	return &p.clone
 }
 
-func (p *passage[T]) check(lent *T) {
-	if p.isShared && !reflect.DeepEqual(lent, &p.record) {
-		refuse("a filter, timestamp function or key selector must not change its record; change it in a map instead")
+// sample returns the fingerprint of a lent record, if the current step is to be checked.
+func (p *passage[T]) sample(lent *T) fingerprint {
+	if p.isShared && p.chain.steps[p.chain.at].sharing.isDue() {
+		return fingerprintOf(lent)
+	}
+	return noFingerprint
+}
+
+func (p *passage[T]) checkUnchanged(lent *T, before fingerprint) {
+	if before.differsFrom(fingerprintOf(lent)) {
+		p.chain.steps[p.chain.at].sharing.report("a filter, timestamp function or key selector must not change its record; change it in a map instead")
 	}
 }
 

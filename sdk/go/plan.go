@@ -15,6 +15,8 @@ type registered struct {
 	call  function
 	link  anyLink
 	added stack
+	// sharing checks the records of a link.
+	sharing *check
 	// isCheck is set for a function that reads stored state, and runs none of the application's.
 	isCheck bool
 }
@@ -27,6 +29,8 @@ type registry struct {
 	all     []registered
 	isExact bool
 	edition int
+	// isTest is set if checks may fail a call. The core says so with each call of a chain.
+	isTest bool
 	// caches has the keys and decoded states of each keyed operator, by the number that the core has given it.
 	caches map[int]any
 	// failed is the failure of a chain's step in the current call.

@@ -4,6 +4,7 @@ package millrace
 
 import (
 	"iter"
+	"reflect"
 	"slices"
 	"time"
 
@@ -30,10 +31,12 @@ type declaredState struct {
 	codec any
 	// keys and values check what is stored.
 	keys, values itemCheck
+	changes      *changeCheck
 }
 
 func describeState[K, V any](p *plan, name, kind string, ttl time.Duration) declaredState {
-	return declaredState{name, kind, ttlMs(ttl), newEntryCodec[K, V](p), keyCheck[K](p), valueCheck[V](true)}
+	changes := &changeCheck{check: newCheck(p), name: name}
+	return declaredState{name, kind, ttlMs(ttl), newEntryCodec[K, V](p, changes), keyCheck[K](p), valueCheck[V](true), changes}
 }
 
 type declaredStates []declaredState
@@ -53,6 +56,12 @@ func declare(p *plan, states []State) declaredStates {
 
 func (d declaredStates) find(name string) int {
 	return slices.IndexFunc(d, func(state declaredState) bool { return state.Name == name })
+}
+
+func (d declaredStates) endEvent() {
+	for at := range d {
+		d[at].changes.endEvent()
+	}
 }
 
 // stateScope is the named states that a function can reach while it handles an event.
@@ -77,10 +86,37 @@ type entryCodec[K, V any] struct {
 	writeKey   func([]byte, K) []byte
 	readValue  func([]byte) V
 	writeValue func([]byte, V) []byte
+	changes    *changeCheck
+	// hasReferences is set if a value can be changed in place.
+	hasReferences bool
 }
 
-func newEntryCodec[K, V any](p *plan) *entryCodec[K, V] {
-	return &entryCodec[K, V]{readerOf[K](), keyWriter[K](p), readerOf[V](), writerOf[V](newOutlet[V](p, readAgain))}
+func newEntryCodec[K, V any](p *plan, changes *changeCheck) *entryCodec[K, V] {
+	return &entryCodec[K, V]{
+		readKey: readerOf[K](), writeKey: keyWriter[K](p),
+		readValue: readerOf[V](), writeValue: writerOf[V](newOutlet[V](p, readAgain)),
+		changes: changes, hasReferences: !codecOf(reflect.TypeFor[V]()).isSelfContained,
+	}
+}
+
+// readWatched reads the value of an entry, and watches it for changes.
+func (c *entryCodec[K, V]) readWatched(entry, text []byte) V {
+	value := c.readValue(text)
+	if c.hasReferences && c.changes.canWatch() {
+		c.changes.watchValue(entry, value)
+	}
+	return value
+}
+
+// writeWatched writes the value of an entry, and watches it for later changes.
+func (c *entryCodec[K, V]) writeWatched(entry []byte, value V) []byte {
+	if c.hasReferences && len(c.changes.watched) > 0 {
+		c.changes.forgetValue(value)
+	}
+	if c.hasReferences && c.changes.canWatch() {
+		c.changes.watchValue(entry, value)
+	}
+	return c.writeValue(nil, value)
 }
 
 // entries is the contents of one named state for the current key.
@@ -125,26 +161,42 @@ func (e entries[K, V]) ask(operation string, arguments ...[]byte) []byte {
 }
 
 func (e entries[K, V]) get(key K) (value V, ok bool) {
-	found := itemsOf(e.ask("get", e.writeKey(nil, key)))
+	entry := e.writeKey(nil, key)
+	found := itemsOf(e.ask("get", entry))
 	if text := found.next(); text != nil {
-		return e.readValue(text), true
+		return e.readWatched(entry, text), true
 	}
 	return value, false
 }
 
 func (e entries[K, V]) put(key K, value V) {
-	e.ask("put", e.writeKey(nil, key), e.writeValue(nil, value))
+	entry := e.writeKey(nil, key)
+	e.changes.forgetEntry(entry)
+	e.ask("put", entry, e.writeWatched(entry, value))
 }
 
 func (e entries[K, V]) add(values []V) {
 	for _, value := range values {
-		e.ask("add", e.writeValue(nil, value))
+		e.ask("add", e.writeWatched(nil, value))
 	}
 }
 
-func (e entries[K, V]) elements() []V { return listOf(e.readValue, e.ask("elements")) }
+func (e entries[K, V]) elements() []V {
+	list := listOf(e.readValue, e.ask("elements"))
+	watchList(e.changes, list)
+	return list
+}
 
-func (e entries[K, V]) remove(key K) { e.ask("remove", e.writeKey(nil, key)) }
+func (e entries[K, V]) remove(key K) {
+	entry := e.writeKey(nil, key)
+	e.changes.forgetEntry(entry)
+	e.ask("remove", entry)
+}
+
+func (e entries[K, V]) clear() {
+	e.changes.watched = nil
+	e.ask("clear")
+}
 
 func (e entries[K, V]) isEmpty() bool { return string(e.ask("isEmpty")) == "true" }
 
@@ -152,7 +204,9 @@ func (e entries[K, V]) all() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		pairs := itemsOf(e.ask("entries"))
 		for pair := pairs.next(); pair != nil; pair = pairs.next() {
-			if parts := itemsOf(pair); !yield(e.readKey(parts.next()), e.readValue(parts.next())) {
+			parts := itemsOf(pair)
+			entry := parts.next()
+			if !yield(e.readKey(entry), e.readWatched(entry, parts.next())) {
 				return
 			}
 		}

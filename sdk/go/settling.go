@@ -15,10 +15,11 @@ import (
 
 // stateCodec reads, writes and copies a state that a function holds for several records in a row.
 type stateCodec[S any] struct {
-	read   func([]byte) S
-	write  func([]byte, S) []byte
-	outlet *outlet
-	copier copier
+	read    func([]byte) S
+	write   func([]byte, S) []byte
+	outlet  *outlet
+	copier  copier
+	sharing stateCheck
 	// staysInPlace is set if changes behind the state's references need no copy.
 	staysInPlace bool
 	// mayPointInward is set if the type allows a reference to one of the state's own fields.
@@ -35,7 +36,7 @@ func newStateCodec[S any](p *plan, uses use) *stateCodec[S] {
 
 	parts := codecs{}
 	parts.of(o.of)
-	c := &stateCodec[S]{read: readerOf[S](), write: writerOf[S](o), outlet: o}
+	c := &stateCodec[S]{read: readerOf[S](), write: writerOf[S](o), outlet: o, sharing: stateCheck{check: newCheck(p)}}
 	c.staysInPlace = p.functions.allowsSharing(parts)
 	c.mayPointInward = parts.have(pointerForm, arrayForm, generalForm)
 	c.copier = copier{root: copiedCodec[S](), outlet: o, keepsCapacity: c.staysInPlace}
@@ -79,6 +80,15 @@ func pointsIntoItself(pointer reflect.Value) bool {
 
 // mayChange is false for integers and structs of them. Loops ask once, to spare those a call for each record.
 func (c *stateCodec[S]) mayChange() bool { return !c.copier.root.isAlwaysExact }
+
+// foldOwner returns a new identity for the key or window that a fold starts, or nil if it is not checked. The core does
+// not say whose state a fold continues.
+func (c *stateCodec[S]) foldOwner(stored []byte) any {
+	if c.copier.root.isSelfContained || !isNull(stored) {
+		return nil
+	}
+	return new(byte)
+}
 
 // copied returns a state as storing it would, if that is possible without JSON.
 func (c *stateCodec[S]) copied(state S) (S, bool) {

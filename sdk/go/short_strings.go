@@ -5,6 +5,9 @@ package millrace
 // shortStringBits is the logarithm of the number of strings that one reader keeps.
 const shortStringBits = 7
 
+// goldenRatio is a multiplier that spreads the bits of a word.
+const goldenRatio = 0x9e3779b97f4a7c15
+
 // shortStrings has recent strings of up to eight plain bytes. None of those is zero, so a word identifies its string.
 type shortStrings [1 << shortStringBits]struct {
 	word uint64
@@ -23,7 +26,6 @@ func (s *shortStrings) read(text []byte, start int) (content string, end int) {
 		return "", gaveUp
 	}
 
-	const goldenRatio = 0x9e3779b97f4a7c15
 	word &= 1<<uint(8*length) - 1
 	entry := &s[word*goldenRatio>>(64-shortStringBits)]
 	if entry.word != word {

@@ -55,7 +55,7 @@ func (s MapState[K, V]) All(c AnyKeyedContext) iter.Seq2[K, V] { return s.in(c).
 func (s MapState[K, V]) IsEmpty(c AnyKeyedContext) bool { return s.in(c).isEmpty() }
 
 // Clear removes all entries.
-func (s MapState[K, V]) Clear(c AnyKeyedContext) { s.in(c).ask("clear") }
+func (s MapState[K, V]) Clear(c AnyKeyedContext) { s.in(c).clear() }
 
 // ListState is a list for each key: Flink's ListState.
 type ListState[V any] struct {
@@ -83,7 +83,7 @@ func (s ListState[V]) Get(c AnyKeyedContext) []V { return s.in(c).elements() }
 func (s ListState[V]) IsEmpty(c AnyKeyedContext) bool { return s.in(c).isEmpty() }
 
 // Clear removes all elements.
-func (s ListState[V]) Clear(c AnyKeyedContext) { s.in(c).ask("clear") }
+func (s ListState[V]) Clear(c AnyKeyedContext) { s.in(c).clear() }
 
 // BroadcastState is a map that every subtask has. Only the function of a broadcast stream may change it.
 type BroadcastState[K, V any] struct {
@@ -122,7 +122,7 @@ func (s BroadcastState[K, V]) All(c AnyContext) iter.Seq2[K, V] { return s.in(c)
 func (s BroadcastState[K, V]) IsEmpty(c AnyContext) bool { return s.in(c).isEmpty() }
 
 // Clear removes all entries.
-func (s BroadcastState[K, V]) Clear(c AnyContext) { s.toChange(c).ask("clear") }
+func (s BroadcastState[K, V]) Clear(c AnyContext) { s.toChange(c).clear() }
 
 // OperatorState is a list for each subtask: Flink's operator state. A restore spreads the elements of all subtasks over the
 // new ones.
@@ -158,4 +158,4 @@ func (s OperatorState[V]) Get(c AnyContext) []V { return s.in(c).elements() }
 func (s OperatorState[V]) IsEmpty(c AnyContext) bool { return s.in(c).isEmpty() }
 
 // Clear removes all elements.
-func (s OperatorState[V]) Clear(c AnyContext) { s.in(c).ask("clear") }
+func (s OperatorState[V]) Clear(c AnyContext) { s.in(c).clear() }

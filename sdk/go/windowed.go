@@ -111,11 +111,15 @@ func folder[T, S any](p *plan, states *stateCodec[S], add func(S, T) S) func(sta
 		*current = subject{"state", text}
 		clear(states.copier.owning)
 		state, items := states.load(text), itemsOf(records)
+		owner := states.foldOwner(text)
 		current.what = "record"
 		for record := items.next(); record != nil; {
 			current.text = record
 			before := state
 			state = add(state, read(record))
+			if owner != nil && states.sharing.isDue() {
+				states.sharing.inspect(owner, state)
+			}
 			if record = items.next(); mayChange && record != nil {
 				state = states.renewed(state, before)
 			}
