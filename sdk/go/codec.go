@@ -50,8 +50,8 @@ type codec struct {
 	length int
 	// fields includes those of embedded structs, in the order of their JSON.
 	fields []codecField
-	// dropsFields is set for a struct with fields that its JSON lacks.
-	dropsFields bool
+	// dropsFields is set for a struct with fields that its JSON lacks, and hidesFields if no tag asks for that.
+	dropsFields, hidesFields bool
 	// isAlwaysExact is set if a value consists of booleans and integers. isFlat also allows floats and strings, and
 	// isSelfContained also times and dropped fields.
 	isAlwaysExact, isFlat, isSelfContained bool
@@ -105,6 +105,7 @@ func (known codecs) addFields(c *codec, t reflect.Type, offset uintptr) {
 		switch {
 		case f.isSkipped || f.isHidden:
 			c.dropsFields = true
+			c.hidesFields = c.hidesFields || !f.isSkipped
 		case f.name == "":
 			known.addFields(c, f.Type, offset+f.Offset)
 		default:

@@ -7,6 +7,7 @@ package millrace
 
 import (
 	"math"
+	"reflect"
 	"time"
 	"unicode/utf8"
 	"unsafe"
@@ -17,12 +18,18 @@ type copier struct {
 	root *codec
 	// outlet is where the values would be written; nil if they have just been read or copied, and need no checks.
 	outlet *outlet
+	// acceptsAny also copies values that cannot be serialized, and shares the parts that their codec cannot see.
+	acceptsAny bool
+	// sharesGeneral also shares the parts that only encoding/json could copy, instead of giving up.
+	sharesGeneral bool
 	// keepsCapacity leaves slices their room to grow.
 	keepsCapacity bool
 	// owned has the maps of flat values that the previous copy had. No other variable holds them, so they are kept. It is
 	// nil unless each value derives from the previous one.
 	owned, owning map[unsafe.Pointer]bool
 	spans         spans
+	// heldCodecs has at most one entry for each type of the program.
+	heldCodecs codecs
 }
 
 // detach replaces the references in a variable by copies. If it gives up, the variable is no longer of use, but what it
@@ -30,7 +37,7 @@ type copier struct {
 func (k *copier) detach(p unsafe.Pointer) bool {
 	k.spans = k.spans[:0]
 	if k.root.isSelfContained {
-		return k.outlet == nil || k.value(k.root, p, 0)
+		return k.passes(k.root) || k.value(k.root, p, 0)
 	}
 
 	k.owned, k.owning = k.owning, k.owned
@@ -40,6 +47,9 @@ func (k *copier) detach(p unsafe.Pointer) bool {
 
 // passes reports whether all values of a type are fine as they are.
 func (k *copier) passes(c *codec) bool {
+	if k.acceptsAny {
+		return c.isFlat
+	}
 	return c.isAlwaysExact || c.isSelfContained && k.outlet == nil
 }
 
@@ -60,7 +70,7 @@ func (k *copier) value(c *codec, p unsafe.Pointer, depth int) bool {
 	case arrayForm:
 		return k.elements(c.element, p, c.length, depth)
 	case generalForm:
-		return false
+		return k.sharesGeneral
 	}
 	return depth < codecDepthMax && k.referred(c, p, depth+1)
 }
@@ -72,16 +82,25 @@ func (k *copier) referred(c *codec, p unsafe.Pointer, depth int) bool {
 		return k.dynamic(c, (*any)(p), depth)
 	}
 
+	// A shallow copy would break a struct with unexported fields, such as a strings.Builder.
+	if k.acceptsAny && c.form == pointerForm && k.isOpaque(c.element) {
+		return true
+	}
+
 	k.spans.add(c, p)
 	switch c.form {
 	case pointerForm:
 		target := c.element.allocate(1, *(*unsafe.Pointer)(p), 1)
 		*(*unsafe.Pointer)(p) = target
-		return !c.element.isNil(target) && k.value(c.element, target, depth)
+		return (k.acceptsAny || !c.element.isNil(target)) && k.value(c.element, target, depth)
 	case mapForm:
 		return k.entries(c, p, depth)
 	}
 	return k.slice(c, p, depth)
+}
+
+func (k *copier) isOpaque(c *codec) bool {
+	return c.hidesFields || k.sharesGeneral && c.form == generalForm
 }
 
 func (k *copier) slice(c *codec, p unsafe.Pointer, depth int) bool {
@@ -164,20 +183,50 @@ func (k *copier) dynamic(c *codec, held *any, depth int) (isCopied bool) {
 	case bool:
 		return true
 	case float64:
-		return isFinite(value)
+		return k.acceptsAny || isFinite(value)
 	case string:
-		return utf8.ValidString(value)
+		return k.acceptsAny || utf8.ValidString(value)
 	case []any:
-		isCopied = value != nil && k.value(c.list, unsafe.Pointer(&value), depth)
+		isCopied = (k.acceptsAny || value != nil) && k.value(c.list, unsafe.Pointer(&value), depth)
 		*held = value
 	case map[string]any:
-		isCopied = value != nil && k.value(c.object, unsafe.Pointer(&value), depth)
+		isCopied = (k.acceptsAny || value != nil) && k.value(c.object, unsafe.Pointer(&value), depth)
 		*held = value
+	default:
+		return k.acceptsAny && k.held(held, depth)
 	}
 	return isCopied
 }
 
+// held copies a value in an interface that JSON would read back as another type.
+func (k *copier) held(held *any, depth int) bool {
+	// Errors are compared by identity.
+	if _, isError := (*held).(error); isError {
+		return true
+	}
+
+	if k.heldCodecs == nil {
+		k.heldCodecs = codecs{}
+	}
+	c := k.heldCodecs.of(reflect.TypeOf(*held))
+	if c.isSelfContained || c.form == generalForm {
+		return true
+	}
+
+	variable := reflect.New(c.of)
+	variable.Elem().Set(reflect.ValueOf(*held))
+	isCopied := k.value(c, variable.UnsafePointer(), depth)
+	*held = variable.Elem().Interface()
+	return isCopied
+}
+
 func (k *copier) time(t *time.Time) bool {
+	// This drops the monotonic clock reading.
+	*t = t.Round(0)
+	if k.acceptsAny {
+		return true
+	}
+
 	// JSON has years of four digits, and offsets of less than a day.
 	const yearMax, daySeconds = 9999, 24 * 60 * 60
 	_, offset := t.Zone()
@@ -185,8 +234,6 @@ func (k *copier) time(t *time.Time) bool {
 		return false
 	}
 
-	// This drops the monotonic clock reading.
-	*t = t.Round(0)
 	switch {
 	case t.Location() == time.UTC:
 		return true

@@ -20,7 +20,7 @@ type emitter[U any] struct {
 }
 
 func newEmitter[U any](p *plan) *emitter[U] {
-	records := newOutlet[U](p, 0)
+	records := newChainedOutlet[U](p)
 	return &emitter[U]{plan: p, records: records, producer: producerOf[U](records)}
 }
 

@@ -109,7 +109,7 @@ func foldedProducer[K, S any](keys producer[K], states producer[S]) producer[Fol
 		f := (*Folded[K, S])(p)
 		return keys.detach(unsafe.Pointer(&f.Key)) && states.detach(unsafe.Pointer(&f.State))
 	}
-	return producer[Folded[K, S]]{write, detach}
+	return producer[Folded[K, S]]{write: write, detach: detach}
 }
 
 // Fold folds the records of each key into a state, and emits the key and the state after every record. The state starts

@@ -27,9 +27,13 @@ type outlet struct {
 	// of is the type of the values; nil if no Go function writes them here.
 	of reflect.Type
 	// from lists the outlets whose values are passed on here.
-	from    []*outlet
-	uses    use
+	from []*outlet
+	uses use
+	// checked has the uses for which the type is known to be fit.
+	checked use
 	isExact bool
+	// passesAny is set if the following functions of a chain also get values that cannot be serialized.
+	passesAny bool
 	// hasForeign is set if values that were written elsewhere pass here too.
 	hasForeign bool
 	// writeSupplement is nil until a value needs a supplement.
@@ -39,6 +43,13 @@ type outlet struct {
 func newOutlet[T any](p *plan, uses use) *outlet {
 	o := &outlet{of: reflect.TypeFor[T](), isExact: p.functions.isExact}
 	o.demand(uses)
+	return o
+}
+
+// newChainedOutlet returns the outlet of a function whose results enter a chain.
+func newChainedOutlet[T any](p *plan) *outlet {
+	o := newOutlet[T](p, 0)
+	o.passesAny = o.isExact && p.functions.edition >= edition2027
 	return o
 }
 
@@ -65,24 +76,33 @@ func (o *outlet) isByPointer() bool { return o.has(behindPointer) || o.isExact &
 
 // demand adds uses, and panics if the type is not fit for them.
 func (o *outlet) demand(uses use) {
-	if o.has(uses) {
+	if o.checked&uses == uses {
 		return
 	}
 	o.uses |= uses
+	o.checked |= uses
 	for _, earlier := range o.from {
 		earlier.demand(uses)
 	}
-	if o.of == nil || !o.mustComeBack() && !o.has(asKey) {
-		return
+	if flaw := o.flaw(); flaw != "" {
+		panic(mistake(flaw))
 	}
+}
+
+// flaw says why the type is not fit for its uses, or returns "".
+func (o *outlet) flaw() string {
+	if o.of == nil || !o.mustComeBack() && !o.has(asKey) {
+		return ""
+	}
+
 	flaw := flawOf(o.of, o.isByPointer(), o.mustComeBack())
 	switch {
 	case flaw == "":
+		return ""
 	case o.has(asKey):
-		panic(mistake(fmt.Sprintf("%v cannot be a key: %s", o.of, flaw)))
-	default:
-		panic(mistake(fmt.Sprintf("%v would not survive serialization: %s", o.of, flaw)))
+		return fmt.Sprintf("%v cannot be a key: %s", o.of, flaw)
 	}
+	return fmt.Sprintf("%v would not survive serialization: %s", o.of, flaw)
 }
 
 // keyWriter returns the writer for keys of a type.

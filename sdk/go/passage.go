@@ -1,7 +1,8 @@
 // Passes a record from one function of a chain to the next, without JSON where a copy gives the same value.
 //
 // Each function gets a record of its own. For a type without references, Go's assignment does that. In edition 2027,
-// filters, timestamp functions and key selectors must not change their record, and so need no copy.
+// filters, timestamp functions and key selectors must not change their record, and so need no copy. That edition
+// also passes on values that cannot be serialized, and shares those of their parts that cannot be copied.
 
 package millrace
 
@@ -41,7 +42,14 @@ func (link[T]) receiver(c *chain, at int) func([]byte) {
 
 // chained registers a function of the stream's records, and returns its number.
 func (s Stream[T]) chained(l link[T]) int {
-	s.records().demand(readAgain)
+	isSerialized := l.key != nil || s.route != nil || s.plan.steps[s.step].Does["partition"] != nil
+	if records := s.records(); records.passesAny && !isSerialized {
+		// Only the core knows whether the records stay in one chain, so the passage checks their type.
+		records.uses |= readAgain
+	} else {
+		records.demand(readAgain)
+	}
+
 	number := s.plan.register(nil)
 	s.plan.functions.all[number].link = l
 	s.plan.functions.all[number].sharing = newCheck(s.plan)
@@ -53,11 +61,13 @@ type producer[T any] struct {
 	write func([]byte, T) []byte
 	// detach is that of a copier.
 	detach func(unsafe.Pointer) bool
+	// outlet is nil if a result consists of several values.
+	outlet *outlet
 }
 
 func producerOf[T any](o *outlet) producer[T] {
 	copies := &copier{root: copiedCodec[T](), outlet: o}
-	return producer[T]{writerOf[T](o), copies.detach}
+	return producer[T]{writerOf[T](o), copies.detach, o}
 }
 
 // copiedCodec returns the codec for copies of whole values. A type with a writer of its own, which may change a value,
@@ -86,6 +96,10 @@ type passage[T any] struct {
 	clones copier
 	// isShared is set if observers and the key selector get the references of the record itself.
 	isShared bool
+	// passesAny is set if a record need not be serializable, and isUnserializable if none of this type is.
+	passesAny, isUnserializable bool
+	// emitted is nil unless the records may have parts that cannot be copied.
+	emitted *emissionCheck
 	// record is the current record, and text its JSON or nil. clone is where it is copied for an observer.
 	record, clone T
 	text          []byte
@@ -119,7 +133,33 @@ func newPassage[T any](c *chain, first int) *passage[T] {
 func passageAfter[T any](c *chain, at int, results producer[T]) *passage[T] {
 	p := newPassage[T](c, at+1)
 	p.producer, c.hasRecords = results, true
+	if o := results.outlet; o != nil && o.passesAny && o.has(readAgain) {
+		p.acceptAny()
+	}
 	return p
+}
+
+// acceptAny leaves the validation of a record to the end of the chain.
+func (p *passage[T]) acceptAny() {
+	p.passesAny = true
+	if flaw := p.outlet.flaw(); flaw != "" {
+		p.isUnserializable = true
+		p.write = func([]byte, T) []byte {
+			panic(mistake(flaw + ". Such a value can only be passed to a map or filter that is its only reader, and has the same parallelism"))
+		}
+	}
+
+	// Records that become keys are still normalised by their copy.
+	if p.outlet.keepsSpelling() {
+		copies := &copier{root: copiedCodec[T](), acceptsAny: true, sharesGeneral: p.isUnserializable}
+		p.detach = copies.detach
+	}
+	p.clones.acceptsAny = true
+	p.clones.sharesGeneral = p.isUnserializable
+
+	if p.transform != nil && !p.clones.root.isFlat {
+		p.emitted = &emissionCheck{check: p.chain.steps[p.first+len(p.observers)].sharing}
+	}
 }
 
 // receive handles a record of the core.
@@ -142,10 +182,24 @@ func (p *passage[T]) send(record T) {
 	needsCopy := !p.isShared || p.transform != nil || p.converted != nil
 	if !needsCopy || p.detach(unsafe.Pointer(&p.record)) {
 		p.run()
+	} else if text := p.textForCopy(record); text != nil {
+		p.receive(text)
 	} else {
-		p.receive(p.write(nil, record))
+		p.record = record
+		p.run()
 	}
 	c.at = p.first - 1
+}
+
+// textForCopy returns the JSON of a record, or nil if the record has none and may continue without a copy.
+func (p *passage[T]) textForCopy(record T) []byte {
+	if p.text != nil || p.isUnserializable {
+		return p.text
+	}
+	if p.passesAny {
+		defer func() { _ = recover() }()
+	}
+	return p.write(nil, record)
 }
 
 // sendAll is send for the results of a flat map.
@@ -182,6 +236,10 @@ func (p *passage[T]) run() {
 		c.at++
 	}
 
+	if p.emitted != nil && p.emitted.isDue() {
+		p.emitted.watch(p.record, func() { p.transform(p.record) })
+		return
+	}
 	if p.transform != nil {
 		p.transform(p.record)
 		return
@@ -219,9 +277,15 @@ func (p *passage[T]) lend(isLastUse bool) *T {
 	}
 
 	p.clone = p.record
-	if !p.clones.detach(unsafe.Pointer(&p.clone)) {
-		p.clone = p.read(p.appendText(nil))
+	if p.clones.detach(unsafe.Pointer(&p.clone)) {
+		return &p.clone
 	}
+
+	text := p.textForCopy(p.record)
+	if text == nil {
+		return &p.record
+	}
+	p.clone = p.read(text)
 	return &p.clone
 }
 

@@ -51,6 +51,35 @@ func (c *check) warn(problem string) {
 	}
 }
 
+// emissionCheck finds an object that a map changes, and then gets again in another record.
+type emissionCheck struct {
+	*check
+	// changed has the objects as the map has left them.
+	changed map[object]fingerprint
+}
+
+// watch runs the map that gets a record, and the steps after it.
+func (c *emissionCheck) watch(record any, run func()) {
+	before := objectsIn(record)
+	for found, content := range before {
+		if c.changed[found] == content {
+			c.report(fmt.Sprintf("an object of the type %v is shared with an earlier record, in which this step or a later one changed it. "+
+				"Millrace cannot copy a value that is not serializable, so copy it before you emit it again", found.of))
+		}
+	}
+
+	run()
+
+	if c.changed == nil || len(c.changed) > trackedObjectsMax {
+		c.changed = map[object]fingerprint{}
+	}
+	for found, content := range objectsIn(record) {
+		if content.differsFrom(before[found]) {
+			c.changed[found] = content
+		}
+	}
+}
+
 // stateCheck finds an object that is changed although the states of two keys or windows refer to it.
 type stateCheck struct {
 	*check

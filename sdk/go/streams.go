@@ -143,6 +143,8 @@ func Read[T any](env *Environment, source Source[T]) Stream[T] {
 
 // Write writes the records to a sink. The result is only for setting the sink's name, UID and parallelism.
 func (s Stream[T]) Write(sink Sink[T]) Stream[T] {
+	// A filter may have put off the check of the type.
+	s.records().demand(s.records().uses)
 	if sink.records == Bytes && sink.key == "" && formatOf(reflect.TypeFor[T]()) == Bytes {
 		s.records().demand(asBytes)
 	}
@@ -169,7 +171,7 @@ func FlatMap[T, U any](s Stream[T], f func(T) []U) Stream[U] {
 
 // transformed adds a step that makes new records. sendingTo returns its function for one chain.
 func transformed[T, U any](s Stream[T], does string, sendingTo func(*passage[U]) func(T)) Stream[U] {
-	results := newOutlet[U](s.plan, 0)
+	results := newChainedOutlet[U](s.plan)
 	number := s.chained(link[T]{transform: func(c *chain, at int) func(T) {
 		return sendingTo(passageAfter(c, at, producerOf[U](results)))
 	}})

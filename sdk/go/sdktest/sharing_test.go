@@ -5,7 +5,9 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -120,4 +122,68 @@ func TestAChangeToNamedStateThatIsNotStoredGetsOneWarning(t *testing.T) {
 			expectWarnings(t, "is lost", example.warnings, func() { must(runLines(pipeline, inNewEdition, "a", "b")) })
 		})
 	}
+}
+
+// passedOn returns a pipeline that emits a value twice for each line, and passes it through a filter to a map.
+func passedOn[T any](value T, show func(T) string) func(lines) {
+	return func(s lines) {
+		twice := millrace.FlatMap(s, func(string) []T { return []T{value, value} })
+		write(millrace.Map(twice.Filter(func(T) bool { return true }), show), "rows")
+	}
+}
+
+func TestAnyValueCanPassBetweenChainedFunctions(t *testing.T) {
+	type parsed struct {
+		Err    error
+		Counts []int
+		cents  int
+	}
+	cycle := map[string]any{}
+	cycle["self"] = cycle
+
+	for expected, pipeline := range map[string]func(lines){
+		"\"\\xff\"": passedOn("\xff", func(text string) string { return fmt.Sprintf("%q", text) }),
+		"1":         passedOn(cycle, func(record map[string]any) string { return fmt.Sprint(len(record)) }),
+		"map[cents:[500] ratio:NaN]": passedOn(map[string]any{"cents": []int{5}, "ratio": math.NaN()}, func(record map[string]any) string {
+			record["cents"].([]int)[0] *= 100
+			return fmt.Sprint(record)
+		}),
+		"true [2] 5": passedOn(parsed{io.EOF, []int{1}, 5}, func(record parsed) string {
+			record.Counts[0]++
+			return fmt.Sprint(record.Err == io.EOF, record.Counts, record.cents)
+		}),
+	} {
+		expectRows(t, "in a test", must(runLines(pipeline, inNewEdition, "a")), []string{expected, expected})
+		expectRows(t, "on a cluster", runAsOnCluster(pipeline, `"a"`, 75), slices.Repeat([]string{fmt.Sprintf("%q", expected)}, 150))
+	}
+}
+
+func TestAValueThatLeavesItsChainHasToBeSerializable(t *testing.T) {
+	name := func(record *hidden) string { return record.Name }
+	for _, pipeline := range []func(lines){
+		func(s lines) { write(millrace.Map(constant(s, &hidden{}).Rebalance(), name), "rows") },
+		func(s lines) {
+			records := constant(s, &hidden{})
+			write(millrace.Map(records, name).Union(millrace.Map(records, name)), "rows")
+		},
+	} {
+		_, err := runLines(pipeline, inNewEdition, "a")
+		expectError(t, err, "the field count of main.hidden is not exported")
+	}
+}
+
+func TestARecordThatIsEmittedTwiceIsCopiedOrFailsATest(t *testing.T) {
+	copied := passedOn(map[string]any{"amounts": []any{5.0}}, func(record map[string]any) string {
+		amounts := record["amounts"].([]any)
+		amounts[0] = amounts[0].(float64) * 100
+		return fmt.Sprint(amounts)
+	})
+	atEachBatch(t, copied, slices.Repeat([]string{"[500]"}, 8)...)
+
+	shared := passedOn(&hidden{count: 5}, func(record *hidden) string {
+		record.count *= 100
+		return ""
+	})
+	_, err := runLines(shared, inNewEdition, "a")
+	expectError(t, err, "*main.hidden is shared", "copy it")
 }
