@@ -76,6 +76,8 @@ type chain struct {
 	from, times, keys []byte
 	// records has a line feed before each record. It follows the reply's object, so that the core need not parse it.
 	records []byte
+	// out is the previous reply, whose memory a component reuses.
+	out []byte
 	// untimed counts the records since the last that has an item in times.
 	untimed int
 	// uncountedBytes is what the core has to add to the size of the operator's cache.
@@ -155,7 +157,7 @@ func (c *chain) reply(more ...column) []byte {
 		size += len(`"":[],`) + len(column.name) + len(column.items)
 	}
 
-	out := append(make([]byte, 0, size), '{')
+	out := append(slices.Grow(c.out, size), '{')
 	for _, column := range columns {
 		if len(column.items) > 0 {
 			out = append(out, `"`+column.name+`":[`...)
@@ -168,7 +170,12 @@ func (c *chain) reply(more ...column) []byte {
 	if c.hasLatest {
 		out = writeInt64(append(out, `"latest":`...), c.latest)
 	}
-	return append(closeItems(out, '}'), c.records...)
+	out = append(closeItems(out, '}'), c.records...)
+
+	if isInComponent {
+		c.out = emptied(out)
+	}
+	return out
 }
 
 // blame has to be deferred. It fails the call if a step has panicked, even if an earlier function recovers.

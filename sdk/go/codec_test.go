@@ -186,7 +186,7 @@ func TestACycleIsRefused(t *testing.T) {
 func TestAStateOfSmallMapsCountsForMoreThanItsJSON(t *testing.T) {
 	const text = `[{"a":1},{"b":2}]`
 	state := readerOf[[]map[string]int]()([]byte(text))
-	if more := codecOf(reflect.TypeOf(state)).uncountedBytes(unsafe.Pointer(&state), len(text)); more < 3*len(text) {
+	if more := codecOf(reflect.TypeOf(state)).uncountedBytes(unsafe.Pointer(&state), 0, len(text)); more < len(text) {
 		t.Errorf("it counts for only %d more bytes", more)
 	}
 }

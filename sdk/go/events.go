@@ -7,9 +7,7 @@ import (
 	"bytes"
 	"math"
 	"reflect"
-	"slices"
 	"time"
-	"unsafe"
 )
 
 // The causes of events, besides the clocks of timers.
@@ -69,40 +67,6 @@ func watermarkOf(text []byte) int64 {
 	return readInt64(text)
 }
 
-// cachedKey is a key and its state. The core limits how many an operator keeps.
-type cachedKey[K, S any] struct {
-	key K
-	// text is the key's JSON, and inRequests the form in which requests about named states give it.
-	text, inRequests []byte
-	// stored takes the place of state if only JSON can copy the state, or if it has not been read yet.
-	state             *S
-	stored            []byte
-	isUsed, isWritten bool
-	// checked describes the state after the key's last event, if that event was checked.
-	checked fingerprint
-	// uncountedBytes is as of when the state was last read or saved.
-	uncountedBytes int
-}
-
-// keyCache has an operator's keys, at the positions by which the core refers to them.
-type keyCache[K, S any] struct {
-	keys           []cachedKey[K, S]
-	uncountedBytes int
-}
-
-func (c *keyCache[K, S]) measure(key *cachedKey[K, S], states *codec, jsonBytes int) {
-	c.uncountedBytes -= key.uncountedBytes
-	key.uncountedBytes = states.uncountedBytes(unsafe.Pointer(key.state), jsonBytes)
-	c.uncountedBytes += key.uncountedBytes
-}
-
-func (c *keyCache[K, S]) shorten(length int) {
-	for place := length; place < len(c.keys); place++ {
-		c.uncountedBytes -= c.keys[place].uncountedBytes
-	}
-	c.keys = slices.Delete(c.keys, length, len(c.keys))
-}
-
 // keyedOperator is an operator with a state for each key.
 type keyedOperator[K, S, U any] struct {
 	handlers[K, S, U]
@@ -158,7 +122,10 @@ func (o *keyedOperator[K, S, U]) call(input []byte) []byte {
 		}
 
 		c.place = readInt(e.place)
-		key, isPassing := &cache.keys[c.place], c.place >= kept
+		key, isPassing := cache.at(c.place), c.place >= kept
+		if !key.isUsed && !isPassing {
+			cache.used = append(cache.used, c.place)
+		}
 		if o.state.sharing.isDue() {
 			o.handleChecked(&e, key, c, isPassing)
 		} else {
@@ -172,7 +139,7 @@ func (o *keyedOperator[K, S, U]) call(input []byte) []byte {
 	if !isNull(call.save) {
 		saved = o.save(cache, readInt(call.save), kept)
 	}
-	cache.shorten(min(kept, len(cache.keys)))
+	cache.shorten(kept)
 
 	c.results.chain.uncountedBytes = cache.uncountedBytes
 	return c.reply(column{"states", saved}, column{"timers", c.timers})
@@ -184,19 +151,18 @@ func (o *keyedOperator[K, S, U]) appendKeys(cache *keyCache[K, S], list []byte, 
 		text, stored, inRequests := rows.next(), rows.next(), rows.next()
 		o.functions.current = subject{"key of the state", text}
 
-		key := cachedKey[K, S]{text: text, inRequests: inRequests}
+		key := cache.add()
+		key.texts = string(text) + string(inRequests)
+		key.textBytes = int32(len(text))
 		if o.hasFlatKeys {
 			key.key = o.readKey(text)
 		}
-		if len(cache.keys) < kept {
-			// The next call overwrites the input.
-			key.text, key.inRequests = bytes.Clone(text), bytes.Clone(inRequests)
+		if cache.length <= kept {
 			key.state = o.state.readPointed(stored)
-			cache.measure(&key, o.state.copier.root, len(stored))
+			cache.measure(key, o.state.copier.root, len(stored))
 		} else {
-			key.stored = stored
+			key.stored = stringOf(stored)
 		}
-		cache.keys = append(cache.keys, key)
 	}
 }
 
@@ -209,7 +175,10 @@ func (o *keyedOperator[K, S, U]) handleChecked(e *event, key *cachedKey[K, S], c
 
 	o.handle(e, key, c, isPassing)
 	key.checked = fingerprintOf(key.state)
-	o.state.sharing.inspect(string(key.text), c.State)
+	// A state may point to the key, which the context replaces for each event.
+	if any(c.State) != any(&c.Key) {
+		o.state.sharing.inspect(key.texts, c.State)
+	}
 
 	if o.functions.isTest && o.state.staysInPlace {
 		// This fails for a state that cannot be stored. A test may have no checkpoint that would.
@@ -219,10 +188,10 @@ func (o *keyedOperator[K, S, U]) handleChecked(e *event, key *cachedKey[K, S], c
 
 // handle lends a key and its state to the function of one event. isPassing says that the key leaves with this call.
 func (o *keyedOperator[K, S, U]) handle(e *event, key *cachedKey[K, S], c *KeyedContext[K, S, U], isPassing bool) {
-	if !o.hasFlatKeys || key.stored != nil {
+	if !o.hasFlatKeys || key.stored != "" {
 		o.reread(key)
 	}
-	c.Key, c.State, c.states.key = key.key, key.state, key.inRequests
+	c.Key, c.State, c.states.key = key.key, key.state, key.inRequests()
 
 	var before S
 	if key.state != nil {
@@ -239,24 +208,24 @@ func (o *keyedOperator[K, S, U]) handle(e *event, key *cachedKey[K, S], c *Keyed
 	case e.cause == secondCause:
 		o.second(e.record, c)
 	case e.cause == endCause:
-		o.functions.current = subject{"key", key.text}
+		o.functions.current = subject{"key", key.text()}
 		o.end(c)
 	case o.timer != nil:
-		o.functions.current = subject{"key of the timer", key.text}
+		o.functions.current = subject{"key of the timer", key.text()}
 		o.timer(c, Clock(e.cause))
 	}
 
 	isReplaced := c.State != key.state
-	key.stored = nil
+	key.stored = ""
 	if c.State == nil {
 		key.state = nil
 	} else if isPassing && !key.isUsed {
 		// Most such keys have one event, so the text that has to be written anyway serves as the copy.
-		key.state, key.stored = nil, o.state.writePointed(make([]byte, 0, firstTextBytes), c.State)
+		key.state, key.stored = nil, stringOf(o.state.writePointed(make([]byte, 0, firstTextBytes), c.State))
 	} else if isReplaced || !o.state.isInPlace(c.State, before) {
 		// A copy, because the function may use the same memory for another key.
 		if key.state = o.state.copiedPointed(c.State); key.state == nil {
-			key.stored = o.state.writePointed(make([]byte, 0, firstTextBytes), c.State)
+			key.stored = stringOf(o.state.writePointed(make([]byte, 0, firstTextBytes), c.State))
 		}
 	}
 
@@ -268,20 +237,20 @@ func (o *keyedOperator[K, S, U]) handle(e *event, key *cachedKey[K, S], c *Keyed
 // reread reads what each event needs a new copy of.
 func (o *keyedOperator[K, S, U]) reread(key *cachedKey[K, S]) {
 	ofEvent := o.functions.current
-	o.functions.current = subject{"key of the state", key.text}
+	o.functions.current = subject{"key of the state", key.text()}
 
 	if !o.hasFlatKeys {
-		key.key = o.readKey(key.text)
+		key.key = o.readKey(key.text())
 	}
-	if key.stored != nil {
-		key.state = o.state.readPointed(key.stored)
+	if key.stored != "" {
+		key.state = o.state.readPointed(bytesOf(key.stored))
 	}
 	o.functions.current = ofEvent
 }
 
 // appendState appends the text of a key's state between two events.
 func (o *keyedOperator[K, S, U]) appendState(out []byte, key *cachedKey[K, S]) []byte {
-	if key.stored != nil {
+	if key.stored != "" {
 		return append(out, key.stored...)
 	}
 	return o.state.writePointed(out, key.state)
@@ -289,13 +258,13 @@ func (o *keyedOperator[K, S, U]) appendState(out []byte, key *cachedKey[K, S]) [
 
 // save returns the rows for the used states from a position on.
 func (o *keyedOperator[K, S, U]) save(cache *keyCache[K, S], first, kept int) (rows []byte) {
-	for place := first; place < len(cache.keys); place++ {
-		key := &cache.keys[place]
+	for _, place := range cache.takeUnsaved(first, kept) {
+		key := cache.at(place)
 		if !key.isUsed {
 			continue
 		}
 
-		o.functions.current = subject{"key of the state", key.text}
+		o.functions.current = subject{"key of the state", key.text()}
 		rows = append(writeInt(append(rows, '['), place), ',')
 		start := len(rows)
 		rows = o.appendState(rows, key)

@@ -8,16 +8,19 @@ import "unsafe"
 const (
 	// memoryPerJSONByte is how much memory a state may take for each byte that the core counts.
 	memoryPerJSONByte = 6
+	// countedOverheadBytes is what the core counts for each key besides its JSON.
+	countedOverheadBytes = 48
 	// Go allocates a header and at least this number of slots for a map with entries.
 	mapHeaderBytes, mapSlotsMin = 48, 8
 )
 
-// uncountedBytes returns what the core has to add to the size of a state's JSON.
-func (c *codec) uncountedBytes(p unsafe.Pointer, jsonBytes int) int {
+// uncountedBytes returns what the core has to add to the size of a key's and its state's JSON.
+func (c *codec) uncountedBytes(p unsafe.Pointer, entryBytes, jsonBytes int) int {
 	if p == nil {
 		return 0
 	}
-	return max(0, c.footprint(p, 1, 0)/memoryPerJSONByte-jsonBytes)
+	memoryBytes := entryBytes + c.footprint(p, 1, 0)
+	return max(0, memoryBytes/memoryPerJSONByte-countedOverheadBytes-jsonBytes)
 }
 
 // footprint returns the size of consecutive values and of what they refer to. It leaves out the content of strings.

@@ -71,6 +71,9 @@ var isPlainByte = func() (table [256]bool) {
 // bytesOf returns the bytes of a string without copying them. They must not be changed.
 func bytesOf(text string) []byte { return unsafe.Slice(unsafe.StringData(text), len(text)) }
 
+// stringOf is the reverse of bytesOf.
+func stringOf(text []byte) string { return unsafe.String(unsafe.SliceData(text), len(text)) }
+
 // label is a field's name as JSON has it, with quotes and colon.
 type label struct {
 	text string

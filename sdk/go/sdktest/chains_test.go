@@ -269,3 +269,20 @@ func TestEachPairOfAWindowJoinGetsItsOwnRecords(t *testing.T) {
 		}), "rows")
 	}, "a!2", "a!2", "a!2", "a!2")
 }
+
+func TestAFlushInSeveralCallsSavesEachUsedStateOnce(t *testing.T) {
+	app := millrace.NewApplication(ofLines(inContext(func(c *userContext) { c.State = &c.Key })))
+	must(app.Build([]byte(`{}`)))
+	keys := `["a",null]` + strings.Repeat(`,["b",null]`, 599)
+
+	for _, call := range []struct{ fields, reply string }{
+		{`"keys":[` + keys + `],"events":[[599,"",0],[0,"",0],[300,"",0],[0,"",0]]`, `{}`},
+		{`"save":600,"keep":600,"keys":[["c",null]],"events":[[600,"",0]]`, `{"states":[[600,"c",true]]}`},
+		{`"save":300,"keys":[],"events":[]`, `{"states":[[300,"b",true],[599,"b",true]]}`},
+		{`"save":0,"keep":0,"keys":[],"events":[]`, `{"states":[[0,"a",true]]}`},
+		{`"save":0,"keys":[["d",null]],"events":[]`, `{}`},
+	} {
+		reply := must(app.Call(0, []byte(`{"steps":[],"cache":1,"watermark":null,`+call.fields+`}`)))
+		expectRows(t, "reply", []string{string(reply)}, []string{call.reply})
+	}
+}
