@@ -54,9 +54,18 @@ static void collect(mr_context *context, mr_value record) {
   mr_emit(context, before);
 }
 
+static void pass_twice(mr_context *context, mr_value record) {
+  mr_emit(context, record);
+  mr_emit(context, record);
+}
+
 static mr_stream transformed(const char *name, mr_stream in) {
   mr_keyed_stream keyed = mr_key_by(in, one_key);
   if (!strcmp(name, "toggle")) return mr_map_state(mr_process_keyed(keyed, toggle, NULL, 0), "seen", 0);
+  if (!strcmp(name, "reused")) {
+    mr_keyed_stream twice = mr_key_by(mr_process(in, pass_twice), one_key);
+    return mr_join(keyed, twice, mr_end_of_input(), mr_with_item);
+  }
   if (!strcmp(name, "rescale")) return mr_map(mr_rescale(in), same);
   if (!strcmp(name, "broadcast")) return mr_map(mr_broadcast(in), same);
   if (!strcmp(name, "lookup")) return mr_name(mr_lookup(in, "http://shop.invalid/{id}", MR_JSON, mr_null()), "shop");

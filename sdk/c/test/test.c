@@ -97,6 +97,8 @@ static void check_small(void) {
   for (int batch = 0; batch < 2; batch++) {
     gives((mr_test){.args = "--case toggle", .lines = "1\n2\n1\n3", .batch = batch}, toggled);
   }
+  /* Extending a record changes neither another emission of it nor the next pair of a join. */
+  gives((mr_test){.args = "--case reused", .lines = "[1]"}, "[1,[1]]\n[1,[1]]\n");
   gives((mr_test){.args = "--case rescale", .lines = "1\n2", .parallelism = 2}, "1\n2\n");
   gives((mr_test){.args = "--case broadcast", .lines = "1\n2", .parallelism = 2}, "1\n1\n2\n2\n");
   gives((mr_test){.args = "--case lookup", .lines = "{\"id\":1}", .lookups = "{\"shop\": {\"{\\\"id\\\":1}\": [200, \"tea\"]}}"},
