@@ -59,5 +59,6 @@ func exportedCall(number uint32, input unsafe.Pointer, length uint32) unsafe.Poi
 	if err := component.LoadVariables(); err != nil {
 		return answer(nil, err)
 	}
+	component.FinishCollection()
 	return answer(running.Call(int(number), unsafe.Slice((*byte)(input), length)))
 }
