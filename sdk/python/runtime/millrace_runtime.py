@@ -21,6 +21,7 @@ from types import CodeType, ModuleType
 import millrace_extensions
 import millrace_http
 import millrace_imports
+import millrace_native
 import millrace_random
 import millrace_select
 import millrace_socket
@@ -123,10 +124,6 @@ services.request = _request
 
 _application = Application(lambda _env, _args: None)
 
-# A collection writes to each object that it visits, which would give every instance its own copy of these pages.
-gc.collect()
-gc.freeze()
-
 
 def _load() -> Application:
     """Imports the module ``app`` and returns its application."""
@@ -171,3 +168,10 @@ class Functions:
             raise Err(str(error)) from None
         except Failed as error:
             raise Err(error.value) from None
+
+
+# Instances share each page of the snapshot until they write to it. A garbage collection would write to every object that
+# it visits, and new objects would be scattered over the gaps between the old ones.
+gc.collect()
+gc.freeze()
+millrace_native.fill_gaps()

@@ -5,7 +5,9 @@
 //! A guest has only one thread, so the lists need no lock.
 
 use std::alloc::{GlobalAlloc, Layout};
+use std::arch::wasm32::memory_size;
 use std::ffi::{c_int, c_void};
+use std::hint::black_box;
 use std::ptr::null_mut;
 
 /// `malloc` aligns blocks to this, and rounds their sizes to `SMALLEST_BYTES` plus a multiple of it.
@@ -17,6 +19,9 @@ const CLASSES: usize = 32;
 
 /// The limit of each list. It holds the objects of a typical batch.
 const LIST_BYTES_MAX: usize = 256 * 1024;
+
+/// The sizes of the blocks that fill gaps. Large ones come first, because each block adds a header to the snapshot.
+const FILLER_BYTES: [usize; 2] = [4_096, SMALLEST_BYTES];
 
 /// `PYMEM_DOMAIN_MEM` and `PYMEM_DOMAIN_OBJ`.
 const DOMAINS: [c_int; 2] = [1, 2];
@@ -48,7 +53,9 @@ struct List {
     bytes: usize,
 }
 
-static mut LISTS: [List; CLASSES] = [const { List { first: null_mut(), bytes: 0 } }; CLASSES];
+const EMPTY_LISTS: [List; CLASSES] = [const { List { first: null_mut(), bytes: 0 } }; CLASSES];
+
+static mut LISTS: [List; CLASSES] = EMPTY_LISTS;
 
 /// Makes the interpreter allocate through the lists.
 pub fn install() {
@@ -58,6 +65,23 @@ pub fn install() {
     for domain in DOMAINS {
         // SAFETY: the interpreter copies the struct. Its earlier blocks are from `malloc` too.
         unsafe { PyMem_SetAllocator(domain, &allocator) };
+    }
+}
+
+/// Leaks all free blocks, so that later objects lie close together.
+pub fn fill_gaps() {
+    // SAFETY: nothing else refers to the blocks in the lists.
+    unsafe { LISTS = EMPTY_LISTS };
+
+    for bytes in FILLER_BYTES {
+        // `malloc` grows the memory only when no gap is large enough.
+        let pages = memory_size::<0>();
+        while memory_size::<0>() == pages {
+            // SAFETY: the block is never used. Without `black_box`, the compiler would remove the call.
+            if black_box(unsafe { malloc(bytes) }).is_null() {
+                return;
+            }
+        }
     }
 }
 

@@ -16,7 +16,7 @@ mod syntax;
 mod writer;
 
 use std::ffi::{CStr, c_int};
-use std::ptr::{null, null_mut};
+use std::ptr::{dangling, null, null_mut};
 
 use crate::ffi::{PyMethodDef, PyModuleDef, PyObject};
 use crate::object::{Kind, Object, Result, Stop};
@@ -81,6 +81,14 @@ fn tuple_or_none(results: Result<Vec<Object>>) -> Result<Object> {
     }
 }
 
+/// `fill_gaps()` prepares the heap for the runtime's snapshot.
+fn fill_gaps([]: &[Object; 0]) -> Result<Object> {
+    #[cfg(target_family = "wasm")]
+    allocator::fill_gaps();
+
+    Object::none()
+}
+
 /// Calls a function with the interpreter's arguments.
 ///
 /// # Safety
@@ -91,6 +99,9 @@ unsafe fn enter<const N: usize>(
     arguments: *const *mut PyObject,
     count: isize,
 ) -> *mut PyObject {
+    // The pointer may be null if there are no arguments.
+    let arguments = if count == 0 { dangling() } else { arguments };
+
     let result = if usize::try_from(count) == Ok(N) {
         // SAFETY: `Object` is a transparent pointer, and the caller keeps the arguments alive.
         function(unsafe { &*arguments.cast() })
@@ -136,6 +147,7 @@ extern "C" fn PyInit_millrace_native() -> *mut PyObject {
         method!(c"read", read),
         method!(c"read_head", read_head),
         method!(c"read_part", read_part),
+        method!(c"fill_gaps", fill_gaps),
         end,
     ]);
     let definition = Box::new(PyModuleDef {
