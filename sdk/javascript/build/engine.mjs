@@ -11,7 +11,7 @@ import { downloadCompiler, downloadEngine, run } from "./downloads.mjs";
 export const NATIVE = fileURLToPath(new URL("../native", import.meta.url));
 
 /** It must exceed the engine's own limit in `native/component.c`. */
-const STACK_BYTES = 1024 * 1024;
+const STACK_BYTES = 1280 * 1024;
 
 const WASM_FLAGS = ["--target=wasm32-wasi", "-mexec-model=reactor", "-mbulk-memory", "-mnontrapping-fptoint"];
 

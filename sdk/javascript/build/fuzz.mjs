@@ -17,7 +17,7 @@ const SEED = {
 const work = mkdtempSync(join(tmpdir(), "millrace-fuzz-"));
 try {
   const program = join(work, "fuzz");
-  const sources = ["engine.c", "reader.c", "writer.c", "copier.c", "fuzz.c"].map((name) => join(NATIVE, name));
+  const sources = ["engine.c", "regexp.c", "reader.c", "writer.c", "copier.c", "fuzz.c"].map((name) => join(NATIVE, name));
   const engine = engineArguments(await downloadEngine(work));
   await run(process.env.CC ?? "clang", ["-g", "-fsanitize=fuzzer,address", ...sources, ...engine, "-o", program]);
 

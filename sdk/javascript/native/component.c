@@ -5,9 +5,9 @@
 #define EXPORT(name) __attribute__((export_name(name)))
 #define FUNCTION(name) EXPORT("millrace:functions/functions@0.1.0#" name)
 
-/* The engine throws a RangeError when it has used this much of the stack in linear memory. Calls also use the host's
-   stack, whose overflow is a trap, so this limit has to be reached first. */
-#define STACK_BYTES_MAX (512 * 1024)
+/* The engine throws a RangeError when it has used this much of the stack in linear memory, after about 1,400 calls.
+   The host's stack, whose overflow is a trap, holds about 1,600. */
+#define STACK_BYTES_MAX (1024 * 1024)
 
 /* The first cycle collection writes to every page of the snapshot, which idle instances otherwise share. */
 #define FIRST_COLLECTION_BYTES (6 * 1024 * 1024)

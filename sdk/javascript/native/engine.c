@@ -5,6 +5,15 @@
 #define EMSCRIPTEN
 #endif
 
+/* A call takes the same room on the host's stack whatever its number of variables. With a minimum size it nearly always does
+   so in linear memory too, which lets component.c limit the depth of recursion. */
+#include <alloca.h>
+#undef alloca
+#define alloca(size) __builtin_alloca((size) < 512 ? 512 : (size))
+
+/* See regexp.c. */
+#define lre_compile mr_compile_regexp
+
 #include "quickjs.c"
 
 #include "engine.h"
@@ -16,7 +25,7 @@ _Static_assert(sizeof(JSShapeProperty) == sizeof(mr_field) && offsetof(JSShapePr
 enum {
   KEPT_SHAPE_BITS = 10,  /* At most 1,024 shapes are kept alive. */
   KEPT_FIELDS_MAX = 24,  /* An object with more fields is probably a dictionary. */
-  SAMPLED_OBJECTS = 12,  /* For each interrupt. */
+  RECENT_OBJECTS = 12,   /* Each interrupt samples one of these. */
 };
 
 static JSObject *prototype_of(JSContext *context, JSClassID class_id) {
@@ -194,7 +203,7 @@ static void keep_steps_to(JSContext *context, JSShape *shape) {
 int mr_keep_recent_shapes(JSContext *context, void *unused) {
   /* Varies, so that each kind of object has its turn. */
   static unsigned turn;
-  unsigned skipped = turn++ % SAMPLED_OBJECTS;
+  unsigned skipped = turn++ % RECENT_OBJECTS;
 
   struct list_head *link;
   list_for_each_prev(link, &context->rt->gc_obj_list) {

@@ -52,8 +52,7 @@ export const LOSSES = {
 
 /** Mistakes that Node.js reports in its own way. */
 export const IN_COMPONENT = {
-  // oxlint-disable-next-line no-eval -- the bundler must not see the function
-  unlowered: [/--supported:async-await=false/, (numbers) => numbers.map((0, eval)("async (number) => number"))],
+  recursion: [/RangeError: Maximum call stack size/, (numbers) => numbers.map(function deeper(number) { return deeper(number) + number; })],
   stuck: [/nothing is left that could settle it[^]*The record: 1/, (numbers) => numbers.map(() => new Promise(() => {}))],
   forgotten: [/after its function had ended/, (numbers) => numbers.process((number, context) => [number].forEach(async (item) => context.emit(await item)))],
 };

@@ -45,7 +45,8 @@ export function randomPattern({ below, pick, some }, mode = pick(["", "", "u", "
     return pick([letter, letter, () => pick(ESCAPES), () => pick(RANGES)])();
   };
   const set = (depth) => {
-    const operator = mode === "v" ? pick(["", "", "--", "&&"]) : "";
+    // Node.js 20 does not ignore the case of letters in set operations.
+    const operator = mode === "v" && !flags.includes("i") ? pick(["", "", "--", "&&"]) : "";
     const members = operator
       ? [member(depth), member(depth), ...some(below(2), () => member(depth))]
       : some(3, () => member(depth));
