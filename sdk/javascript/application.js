@@ -12,6 +12,7 @@ import { jsonValues } from "./values.js";
 
 /** @typedef {import("./promises.js").Host} Host */
 /** @typedef {import("./calls.js").Wrapped} Wrapped */
+/** @typedef {{ parsed: unknown, hasTags: boolean, text(): string }} Input */
 
 /** For callers that have no services. @type {Host} */
 const NO_HOST = {
@@ -50,8 +51,10 @@ export function application(describe) {
     /** @param {string} context @param {Host} host */
     build: (context, host = NO_HOST) =>
       guarded(() => {
-        const { args: given, parallelism, hasExactValues = false, edition } = JSON.parse(context);
-        const values = hasExactValues ? exactValues(edition) : jsonValues(edition);
+        const { args: given, parallelism, hasExactValues = false, edition, takesLines } = JSON.parse(context);
+        if (!takesLines) throw new Error("this SDK needs a newer `millrace`: use the one that the SDK came from");
+
+        const values = hasExactValues ? exactValues(edition, host.isTest) : jsonValues(edition);
         const [env, args] = [new Environment(parallelism, values), new Args(given)];
         return after(describe(env, args), host, () => {
           instance.functions = env.plan.finish();
@@ -66,20 +69,24 @@ export function application(describe) {
     call: (number, input, host = NO_HOST) =>
       callOf(/** @type {Wrapped} */ (instance.functions[number]), input, host, instance),
 
+    /** For the runtime, which reads the input itself. @param {number} number @param {Input} input @param {Host} host */
+    callParsed: (number, input, host) => answer(/** @type {Wrapped} */ (instance.functions[number]), input, host, instance),
+
     /** Each test needs its own copy, because an application holds functions and decoded state. @returns {any} */
     copy: () => application(describe),
   };
 }
 
-/** Answers one call of the core. @param {Wrapped} function_ @param {string} input @param {Host} host */
-export function callOf(function_, input, host = NO_HOST, { functions, chains, caches } = emptyInstance()) {
-  return guarded(() => {
-    const { request, requestLater, wait } = host;
-    const hasTags = mayHaveTags(input);
-    const read = hasTags ? thaw : untagged;
-    const call = { request, requestLater, wait, functions, chains, caches, text: input, hasTags, thaw: read };
-    return after(function_(JSON.parse(input), call), host, textOf);
-  });
+/** Answers one call of the core. @param {Wrapped} function_ @param {string} text @param {Host} host */
+export function callOf(function_, text, host = NO_HOST, instance = emptyInstance()) {
+  return answer(function_, { parsed: JSON.parse(text), hasTags: mayHaveTags(text), text: () => text }, host, instance);
+}
+
+/** @param {Wrapped} function_ @param {Input} input @param {Host} host @param {import("./calls.js").Instance} instance */
+function answer(function_, { parsed, hasTags, text }, host, { functions, chains, caches }) {
+  const { request, requestLater, wait } = host;
+  const call = { request, requestLater, wait, functions, chains, caches, text, hasTags, thaw: hasTags ? thaw : untagged };
+  return guarded(() => after(function_(parsed, call), host, textOf));
 }
 
 /** @param {unknown} reply */

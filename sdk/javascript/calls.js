@@ -1,12 +1,14 @@
 // Wraps the application's functions, so that each handles many records in one call. `sdk/core/PROTOCOL.md` and
 // `sdk/core/src/functions.rs` describe the inputs and outputs. A wrapper returns frozen values, or a promise of them.
 
-import { chainOf, column } from "./chains.js";
+import { chainOf } from "./chains.js";
 import { Batch, Context, KeyedContext } from "./contexts.js";
-import { Entries, SharingCheck, keyOf } from "./entries.js";
+import { Entries, keyOf } from "./entries.js";
 import { blameHere, shown } from "./failures.js";
 import { after, awaited, inOrder, isPromise } from "./promises.js";
 import { resultCheck } from "./results.js";
+import { IdleStateCheck, checkedFold, checkedHandlers } from "./shared-states.js";
+import { ListCheck } from "./states.js";
 import { thawState } from "./tags.js";
 
 /** @typedef {import("./values.js").Values} Values */
@@ -16,9 +18,9 @@ import { thawState } from "./tags.js";
  * @typedef {object} Instance
  * @property {Functions} functions
  * @property {Map<string, import("./chains.js").Chain>} chains
- * @property {Map<number, import("./entries.js").Entry[]>} caches
+ * @property {Map<number, Entries>} caches
  */
-/** @typedef {{ text: string, hasTags: boolean, thaw(parsed: any): any }} Input */
+/** @typedef {{ text(): string, hasTags: boolean, thaw(parsed: any): any }} Input */
 /** @typedef {import("./promises.js").Host & Instance & Input} Call */
 /** @typedef {(input: any, call: Call) => unknown} Wrapped */
 /** @typedef {(...given: any[]) => any} User */
@@ -74,18 +76,21 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
   const [ofFirst, ofSecond, ofTimer, ofEnd] = [first, second, onTimer, onEnd].map((given) => resultCheck(given, edition));
   /** By the cause of an event. @type {Record<string, (result: unknown) => void>} */
   const resultChecks = { first: ofFirst, second: ofSecond, broadcast: ofSecond, event: ofTimer, processing: ofTimer, end: ofEnd };
-  /** Set while the bridge asks for checks. @type {SharingCheck | undefined} */
-  let sharingCheck;
+  const [onFirst, onSecond] = checkedHandlers([first, second], values);
+  const idleCheck = new IdleStateCheck(Boolean(values.findsSharing));
+  const listCheck = edition >= 2027 ? new ListCheck() : undefined;
 
   return (given, call) => {
     const chain = chainOf(given, values, call);
-    const list = call.caches.get(given.cache) ?? [];
-    call.caches.set(given.cache, list);
-    const entries = new Entries(list, values, blame);
-    entries.append(given.keys, call.hasTags);
-    sharingCheck = chain.checks && isShared ? (sharingCheck ?? new SharingCheck(values)) : undefined;
+    const entries = call.caches.get(given.cache) ?? new Entries(values, blame);
+    call.caches.set(given.cache, entries);
+    entries.append(given.keys, call.hasTags, states.length > 0);
+    const { list, used } = entries;
+    const sharingCheck = isShared && idleCheck.eventsLeft > 0 ? idleCheck : undefined;
+    if (given.checks) listCheck?.stopSampling();
 
-    const batch = new Batch(values, call);
+    const batch = new Batch(values, call, chain);
+    batch.listCheck = listCheck;
     batch.stateIds = stateIds;
     batch.handles = given.states;
     batch.watermark = given.watermark === "end" ? Infinity : given.watermark;
@@ -110,9 +115,9 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
       if (sharingCheck && entry) sharingCheck.beforeEvent(entry);
 
       const context = new ContextClass(batch, event[2]);
-      if (cause === undefined) return first(event[1], context);
+      if (cause === undefined) return onFirst(event[1], context);
       if (cause === "end") return onEnd(context);
-      return isTimer(cause) ? onTimer(context, cause) : second(event[1], context);
+      return isTimer(cause) ? onTimer(context, cause) : onSecond(event[1], context);
     };
 
     const finish = (/** @type {unknown} */ result) => {
@@ -121,6 +126,7 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
 
       const entry = batch.entry;
       if (!entry || !batch.usesState) return;
+      used[batch.place] = 1;
       if (snapshot !== undefined && snapshot !== entries.snapshot(entry)) entry.isWritten = true;
       if (!isShared || entry.state !== stateBefore) entries.settle(batch.place, stateBefore);
       if (sharingCheck) sharingCheck.afterEvent(entry);
@@ -133,9 +139,9 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
     };
 
     return after(inOrder(call.thaw(given.events), call, start, finish, blamed), call, () => {
-      if (does !== "processKeyed") return batch.reply(chain);
+      if (does !== "processKeyed") return batch.reply();
       if (chain.checks) entries.checkStates(given.events);
-      return batch.reply(chain, column("states", entries.endCall(given.save, given.keep)));
+      return batch.reply(entries.endCall(given.save, given.keep));
     });
   };
 }
@@ -143,12 +149,13 @@ export function events({ first, second = first, onTimer = nothing, onEnd = nothi
 /** Wraps a fold that emits its state after every record. @param {User} function_ @param {Values} values @returns {Wrapped} */
 export function running(function_, values) {
   check(function_);
+  const fold = checkedFold(function_, values);
   const blame = blameHere();
   const blamed = (/** @type {unknown} */ error, /** @type {unknown} */ record) => blame(error, "record", record);
   return (groups, call) => {
     /** @type {unknown} */
     let state;
-    const start = (/** @type {unknown} */ record) => function_(state, record);
+    const start = (/** @type {unknown} */ record) => fold(state, record);
     const finish = (/** @type {unknown} */ result) => {
       if (typeof result === "string" || (typeof result === "number" && result > 0 && result < Infinity)) return (state = result);
       if (!values.isShared || result !== state || !result) state = values.kept(result, state);
@@ -167,15 +174,17 @@ export function running(function_, values) {
  * @param {User} function_ @param {Values} values
  * @returns {(kept: any[], call: Call) => any} Folds the records that a window has kept into its state.
  */
-export function folding(function_, { isExact, isShared, kept: keep }) {
+export function folding(function_, values) {
   check(function_);
+  const fold = checkedFold(function_, values);
+  const { isExact, isShared, kept: keep } = values;
   const blame = blameHere();
   /** @param {any} state @param {unknown[]} records @param {Call} call @param {number} at @returns {any} */
   const from = (state, records, call, at) => {
     try {
       for (const count = records.length; at < count; at++) {
         const previous = state;
-        state = function_(previous, records[at]);
+        state = fold(previous, records[at]);
         if (isShared && state === previous) continue;
         if (isExact ? typeof state !== "object" : typeof state === "number" && state > 0 && state < 1e308) continue;
         if (isPromise(state)) {
@@ -263,21 +272,20 @@ export function folded(fold, values, part) {
 
     const results = inOrder(windows, call, start, finish, (error) => blame(error, "key of the window", call.thaw(row[0])));
     const from = Array.from(windows.keys());
-    return after(results, call, (records) => chain.runEmitted({ from, records, times: [] }, "", isLive));
+    return after(results, call, (records) => chain.runEmitted({ from, records, times: [], areLive: isLive }, {}));
   };
 }
 
 /**
  * Wraps a function of a window's key, its two contents, a context and the window.
  * @param {User} function_ @param {Values} values @param {User} [user] The user's function, if `function_` only adapts it.
- * @returns {Wrapped}
+ * @param {boolean} [takesFrozen] Whether the function thaws the contents itself. @returns {Wrapped}
  */
-export function ended(function_, values, user = function_) {
+export function ended(function_, values, user = function_, takesFrozen = false) {
   const blame = blameHere();
   const checkResult = resultCheck(user, values.edition);
   return (given, call) => {
-    const chain = chainOf(given, values, call);
-    const batch = new Batch(values, call);
+    const batch = new Batch(values, call, chainOf(given, values, call));
 
     const start = (/** @type {any[]} */ row) => function_(row[0], row[2], row[3], new Context(batch, null), windowOf(row[1]));
     const finish = (/** @type {unknown} */ result) => {
@@ -285,9 +293,10 @@ export function ended(function_, values, user = function_) {
       batch.endRecord();
     };
 
-    const rows = call.thaw(given.windows);
+    const withThawedKey = (/** @type {any[]} */ row) => row.with(0, call.thaw(row[0]));
+    const rows = takesFrozen ? given.windows.map(withThawedKey) : call.thaw(given.windows);
     const done = inOrder(rows, call, start, finish, (error, row) => blame(error, "key of the window", row[0]));
-    return after(done, call, () => batch.reply(chain));
+    return after(done, call, () => batch.reply());
   };
 }
 

@@ -4,10 +4,13 @@
 // other. Otherwise they pass frozen values, from which each function gets its own copy.
 
 import { Verbatim } from "./checks.js";
+import { encodeLines } from "./codec.js";
 import { Failure, blameHere } from "./failures.js";
+import { SAMPLED_RECORDS, fail, fingerprint, warnOnce } from "./observing.js";
 import { after, drain, forEach } from "./promises.js";
 import { checkGeneratorResult, iteratorOf, reporter, titleOf } from "./results.js";
-import { tagsMade, thaw, thawedCopy } from "./tags.js";
+import { SharedRecordCheck } from "./shared-records.js";
+import { thaw, thawedCopy } from "./tags.js";
 
 /** @typedef {import("./values.js").Values} Values */
 /** @typedef {import("./calls.js").Call} Call */
@@ -21,30 +24,21 @@ import { tagsMade, thaw, thawedCopy } from "./tags.js";
  * @typedef {object} Emitted
  * @property {unknown[]} records
  * @property {number[]} from The index of the event or window that caused each.
- * @property {number[]} times Has holes where a record keeps the timestamp of its cause.
+ * @property {(number | undefined)[]} times Has gaps where a record keeps the timestamp of its cause.
+ * @property {boolean} [areLive] Whether the records are not frozen.
  */
 
 const READERS = { filter: "a filter", timestamps: "a timestamp function", key: "a key selector" };
 
-/** Maximum number of items that are appended to a list in one call. Engines limit the number of arguments. */
-const APPENDED_MAX = 1_024;
-
 const { isArray } = Array;
 const { isSafeInteger } = Number;
-
-/** Encodes a field of a reply, with a leading comma, unless it is empty. @param {string} name @param {unknown[]} items */
-export const column = (name, items) => (items.length === 0 ? "" : ',"' + name + '":' + JSON.stringify(items));
-
-/**
- * Encodes a reply. In QuickJS, joining numbers takes half as long as `JSON.stringify`.
- * @param {(number | string)[]} from @param {unknown[]} records @param {number[]} times @param {string} others
- */
-const replyOf = (from, records, times, others) =>
-  new Verbatim('{"from":[' + from.join() + "]" + column("times", times) + others + column("records", records) + "}");
 
 /** A user function that is called only as a step of a chain. */
 export class Link {
   blame = blameHere();
+  /** The number of calls that are still checked on a cluster. */
+  samplesLeft = SAMPLED_RECORDS;
+  warn = warnOnce();
 
   /**
    * @param {import("./calls.js").User} function_ @param {number} edition
@@ -61,8 +55,7 @@ export class Link {
 class StepFailure extends Failure {}
 
 /**
- * Returns the chain of a call, which has to happen before its input is frozen. Chains are reused, because each timer is a call
- * of its own. The plan bounds their number.
+ * Returns the chain of a call. Chains are reused, because each timer is a call of its own. The plan bounds their number.
  * @param {Request} request @param {Values} values @param {Call} call
  * @param {boolean} isEmitted Whether the records come from an operator, so that the bridge lacks their text.
  */
@@ -77,7 +70,6 @@ export function chainOf(request, values, call, isEmitted = true) {
     call.chains.set(id, chain);
   }
   chain.call = call;
-  chain.tagsBefore = tagsMade;
   return chain;
 }
 
@@ -90,7 +82,7 @@ export class Chain {
   /** @type {unknown[]} */
   keys = [];
   latest = -Infinity;
-  /** The reply's column `from`. A string holds several numbers, separated by commas. @type {(number | string)[]} */
+  /** The reply's column `from`. @type {number[]} */
   causes = [];
   /** The cause of the record that is passing through. */
   from = 0;
@@ -98,7 +90,10 @@ export class Chain {
   time;
   /** Its frozen form, if an operator has emitted it and no step replaces it. @type {unknown} */
   frozen;
-  tagsBefore = tagsMade;
+  /** The records of `runEarly`, if they are waiting for an async step in Node.js. @type {Promise<unknown> | void} */
+  #pending = undefined;
+  /** Their failure, which the emitting function may have caught. @type {unknown} */
+  #failure;
 
   /** @param {Request} request @param {Values} values @param {Call} call @param {boolean} isEmitted */
   constructor({ steps, checks }, values, call, isEmitted) {
@@ -108,12 +103,14 @@ export class Chain {
     this.call = call;
     this.replacesRecords = steps.some(([kind]) => kind === "map" || kind === "flatMap");
     /** Whether an operator may skip freezing a record that nothing else refers to. */
-    this.acceptsLive = values.isShared && this.replacesRecords;
+    this.acceptsLive = values.isShared && steps.length > 0;
+    this.sharing = this.checks ? new SharedRecordCheck(steps.map(([kind]) => kind)) : undefined;
     this.first = this.#compose(isEmitted);
   }
 
   /** Runs the steps on records from the bridge, and returns the reply. @param {unknown[]} records */
   run(records) {
+    this.sharing?.resume();
     return this.#runReceived(this.values.isShared ? this.call.thaw(records) : records, 0);
   }
 
@@ -125,47 +122,73 @@ export class Chain {
       const pending = first(records[at]);
       if (pending) return pending.then(() => this.#runReceived(records, at + 1));
     }
-    return this.#takeReply("");
+    this.sharing?.pause();
+    return this.#takeReply({});
   }
 
   /**
    * Runs the steps on an operator's output, and returns the reply.
-   * @param {Emitted} emitted @param {string} others The operator's own fields of the reply.
+   * @param {Emitted} emitted @param {Record<string, unknown>} fields The operator's own fields of the reply.
    * @returns {Verbatim | Promise<Verbatim>}
    */
-  runEmitted(emitted, others, areLive = false, at = 0) {
-    const { records, from, times } = emitted;
-    if (this.steps.length === 0) return replyOf(from, records, times, others);
+  runEmitted(emitted, fields) {
+    if (this.steps.length === 0) {
+      fields.from = emitted.from;
+      fields.times = emitted.times;
+      return new Verbatim(encodeLines(fields, emitted.records));
+    }
 
+    this.runEarly(emitted);
+    return this.#pending ? this.#pending.then(() => this.#takeReply(fields)) : this.#takeReply(fields);
+  }
+
+  /** Runs the steps on a part of an operator's output. @param {Emitted} emitted */
+  runEarly(emitted) {
+    if (this.#failure) throw this.#failure;
+
+    try {
+      this.#pending = this.#pending ? this.#pending.then(() => this.#passAll(emitted, 0)) : this.#passAll(emitted, 0);
+    } catch (error) {
+      this.#failure = error;
+      throw error;
+    }
+    // `runEmitted` reports a rejection.
+    if (this.#pending) this.#pending.catch(() => {});
+  }
+
+  /** @param {Emitted} emitted @param {number} at @returns {Promise<unknown> | void} */
+  #passAll(emitted, at) {
+    const { records, from, times, areLive } = emitted;
     const { first } = this;
     const hasTimes = times.length > 0;
-    const mustThaw = this.values.isShared && !areLive && this.#mayHaveTags();
+    const mustThaw = this.values.isShared && !areLive;
     const read = this.replacesRecords ? thaw : thawedCopy;
+    if (at === 0) this.sharing?.resume();
 
     for (const count = records.length; at < count; at++) {
+      const record = records[at];
       this.from = from[at];
-      this.frozen = records[at];
-      if (hasTimes) this.time = times[at];
-      const pending = first(mustThaw ? read(records[at]) : records[at]);
-      if (pending) return pending.then(() => this.runEmitted(emitted, others, areLive, at + 1));
+      this.frozen = areLive ? undefined : record;
+      this.time = hasTimes ? times[at] : undefined;
+      const pending = first(mustThaw ? read(record) : record);
+      if (pending) return pending.then(this.#passAll.bind(this, emitted, at + 1));
     }
-    return this.#takeReply(others);
+    this.sharing?.pause();
   }
 
-  /** @param {string} others */
-  #takeReply(others) {
+  /** @param {Record<string, unknown>} fields */
+  #takeReply(fields) {
     const { causes, records, times, keys } = this;
-    const latest = this.latest === -Infinity ? "" : `,"latest":${this.latest}`;
-    const reply = replyOf(causes, records, times, others + latest + column("keys", keys));
+    fields.from = causes;
+    fields.times = times;
+    fields.keys = keys;
+    if (this.latest !== -Infinity) fields.latest = this.latest;
+    const reply = new Verbatim(encodeLines(fields, records));
 
     causes.length = records.length = times.length = keys.length = 0;
-    this.time = this.frozen = undefined;
+    this.time = this.frozen = this.#pending = undefined;
     this.latest = -Infinity;
     return reply;
-  }
-
-  #mayHaveTags() {
-    return this.call.hasTags || tagsMade !== this.tagsBefore;
   }
 
   /** @param {boolean} isEmitted @returns {Pass} */
@@ -173,6 +196,7 @@ export class Chain {
     let next = this.#end(isEmitted);
 
     for (let at = this.steps.length - 1; at >= 0; at--) {
+      if (this.sharing) next = this.sharing.tracking(at + 1, next);
       const [kind, number] = this.steps[at];
       const link = /** @type {Link} */ (this.call.functions[number]);
       const isLast = at === this.steps.length - 1;
@@ -180,8 +204,8 @@ export class Chain {
       const blamed = (error, record) =>
         error instanceof StepFailure ? error : new StepFailure(`@${at} ${link.blame(error, "record", record).text}`);
 
-      if (kind === "map") next = this.#replacing(link, blamed, this.#handOver(next));
-      else if (kind === "flatMap") next = this.#replacing(link, blamed, this.#spreading(link, this.#handOver(next), isLast));
+      if (kind === "map") next = this.#replacing(link, blamed, this.#handOver(at, next));
+      else if (kind === "flatMap") next = this.#replacing(link, blamed, this.#spreading(link, this.#handOver(at, next), isLast));
       else next = this.#reading(kind, link, blamed, next, isLast && !isEmitted && !this.replacesRecords);
     }
     return next;
@@ -193,24 +217,18 @@ export class Chain {
     const { isShared, record: freeze } = this.values;
 
     return (record) => {
-      if (this.time !== undefined) times[replacesRecords ? records.length : causes.length] = this.time;
+      if (this.time !== undefined) times[causes.length] = this.time;
       causes.push(this.from);
       if (replacesRecords) records.push(isShared && typeof record !== "string" ? freeze(record) : record);
-      else if (isEmitted) records.push(this.frozen);
+      else if (isEmitted) records.push(this.frozen ?? freeze(record));
     };
   }
 
-  /** Passes on a record that a function has made. @param {Pass} next @returns {Pass} */
-  #handOver(next) {
+  /** Passes on a record that a function has made. @param {number} at @param {Pass} next @returns {Pass} */
+  #handOver(at, next) {
     const { isShared, record: freeze } = this.values;
     if (!isShared) return (record) => next(typeof record === "string" ? record : freeze(record));
-    if (!this.checks) return next;
-
-    return (record) => {
-      // A value that cannot be encoded would otherwise fail only once the steps run in different tasks.
-      freeze(record);
-      return next(record);
-    };
+    return this.sharing ? this.sharing.emitting(at, next) : next;
   }
 
   /**
@@ -227,14 +245,15 @@ export class Chain {
         if (result === undefined || result === null) return undefined;
         return drain(iteratorOf(result, report), this.call, next, ended);
       }
-      if (result.length === 0) return undefined;
-      if (!isLast || this.time !== undefined || result.length > APPENDED_MAX) return forEach(result, next);
+      if (!isLast || this.checks || this.time !== undefined) return forEach(result, next);
 
       // A function call for each item would cost more than all the other work on a short string.
-      const start = records.length;
-      records.push.apply(records, result);
-      for (let at = result.length; at--;) if (typeof result[at] !== "string") records[start + at] = freeze(result[at]);
-      causes.push((this.from + ",").repeat(result.length - 1) + this.from);
+      const { from } = this;
+      for (let at = 0, count = result.length, end = records.length; at < count; at++, end++) {
+        const record = result[at];
+        records[end] = typeof record === "string" ? record : freeze(record);
+        causes[end] = from;
+      }
       return undefined;
     };
   }
@@ -250,7 +269,7 @@ export class Chain {
 
     return (/** @type {unknown} */ record) => {
       try {
-        if (!isShared && typeof record === "object" && this.#mayHaveTags()) record = thaw(record);
+        if (!isShared && typeof record === "object") record = thaw(record);
         const result = function_(record);
         const isAsync = typeof result === "object" && typeof result?.then === "function";
         const pending = isAsync ? after(result, this.call, next) : next(result);
@@ -268,7 +287,8 @@ export class Chain {
    */
   #reading(kind, link, blamed, next, isLastUse) {
     const { isShared } = this.values;
-    const function_ = this.checks ? this.#unchanging(READERS[kind], link.function) : link.function;
+    /** @type {import("./calls.js").User} */
+    let function_ = isShared ? this.#unchanging(READERS[kind], link, () => (function_ = link.function)) : link.function;
     const accept = this.#accepting(kind, link);
     const [isFilter, isKey] = [kind === "filter", kind === "key"];
     const { keys } = this;
@@ -285,10 +305,7 @@ export class Chain {
     return (record) => {
       let given = record;
       try {
-        if (!isShared && typeof record === "object") {
-          if (!isLastUse) given = thawedCopy(record);
-          else if (this.#mayHaveTags()) given = thaw(record);
-        }
+        if (!isShared && typeof record === "object") given = isLastUse ? thaw(record) : thawedCopy(record);
 
         let result = function_(given);
         if (typeof result === "object" && typeof result?.then === "function") {
@@ -330,22 +347,21 @@ export class Chain {
     };
   }
 
-  /** Makes a function fail if it changes its record. @param {string} role @param {import("./calls.js").User} function_ */
-  #unchanging(role, function_) {
-    const textOf = (/** @type {unknown} */ record) => {
-      try {
-        return JSON.stringify(this.values.record(record));
-      } catch {
-        // A source may deliver deeper nesting than a function may return.
-        return undefined;
-      }
-    };
+  /**
+   * Makes a function fail a test if it changes its record. On a cluster, its first calls may cause a warning.
+   * @param {string} role @param {Link} link @param {() => void} stopChecking
+   */
+  #unchanging(role, link, stopChecking) {
+    const { function: function_ } = link;
+    const complain = this.checks ? fail : link.warn;
 
     return (/** @type {unknown} */ record) => {
-      const before = textOf(record);
+      if (!this.checks && --link.samplesLeft <= 0) stopChecking();
+
+      const before = fingerprint(record);
       return after(function_(record), this.call, (result) => {
-        if (textOf(record) === before) return result;
-        throw new TypeError(`${role} must not change its record; change it in a map instead`);
+        if (fingerprint(record) !== before) complain(`${role} must not change its record; change it in a map instead`);
+        return result;
       });
     };
   }

@@ -7,7 +7,7 @@ import { thawWith } from "./tags.js";
 
 /** A reply that is JSON already. */
 export class Verbatim {
-  /** @param {string} text */
+  /** @param {string | ArrayBuffer} text */
   constructor(text) {
     this.text = text;
   }
@@ -43,7 +43,7 @@ export function checking(values, hasOwnKeys) {
   return ({ part, items }, call) => {
     try {
       if (part === "keys" || part === "entryKeys") {
-        const texts = itemTexts(call.text).slice(0, items.length);
+        const texts = itemTexts(call.text()).slice(0, items.length);
         return new Verbatim(`[${texts.map((text) => keyAgain(text, hasOwnKeys && part === "keys"))}]`);
       }
       for (const item of items) {

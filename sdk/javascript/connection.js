@@ -1,5 +1,5 @@
 // TCP connections of connectors, through the services. In the component a request blocks, like `fetch`. In a test it does not, so
-// that the test's own thread can run the server. No `async` here: see `promises.js`.
+// that the test's own thread can run the server.
 
 import { fromBase64, toBase64 } from "./base64.js";
 import { shown } from "./failures.js";

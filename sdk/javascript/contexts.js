@@ -1,7 +1,7 @@
 // The contexts of functions. Each record has its own, so that a use after its function has ended is noticed.
 
-import { column } from "./chains.js";
 import { keyOf } from "./entries.js";
+import { partialCopy } from "./exact.js";
 import { shown } from "./failures.js";
 import { StoredList, StoredMap } from "./states.js";
 import { isProcessingTime, timeMs } from "./windows.js";
@@ -37,11 +37,17 @@ export class Batch {
   /** @type {number | null} */
   watermark = null;
   now = 0;
+  /** @type {import("./states.js").ListCheck | undefined} */
+  listCheck;
 
-  /** @param {import("./values.js").Values} values @param {import("./promises.js").Host} host */
-  constructor(values, host) {
+  /**
+   * @param {import("./values.js").Values} values @param {import("./promises.js").Host} host
+   * @param {import("./chains.js").Chain} chain
+   */
+  constructor(values, host, chain) {
     this.values = values;
     this.host = host;
+    this.chain = chain;
   }
 
   endRecord() {
@@ -53,10 +59,21 @@ export class Batch {
     this.index++;
   }
 
-  /** Passes the emitted records through a chain, and returns the reply. @param {import("./chains.js").Chain} chain */
-  reply(chain, states = "") {
-    const accumulated = this.accumulated ? column("accumulated", [...this.accumulated.values()]) : "";
-    return chain.runEmitted(this.emitted, column("sides", this.sides) + column("timers", this.timers) + accumulated + states);
+  /**
+   * Emits a record that cannot be frozen. The chain gets it at once, before the function can change it.
+   * @param {unknown} record @param {number | undefined} time
+   */
+  emitLive(record, time) {
+    const earlier = this.emitted;
+    this.emitted = { from: [], records: [], times: [] };
+    this.chain.runEarly(earlier);
+    this.chain.runEarly({ from: [this.index], records: [partialCopy(record)], times: [time], areLive: true });
+  }
+
+  /** Passes the emitted records through the chain, and returns the reply. @param {unknown[]} [states] */
+  reply(states) {
+    const accumulated = this.accumulated && [...this.accumulated.values()];
+    return this.chain.runEmitted(this.emitted, { sides: this.sides, timers: this.timers, accumulated, states });
   }
 
   /** Returns the key and state of a context's record. @param {Context} context */
@@ -105,9 +122,19 @@ export class Context {
   /** @param {unknown} value @param {number | Date | null} [timestamp] */
   emit(value, timestamp) {
     const batch = this.batch.current === this ? this.batch : this.batch.of(this);
-    const record = batch.values.record(value);
+    const time = timestamp === undefined || timestamp === null ? undefined : timeMs(timestamp);
+
+    let record;
+    try {
+      record = batch.values.record(value);
+    } catch (error) {
+      if (!batch.chain.acceptsLive) throw error;
+      batch.emitLive(value, time);
+      return;
+    }
+
     const emitted = batch.emitted;
-    if (timestamp !== undefined && timestamp !== null) emitted.times[emitted.records.length] = timeMs(timestamp);
+    if (time !== undefined) emitted.times[emitted.records.length] = time;
     emitted.records.push(record);
     emitted.from.push(batch.index);
   }
@@ -167,14 +194,14 @@ export class KeyedContext extends Context {
   get state() {
     const batch = this.batch;
     const entry = (batch.current === this && batch.entry) || batch.entryOf(this);
-    entry.isUsed = batch.usesState = true;
+    batch.usesState = true;
     return entry.state;
   }
 
   set state(value) {
     const batch = this.batch;
     const entry = (batch.current === this && batch.entry) || batch.entryOf(this);
-    entry.isUsed = entry.isWritten = batch.usesState = true;
+    entry.isWritten = batch.usesState = true;
     if (value && value === entry.state && batch.values.isShared) return;
 
     // An object may be changed in place until the function ends.
@@ -196,7 +223,8 @@ export class KeyedContext extends Context {
       const ask = (operation, ...texts) => batch.of(this).host.request(`{"${operation}":[${[place, ...texts].join(",")}]}`);
       const readOnly = state.kind === "broadcast" && !batch.isBroadcast ? state.name : undefined;
       const isMap = state.kind === "map" || state.kind === "broadcast";
-      view = isMap ? new StoredMap(batch.values, ask, readOnly) : new StoredList(batch.values, ask);
+      const observe = (/** @type {unknown[]} */ items) => batch.listCheck?.observe(state.name, items);
+      view = isMap ? new StoredMap(batch.values, ask, readOnly) : new StoredList(batch.values, ask, observe);
       batch.views.set(id, view);
     }
     return view;

@@ -8,71 +8,43 @@ import { copyOf, thawState, thawedCopy } from "./tags.js";
  * @property {unknown} key It is frozen.
  * @property {unknown} state
  * @property {string | undefined} text Of the key, for requests.
- * @property {boolean} isUsed Whether the state was read or written since it was saved. It may have been changed in place.
  * @property {boolean} isWritten
  */
 
 /** Returns a copy of the key, which a function may change. @param {Entry} entry */
 export const keyOf = ({ key }) => thawedCopy(key);
 
-/** Maximum length of the JSON of a state that is checked for every event. */
-const CHECKED_LENGTH_MAX = 1024;
-
-/** Detects that a small state has changed between two events of its key, which only a shared object can cause. */
-export class SharingCheck {
-  /** Each state after its last event, or null once it is too large. @type {WeakMap<Entry, string | null>} */
-  texts = new WeakMap();
-
-  /** @param {import("./values.js").Values} values */
-  constructor(values) {
-    this.values = values;
-  }
-
-  /** @param {Entry} entry */
-  beforeEvent(entry) {
-    const expected = this.texts.get(entry);
-    if (!expected || expected === this.textOf(entry)) return;
-
-    throw new TypeError(
-      "the state of this key was changed while another key was processed, because they share an object. " +
-        "Copy a shared object, such as a default, before you put it into a state",
-    );
-  }
-
-  /** @param {Entry} entry */
-  afterEvent(entry) {
-    if (this.texts.get(entry) === null) return;
-
-    const text = this.textOf(entry);
-    this.texts.set(entry, text.length <= CHECKED_LENGTH_MAX ? text : null);
-  }
-
-  /** @param {Entry} entry */
-  textOf({ state }) {
-    return JSON.stringify(this.values.state(state ?? null));
-  }
-}
-
-/** One call's access to an operator's entries. */
+/** An operator's entries. */
 export class Entries {
+  /** @type {Entry[]} */
+  list = [];
+  /**
+   * 1 at the position of each state that was read or written since it was saved, and so may have changed in place. Searching
+   * bytes keeps a flush cheap if few states were used.
+   */
+  used = new Uint8Array(0);
   /** The positions of states that are too large to copy after each record. @type {Set<number> | undefined} */
   uncopied;
 
-  /** @param {Entry[]} list @param {import("./values.js").Values} values @param {import("./failures.js").Blame} blame */
-  constructor(list, values, blame) {
-    this.list = list;
+  /** @param {import("./values.js").Values} values @param {import("./failures.js").Blame} blame */
+  constructor(values, blame) {
     this.values = values;
     this.blame = blame;
   }
 
-  /** @param {any[][]} rows @param {boolean} hasTags */
-  append(rows, hasTags) {
-    const { list } = this;
+  /** @param {any[][]} rows @param {boolean} hasTags @param {boolean} hasNamedStates */
+  append(rows, hasTags, hasNamedStates) {
+    const { list, used } = this;
     for (let at = 0; at < rows.length; at++) {
       const row = rows[at];
       const stored = row[1] ?? undefined;
-      list.push({ key: row[0], state: hasTags ? thawState(stored) : stored, text: row[2], isUsed: false, isWritten: false });
+      const state = hasTags ? thawState(stored) : stored;
+      list.push({ key: row[0], state, text: hasNamedStates ? row[2] : undefined, isWritten: false });
     }
+
+    if (list.length <= used.length) return;
+    this.used = new Uint8Array(2 * list.length);
+    this.used.set(used);
   }
 
   /**
@@ -100,9 +72,10 @@ export class Entries {
    * @param {any[][]} events
    */
   checkStates(events) {
-    for (const entry of new Set(events.map(([place]) => this.list[place]))) {
+    for (const place of new Set(events.map((event) => event[0]))) {
+      const entry = this.list[place];
       try {
-        if (entry?.isUsed) this.values.state(entry.state);
+        if (this.used[place]) this.values.state(entry.state);
       } catch (error) {
         throw this.blame(error, "key of the state", keyOf(entry));
       }
@@ -114,23 +87,25 @@ export class Entries {
    * @param {number | null} save @param {number | null} keep
    */
   endCall(save, keep) {
-    const { list } = this;
+    const { list, used, uncopied } = this;
     const freeze = this.values.state;
     const saved = [];
-    let place = save ?? list.length;
+    const usedInList = used.subarray(0, list.length);
+    let place = save === null ? -1 : usedInList.indexOf(1, save);
+    this.uncopied = undefined;
 
     try {
-      for (; place < list.length; place++) {
+      for (; place >= 0; place = usedInList.indexOf(1, place + 1)) {
         const entry = list[place];
-        if (!entry.isUsed) continue;
         saved.push([place, entry.state === undefined ? null : freeze(entry.state), entry.isWritten]);
-        entry.isUsed = entry.isWritten = false;
+        entry.isWritten = false;
+        used[place] = 0;
       }
 
       if (keep !== null && keep < list.length) list.length = keep;
 
-      if (!this.uncopied) return saved;
-      for (place of this.uncopied) {
+      if (!uncopied) return saved;
+      for (place of uncopied) {
         if (list[place]?.state) list[place].state = copyOf(list[place].state, freeze);
       }
     } catch (error) {

@@ -2,9 +2,10 @@
 
 import { toBase64 } from "./base64.js";
 import { byPrototype } from "./classes.js";
+import { codec, copyPlain } from "./codec.js";
 import { StaleGetter, inputsOf, lookUpGetter } from "./getters.js";
-import { flatCopy, isSmall } from "./sizes.js";
-import { MARKER, TYPED_ARRAYS, copyOf, escaped, put, tag } from "./tags.js";
+import { VALUES_MAX, isSmall } from "./sizes.js";
+import { MARKER, TYPED_ARRAYS, copyOf, escaped, put, tag, thaw } from "./tags.js";
 
 /** Maximum depth of a value. The core takes apart twice as many levels. */
 const DEPTH_MAX = 100;
@@ -22,9 +23,13 @@ const TYPED_NAMES = new Map(Object.entries(TYPED_ARRAYS).map(([name, type]) => [
  * @property {boolean} [isState] Whether all that a function can see of the value must be kept.
  * @property {boolean} [keepsGetters] Whether the result holds the getters themselves. It then cannot be stored.
  * @property {boolean} [dropsHidden] Whether a state loses the properties that a record would lose.
+ * @property {boolean} [keepsOthers] Whether the result refers to the values that cannot be frozen. It then cannot be stored.
  * @property {Set<object>} [seen] Collects the objects of a state.
  * @property {Map<object, number>} [repeated] Numbers those that were seen twice. Without `seen`, they are marked.
  */
+
+/** The function hides the value from `thaw`. @param {unknown} value */
+const live = (value) => tag("live", () => value);
 
 /** @param {any} value @param {How} how @param {number} depth @returns {unknown} */
 function frozen(value, how, depth) {
@@ -53,6 +58,7 @@ function frozenPrimitive(value, how) {
   if (typeof value === "string" || typeof value === "boolean") return value;
   if (value === undefined) return tag("undefined", null);
   if (typeof value === "bigint") return tag("number", String(value));
+  if (how.keepsOthers) return live(value);
   throw new TypeError(`a ${typeof value} cannot be a record, a key or a state`);
 }
 
@@ -175,6 +181,7 @@ function frozenInstance(value, prototype, how, depth) {
     if (typeof value.toJSON !== "function") return tag("class", encoded, registered.name);
     return tag("class", frozen(value.toJSON(), { isKey: how.isKey }, depth), registered.name, encoded);
   }
+  if (how.keepsOthers) return live(value);
   if (typeof value.then === "function") throw new TypeError("a promise cannot be part of a value: await it first");
   const name = value.constructor?.name || "a class";
   throw new TypeError(`an instance of ${name} cannot be a record, a key or a state: convert it, or call registerClass() for it`);
@@ -254,29 +261,39 @@ const withGetters = (state) => frozenState(state, true, false);
 /** The large objects that a state has started from. A function may return one again to reset a state. */
 const largeDefaults = new WeakSet();
 
+/** @param {unknown} value */
+const frozenRecord = (value, depth = 0) => frozen(value, RECORD, depth);
+
+/** Copies a record, except for the parts that cannot be frozen. @param {unknown} record */
+export function partialCopy(record) {
+  try {
+    return thaw(frozen(record, { keepsOthers: true }, 0));
+  } catch {
+    // It contains itself.
+    return record;
+  }
+}
+
 /** @returns {import("./values.js").Values} */
-export function exactValues(edition = 2026) {
+export function exactValues(edition = 2026, isTest = false) {
   return {
     edition,
     isExact: true,
     isShared: edition >= 2027,
-    record(value) {
-      if (typeof value !== "object") return frozenPrimitive(value, RECORD);
-      const isPlain = value !== null && getPrototypeOf(value) === OBJECT;
-      return isPlain ? frozenFields(value, true, RECORD, 1) : frozen(value, RECORD, 0);
-    },
-    key: (value) => (typeof value === "object" ? frozen(value, KEY, 0) : frozenPrimitive(value, KEY)),
+    findsSharing: edition >= 2027 && isTest,
+    record: codec?.freezer(frozenRecord) ?? ((value) => frozenRecord(value)),
+    key: (value) => copyPlain(value) ?? frozen(value, KEY, 0),
     state(value) {
       // To the core, `null` is the absence of state.
       if (value === null) return tag("null", null);
       if (typeof value !== "object") return frozenPrimitive(value, RECORD);
-      return flatCopy(value) ?? withGetterValues(value);
+      return copyPlain(value) ?? withGetterValues(value);
     },
     isCopied: isSmall,
     kept(state, previous, isInWindow) {
       if (typeof state !== "object" || state === null) return state;
-      const flat = flatCopy(state);
-      if (flat) return flat;
+      const plain = copyPlain(state, VALUES_MAX);
+      if (plain) return plain;
 
       // A large state is copied when it first appears, since it may be a default that all keys share. A copy after every
       // record would take quadratic time.
@@ -287,7 +304,7 @@ export function exactValues(edition = 2026) {
       }
 
       // A small window is never stored, so its getters work.
-      return copyOf(state, isInWindow ? withGetters : withGetterValues);
+      return copyPlain(state) ?? copyOf(state, isInWindow ? withGetters : withGetterValues);
     },
   };
 }

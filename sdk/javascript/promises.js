@@ -1,5 +1,5 @@
-// Awaits the results of functions, in order, at no cost to functions that return none. No `async` here: a bundler may leave
-// it as it is, and then it does not run in the component.
+// Awaits the results of functions, in order, at no cost to functions that return none. The runtime blocks instead of using
+// `await`, which would slow down every record.
 
 /**
  * What the runtime or the test helper does for one call.
@@ -7,6 +7,7 @@
  * @property {(request: string) => string} request Asks the services (`sdk/services`).
  * @property {(request: string) => Promise<string>} [requestLater] Asks them without blocking. The runtime cannot.
  * @property {(promise: PromiseLike<unknown>) => unknown} [wait] Blocks until a promise settles. Node.js cannot.
+ * @property {boolean} [isTest]
  */
 
 /** @param {any} value */

@@ -25,6 +25,8 @@ import { loadVariables } from "./runtime/variables.js";
 
 const HOST = { request: engine.request, wait };
 
+const SETTINGS = ".millrace/settings.json";
+
 /** The cluster adds this file to source that no bundler has seen. */
 const IS_SOURCE = ".millrace/source";
 
@@ -83,7 +85,8 @@ export function build() {
       throw new Error("the application exports no `functions`: export const functions = application(…)");
     }
 
-    const plan = ONLY_LOAD in files ? emptyPlan(context.hasExactValues) : functions.build(JSON.stringify(context), HOST);
+    const host = { ...HOST, isTest: Boolean(JSON.parse(files[SETTINGS] ?? "{}").test) };
+    const plan = ONLY_LOAD in files ? emptyPlan(context.hasExactValues) : functions.build(JSON.stringify(context), host);
     finishTurn();
     return plan;
   } catch (error) {

@@ -1,15 +1,12 @@
 // Tells the states that are cheap enough to be copied after each record, in a time that does not grow with their size.
 
 import { byPrototype } from "./classes.js";
-import { lookUpGetter } from "./getters.js";
-import { MARKER } from "./tags.js";
 
-const { getPrototypeOf, isExtensible, keys, prototype: OBJECT } = Object;
+const { getPrototypeOf, prototype: OBJECT } = Object;
 const { prototype: ARRAY } = Array;
-const { ownKeys } = Reflect;
 
 /** Maximum number of values in a small state. */
-const VALUES_MAX = 64;
+export const VALUES_MAX = 64;
 
 /** The objects that have more parts. Listing those again would take long. */
 const large = new WeakSet();
@@ -42,28 +39,3 @@ function remaining(value, left) {
 
 /** @param {unknown} state */
 export const isSmall = (state) => remaining(state, VALUES_MAX) >= 0;
-
-/**
- * Copies a small plain object whose fields are all JSON scalars, which is faster than the general way. The copy is also the
- * object's frozen form. Returns `undefined` for any other state.
- * @param {any} state
- */
-export function flatCopy(state) {
-  if (getPrototypeOf(state) !== OBJECT || large.has(state)) return undefined;
-  const names = keys(state);
-  if (names.length >= VALUES_MAX) return undefined;
-
-  for (let at = 0; at < names.length; at++) {
-    if (lookUpGetter.call(state, names[at])) return undefined;
-    const field = state[names[at]];
-    if (typeof field === "number") {
-      // JSON lacks NaN, the infinities and -0.
-      if (field / field !== 1 && 1 / field !== Infinity) return undefined;
-    } else if (typeof field !== "string" && typeof field !== "boolean" && field !== null) {
-      return undefined;
-    }
-  }
-
-  if (ownKeys(state).length !== names.length || !isExtensible(state) || MARKER in state) return undefined;
-  return { ...state };
-}

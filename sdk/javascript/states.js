@@ -1,11 +1,15 @@
 // Named states, whose entries are read and written one by one. Their size does not slow a function down.
 
+import { SAMPLED_RECORDS, fingerprint } from "./observing.js";
 import { rememberOptions } from "./options.js";
-import { mayHaveTags, thawState } from "./tags.js";
+import { thawState } from "./tags.js";
 import { milliseconds } from "./windows.js";
 
 /** @typedef {{ name: string, kind: string, ttlMs: number | null }} State */
 /** @typedef {(operation: string, ...texts: string[]) => string} Ask Sends a request of `sdk/services/src/states.rs`. */
+
+/** Maximum number of items that are checked for lost changes, for each read of a list. */
+const OBSERVED_ITEMS_MAX = 100;
 
 /** @param {string} kind @returns {(name: string, options?: { ttl?: import("./index.js").Duration }) => State} */
 const described =
@@ -51,16 +55,54 @@ class Stored {
 
   /** @param {Parameters<Ask>} request @returns {any[]} */
   read(...request) {
-    const text = this.ask(...request);
-    return mayHaveTags(text) ? thawState(JSON.parse(text)) : JSON.parse(text);
+    return thawState(JSON.parse(this.ask(...request)));
   }
 
-  /** Called when the function ends. */
-  end() {}
+  /** Returns the objects that will be stored when the function ends. @returns {unknown[]} */
+  pendingValues() {
+    return [];
+  }
+}
+
+/** Warns, once for an operator, that a change to an item of a list state is lost. */
+export class ListCheck {
+  #readsLeft = SAMPLED_RECORDS;
+  #hasWarned = false;
+
+  stopSampling() {
+    this.#readsLeft = Infinity;
+  }
+
+  /** Returns a function that warns if the items have changed. @param {string} name @param {unknown[]} items */
+  observe(name, items) {
+    if (this.#hasWarned || items.length === 0 || this.#readsLeft-- <= 0) return undefined;
+
+    // The function may sort or shorten its array.
+    const observed = items.slice(-OBSERVED_ITEMS_MAX);
+    const before = fingerprint(observed);
+    return () => {
+      if (this.#hasWarned || fingerprint(observed) === before) return;
+      this.#hasWarned = true;
+      console.warn(`an item of the list state '${name}' was changed in place, so the change is lost: store it with replace()`);
+    };
+  }
 }
 
 /** The list of the current key, or of the subtask. */
 export class StoredList extends Stored {
+  /** One for each read since the list was last cleared. @type {(() => void)[]} */
+  #checks = [];
+  #observe;
+
+  /**
+   * @param {import("./values.js").Values} values @param {Ask} ask
+   * @param {(items: unknown[]) => (() => void) | undefined} observe
+   */
+  constructor(values, ask, observe) {
+    super(values, ask);
+    this.#observe = observe;
+  }
+
   /** @param {unknown[]} values */
   push(...values) {
     for (const value of values) this.ask("add", this.textOf(value));
@@ -68,6 +110,7 @@ export class StoredList extends Stored {
 
   clear() {
     this.ask("clear");
+    this.#checks.length = 0;
   }
 
   /** @param {Iterable<unknown>} values */
@@ -78,15 +121,23 @@ export class StoredList extends Stored {
   }
 
   toArray() {
-    return this.read("elements");
+    const items = this.read("elements");
+    const check = this.#observe(items);
+    if (check) this.#checks.push(check);
+    return items;
   }
 
   get length() {
-    return this.toArray().length;
+    return this.read("elements").length;
   }
 
   [Symbol.iterator]() {
     return this.toArray().values();
+  }
+
+  /** Called when the function ends. */
+  end() {
+    for (const check of this.#checks) check();
   }
 }
 
@@ -182,6 +233,10 @@ export class StoredMap extends Stored {
 
   [Symbol.iterator]() {
     return this.entries();
+  }
+
+  pendingValues() {
+    return Array.from(this.#lent.values(), ({ value }) => value);
   }
 
   /** Stores the values that were changed in place. */

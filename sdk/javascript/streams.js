@@ -8,6 +8,7 @@ import { Plan, oneOf } from "./plan.js";
 import { after, inOrder } from "./promises.js";
 import { returning } from "./results.js";
 import { answering } from "./sql.js";
+import { thawedCopy } from "./tags.js";
 import { triggering } from "./trigger-calls.js";
 import { distance, milliseconds, timeMs } from "./windows.js";
 
@@ -404,20 +405,26 @@ class WindowedStream {
       return inOrder(
         all,
         context.batch.host,
-        (pair) => join(pair[0], pair[1]),
+        // A record is in several pairs, and the function may change it.
+        (pair) => join(thawedCopy(pair[0]), thawedCopy(pair[1])),
         (result) => context.emit(result),
         (error) => error,
       );
     };
-    return this.coGroup(other, pairs, about);
+    return this.#coGrouped(other, calls.ended(pairs, this.keyed.stream.plan.values, function_, true), about);
   }
 
   /** @param {KeyedStream} other @param {User} function_ @param {Options} [about] */
   coGroup(other, function_, about) {
     calls.check(function_);
+    return this.#coGrouped(other, calls.ended(function_, this.keyed.stream.plan.values), about);
+  }
+
+  /** @param {KeyedStream} other @param {calls.Wrapped} call @param {Options} [about] */
+  #coGrouped(other, call, about) {
     if (this.how.trigger || this.how.windows.count) throw new TypeError("the windows of a join cannot have a trigger or a count");
     if (this.keyed.keyed.all) throw new TypeError("a join needs keys: call keyBy and window instead of windowAll");
-    return this.#ended("coGroup", { with: keyedOf(other) }, calls.ended(function_, this.keyed.stream.plan.values), about);
+    return this.#ended("coGroup", { with: keyedOf(other) }, call, about);
   }
 }
 

@@ -3,6 +3,7 @@
 
 import { fromBase64 } from "./base64.js";
 import { byName } from "./classes.js";
+import { codec } from "./codec.js";
 import { restoreGetter } from "./getters.js";
 
 export const MARKER = "\ufdd0";
@@ -21,15 +22,10 @@ export const TYPED_ARRAYS = {
   BigUint64Array,
 };
 
-const { isArray } = Array;
 const { hasOwn, keys } = Object;
-
-/** Counts the tags that were made. If freezing a value leaves it unchanged, the result needs no thawing. */
-export let tagsMade = 0;
 
 /** @param {[kind: string, plain: unknown, ...more: unknown[]]} parts `plain` is what a sink gets. */
 export function tag(...parts) {
-  tagsMade++;
   return { [MARKER]: parts };
 }
 
@@ -69,9 +65,7 @@ export function thawState(parsed) {
 
 /** Returns a state as it would be after it was stored and read. @param {unknown} state @param {(state: any) => unknown} freeze */
 export function copyOf(state, freeze) {
-  const tagsBefore = tagsMade;
-  const frozen = freeze(state);
-  return tagsMade === tagsBefore ? frozen : thawState(frozen);
+  return thawState(freeze(state));
 }
 
 /** @typedef {Map<number, unknown> | undefined} Shared The objects that a state has in several places, by their numbers. */
@@ -110,6 +104,9 @@ const READERS = {
     }
     return decode(registered, thaw(encoded, shared));
   },
+  object: objectOf,
+  // Never serialised: see `partialCopy` in exact.js.
+  live: (_, get) => get(),
   scope: (_, value) => thaw(value, new Map()),
   shared(shared, value, number) {
     if (!shared?.has(number)) shared?.set(number, thaw(value, shared));
@@ -119,80 +116,41 @@ const READERS = {
 
 /**
  * Reads the tag `object`, which every record with an undefined field has.
- * @param {any[]} parts @param {(frozen: unknown, shared?: Shared) => any} read @param {Shared} [shared]
+ * @param {Shared} shared @param {unknown} defined @param {string[]} names @param {boolean} hasPrototype
  */
-function objectOf(parts, read, shared) {
-  const isEscaped = MARKER in parts[1];
-  const fields = isEscaped ? read(parts[1], shared) : parts[1];
-  const names = parts[2];
-  const object = parts[3] ? {} : Object.create(null);
-
-  for (let at = 0; at < names.length; at++) {
-    const name = names[at];
-    let field = hasOwn(fields, name) ? fields[name] : undefined;
-    if (typeof field === "object" && !isEscaped) field = read(field, shared);
-
-    if (name === "__proto__") put(object, name, field);
-    else object[name] = field;
-  }
+function objectOf(shared, defined, names, hasPrototype) {
+  const fields = thaw(defined, shared);
+  const object = hasPrototype ? {} : Object.create(null);
+  for (const name of names) put(object, name, hasOwn(fields, name) ? fields[name] : undefined);
   return object;
 }
 
-/**
- * Replaces the tags in parsed JSON by their values, in place.
- * @param {any} parsed @param {Shared} [shared] @returns {any}
- */
-export function thaw(parsed, shared) {
+/** @param {any[]} parts @param {Shared} shared */
+function readTag(parts, shared) {
+  const kind = parts[0];
+  if (!hasOwn(READERS, kind)) throw new TypeError(`a value of the kind '${kind}' was stored by another language`);
+  return READERS[kind](shared, parts[1], parts[2], parts[3], parts[4], parts[5]);
+}
+
+/** @param {any} parsed @param {Shared} [shared] @returns {any} */
+function thawInNode(parsed, shared) {
   if (typeof parsed !== "object" || parsed === null) return parsed;
-  if (isArray(parsed)) {
-    for (let at = 0; at < parsed.length; at++) if (typeof parsed[at] === "object") parsed[at] = thaw(parsed[at], shared);
-    return parsed;
-  }
 
   const names = keys(parsed);
-  if (names.length === 1 && names[0] === MARKER) {
-    const parts = parsed[MARKER];
-    const kind = parts[0];
-    if (kind === "object") return objectOf(parts, thaw, shared);
-    if (!hasOwn(READERS, kind)) throw new TypeError(`a value of the kind '${kind}' was stored by another language`);
-    return READERS[kind](shared, parts[1], parts[2], parts[3], parts[4], parts[5]);
-  }
+  if (names.length === 1 && names[0] === MARKER) return readTag(parsed[MARKER], shared);
 
   // These fields exist already, so assigning is safe even for `__proto__`.
-  for (let at = 0; at < names.length; at++) {
-    const name = names[at];
-    if (typeof parsed[name] === "object") parsed[name] = thaw(parsed[name], shared);
-  }
+  for (const name of names) if (typeof parsed[name] === "object") parsed[name] = thawInNode(parsed[name], shared);
   return parsed;
 }
 
-/**
- * Like `thaw`, but the result shares nothing with the argument, which stays as it is.
- * @param {any} frozen @returns {any}
- */
-export const thawedCopy = (frozen) => deepCopy(frozen, true);
+/** Replaces the tags in parsed JSON by their values, in place. @type {(parsed: any, shared?: Shared) => any} */
+export const thaw = codec?.thawer(readTag) ?? thawInNode;
 
-/** @param {any} frozen @param {boolean} readsTags @returns {any} */
-function deepCopy(frozen, readsTags) {
-  if (typeof frozen !== "object" || frozen === null) return frozen;
-  if (isArray(frozen)) {
-    const items = frozen.slice();
-    for (let at = 0; at < items.length; at++) if (typeof items[at] === "object") items[at] = deepCopy(items[at], readsTags);
-    return items;
-  }
+const clone = codec?.clone ?? structuredClone;
 
-  const names = keys(frozen);
-  if (names.length === 1 && names[0] === MARKER && readsTags) {
-    return frozen[MARKER][0] === "object" ? objectOf(frozen[MARKER], thawedCopy) : thaw(deepCopy(frozen, false));
-  }
-
-  const copy = { ...frozen };
-  for (let at = 0; at < names.length; at++) {
-    const name = names[at];
-    if (typeof copy[name] === "object") copy[name] = deepCopy(copy[name], readsTags);
-  }
-  return copy;
-}
+/** Like `thaw`, but the result shares nothing with the argument, which stays as it is. @param {unknown} frozen */
+export const thawedCopy = (frozen) => (typeof frozen === "object" ? thaw(clone(frozen)) : frozen);
 
 /** Returns whether JSON may have tags. In QuickJS, `split` searches much faster than `includes`. @param {string} json */
 export const mayHaveTags = (json) => json.split(MARKER, 1)[0].length < json.length;

@@ -116,6 +116,7 @@ export class Session {
     const [functions, harness] = [this.#functions, this.#harness];
     /** @type {import("./promises.js").Host} */
     const host = {
+      isTest: true,
       request: (request) => textOf(harness.askNow(JSON.stringify({ request }))),
       requestLater: async (request) => textOf(await harness.ask(JSON.stringify({ request }))),
     };

@@ -1,6 +1,7 @@
 // Freezes values without `values = "exact"`: each becomes what `JSON.stringify` makes of it, unless that loses its contents.
 
 import { toBase64 } from "./base64.js";
+import { copyPlain } from "./codec.js";
 import { copyOf, escaped, put, tag } from "./tags.js";
 
 /**
@@ -9,6 +10,7 @@ import { copyOf, escaped, put, tag } from "./tags.js";
  * @property {number} edition
  * @property {boolean} isExact
  * @property {boolean} isShared Whether functions pass objects on, and change state in place, without a copy.
+ * @property {boolean} [findsSharing] Whether a test fails if states share an object.
  * @property {boolean} [keepsBytes] Set if a connector has bytes, which no program from before such connectors uses.
  * @property {(value: unknown) => unknown} record
  * @property {(value: unknown) => unknown} key
@@ -30,6 +32,7 @@ export function jsonValues(edition = 2026) {
     const value = typeof given?.toJSON === "function" && typeof given.then !== "function" ? given.toJSON(name) : given;
     if (typeof value === "string" || typeof value === "boolean" || value === null) return value;
     if (typeof value === "number") {
+      // JSON has no -0.
       if (value - value === 0) return value + 0;
       if (role === "record") return null;
       throw new TypeError(`${value} in a ${role} would become null: ${ADVICE}`);
@@ -68,12 +71,8 @@ export function jsonValues(edition = 2026) {
     return escaped(fields);
   }
 
-  const as = (/** @type {string} */ role) => (/** @type {unknown} */ value) => {
-    if (typeof value === "string") return value;
-    // JSON has no -0.
-    if (typeof value === "number" && value - value === 0) return value + 0;
-    return frozen(value, "", role, 0) ?? null;
-  };
+  const as = (/** @type {string} */ role) => (/** @type {unknown} */ value) =>
+    copyPlain(value) ?? frozen(value, "", role, 0) ?? null;
   /** @type {Values} */
   const values = {
     edition,
@@ -83,7 +82,7 @@ export function jsonValues(edition = 2026) {
     key: as("key"),
     state: as("state"),
     isCopied: () => true,
-    kept: (state) => copyOf(state, values.state) ?? undefined,
+    kept: (state) => copyPlain(state) ?? copyOf(state, values.state) ?? undefined,
   };
   return values;
 }

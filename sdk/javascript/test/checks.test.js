@@ -11,7 +11,7 @@ const SEED = Number(process.env.MILLRACE_SEED ?? 1);
 
 function planOf(describe, hasExactValues = true) {
   const functions = application((env) => describe(env.read(files.json("in")), env));
-  return [JSON.parse(functions.build(JSON.stringify({ args: {}, parallelism: 1, hasExactValues }))), functions];
+  return [JSON.parse(functions.build(JSON.stringify({ args: {}, parallelism: 1, hasExactValues, takesLines: true }))), functions];
 }
 
 /** Returns a function that checks items, which are JSON. */

@@ -119,7 +119,7 @@ test("an error of a connector names its line and the call", async () => {
 /** Builds an application without `millrace`. Returns its plan, and a function that calls its first connector. */
 function built(describe) {
   const functions = application(describe);
-  const plan = JSON.parse(functions.build(JSON.stringify({ args: {}, parallelism: 1, hasExactValues: true })));
+  const plan = JSON.parse(functions.build(JSON.stringify({ args: {}, parallelism: 1, hasExactValues: true, takesLines: true })));
   return { plan, call: (...input) => JSON.parse(functions.call(0, JSON.stringify(input))) };
 }
 

@@ -127,7 +127,7 @@ for (const [name, [build, expected]] of Object.entries(FEATURES)) {
 
 test("a sink can follow keyBy", async () => {
   const keyed = job((orders) => orders.keyBy(user));
-  const { steps } = JSON.parse(keyed.build('{"args":{},"parallelism":2}'));
+  const { steps } = JSON.parse(keyed.build('{"args":{},"parallelism":2,"takesLines":true}'));
   assert.deepEqual(steps[steps.at(-1).does.sink.of].does, { byKey: { of: { of: 0, by: 0 } } });
   assert.deepEqual(await rows((orders) => orders.keyBy(user), { parallelism: 2 }), texts(ORDERS));
 });

@@ -5,6 +5,7 @@ import { v4, v5, v7, validate } from "uuid";
 import { z } from "zod";
 
 import { files } from "../index.js";
+import { CODEC_USES } from "./codec.js";
 import { dateText } from "./date-texts.js";
 import { usePattern } from "./patterns.js";
 import { generator, randomValue, spelled } from "./samples.js";
@@ -66,7 +67,11 @@ function dateOptions(random) {
 
 const Order = z.object({ id: z.uuid(), shop: z.url(), at: z.coerce.date(), count: z.number().int().positive() });
 
+const depthOf = (levels) => (levels === 0 ? 0 : 1 + depthOf(levels - 1));
+
 export const USES = {
+  ...CODEC_USES,
+  recursion: ({ pick }) => depthOf(pick([1_000, Infinity])),
   dateFormat(random) {
     const [locale, options, at] = [random.pick(LOCALES), dateOptions(random), time(random)];
     const format = new Intl.DateTimeFormat(locale, options);
@@ -96,7 +101,7 @@ export const USES = {
   patterns: usePattern,
   literals: ({ pick }) => {
     const given = pick(["tea7", "no good", "Köln", "ab", "ſ😀"]);
-    const patterns = [/^[\p{L}\p{N}]+$/v, /\p{Lu}/iu, /(?:(a)|(b))+/, /(?:)/gv];
+    const patterns = [/^[\p{L}\p{N}]+$/v, /\p{Lu}/iu, /(?:(a)|(b))+/, /(?:)/gv, /a-?b|::/v];
     return [...patterns.map((pattern) => given.match(pattern)?.slice()), given.match("(?:(a)|b)+")?.slice()];
   },
   sorting({ below, pick, some }) {
@@ -265,7 +270,7 @@ export const REFUSALS = {
   compact: [/does not support notation/, () => (1e6).toLocaleString("en", { notation: "compact" })],
   alphabet: [/no collation data for "山"/, () => "山".localeCompare("川")],
   lastGroup: [/use the result of exec/, () => /(\d)/.test("1") && RegExp.$1],
-  setOperation: [/no set operations/, () => /[\w&&\d]/v.test("1")],
+  lookbehind: [/cannot be combined/, () => new RegExp(String.raw`(?<=[\q{ab}])c`, "v")],
   plurals: [/no Intl.PluralRules/, () => new Intl.PluralRules("en")],
 };
 

@@ -7,9 +7,9 @@ import { application } from "../index.js";
 
 function ask(function_, calls, types = [], offer = "scalarFunction") {
   const app = application((env) => env[offer]("mine", function_));
-  const { chain } = JSON.parse(app.build('{"args": {}, "parallelism": 1, "edition": 2027}'));
+  const { chain } = JSON.parse(app.build('{"args": {}, "parallelism": 1, "edition": 2027, "takesLines": true}'));
   const records = [`["AQ==",${calls},${JSON.stringify(types)}]`];
-  return JSON.parse(app.call(chain, JSON.stringify({ steps: [["map", 0]], records }))).records[0];
+  return JSON.parse(app.call(chain, JSON.stringify({ steps: [["map", 0]], records })).split("\n")[1]);
 }
 
 test("values of SQL arrive and return exactly", () => {
