@@ -4,6 +4,7 @@ import { toBase64 } from "./base64.js";
 import { byPrototype } from "./classes.js";
 import { codec, copyPlain } from "./codec.js";
 import { StaleGetter, inputsOf, lookUpGetter } from "./getters.js";
+import { isWatcher } from "./observing.js";
 import { VALUES_MAX, isSmall } from "./sizes.js";
 import { MARKER, TYPED_ARRAYS, copyOf, escaped, put, tag, thaw } from "./tags.js";
 
@@ -117,7 +118,8 @@ function withHidden(value, copy, how, depth) {
     }
 
     if (isHidden) hidden.push([name, frozen(value[name], how, depth), property.enumerable]);
-    if (property.get) getters.push(how.keepsGetters ? [name, [], property] : [name, inputsOf(value, name)]);
+    if (!property.get || isWatcher(property.get)) continue;
+    getters.push(how.keepsGetters ? [name, [], property] : [name, inputsOf(value, name)]);
   }
 
   const lock = lockOf(value);

@@ -16,6 +16,12 @@ const DEPTH_MAX = 50;
 /** The values of watched fields, by their getters. @type {WeakMap<Function, unknown>} */
 const watchedValues = new WeakMap();
 
+/** Objects with too many fields. Listing those again for each record would take quadratic time. */
+const oversized = new WeakSet();
+
+/** Returns whether a getter only stands in for a watched field. @param {Function} get */
+export const isWatcher = (get) => watchedValues.has(get);
+
 /** Returns a function that logs only its first message. @returns {Complain} */
 export function warnOnce() {
   let hasWarned = false;
@@ -32,13 +38,18 @@ export function fail(message) {
 
 /** @param {object} object @returns {Parts | undefined} */
 function fieldsOf(object) {
+  if (oversized.has(object)) return undefined;
+
   const names = Object.keys(object);
-  if (names.length > PARTS_MAX) return undefined;
+  if (names.length > PARTS_MAX) {
+    oversized.add(object);
+    return undefined;
+  }
 
   const fields = new Map();
   for (const name of names) {
     const { get, value } = Object.getOwnPropertyDescriptor(object, name) ?? {};
-    if (get && !watchedValues.has(get)) return undefined;
+    if (get && !isWatcher(get)) return undefined;
     fields.set(name, get ? watchedValues.get(get) : value);
   }
   return fields;

@@ -13,6 +13,9 @@ const CHECKED_LENGTH_MAX = 1024;
 /** Maximum number of objects that are watched as possible defaults. A default is among the first that an operator stores. */
 const DEFAULTS_MAX = 32;
 
+/** Maximum number of calls of one function that are searched for shared defaults. Each search walks the whole state. */
+const SEARCHED_CALLS_MAX = 2_000;
+
 const MESSAGE =
   "a change to the state of one key or window has reached another, because they share an object. " +
   "Put a copy of a shared object, such as a default, into each state: structuredClone(DEFAULT)";
@@ -72,12 +75,15 @@ class DefaultCheck {
   #seen = new WeakMap();
   /** @type {Set<object>} */
   #defaults = new Set();
+  #callsLeft = SEARCHED_CALLS_MAX;
 
   /**
    * @param {unknown} previous The state that the function gets. @param {() => any} run
    * @param {(result: unknown) => unknown[]} storedBy Returns the new state, followed by the values for named states.
    */
   around(previous, run, storedBy) {
+    if (this.#callsLeft-- <= 0) return run();
+
     const watched = previous === undefined ? [...this.#defaults] : [];
     const stops = watched.map(watchOverwrites);
 
@@ -117,7 +123,8 @@ export function checkedFold(fold, { findsSharing }) {
   if (!findsSharing) return fold;
 
   const check = new DefaultCheck();
-  return (/** @type {unknown} */ state, /** @type {unknown} */ record) => check.around(state, () => fold(state, record), Array.of);
+  return (/** @type {unknown} */ state, /** @type {unknown} */ record) =>
+    check.around(state, () => fold(state, record), Array.of);
 }
 
 /**

@@ -13,7 +13,7 @@ const ENDINGS = ["", ".js", ".mjs", ".json", "/index.js"];
 
 /** Undefined if the application is a bundled script. @type {Record<string, string> | undefined} */
 let files;
-/** The imports so far, until the application has loaded. @type {{ importer: string, specifier: string, name: string }[] | undefined} */
+/** Noted only while the application loads. @type {{ importer: string, specifier: string, name: string }[] | undefined} */
 let imports;
 
 /**
