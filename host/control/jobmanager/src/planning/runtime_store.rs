@@ -8,7 +8,6 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use millrace_sandbox::{InspectLimits, inspect_component};
 use millrace_storage::{BlobStore, Component, Runtime, SdkVersion, StoredRuntime};
 use millrace_types::Digest;
 use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
@@ -26,7 +25,7 @@ pub(crate) struct RuntimeStore {
 
 #[derive(Default)]
 struct Known {
-    /// Whether this leader has had to do with any runtime.
+    /// Whether this leader has ever listed the runtimes.
     is_used: bool,
     /// The stored runtimes. Cleared before each change, because a failed request may still have had its effect.
     listed: Option<Vec<StoredRuntime>>,
@@ -168,16 +167,16 @@ fn next_runtime(
     }
 }
 
-/// Reads a shipped runtime. A damaged file is only logged, so that the current runtime keeps working.
+/// Reads a shipped runtime. An unreadable file is only logged, so that the current runtime keeps working.
 fn read_shipped(find: fn(Runtime) -> Option<PathBuf>, language: Runtime) -> Option<Component> {
     let path = find(language)?;
-    let warn = |error: &dyn std::fmt::Display| {
-        tracing::warn!(path = %path.display(), %error, "a shipped runtime cannot be used");
-    };
-
-    let bytes = std::fs::read(&path).inspect_err(|error| warn(error)).ok()?;
-    inspect_component(&bytes, &InspectLimits::default()).inspect_err(|error| warn(error)).ok()?;
-    Some(Component::new(bytes.into()))
+    match std::fs::read(&path) {
+        Ok(bytes) => Some(Component::new(bytes.into())),
+        Err(error) => {
+            tracing::warn!(path = %path.display(), %error, "a shipped runtime cannot be read");
+            None
+        }
+    }
 }
 
 #[cfg(test)]
