@@ -1,10 +1,13 @@
 package millrace.compiler;
 
 import org.teavm.backend.wasm.model.WasmCompositeType;
+import org.teavm.backend.wasm.model.WasmLocal;
 import org.teavm.backend.wasm.model.WasmModule;
 import org.teavm.backend.wasm.model.WasmStructure;
+import org.teavm.backend.wasm.model.WasmType;
 import org.teavm.backend.wasm.model.instruction.WasmArrayGet;
 import org.teavm.backend.wasm.model.instruction.WasmCast;
+import org.teavm.backend.wasm.model.instruction.WasmGetLocal;
 import org.teavm.backend.wasm.model.instruction.WasmInstruction;
 import org.teavm.backend.wasm.render.WasmBinaryWriter;
 import org.teavm.backend.wasm.render.WasmCompositeTypeBinaryRenderer;
@@ -25,15 +28,43 @@ final class Casts {
 
     private Casts() {}
 
-    /** TeaVM casts each element that it reads from an array, even to the type that it has. */
+    /**
+     * TeaVM casts values to types that they already have: each element that it reads from an array,
+     * and each object that has passed the check for an interface.
+     */
     static void removeNeedless(WasmModule module) {
         for (WasmInstruction instruction : Code.of(module)) {
-            if (instruction instanceof WasmArrayGet get
-                    && get.getNext() instanceof WasmCast cast
-                    && cast.getTargetType() == get.getType().getElementType().asUnpackedType()) {
+            if (instruction instanceof WasmCast cast
+                    && isSubtype(resultOf(cast.getPrevious()), cast.getTargetType())) {
                 cast.delete();
             }
         }
+    }
+
+    /** Returns the type of an instruction's result, or null if it is unknown. */
+    private static WasmType resultOf(WasmInstruction instruction) {
+        if (instruction instanceof WasmArrayGet get) {
+            return get.getType().getElementType().asUnpackedType();
+        } else if (instruction instanceof WasmCast cast) {
+            return cast.getTargetType();
+        } else if (instruction instanceof WasmGetLocal get) {
+            // A parameter's local may claim a narrower type than the function's signature has.
+            WasmLocal local = get.getLocal();
+            var parameters = local.getFunction().getType().getParameterTypes();
+            boolean isParameter = local.getIndex() < parameters.size();
+            return isParameter ? parameters.get(local.getIndex()) : local.getType();
+        }
+        return null;
+    }
+
+    private static boolean isSubtype(WasmType type, WasmType.Reference target) {
+        if (type instanceof WasmType.CompositeReference from
+                && target instanceof WasmType.CompositeReference to
+                && from.composite instanceof WasmStructure child
+                && to.composite instanceof WasmStructure parent) {
+            return parent.isSupertypeOf(child) && (to.isNullable() || !from.isNullable());
+        }
+        return type == target;
     }
 
     /** Marks the structures without subtypes in the module's bytes, as TeaVM's model cannot. */

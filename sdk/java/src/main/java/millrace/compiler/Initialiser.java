@@ -6,15 +6,17 @@ import org.teavm.backend.wasm.model.WasmModule;
 import org.teavm.backend.wasm.model.WasmType;
 import org.teavm.backend.wasm.model.instruction.WasmArrayNewFixed;
 import org.teavm.backend.wasm.model.instruction.WasmArraySet;
+import org.teavm.backend.wasm.model.instruction.WasmBlock;
 import org.teavm.backend.wasm.model.instruction.WasmCall;
-import org.teavm.backend.wasm.model.instruction.WasmCast;
-import org.teavm.backend.wasm.model.instruction.WasmDefaultInstructionVisitor;
 import org.teavm.backend.wasm.model.instruction.WasmFunctionReference;
 import org.teavm.backend.wasm.model.instruction.WasmGetGlobal;
 import org.teavm.backend.wasm.model.instruction.WasmInstruction;
+import org.teavm.backend.wasm.model.instruction.WasmNullBranch;
+import org.teavm.backend.wasm.model.instruction.WasmNullCondition;
 import org.teavm.backend.wasm.model.instruction.WasmNullConstant;
 import org.teavm.backend.wasm.model.instruction.WasmSetGlobal;
 import org.teavm.backend.wasm.model.instruction.WasmStructSet;
+import org.teavm.backend.wasm.model.instruction.WasmUnreachable;
 
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -53,7 +55,7 @@ final class Initialiser {
             }
         }
         part.forEach(initialiser.getBody()::add);
-        castAfterReading(module, nonNull);
+        checkAfterReading(module, nonNull);
     }
 
     /**
@@ -81,24 +83,36 @@ final class Initialiser {
         return code;
     }
 
-    /** The code that reads these globals still expects a type without null. */
-    private static void castAfterReading(WasmModule module, Set<WasmGlobal> globals) {
-        List<WasmGetGlobal> reads = new ArrayList<>();
-        WasmDefaultInstructionVisitor finder =
-                new WasmDefaultInstructionVisitor() {
-                    @Override
-                    public void visit(WasmGetGlobal read) {
-                        reads.add(read);
-                    }
-                };
-        module.functions.forEach(function -> finder.visitMany(function.getBody()));
-        for (WasmGetGlobal read : reads) {
-            if (globals.contains(read.getGlobal())) {
-                read.insertNext(
-                        new WasmCast(
-                                ((WasmType.Reference) read.getGlobal().getType()).asNonNull()));
+    /**
+     * The code that reads these globals may still expect a type without null. A cast would also
+     * check the object's class, in every allocation and each use of a string constant.
+     */
+    private static void checkAfterReading(WasmModule module, Set<WasmGlobal> globals) {
+        for (WasmInstruction instruction : Code.of(module)) {
+            if (instruction instanceof WasmGetGlobal read
+                    && globals.contains(read.getGlobal())
+                    && !acceptsNull(read.getNext())) {
+                WasmType.Reference type = (WasmType.Reference) read.getGlobal().getType();
+                WasmBlock block = new WasmBlock(false);
+                block.setType(type.asNonNull().asBlock());
+                Code.replace(read, block);
+
+                block.getBody().add(read);
+                block.getBody()
+                        .add(new WasmNullBranch(WasmNullCondition.NOT_NULL, block.getBody()));
+                block.getBody().add(new WasmUnreachable());
             }
         }
+    }
+
+    private static boolean acceptsNull(WasmInstruction user) {
+        WasmType expected = null;
+        if (user instanceof WasmStructSet set) {
+            expected = set.getType().getFields().get(set.getFieldIndex()).getUnpackedType();
+        } else if (user instanceof WasmSetGlobal set) {
+            expected = set.getGlobal().getType();
+        }
+        return expected instanceof WasmType.Reference type && type.isNullable();
     }
 
     private static boolean endsStatement(WasmInstruction instruction) {

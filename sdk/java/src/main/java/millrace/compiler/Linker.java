@@ -61,6 +61,7 @@ final class Linker {
         VirtualCalls.useTable(module);
         VirtualCalls.shareLayout(module);
         Casts.removeNeedless(module);
+        Throws.outline(module);
         // A component's imports are not ready while its start function runs.
         module.getStartFunction().setExportName("_initialize");
         module.setStartFunction(null);
