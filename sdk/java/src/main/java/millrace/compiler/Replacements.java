@@ -11,6 +11,7 @@ import millrace.wasm.Currencies;
 import millrace.wasm.DateLocales;
 import millrace.wasm.HashTables;
 import millrace.wasm.Internals;
+import millrace.wasm.IsoTimes;
 import millrace.wasm.Lines;
 import millrace.wasm.Locks;
 import millrace.wasm.Logarithm;
@@ -57,6 +58,9 @@ final class Replacements implements ClassHolderTransformer {
                     Buffers.class,
                     Bundles.Lookup.class,
                     HashTables.class,
+                    IsoTimes.OfInstant.class,
+                    IsoTimes.OfLocalDateTime.class,
+                    IsoTimes.OfOffsetDateTime.class,
                     Locks.class,
                     Logarithm.class,
                     Logs.class,

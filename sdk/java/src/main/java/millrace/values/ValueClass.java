@@ -12,6 +12,9 @@ final class ValueClass {
     /** Entries are immutable. At worst, a race between tests loses one, which is added again. */
     private static final ValueClass[] BUCKETS = new ValueClass[256];
 
+    /** Records that are nested deeper are copied, because their type may contain itself. */
+    private static final int IMMUTABLE_DEPTH_MAX = 5;
+
     /** Null unless the values are written as their text. */
     final Scalar scalar;
 
@@ -55,10 +58,7 @@ final class ValueClass {
                         || type.isArray()
                         || value instanceof ValueReader.Literal;
         shape = hasOwnForm ? null : Shape.named(name);
-        isImmutable =
-                shape == null
-                        ? scalar != null
-                        : shape.isEnum || (shape.isPlainRecord && !shape.hasParts);
+        isImmutable = shape == null ? scalar != null : isImmutable(shape, 0);
 
         boolean hasFixedName =
                 value instanceof List
@@ -66,6 +66,25 @@ final class ValueClass {
                         || type == HashSet.class
                         || type == LinkedHashSet.class;
         container = hasFixedName ? Containers.nameOf(value) : null;
+    }
+
+    private static boolean isImmutable(Shape shape, int depth) {
+        if (shape.isEnum) {
+            return true;
+        }
+        if (!shape.isPlainRecord || depth == IMMUTABLE_DEPTH_MAX) {
+            return false;
+        }
+
+        for (int i = 0; i < shape.kinds.length; i++) {
+            if (shape.scalars[i] == null) {
+                Shape field = Shape.named(shape.kinds[i].name());
+                if (field == null || !isImmutable(field, depth + 1)) {
+                    return false;
+                }
+            }
+        }
+        return true;
     }
 
     static ValueClass of(Object value) {

@@ -41,6 +41,12 @@ public final class Builders {
         return text;
     }
 
+    /** String concatenation uses this method. */
+    @Replaces(BUILDER)
+    public static StringBuilder append(StringBuilder text, Object more) {
+        return append(text, more instanceof String string ? string : String.valueOf(more));
+    }
+
     /** The compiler makes every insertion call this. TeaVM would accept a place beyond the end. */
     public static void checkPlace(int at, int length) {
         if (at > length) {

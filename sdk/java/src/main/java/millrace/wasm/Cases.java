@@ -28,6 +28,11 @@ public final class Cases {
     @Replaces(STRING)
     public static String toUpperCase(String text, Locale locale) {
         check(locale);
+        String ascii = shiftAscii(text, 'a', 'A');
+        if (ascii != null) {
+            return ascii;
+        }
+
         StringBuilder upper = new StringBuilder(text.length());
         for (int at = 0, c; at < text.length(); at += Character.charCount(c)) {
             c = text.codePointAt(at);
@@ -45,15 +50,13 @@ public final class Cases {
     @Replaces(STRING)
     public static String toLowerCase(String text, Locale locale) {
         check(locale);
-        int at = 0;
-        while (at < text.length() && isPlainLower(text.charAt(at))) {
-            at++;
+        String ascii = shiftAscii(text, 'A', 'a');
+        if (ascii != null) {
+            return ascii;
         }
-        if (at == text.length()) {
-            return text;
-        }
-        StringBuilder lower = new StringBuilder(text.length()).append(text, 0, at);
-        for (int c; at < text.length(); at += Character.charCount(c)) {
+
+        StringBuilder lower = new StringBuilder(text.length());
+        for (int at = 0, c; at < text.length(); at += Character.charCount(c)) {
             c = text.codePointAt(at);
             if (c == SIGMA && hasCased(text, at, -1) && !hasCased(text, at, 1)) {
                 lower.append('\u03c2');
@@ -66,8 +69,23 @@ public final class Cases {
         return lower.toString();
     }
 
-    private static boolean isPlainLower(char c) {
-        return c < 'A' || (c > 'Z' && c < 0x80);
+    /** Replaces the alphabet that starts at {@code from}. Returns null unless the text is ASCII. */
+    private static String shiftAscii(String text, char from, char to) {
+        char[] letters = Strings.of(text);
+        char[] shifted = null;
+        for (int at = 0; at < letters.length; at++) {
+            char c = letters[at];
+            if (c > 0x7f) {
+                return null;
+            }
+            if (c >= from && c <= from + 'z' - 'a') {
+                if (shifted == null) {
+                    shifted = text.toCharArray();
+                }
+                shifted[at] = (char) (c - from + to);
+            }
+        }
+        return shifted == null ? text : Strings.string(shifted);
     }
 
     /** Returns whether the word has a letter with a case before or after this place. */

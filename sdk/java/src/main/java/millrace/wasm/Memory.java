@@ -40,8 +40,8 @@ final class Memory {
     }
 
     /**
-     * Makes the engine's heap grow along with the cached states. By itself it grows only when a
-     * collection frees too little for the next object, so it would be collected every few records.
+     * Makes the engine's heap grow along with the cached states. The host grows only a heap that is
+     * half full, but a small one is slow anyway, because each collection visits all constants.
      */
     static void makeRoom(long cachedBytes) {
         if (roomBytes <= 2 * cachedBytes && roomBytes < ROOM_BYTES_MAX) {

@@ -18,6 +18,29 @@ public final class Strings {
 
     private Strings() {}
 
+    /** TeaVM's method makes a call for each character. */
+    @Replaces(STRING)
+    public static boolean equals(String text, Object other) {
+        if (text == other) {
+            return true;
+        }
+        if (!(other instanceof String string)) {
+            return false;
+        }
+
+        char[] a = characters(text);
+        char[] b = characters(string);
+        if (a.length != b.length) {
+            return false;
+        }
+        for (int i = 0; i < a.length; i++) {
+            if (a[i] != b[i]) {
+                return false;
+            }
+        }
+        return true;
+    }
+
     @Replaces(STRING)
     public static boolean isBlank(String text) {
         return text.stripLeading().isEmpty();
