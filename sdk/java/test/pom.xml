@@ -17,6 +17,14 @@
     <maven.compiler.failOnWarning>true</maven.compiler.failOnWarning>
   </properties>
 
+  <dependencies>
+    <dependency>
+      <groupId>org.apache.commons</groupId>
+      <artifactId>commons-lang3</artifactId>
+      <version>3.17.0</version>
+    </dependency>
+  </dependencies>
+
   <build>
     <plugins>
       <plugin>

@@ -185,6 +185,9 @@ final class JdkCalls {
                 && call.name.contains("valuateParallel")) {
             // No stream is parallel, so this only keeps the code out of the component.
             throwBefore(code, call, name);
+        } else if (call.owner.equals("java/text/Normalizer")) {
+            // Rare uses in Pattern and URI would bring its tables into most components.
+            throwBefore(code, call, name);
         } else {
             throwIfEmpty(code, call, call.owner, "." + call.name);
         }

@@ -35,7 +35,7 @@ final class JdkClasses implements ClassHolderSource {
                     "java.net.(SocketTimeoutException|URI(SyntaxException)?)",
                     "java.util.concurrent.(Concurrent\\w+|CopyOnWriteArray\\w+|\\w*Blocking\\w+|Delay\\w+"
                         + "|CountDownLatch|Helpers|Semaphore|TimeUnit|TimeoutException)",
-                    "jdk.internal.math..*",
+                    "jdk.internal.(icu|math)..*",
                     "jdk.internal.util.(ArraysSupport|DateTimeHelper|DecimalDigits|HexDigits"
                             + "|Preconditions|random..*)");
 
@@ -45,13 +45,14 @@ final class JdkClasses implements ClassHolderSource {
      */
     private static final Pattern EMPTY =
             classes(
-                    "(sun|jdk.internal(?!.(math|util)\\b))..*",
+                    "(sun|jdk.internal(?!.(icu|math|util)\\b))..*",
+                    "jdk.internal.icu.text.(FilteredNormalizer2|UnicodeSet)",
                     "jdk.internal.util.Exceptions",
                     "java.lang.invoke.VarHandle",
                     "java.util.concurrent.locks.LockSupport",
                     "java.io.Object(InputStream|OutputStream|StreamField)",
                     "java.lang.Character(Name|\\$UnicodeScript|\\$UnicodeBlock)",
-                    "java.text.(BreakIterator|Collator|CompactNumberFormat|Normalizer|spi..*)",
+                    "java.text.(BreakIterator|Collator|CompactNumberFormat|spi..*)",
                     "java.text.((Simple)?DateFormat|DateFormatSymbols)",
                     "java.time.chrono.(Hijrah|Japanese)\\w+",
                     "java.util.((Gregorian)?Calendar|(Simple)?TimeZone)",
@@ -187,7 +188,7 @@ final class JdkClasses implements ClassHolderSource {
         }
     }
 
-    private static ClassNode read(String name) {
+    static ClassNode read(String name) {
         try (InputStream file =
                 Object.class.getModule().getResourceAsStream(name.replace('.', '/') + ".class")) {
             if (file == null) {

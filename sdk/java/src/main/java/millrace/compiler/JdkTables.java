@@ -1,10 +1,15 @@
 package millrace.compiler;
 
+import org.teavm.asm.tree.AbstractInsnNode;
+import org.teavm.asm.tree.LdcInsnNode;
+import org.teavm.asm.tree.MethodNode;
 import org.teavm.model.ClassHolder;
 import org.teavm.model.ClassHolderTransformer;
 import org.teavm.model.ClassHolderTransformerContext;
 
 import java.io.IOException;
+import java.lang.Character.UnicodeBlock;
+import java.net.URI;
 import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -27,8 +32,10 @@ import java.time.temporal.WeekFields;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.Currency;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.TimeZone;
 import java.util.TreeSet;
 import java.util.stream.LongStream;
@@ -47,6 +54,9 @@ final class JdkTables implements ClassHolderTransformer {
                     .map(Locale::forLanguageTag)
                     .toList();
 
+    /** Every Unicode block starts at a multiple of this. */
+    private static final int BLOCK_ALIGNMENT = 16;
+
     private final StringBuilder rows = new StringBuilder();
 
     @Override
@@ -57,9 +67,18 @@ final class JdkTables implements ClassHolderTransformer {
             case "millrace.wasm.Currencies" -> currencies();
             case "millrace.wasm.DateLocales" -> LOCALES.forEach(this::dates);
             case "millrace.wasm.NumberLocales" -> LOCALES.forEach(this::numbers);
+            case "millrace.wasm.UnicodeBlocks" -> blocks();
             case "millrace.wasm.ZoneNames" ->
                     new TreeSet<>(ZoneId.getAvailableZoneIds()).forEach(this::zoneNames);
             case "millrace.wasm.Zones" -> zones();
+            case "millrace.wasm.Normalization" -> {
+                for (String form : List.of("nfc", "nfkc")) {
+                    Bodies.rewrite(type, form, context.getHierarchy())
+                            .constant(normalizationData(form))
+                            .returnValue();
+                }
+                return;
+            }
             default -> {
                 return;
             }
@@ -85,6 +104,44 @@ final class JdkTables implements ClassHolderTransformer {
             if (upper.length() > 1) {
                 row(String.valueOf(c), upper);
             }
+        }
+    }
+
+    /**
+     * The JDK does not list the names of its blocks, but they are the strings in its initialiser.
+     */
+    private void blocks() {
+        Map<UnicodeBlock, Integer> firsts = new HashMap<>();
+        Map<UnicodeBlock, Integer> lasts = new HashMap<>();
+        for (int c = 0; c <= Character.MAX_CODE_POINT; c += BLOCK_ALIGNMENT) {
+            firsts.putIfAbsent(UnicodeBlock.of(c), c);
+            lasts.put(UnicodeBlock.of(c), c + BLOCK_ALIGNMENT - 1);
+        }
+
+        for (MethodNode method : JdkClasses.read(UnicodeBlock.class.getName()).methods) {
+            for (AbstractInsnNode instruction : method.instructions) {
+                if (method.name.equals("<clinit>")
+                        && instruction instanceof LdcInsnNode load
+                        && load.cst instanceof String name) {
+                    // A deprecated block is empty.
+                    UnicodeBlock block = UnicodeBlock.forName(name);
+                    row(name, firsts.getOrDefault(block, 0), lasts.getOrDefault(block, -1));
+                }
+            }
+        }
+    }
+
+    private static String normalizationData(String form) {
+        Path folder = Path.of(URI.create("jrt:/java.base/jdk/internal/icu/impl/data"));
+        try (Stream<Path> files = Files.walk(folder)) {
+            Path file =
+                    files.filter(path -> path.endsWith(form + ".nrm"))
+                            .findAny()
+                            .orElseThrow(IOException::new);
+            return Files.readString(file, StandardCharsets.ISO_8859_1);
+        } catch (IOException error) {
+            throw new IllegalStateException(
+                    "cannot read the JDK's data for Normalizer. " + Problems.aboutJdk(), error);
         }
     }
 

@@ -5,6 +5,7 @@ import millrace.wasm.Charsets;
 import millrace.wasm.Internals;
 import millrace.wasm.Randomness;
 import millrace.wasm.Strings;
+import millrace.wasm.UnicodeBlocks;
 
 import org.teavm.model.AccessLevel;
 import org.teavm.model.ClassHierarchy;
@@ -21,6 +22,7 @@ import org.teavm.model.Program;
 import org.teavm.model.ValueType;
 import org.teavm.model.Variable;
 import org.teavm.model.emit.ProgramEmitter;
+import org.teavm.model.emit.ValueEmitter;
 import org.teavm.model.instructions.ConstructInstruction;
 import org.teavm.model.instructions.DoubleConstantInstruction;
 import org.teavm.model.instructions.ExitInstruction;
@@ -104,6 +106,8 @@ final class LibraryPatches implements ClassHolderTransformer {
                                 code.var(3, int.class))
                         .returnValue();
             }
+            case "java.util.regex.CharPredicates" ->
+                    matchBlock(Bodies.rewrite(type, "forUnicodeBlock", hierarchy));
             case "java.io.OutputStreamWriter" ->
                     type.getMethods().forEach(LibraryPatches::joinPairs);
             case "java.util.Locale" -> type.getMethods().forEach(LibraryPatches::normaliseCodes);
@@ -151,6 +155,17 @@ final class LibraryPatches implements ClassHolderTransformer {
 
     private static void refuse(ProgramEmitter code, String message) {
         code.construct(UnsupportedOperationException.class, code.constant(message)).raise();
+    }
+
+    private static void matchBlock(ProgramEmitter code) {
+        ValueType predicate = ValueType.object("java.util.regex.Pattern$CharPredicate");
+        ValueEmitter range =
+                code.invoke(UnicodeBlocks.class, "range", int[].class, code.var(1, String.class));
+        code.when(range.isNull()).thenDo(() -> code.constantNull(predicate).returnValue());
+
+        ValueEmitter first = range.getElement(0);
+        ValueEmitter last = range.getElement(1);
+        code.invoke(Pattern.class.getName(), "Range", predicate, first, last).returnValue();
     }
 
     private static void checkPlace(MethodHolder insertion) {

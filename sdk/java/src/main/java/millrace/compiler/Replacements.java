@@ -16,6 +16,7 @@ import millrace.wasm.Lines;
 import millrace.wasm.Locks;
 import millrace.wasm.Logarithm;
 import millrace.wasm.Logs;
+import millrace.wasm.Normalization;
 import millrace.wasm.NumberLocales;
 import millrace.wasm.Randomness;
 import millrace.wasm.Replaces;
@@ -71,6 +72,7 @@ final class Replacements implements ClassHolderTransformer {
                     Currencies.class,
                     DateLocales.class,
                     Lines.class,
+                    Normalization.class,
                     NumberLocales.class,
                     Strings.class,
                     Texts.class,

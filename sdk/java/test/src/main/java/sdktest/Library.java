@@ -5,6 +5,8 @@ import millrace.values.Copies;
 import millrace.values.Tuple2;
 import millrace.values.ValueWriter;
 
+import org.apache.commons.lang3.StringUtils;
+
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.OutputStreamWriter;
@@ -18,6 +20,7 @@ import java.nio.ByteBuffer;
 import java.nio.CharBuffer;
 import java.nio.DoubleBuffer;
 import java.nio.charset.StandardCharsets;
+import java.text.Normalizer;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.LocalDate;
@@ -83,6 +86,26 @@ final class Library {
     static {
         // Each probe gets 0, which the compiler cannot know.
         PROBES.put("divide", zero -> 1 / zero);
+        PROBES.put(
+                "StringUtils",
+                zero -> StringUtils.capitalize(StringUtils.stripAccents("\u00e9clair")));
+        PROBES.put(
+                "blocks",
+                zero ->
+                        "a\u036f\u0370\u03ff\u0400\u00e9\ud83d\ude00"
+                                .replaceAll("\\p{InGreek}|\\p{block=Latin-1 Supplement}", "-")
+                                .replaceAll("\\P{InEMOTICONS}", "$0,"));
+        PROBES.put("unknown block", zero -> "a".matches("\\p{InNothing}"));
+        PROBES.put(
+                "normalize",
+                zero ->
+                        Stream.of(Normalizer.Form.values())
+                                .map(
+                                        form ->
+                                                Normalizer.normalize(
+                                                        "\u1e69e\u0301\ufb01\ud55cq\u0307\u0323",
+                                                        form))
+                                .toList());
         PROBES.put("modulo", zero -> 1L % zero);
         PROBES.put("floorDiv", zero -> Math.floorDiv(1, zero));
         PROBES.put("wrap", zero -> Integer.MIN_VALUE / (zero - 1));
@@ -437,7 +460,11 @@ final class Library {
             reals.add(StrictMath.log(Double.longBitsToDouble(random.nextLong() >>> i % 14)));
             reals.add(StrictMath.log(1 + Math.scalb(random.nextDouble() - 0.5, -2 * i)));
         }
-        return List.of(Concurrency.run(random), Tally.run(random, true), reals);
+        return List.of(
+                Concurrency.run(random),
+                Tally.run(random, true),
+                reals,
+                Timestamps.parseRandom(random));
     }
 
     /** Takes the name of a probe, or a seed. */
