@@ -43,18 +43,29 @@ public final class Compiler {
             throws IOException, NoSuchAlgorithmException, URISyntaxException {
         Path output = Path.of(args[2]);
         Path stamp = Path.of(args[2] + ".inputs");
+        Path report = Path.of(args[2] + ".warnings");
         List<File> classPath = new ArrayList<>();
         for (URL entry : ((URLClassLoader) Compiler.class.getClassLoader()).getURLs()) {
             classPath.add(new File(entry.toURI()));
         }
         String inputs = args[1] + " " + Runtime.version() + " " + digest(classPath);
-        if (Files.exists(output) && Files.exists(stamp) && Files.readString(stamp).equals(inputs)) {
-            return;
+        boolean isCurrent =
+                Files.exists(output)
+                        && Files.exists(report)
+                        && Files.exists(stamp)
+                        && Files.readString(stamp).equals(inputs);
+        if (!isCurrent) {
+            Files.deleteIfExists(stamp);
+            Project project = new Project(Path.of(args[0]), args[1]);
+            List<String> warnings = new ArrayList<>();
+            Files.write(output, compileWithMostValues(project, classPath, warnings));
+            Files.write(report, warnings);
+            Files.writeString(stamp, inputs);
         }
-        Files.deleteIfExists(stamp);
-        Files.write(
-                output, compileWithMostValues(new Project(Path.of(args[0]), args[1]), classPath));
-        Files.writeString(stamp, inputs);
+
+        for (String warning : Files.readAllLines(report)) {
+            System.err.println(Warnings.PREFIX + warning);
+        }
     }
 
     private static String digest(List<File> classPath)
@@ -76,19 +87,19 @@ public final class Compiler {
     /**
      * A library's class may look like a value, but have a constructor that WebAssembly cannot run.
      */
-    private static byte[] compileWithMostValues(Project project, List<File> classPath)
-            throws IOException {
+    private static byte[] compileWithMostValues(
+            Project project, List<File> classPath, List<String> warnings) throws IOException {
         try {
-            return compile(project, classPath);
+            return compile(project, classPath, warnings);
         } catch (IOException | RuntimeException problems) {
             Set<String> dropped = project.dropLibraryValues();
             if (dropped.isEmpty()) {
                 throw problems;
             }
 
-            byte[] module = compile(project, classPath);
-            System.err.println(
-                    "warning: not all of the library classes "
+            byte[] module = compile(project, classPath, warnings);
+            warnings.add(
+                    "not all of the library classes "
                             + dropped
                             + " can be serialized. To use one as a record, a key or a state,"
                             + " declare a field of its type in one of your own records");
@@ -96,7 +107,8 @@ public final class Compiler {
         }
     }
 
-    private static byte[] compile(Project project, List<File> classPath) throws IOException {
+    private static byte[] compile(Project project, List<File> classPath, List<String> warnings)
+            throws IOException {
         WasmGCTarget target = new WasmGCTarget();
         target.setStrict(true);
         target.setBufferHeapMinSize(Linker.BUFFER_HEAP_BYTES);
@@ -148,6 +160,7 @@ public final class Compiler {
                                 + Problems.describe(
                                         problems, vm.getDependencyInfo().getCallGraph(), project));
             }
+            warnings.addAll(Warnings.find(vm.getDependencyInfo(), project));
         }
         return Linker.link(modules.get(0), files.contents());
     }

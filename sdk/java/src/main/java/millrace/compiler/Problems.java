@@ -29,7 +29,11 @@ final class Problems {
         for (Problem problem : problems) {
             DefaultProblemTextConsumer text = new DefaultProblemTextConsumer();
             problem.render(text);
-            texts.add(text.getText() + origin(problem.getLocation(), calls, project));
+            StringBuilder message = new StringBuilder(text.getText());
+            for (String frame : origin(problem.getLocation(), calls, project)) {
+                message.append("\n    at ").append(frame);
+            }
+            texts.add(message.toString());
         }
         return texts.stream().limit(SHOWN_MAX).collect(Collectors.joining("\n", "", "\n"))
                 + "WebAssembly has only a part of Java's class library: see the limits in the"
@@ -45,18 +49,18 @@ final class Problems {
                 + ".";
     }
 
-    /** Searches the callers for the nearest line of the project. */
-    private static String origin(
+    /** Returns the frame of a call, and that of its nearest caller in the project. */
+    static List<String> origin(
             CallLocation start, org.teavm.callgraph.CallGraph calls, Project project) {
         if (start == null || start.getMethod() == null) {
-            return "";
+            return List.of();
         }
         Deque<CallLocation> places = new ArrayDeque<>(List.of(start));
         Set<MethodReference> seen = new HashSet<>();
         while (!places.isEmpty()) {
             CallLocation place = places.pop();
             if (project.has(place.getMethod().getClassName())) {
-                return (place == start ? "" : frame(start)) + frame(place);
+                return place == start ? List.of(frame(start)) : List.of(frame(start), frame(place));
             }
             var node = calls.getNode(place.getMethod());
             if (node == null || !seen.add(place.getMethod())) {
@@ -69,16 +73,12 @@ final class Problems {
                 }
             }
         }
-        return frame(start);
+        return List.of(frame(start));
     }
 
     private static String frame(CallLocation place) {
         TextLocation line = place.getSourceLocation();
         String where = line == null ? "" : "(" + line.getFileName() + ":" + line.getLine() + ")";
-        return "\n    at "
-                + place.getMethod().getClassName()
-                + "."
-                + place.getMethod().getName()
-                + where;
+        return place.getMethod().getClassName() + "." + place.getMethod().getName() + where;
     }
 }

@@ -66,6 +66,7 @@ final class Platform {
                 List.<Callable<?>>of(
                         () -> new LinkedBlockingQueue<>().take(),
                         () -> new File("pom.xml").exists(),
+                        () -> url.matches("\\p{IsGreek}"),
                         () -> Platform.class.getResourceAsStream("Platform.class"),
                         () -> Platform.class.getResource("/sdktest"))) {
             try {

@@ -32,6 +32,14 @@ class BuiltTest {
                 new Cases("application", "operators", "programs", "values", "library", "trials");
         cases.run.built(true).batch(7).discardInstances(1);
         cases.check();
+        checkWarningsOfTheBuild();
+    }
+
+    private static void checkWarningsOfTheBuild() throws IOException {
+        List<String> warnings = Files.readAllLines(Path.of("target/app.wasm.warnings"));
+        List<String> features = warnings.stream().map(warning -> warning.split(" ")[0]).toList();
+        assertEquals(List.of("\\p{IsGreek}", "java.io.File.exists"), features);
+        assertTrue(warnings.get(0).contains("Platform.java:"), warnings.get(0));
     }
 
     @Test
@@ -92,6 +100,8 @@ class BuiltTest {
                             "this would wait for another thread, but WebAssembly has only one",
                             "cannot read the resource \"sdktest/Platform.class\"",
                             "WebAssembly has no files",
+                            "this needs java.lang.Character$UnicodeScript.forName, which"
+                                + " WebAssembly lacks",
                             "cannot read the resource \"sdktest\""),
                     Set.copyOf(rows.get("refused")));
             assertEquals(
