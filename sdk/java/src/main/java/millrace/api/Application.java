@@ -26,10 +26,8 @@ public final class Application {
         }
     }
 
-    /** The first edition in which a value state returns its object, rather than a copy. */
-    private static final long SHARING_EDITION = 2027;
-
-    boolean sharesState;
+    /** Whether the edition is 2027 or later. */
+    boolean isEdition2027;
 
     private final Main main;
     private final Services services;
@@ -59,7 +57,7 @@ public final class Application {
                                                                 : List.of("--" + name, value))));
         this.args = args.toArray(new String[0]);
         parallelism = ((Long) context.get("parallelism")).intValue();
-        sharesState = context.get("edition") instanceof Long edition && edition >= SHARING_EDITION;
+        isEdition2027 = context.get("edition") instanceof Long edition && edition >= 2027;
         plan = describe(null);
         Set<String> read = plan.argumentsRead == null ? arguments.keySet() : plan.argumentsRead;
         return ValueWriter.text(
@@ -104,7 +102,11 @@ public final class Application {
 
     /** Calls a function of the plan. */
     public String call(int number, String input) throws Failure {
-        return call(plan.functions, number, input);
+        try (Text text = Text.borrow();
+                Text reply = Text.borrow()) {
+            call(number, text.append(input), reply);
+            return reply.toString();
+        }
     }
 
     /**
@@ -113,6 +115,7 @@ public final class Application {
      */
     public long call(int number, Text input, Text reply) throws Failure {
         Batch batch = new Batch(input, reply, plan.functions);
+        batch.chainsAnyObject = isEdition2027;
         call(number, batch);
         return batch.cachedBytes;
     }
@@ -132,7 +135,8 @@ public final class Application {
         } catch (Failure complete) {
             throw complete;
         } catch (Throwable error) {
-            String message = Failures.describe(error);
+            boolean hasEarlierFailure = batch.chain != null && batch.chain.failure != null;
+            String message = Failures.describe(hasEarlierFailure ? batch.chain.failure : error);
             if (batch.stage != null) {
                 function = batch.stage.function;
                 message = "@" + batch.stage.index + " " + message;

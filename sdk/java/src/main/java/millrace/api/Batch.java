@@ -21,6 +21,9 @@ final class Batch {
     /** The plan's functions, to which a chain refers. */
     final List<Plan.Registered> functions;
 
+    /** Whether objects that cannot be serialized may pass between chained functions. */
+    boolean chainsAnyObject;
+
     /** The record that a failure would be about, or null. */
     Object record;
 
@@ -42,6 +45,11 @@ final class Batch {
         this.functions = functions;
         in = new ValueReader(input);
         values = new ValueWriter(out, ValueWriter.Mode.VALUE);
+    }
+
+    /** Returns whether this is a test, in which a check may fail the call. */
+    boolean isChecked() {
+        return chain != null && chain.isChecked;
     }
 
     /** Returns the whole input. Reading from {@link #in} is faster. */

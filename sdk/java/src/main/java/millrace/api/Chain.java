@@ -14,13 +14,17 @@ import java.util.Objects;
  * sdk/core/PROTOCOL.md}).
  *
  * <p>No function can tell that it is part of a chain. Each gets its own copy of a mutable record,
- * and has returned before the next function sees what it emitted.
+ * and has returned before the next function sees what it emitted. The exception is an object that
+ * cannot be serialized, and so cannot be copied: edition 2027 passes it on at once, as it is.
  */
 final class Chain implements AutoCloseable {
     /** Receives the output of the operator that starts the chain. */
     final Stage head;
 
+    final boolean isChecked;
+
     private final Batch batch;
+    private final Copies copies;
     private final Text from = Text.borrow();
     private final Text times = Text.borrow();
     private final Text keys = Text.borrow();
@@ -29,6 +33,9 @@ final class Chain implements AutoCloseable {
     private boolean writesRecords;
     private boolean writesTimes;
     private boolean isClosed;
+
+    /** The failure of a step that ran within {@code collect}, which its caller cannot hide. */
+    Throwable failure;
 
     /** The index of the record, event or window that is being handled. */
     private int input;
@@ -44,6 +51,8 @@ final class Chain implements AutoCloseable {
         this.batch = batch;
         batch.chain = this;
         writesRecords = hasOperator;
+        isChecked = Boolean.TRUE.equals(header.get("checks"));
+        copies = Copies.forRecords(batch.chainsAnyObject);
 
         List<?> steps = (List<?>) header.get("steps");
         Stage next = null;
@@ -110,7 +119,7 @@ final class Chain implements AutoCloseable {
                 return;
             } else if (stage.isMap) {
                 Object result = stage.link.apply(record, stage);
-                record = stage.next == null ? result : Copies.of(result);
+                record = stage.next == null ? result : copies.copy(result);
             } else if (!inspect(stage, record)) {
                 return;
             }
@@ -121,7 +130,7 @@ final class Chain implements AutoCloseable {
     /** Runs a filter or a timestamp assigner, and returns whether the record stays. */
     private boolean inspect(Stage stage, Object record) throws Exception {
         boolean isUsedLater = writesRecords || stage.next != null;
-        Object result = stage.link.apply(isUsedLater ? Copies.of(record) : record, stage);
+        Object result = stage.link.apply(isUsedLater ? copies.copy(record) : record, stage);
         if (result instanceof Long time) {
             writesTimes = true;
             assignedTime = time;
@@ -226,12 +235,36 @@ final class Chain implements AutoCloseable {
             checkOpen();
             if (next == null) {
                 write(record);
-            } else {
+            } else if (next.isKey) {
                 emitted.add(Copies.of(record));
+            } else {
+                emitted.add(copies.copy(record));
+                if (copies.hasKept()) {
+                    drainEarly();
+                }
             }
         }
 
+        /** Runs the later steps before the function can change what it has emitted. */
+        private void drainEarly() {
+            Stage stage = batch.stage;
+            Object record = batch.record;
+            try {
+                drain();
+            } catch (Exception | Error error) {
+                if (failure == null) {
+                    failure = error;
+                }
+                throw new IllegalStateException("a later function has failed", error);
+            }
+            batch.stage = stage;
+            batch.record = record;
+        }
+
         private void drain() throws Exception {
+            if (failure != null) {
+                throw new IllegalStateException("a later function has failed", failure);
+            }
             for (int i = 0, count = emitted.size(); i < count; i++) {
                 pass(next, emitted.get(i));
             }

@@ -12,7 +12,7 @@ import java.util.List;
  * state is null.
  */
 record Fold<T, A, V>(
-        MapFunction<T, A> first,
+        JoinFunction<Batch, T, A> first,
         JoinFunction<A, T, A> next,
         ReduceFunction<A> merger,
         MapFunction<A, V> end) {
@@ -23,7 +23,7 @@ record Fold<T, A, V>(
         for (T record : records) {
             batch.record = record;
             if (state.isEmpty()) {
-                state.add(first.map(record));
+                state.add(first.join(batch, record));
             } else {
                 state.set(0, next.join(state.get(0), record));
             }

@@ -1,5 +1,7 @@
 package millrace.api;
 
+import millrace.values.Copies;
+
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -68,7 +70,9 @@ public final class JoinedStreams<A, B> {
                     (firsts, seconds, out) -> {
                         for (A a : firsts) {
                             for (B b : seconds) {
-                                out.collect(function.join(a, b));
+                                // The function may change its arguments, which other pairs need
+                                // too.
+                                out.collect(function.join(Copies.of(a), Copies.of(b)));
                             }
                         }
                     });

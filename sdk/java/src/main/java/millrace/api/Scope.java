@@ -16,7 +16,7 @@ final class Scope implements TimerService {
 
     Batch batch;
 
-    final boolean sharesState;
+    final boolean isEdition2027;
     final KeyCache cache = new KeyCache();
 
     /** The value states to which the current event has given another object. */
@@ -37,8 +37,7 @@ final class Scope implements TimerService {
     /** Whether the function gets the pairs of a join. */
     boolean isAfterJoin;
 
-    /** Null unless the core asks for checks. */
-    private SharingCheck sharingCheck;
+    final StateWatch watch = new StateWatch();
 
     private long watermark;
     private long now;
@@ -47,7 +46,7 @@ final class Scope implements TimerService {
     /** {@code step} is the kind of the operator's step. */
     Scope(Plan plan, String step) {
         services = plan.services;
-        sharesState = plan.application.sharesState;
+        isEdition2027 = plan.application.isEdition2027;
         states = new States(plan, this, step);
     }
 
@@ -64,12 +63,6 @@ final class Scope implements TimerService {
         now = (Long) header.get("now");
         states.begin((List<?>) header.get("states"));
         timers.clear();
-
-        if (!Boolean.TRUE.equals(header.get("checks"))) {
-            sharingCheck = null;
-        } else if (sharingCheck == null) {
-            sharingCheck = new SharingCheck();
-        }
 
         cache.addAll(batch.in);
         batch.fieldsBefore("events");
@@ -95,9 +88,8 @@ final class Scope implements TimerService {
     }
 
     private void handleEvent(Object function, Batch.Step<Scope> handler) throws Exception {
-        boolean isChecked = sharingCheck != null && key != null;
-        if (isChecked) {
-            sharingCheck.beforeEvent(key);
+        if (isEdition2027) {
+            watch.beforeEvent(key, batch.isChecked());
         }
 
         if (cause.equals("end")) {
@@ -109,8 +101,8 @@ final class Scope implements TimerService {
             replaced.remove(replaced.size() - 1).detach();
         }
 
-        if (isChecked) {
-            sharingCheck.afterEvent(key);
+        if (isEdition2027) {
+            watch.afterEvent(key);
         }
     }
 

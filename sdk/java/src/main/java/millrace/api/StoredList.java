@@ -10,11 +10,14 @@ final class StoredList<T> extends StoredState implements ListState<T> {
 
     @Override
     public List<T> get() {
-        return Batch.cast(request("elements", key()));
+        Object elements = request("elements", key());
+        watch.noteCopy(this, null, elements);
+        return Batch.cast(elements);
     }
 
     @Override
     public void add(T value) {
         request("add", key(), json(value));
+        watch.noteWrite(this, null);
     }
 }

@@ -35,7 +35,15 @@ final class StoredMap<K, V> extends StoredState implements BroadcastState<K, V> 
     @Override
     public V get(K key) {
         List<?> found = find(key);
-        return found.isEmpty() ? null : Batch.item(found, 0);
+        V value = found.isEmpty() ? null : Batch.item(found, 0);
+        noteCopy(key, value);
+        return value;
+    }
+
+    private void noteCopy(Object key, Object value) {
+        if (watch.takesCopies()) {
+            watch.noteCopy(this, text(key), value);
+        }
     }
 
     @Override
@@ -45,17 +53,23 @@ final class StoredMap<K, V> extends StoredState implements BroadcastState<K, V> 
 
     @Override
     public void put(K key, V value) {
-        change("put", text(key), json(value));
+        String mapKey = text(key);
+        change("put", mapKey, json(value));
+        watch.noteWrite(this, mapKey);
+        watch.noteCopy(this, mapKey, value);
     }
 
     @Override
     public void remove(K key) {
-        change("remove", text(key));
+        String mapKey = text(key);
+        change("remove", mapKey);
+        watch.noteWrite(this, mapKey);
     }
 
     @Override
     public void clear() {
         change("clear");
+        watch.noteWrite(this, null);
     }
 
     @Override
@@ -98,6 +112,7 @@ final class StoredMap<K, V> extends StoredState implements BroadcastState<K, V> 
                     @Override
                     public T next() {
                         last = (List<?>) pairs.next();
+                        noteCopy(last.get(0), last.get(1));
                         return part.apply(last);
                     }
 

@@ -13,7 +13,13 @@ final class StoredOperatorList<T> extends StoredState implements ListState<T> {
 
     @Override
     public List<T> get() {
-        return handle == null ? new ArrayList<>(draft) : Batch.cast(request("elements", null));
+        if (handle == null) {
+            return new ArrayList<>(draft);
+        }
+
+        Object elements = request("elements", null);
+        watch.noteCopy(this, null, elements);
+        return Batch.cast(elements);
     }
 
     @Override
@@ -22,6 +28,7 @@ final class StoredOperatorList<T> extends StoredState implements ListState<T> {
             draft.add(value);
         } else {
             request("add", null, json(value));
+            watch.noteWrite(this, null);
         }
     }
 
@@ -31,6 +38,7 @@ final class StoredOperatorList<T> extends StoredState implements ListState<T> {
             draft.clear();
         } else {
             request("clear", null);
+            watch.noteWrite(this, null);
         }
     }
 }

@@ -8,6 +8,7 @@ import millrace.values.ValueWriter;
 class StoredState {
     final String kind;
     final StateDescriptor descriptor;
+    final StateWatch watch;
     private final Long ttlMs;
     private final Scope scope;
 
@@ -19,6 +20,7 @@ class StoredState {
         this.descriptor = descriptor;
         this.ttlMs = descriptor.ttlMs;
         this.scope = scope;
+        watch = scope.watch;
     }
 
     /** Returns the state for the plan. */
@@ -70,6 +72,7 @@ class StoredState {
     }
 
     public void clear() {
+        watch.noteWrite(this, null);
         request("clear", key());
     }
 

@@ -1,6 +1,7 @@
 package millrace.api;
 
 import millrace.values.Copies;
+import millrace.values.Snapshots;
 import millrace.values.Text;
 import millrace.values.ValueReader;
 import millrace.values.ValueWriter;
@@ -40,8 +41,8 @@ final class StoredValue<T> extends StoredState implements ValueState<T> {
             return isLoaded && state.isShared;
         }
 
-        String text() {
-            return ValueWriter.text(value, state.mode);
+        String snapshot() {
+            return Snapshots.of(value);
         }
 
         /** Copies a new value once the function has returned, so that keys never share it. */
@@ -72,7 +73,7 @@ final class StoredValue<T> extends StoredState implements ValueState<T> {
         super("value", descriptor, scope);
         this.scope = scope;
         expires = descriptor.ttlMs != null;
-        isShared = scope.sharesState && !expires;
+        isShared = scope.isEdition2027 && !expires;
         // A function that keeps the object must not be able to tell when it was stored.
         mode = isShared ? ValueWriter.Mode.ACCUMULATOR : ValueWriter.Mode.STATE;
     }
@@ -84,7 +85,9 @@ final class StoredValue<T> extends StoredState implements ValueState<T> {
             load(slot);
         }
         if (!isShared) {
-            return Batch.cast(Copies.of(slot.value, mode));
+            Object copy = Copies.of(slot.value, mode);
+            watch.noteCopy(this, null, copy);
+            return Batch.cast(copy);
         }
 
         if (!slot.isChanged && !Copies.isImmutable(slot.value)) {
@@ -96,8 +99,14 @@ final class StoredValue<T> extends StoredState implements ValueState<T> {
     @Override
     public void update(T value) {
         Slot slot = slotOf(entry());
+        if (slot.isLoaded && slot.value == null) {
+            watch.noteFirstValue(this, value);
+        }
+
         if (!isShared) {
             set(slot, Copies.of(value, mode));
+            watch.noteWrite(this, null);
+            watch.noteCopy(this, null, value);
         } else if (!slot.isLoaded || value != slot.value) {
             set(slot, value);
             scope.replaced.add(slot);

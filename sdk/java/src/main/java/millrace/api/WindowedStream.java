@@ -102,7 +102,8 @@ public final class WindowedStream<T, K, W> implements Aggregations<T> {
             ReduceFunction<T> function, Object then, Firing<K, W, T> firing) {
         refuseIfRich(function);
         return fold(
-                new Fold<T, T, T>(record -> record, function::reduce, function, result -> result),
+                new Fold<T, T, T>(
+                        (batch, record) -> record, function::reduce, function, result -> result),
                 type,
                 then,
                 firing);
@@ -111,9 +112,21 @@ public final class WindowedStream<T, K, W> implements Aggregations<T> {
     <A, V, R> SingleOutputStreamOperator<R> aggregate(
             AggregateFunction<T, A, V> function, Object then, Firing<K, W, V> firing) {
         refuseIfRich(function);
+        SharedDefaults defaults = new SharedDefaults();
+        JoinFunction<Batch, T, A> first =
+                (batch, record) -> {
+                    A initial = function.createAccumulator();
+                    if (batch.isChecked() && defaults.hasChangedPart(initial)) {
+                        throw new IllegalStateException(
+                                "createAccumulator() returned a shared object that another window"
+                                    + " has changed: return a new object or a copy");
+                    }
+                    return function.add(record, initial);
+                };
+
         return fold(
                 new Fold<T, A, V>(
-                        record -> function.add(record, function.createAccumulator()),
+                        first,
                         (sum, record) -> function.add(record, sum),
                         function::merge,
                         function::getResult),

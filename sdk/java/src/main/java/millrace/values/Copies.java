@@ -21,8 +21,24 @@ public final class Copies {
     /** Set at the first unusual part. All results are meaningless from then on. */
     private boolean needsText;
 
-    private Copies(ValueWriter.Mode mode) {
+    /** Whether an object that cannot be serialized is kept as it is, instead of being refused. */
+    private final boolean keepsUnsupported;
+
+    private boolean hasKept;
+
+    private Copies(ValueWriter.Mode mode, boolean keepsUnsupported) {
         this.mode = mode;
+        this.keepsUnsupported = keepsUnsupported;
+    }
+
+    /** Returns a copier for the records that pass between chained functions. */
+    public static Copies forRecords(boolean keepsUnsupported) {
+        return new Copies(ValueWriter.Mode.VALUE, keepsUnsupported);
+    }
+
+    /** Returns whether the last copy shares an unsupported object with its original. */
+    public boolean hasKept() {
+        return hasKept;
     }
 
     /** Returns what would come back if the value were stored, or refuses it. */
@@ -33,15 +49,25 @@ public final class Copies {
     /** The mode is that of a record, a state or an accumulator. */
     @SuppressWarnings("unchecked")
     public static <T> T of(T value, ValueWriter.Mode mode) {
-        Copies copies = new Copies(mode);
-        Object copy = copies.copy(value, 0);
-        if (!copies.needsText) {
-            return (T) copy;
+        return (T) new Copies(mode, false).copy(value);
+    }
+
+    public Object copy(Object value) {
+        needsText = false;
+        hasKept = false;
+        Object copy = copy(value, 0);
+        if (!needsText) {
+            return copy;
         }
 
         try (Text text = Text.borrow()) {
             new ValueWriter(text, mode).write(value);
-            return (T) new ValueReader(text).value();
+            return new ValueReader(text).value();
+        } catch (IllegalArgumentException refusal) {
+            if (!keepsUnsupported) {
+                throw refusal;
+            }
+            return unsupported(value);
         }
     }
 
@@ -53,6 +79,14 @@ public final class Copies {
     private Object unusual() {
         needsText = true;
         return null;
+    }
+
+    private Object unsupported(Object value) {
+        if (!keepsUnsupported) {
+            return unusual();
+        }
+        hasKept = true;
+        return value;
     }
 
     private Object copy(Object value, int depth) {
@@ -100,7 +134,7 @@ public final class Copies {
         } else if (value instanceof long[] numbers) {
             return numbers.clone();
         }
-        return unusual();
+        return value.getClass().isArray() ? unusual() : unsupported(value);
     }
 
     private Object object(Shape shape, Object value, int depth) {
@@ -124,7 +158,9 @@ public final class Copies {
 
     private Object container(ValueClass type, Object value, int depth) {
         String name = type.containerName(value);
-        if (name == null || (type.isView && mode == ValueWriter.Mode.ACCUMULATOR)) {
+        if (name == null) {
+            return unsupported(value);
+        } else if (type.isView && mode == ValueWriter.Mode.ACCUMULATOR) {
             return unusual();
         } else if (value instanceof Map<?, ?> map) {
             return map(name, map, depth);

@@ -115,7 +115,7 @@ class RecordPathTest {
         }
     }
 
-    private static TestRun run(UnaryOperator<DataStream<String>> job, String... lines) {
+    static TestRun run(UnaryOperator<DataStream<String>> job, String... lines) {
         return TestRun.of(
                         args -> {
                             StreamExecutionEnvironment env =
@@ -131,7 +131,7 @@ class RecordPathTest {
         return lines.keyBy(line -> line).process(new Counting());
     }
 
-    private static String failure(TestRun run) {
+    static String failure(TestRun run) {
         return assertThrows(IllegalStateException.class, () -> run.rows("rows")).getMessage();
     }
 
