@@ -43,6 +43,11 @@ public final class Application {
     /** Runs the main method and returns the plan. */
     public String build(String json) throws Failure {
         Map<?, ?> context = (Map<?, ?>) ValueReader.read(json);
+        if (!Boolean.TRUE.equals(context.get("takesLines"))) {
+            throw new Failure(
+                    "the project's Java SDK is newer than this millrace: upgrade millrace");
+        }
+
         Map<String, List<String>> arguments = Batch.cast(context.get("args"));
         List<String> args = new ArrayList<>();
         arguments.forEach(
@@ -114,16 +119,19 @@ public final class Application {
      * memory of its decoded states, in bytes.
      */
     public long call(int number, Text input, Text reply) throws Failure {
-        Batch batch = new Batch(input, reply, plan.functions);
-        batch.chainsAnyObject = isEdition2027;
-        call(number, batch);
-        return batch.cachedBytes;
+        try (Text lines = Text.borrow()) {
+            Batch batch = new Batch(input, reply, lines, plan.functions);
+            batch.chainsAnyObject = isEdition2027;
+            call(number, batch);
+            return batch.cachedBytes;
+        }
     }
 
     static String call(List<Plan.Registered> functions, int number, String input) throws Failure {
         try (Text text = Text.borrow();
-                Text reply = Text.borrow()) {
-            call(number, new Batch(text.append(input), reply, functions));
+                Text reply = Text.borrow();
+                Text lines = Text.borrow()) {
+            call(number, new Batch(text.append(input), reply, lines, functions));
             return reply.toString();
         }
     }
@@ -132,6 +140,7 @@ public final class Application {
         Plan.Registered function = batch.functions.get(number);
         try {
             function.body().accept(batch);
+            batch.out.append(batch.lines);
         } catch (Failure complete) {
             throw complete;
         } catch (Throwable error) {

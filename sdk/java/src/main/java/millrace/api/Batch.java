@@ -18,6 +18,9 @@ final class Batch {
     final ValueReader in;
     final Text out;
 
+    /** The records of a chain, which follow the reply. */
+    final Text lines;
+
     /** The plan's functions, to which a chain refers. */
     final List<Plan.Registered> functions;
 
@@ -38,13 +41,16 @@ final class Batch {
 
     private final Text input;
     private final ValueWriter values;
+    private final ValueWriter records;
 
-    Batch(Text input, Text out, List<Plan.Registered> functions) {
+    Batch(Text input, Text out, Text lines, List<Plan.Registered> functions) {
         this.input = input;
         this.out = out;
+        this.lines = lines;
         this.functions = functions;
         in = new ValueReader(input);
         values = new ValueWriter(out, ValueWriter.Mode.VALUE);
+        records = new ValueWriter(lines, ValueWriter.Mode.VALUE);
     }
 
     /** Returns whether this is a test, in which a check may fail the call. */
@@ -136,6 +142,18 @@ final class Batch {
             values.write(value);
         } catch (RuntimeException error) {
             out.truncate(start);
+            throw error;
+        }
+    }
+
+    /** Like {@link #value}, for a record that leaves a chain. */
+    void line(Object record) {
+        int start = lines.length();
+        try {
+            lines.append('\n');
+            records.write(record);
+        } catch (RuntimeException error) {
+            lines.truncate(start);
             throw error;
         }
     }

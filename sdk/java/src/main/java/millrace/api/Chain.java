@@ -67,7 +67,7 @@ final class Chain implements AutoCloseable {
             writesRecords |= next.isMap || next.isFlatMap;
         }
         head = new Stage(-1, "", null, next);
-        batch.out.append(writesRecords ? "{\"records\":[" : "{");
+        batch.out.append('{');
     }
 
     /** Answers a call of the plan's {@code chain} function. */
@@ -142,7 +142,7 @@ final class Chain implements AutoCloseable {
 
     private void write(Object record) {
         if (writesRecords) {
-            batch.value(record);
+            batch.line(record);
         }
         from.separate().append(input);
         if (writesTimes) {
@@ -167,9 +167,6 @@ final class Chain implements AutoCloseable {
     /** Writes the remaining columns. The caller may add fields, and has to close the object. */
     void finish() {
         isClosed = true;
-        if (writesRecords) {
-            batch.close();
-        }
         column("from", from);
         column("times", times);
         column("keys", keys);

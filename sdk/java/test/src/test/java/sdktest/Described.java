@@ -27,7 +27,8 @@ final class Described {
                         request -> {
                             throw new IllegalStateException("unexpected " + request);
                         });
-        plan = (Map<?, ?>) ValueReader.read(application.build("{\"args\":{},\"parallelism\":1}"));
+        String context = "{\"args\":{},\"parallelism\":1,\"takesLines\":true}";
+        plan = (Map<?, ?>) ValueReader.read(application.build(context));
     }
 
     /** Follows names and positions. Negative positions count from the end. */

@@ -59,8 +59,8 @@ class SqlFunctionsTest {
                 Described.at(
                         job.plan, "operators", function, "steps", 0, "does", "map", "function");
         String call = "{\"steps\":[[\"map\",%s]],\"times\":[],\"records\":%s}";
-        Object reply = ValueReader.read(job.call(call.formatted(number, request), "chain"));
-        String response = (String) Described.at(reply, "records", 0);
+        String reply = job.call(call.formatted(number, request), "chain");
+        String response = (String) ValueReader.read(reply.split("\n")[1]);
         assertTrue(response.startsWith("[\"AQID\","), response);
         return response.substring("[\"AQID\",".length(), response.length() - 1);
     }
