@@ -216,5 +216,12 @@ fn build(folder: &Path, shown: &str, call: &Call) -> Result<()> {
         let text = String::from_utf8_lossy(&text);
         bail!("`{shown}` failed in {} ({}):\n{}", folder.display(), output.status, text.trim());
     }
+
+    // Show only the SDK's own warnings. Maven may put colour codes before them.
+    for line in String::from_utf8_lossy(&output.stderr).lines() {
+        if let Some((_, warning)) = line.split_once("millrace warning: ") {
+            eprintln!("warning: {warning}");
+        }
+    }
     Ok(())
 }
