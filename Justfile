@@ -271,9 +271,14 @@ docs: compile
 ui-bench: guests
     node --test web-ui/e2e/bench/*.js
 
-# Fuzz a parser; SECURITY.md lists the targets. Needs cargo-fuzz.
+# Fuzz a parser; SECURITY.md lists the targets. Needs cargo-fuzz, or Clang for `javascript-json`.
 fuzz TARGET SECONDS="60":
+    #!/usr/bin/env bash
+    set -euo pipefail
     mkdir -p tests/fuzz/corpus/{{TARGET}}
+    if [[ {{TARGET}} == javascript-json ]]; then
+        exec node sdk/javascript/build/fuzz.mjs tests/fuzz/corpus/{{TARGET}} -max_total_time={{SECONDS}}
+    fi
     MILLRACE_FUZZ_TARGET={{TARGET}} cargo fuzz run --fuzz-dir {{ if TARGET =~ "^sql-" { "host/runtimes/sql/fuzz" } else { "tests/fuzz" } }} --features libfuzzer --sanitizer none millrace-fuzz tests/fuzz/corpus/{{TARGET}} -- -max_total_time={{SECONDS}}
 
 # Kill, stop and starve processes while jobs run, and check the committed output. `--rounds N --seed S`.
