@@ -34,13 +34,7 @@ pub(crate) fn packaged(runtime: Runtime) -> Option<PathBuf> {
 }
 
 pub(crate) fn packaged_or_cached(runtime: Runtime) -> Option<PathBuf> {
-    packaged(runtime).or_else(|| cache_file(runtime).ok().filter(|file| file.is_file()))
-}
-
-/// The binary's size tells builds of one version apart.
-fn cache_file(runtime: Runtime) -> Result<PathBuf> {
-    let build = fs::metadata("/proc/self/exe")?.len();
-    Ok(runtimes::cache()?.join(build.to_string()).join(file_name(runtime)))
+    packaged(runtime).or_else(|| runtimes::cached(runtime))
 }
 
 /// Returns a runtime. If this machine has none, builds it, preferably with the compiler of `project`.
@@ -49,12 +43,11 @@ pub(crate) fn obtain(project: &Path, runtime: Runtime) -> Result<Vec<u8>> {
         return fs::read(&file).with_context(|| format!("cannot read {}", file.display()));
     }
 
-    eprintln!("Building the {} runtime. Later commands reuse it.", runtime.name());
-    let lacks_compiler = runtime == Runtime::Python && programs::find(project, PYTHON_COMPILER).is_none();
-    let folder = if lacks_compiler { install_python_compiler()? } else { std::path::absolute(project)? };
-    let component = runtimes::make(&folder, runtime, &mut BTreeMap::new())?;
-    super::files::write(&cache_file(runtime)?, &component)?;
-    Ok(component)
+    let project = std::path::absolute(project)?;
+    eprintln!("Building the {} runtime, which can take a few minutes. Later commands reuse it.", runtime.name());
+    let lacks_compiler = runtime == Runtime::Python && programs::find(&project, PYTHON_COMPILER).is_none();
+    let folder = if lacks_compiler { install_python_compiler()? } else { project };
+    runtimes::make(&folder, runtime, &mut BTreeMap::new())
 }
 
 /// Makes sure that a standalone cluster on this machine finds the runtimes that a bundle needs.
