@@ -22,8 +22,7 @@ use crate::text;
 const CLUSTER_ENDPOINTS: [&str; 3] = ["stream:", "table:", "files:"];
 
 pub(super) async fn start_if_needed(options: &Run) -> Result<Option<OwnCluster>> {
-    // Detached source waits for a cluster that is still starting, as any bundle does.
-    let runs_source = !options.detached && is_source(&options.bundle);
+    let runs_source = is_source(&options.bundle);
     let may_start = runs_source || options.program.from.is_some();
     if !may_start || cluster_exists(&options.cluster).await? {
         return Ok(None);
