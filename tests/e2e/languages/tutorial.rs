@@ -51,7 +51,20 @@ async fn follow(language: &str) -> Result<()> {
     run(script, &promised, language).await
 }
 
+/// A script reaches its next command sooner than a reader, so it has to wait for a cluster that it starts.
+fn wait_after_standalone(script: &str) -> String {
+    let mut waiting = String::new();
+    for line in script.split_inclusive('\n') {
+        waiting.push_str(line);
+        if line.starts_with("millrace standalone") {
+            waiting.push_str("until millrace list >/dev/null 2>&1; do kill -0 $!; sleep 0.1; done\n");
+        }
+    }
+    waiting
+}
+
 async fn run(script: String, promised: &[String], name: &str) -> Result<()> {
+    let script = wait_after_standalone(&script);
     let folder = repository::fixed_folder(&format!("tutorial-{name}"))?;
     let port = free_port()?;
     let mut shell = Command::new("timeout");
