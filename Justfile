@@ -237,7 +237,7 @@ _lint-python:
     scripts/python -m mypy --strict --scripts-are-modules scripts/{check,docs,tiers} tests/bench/languages/{measure,skipping}.py tests/platforms
     scripts/python -m mypy --strict tests/bench/state
     scripts/python -m mypy --strict --exclude udfs tests/oracles/sql tests/bench/sql tests/oracles/datastream/ask.py
-    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables tests/bench/{mirror,processes,programs,tables}.py
+    scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables tests/bench/{mirror,processes,programs,tables,tenants}.py
 
 _lint-go:
     test -z "$(gofmt -l sdk guest-examples tests)" && cd sdk/go && go vet ./... && GOOS=wasip1 GOARCH=wasm go vet -unsafeptr=false . ./internal/... ./millracehttp ./millracenet

@@ -333,6 +333,7 @@ export type components = {
             jarId: string;
             parallelism?: number | null;
             programArgsList?: string[];
+            rebind?: boolean;
             startFrom?: string | null;
             timeoutMs: number;
         };
@@ -472,6 +473,9 @@ export type components = {
             freeMemory: number;
             managedMemory: number;
             physicalMemory: number;
+        };
+        InstallQuery: {
+            "sdk-version"?: string | null;
         };
         IoFigures: {
             "accumulated-backpressured-time": number;
@@ -641,6 +645,7 @@ export type components = {
             "call-deadline-ms"?: number | null;
             digest: string;
             "memory-bytes"?: number | null;
+            runtime?: string | null;
         };
         MemberInfo: {
             id: number;
@@ -975,6 +980,17 @@ export type components = {
             applicationId: string;
             jobid: string;
             warnings?: string[];
+        };
+        RuntimeInfo: {
+            current: boolean;
+            digest: string;
+            language: string;
+            "sdk-version": string;
+            shipped: boolean;
+            "size-bytes": number;
+        };
+        RuntimeList: {
+            runtimes: components["schemas"]["RuntimeInfo"][];
         };
         SavepointInfo: {
             bytes: number;
@@ -1430,6 +1446,10 @@ export type components = {
             timeoutMs?: number | null;
             triggerId?: string | null;
         };
+        UploadQuery: {
+            job?: string | null;
+            rebind?: boolean;
+        };
         UsedAmounts: {
             bytes: number;
             "compile-seconds"?: number;
@@ -1637,6 +1657,7 @@ export type FlameNode = components['schemas']['FlameNode'];
 export type FlameQuery = components['schemas']['FlameQuery'];
 export type GroupInfo = components['schemas']['GroupInfo'];
 export type Hardware = components['schemas']['Hardware'];
+export type InstallQuery = components['schemas']['InstallQuery'];
 export type IoFigures = components['schemas']['IoFigures'];
 export type JobAccumulators = components['schemas']['JobAccumulators'];
 export type JobConfig = components['schemas']['JobConfig'];
@@ -1723,6 +1744,8 @@ export type RevokeQuery = components['schemas']['RevokeQuery'];
 export type RunQuery = components['schemas']['RunQuery'];
 export type RunRequest = components['schemas']['RunRequest'];
 export type RunResponse = components['schemas']['RunResponse'];
+export type RuntimeInfo = components['schemas']['RuntimeInfo'];
+export type RuntimeList = components['schemas']['RuntimeList'];
 export type SavepointInfo = components['schemas']['SavepointInfo'];
 export type SavepointList = components['schemas']['SavepointList'];
 export type SavepointOutcome = components['schemas']['SavepointOutcome'];
@@ -1785,6 +1808,7 @@ export type TokensRevoked = components['schemas']['TokensRevoked'];
 export type TriggerResponse = components['schemas']['TriggerResponse'];
 export type UpgradeOutcome = components['schemas']['UpgradeOutcome'];
 export type UpgradeRequest = components['schemas']['UpgradeRequest'];
+export type UploadQuery = components['schemas']['UploadQuery'];
 export type UsedAmounts = components['schemas']['UsedAmounts'];
 export type UserAccumulator = components['schemas']['UserAccumulator'];
 export type VertexAccumulators = components['schemas']['VertexAccumulators'];
