@@ -1,7 +1,7 @@
 // The contexts of functions. Each record has its own, so that a use after its function has ended is noticed.
 
 import { keyOf } from "./entries.js";
-import { partialCopy } from "./exact.js";
+import { partialCopy } from "./partial-copy.js";
 import { shown } from "./failures.js";
 import { StoredList, StoredMap } from "./states.js";
 import { isProcessingTime, timeMs } from "./windows.js";

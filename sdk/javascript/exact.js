@@ -6,7 +6,7 @@ import { codec, copyPlain } from "./codec.js";
 import { StaleGetter, inputsOf, lookUpGetter } from "./getters.js";
 import { isWatcher } from "./observing.js";
 import { VALUES_MAX, isSmall } from "./sizes.js";
-import { MARKER, TYPED_ARRAYS, copyOf, escaped, put, tag, thaw } from "./tags.js";
+import { MARKER, TYPED_ARRAYS, copyOf, escaped, put, tag } from "./tags.js";
 
 /** Maximum depth of a value. The core takes apart twice as many levels. */
 const DEPTH_MAX = 100;
@@ -24,13 +24,9 @@ const TYPED_NAMES = new Map(Object.entries(TYPED_ARRAYS).map(([name, type]) => [
  * @property {boolean} [isState] Whether all that a function can see of the value must be kept.
  * @property {boolean} [keepsGetters] Whether the result holds the getters themselves. It then cannot be stored.
  * @property {boolean} [dropsHidden] Whether a state loses the properties that a record would lose.
- * @property {boolean} [keepsOthers] Whether the result refers to the values that cannot be frozen. It then cannot be stored.
  * @property {Set<object>} [seen] Collects the objects of a state.
  * @property {Map<object, number>} [repeated] Numbers those that were seen twice. Without `seen`, they are marked.
  */
-
-/** The function hides the value from `thaw`. @param {unknown} value */
-const live = (value) => tag("live", () => value);
 
 /** @param {any} value @param {How} how @param {number} depth @returns {unknown} */
 function frozen(value, how, depth) {
@@ -59,7 +55,6 @@ function frozenPrimitive(value, how) {
   if (typeof value === "string" || typeof value === "boolean") return value;
   if (value === undefined) return tag("undefined", null);
   if (typeof value === "bigint") return tag("number", String(value));
-  if (how.keepsOthers) return live(value);
   throw new TypeError(`a ${typeof value} cannot be a record, a key or a state`);
 }
 
@@ -183,7 +178,6 @@ function frozenInstance(value, prototype, how, depth) {
     if (typeof value.toJSON !== "function") return tag("class", encoded, registered.name);
     return tag("class", frozen(value.toJSON(), { isKey: how.isKey }, depth), registered.name, encoded);
   }
-  if (how.keepsOthers) return live(value);
   if (typeof value.then === "function") throw new TypeError("a promise cannot be part of a value: await it first");
   const name = value.constructor?.name || "a class";
   throw new TypeError(`an instance of ${name} cannot be a record, a key or a state: convert it, or call registerClass() for it`);
@@ -264,17 +258,7 @@ const withGetters = (state) => frozenState(state, true, false);
 const largeDefaults = new WeakSet();
 
 /** @param {unknown} value */
-const frozenRecord = (value, depth = 0) => frozen(value, RECORD, depth);
-
-/** Copies a record, except for the parts that cannot be frozen. @param {unknown} record */
-export function partialCopy(record) {
-  try {
-    return thaw(frozen(record, { keepsOthers: true }, 0));
-  } catch {
-    // It contains itself.
-    return record;
-  }
-}
+export const frozenRecord = (value, depth = 0) => frozen(value, RECORD, depth);
 
 /** @returns {import("./values.js").Values} */
 export function exactValues(edition = 2026, isTest = false) {

@@ -105,8 +105,6 @@ const READERS = {
     return decode(registered, thaw(encoded, shared));
   },
   object: objectOf,
-  // Never serialised: see `partialCopy` in exact.js.
-  live: (_, get) => get(),
   scope: (_, value) => thaw(value, new Map()),
   shared(shared, value, number) {
     if (!shared?.has(number)) shared?.set(number, thaw(value, shared));

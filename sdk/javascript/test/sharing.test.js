@@ -54,6 +54,21 @@ test("any object may pass between chained functions", async () => {
   });
 });
 
+test("a record that cannot be serialised is still separated from the state", async () => {
+  class Box {
+    constructor(list) {
+      this.list = list;
+      this.self = this;
+    }
+  }
+  function collect({ amount }, context) {
+    (context.state ??= []).push(amount);
+    context.emit(new Box(context.state));
+  }
+  const out = (payments) => payments.keyBy(() => 0).process(collect).map((box) => box.self.list.splice(0).length);
+  assert.deepEqual(await rowsOf({ out }), { out: [1, 2] });
+});
+
 test("an object that is serialised is validated, even if its emitter catches the error", async () => {
   function emitQuietly(payment, context) {
     try {

@@ -31,6 +31,9 @@ SIZE = object()
 
 _COLLECTIONS = (dict, list, tuple, set, deque, bytearray)
 
+_VIEWS: dict[type, Any] = {type({}.values()): dict.values, type({}.items()): dict.items}
+"""The views through which a function could change the values of a dict, and the method that makes each."""
+
 
 class Part(NamedTuple):
     """A mutable object, and its fields when the snapshot was taken. The reference keeps its ``id`` unique."""
@@ -78,6 +81,9 @@ def copy_data(value: Any) -> Any:
     # `deepcopy` takes these objects for their own copies.
     kept = {key: part for key, part in seen.items() if not _is_data(type(part))}
     with suppress(Exception):
+        for key, part in seen.items():
+            if type(part) in _VIEWS:
+                kept[key] = _VIEWS[type(part)](copy_data(dict(part.mapping)))
         return deepcopy(value, kept)
     return value
 

@@ -6,6 +6,7 @@ Snapshots show that an object is shared and changed, but not whether that matter
 each record. So a test fails only if one record's change carries over to the next, and otherwise gets a warning.
 """
 
+import inspect
 import reprlib
 import sys
 from collections import Counter, OrderedDict
@@ -182,8 +183,10 @@ class Watcher:
 
 
 def text_of(value: Any, values: Values) -> bytes | None:
-    """Returns the JSON of a value, or None if it has none."""
+    """Returns the JSON of a value, or None if it has none, or if encoding would run code that may change the value."""
     with suppress(Exception):
+        if any(inspect.isfunction(type(part.value).__getstate__) for part in snapshot(value).values()):
+            return None
         return values.encode_state(value)
     return None
 

@@ -55,6 +55,32 @@ def test_a_record_that_cannot_be_encoded_is_still_separated_from_the_state():
     assert rows(build, [1, 2], edition=2027) == ["1", "1"]
 
 
+def test_a_view_of_the_state_is_separated_from_it():
+    def collect(number, context):
+        context.state = context.state or {"all": []}
+        context.state["all"].append(number)
+        yield context.state.values()
+
+    def build(numbers):
+        return numbers.key_by(lambda _: 0).process(collect).map(lambda lists: next(iter(lists)).pop(0))
+
+    assert rows(build, [1, 2], edition=2027) == ["1", "1"]
+
+
+class Forgetful:
+    def __init__(self, number):
+        self.number = number
+
+    def __getstate__(self):
+        self.number = None
+        return self.__dict__
+
+
+def test_a_sampled_check_does_not_pickle_an_object_with_its_own_code():
+    given = {"steps": [["map", 0], ["filter", 1], ["map", 2]], "records": [1] * 150}
+    assert on_cluster(lambda ones: ones.map(Forgetful).filter(bool).map(lambda it: it.number), given) == [1] * 150
+
+
 def test_a_cluster_only_warns_of_a_filter_that_changes_its_record(capsys):
     given = {"steps": [["filter", 0], ["map", 1]], "records": [[1, 2]] * 150}
     assert on_cluster(lambda lists: lists.filter(list.pop).map(len), given) == [1] * 150
