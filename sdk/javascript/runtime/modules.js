@@ -53,7 +53,7 @@ function find(specifier, importer) {
 
 /** @param {string} specifier */
 function adviceFor(specifier) {
-  if (specifier.startsWith(".")) return "the upload has no such file. Upload a ZIP file that contains all of your source files";
+  if (specifier.startsWith(".")) return "the upload has no such file. Upload a ZIP file that contains all of your source files, as UTF-8";
   if (specifier.startsWith("node:")) return "the modules of Node.js are not available in the sandbox";
   return 'uploaded source can import only "millrace" and its own files. To bundle npm packages, run `millrace build`';
 }
@@ -76,7 +76,7 @@ function resolve(specifier, importer) {
 
 /** @param {string} name */
 function read(name) {
-  const text = files?.[name];
+  const text = files?.[name]?.replace(/^\uFEFF/, "");
   if (text === undefined) throw new Error(`the upload has no ${name} that is UTF-8 text`);
   if (/\.(?:[cm]?ts|[jt]sx|cjs)$/.test(name)) throw new Error(`${name} is not an ES module: run \`millrace build\` to compile it`);
   if (!name.endsWith(".json")) return text;

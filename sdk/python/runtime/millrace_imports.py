@@ -77,6 +77,7 @@ def _imported_files(root: Path, statement: ast.Import | ast.ImportFrom, package:
     module = importlib.util.resolve_name("." * statement.level + (statement.module or ""), package)
     files = _files_of(root, module)
     if not _is_local(root, module):
+        _check_loaded_names(module, [alias.name for alias in statement.names])
         return files
 
     for alias in statement.names:
@@ -86,6 +87,17 @@ def _imported_files(root: Path, statement: ast.Import | ast.ImportFrom, package:
             if not _may_define(_source_of(root, module), alias.name):
                 raise ImportError(f"cannot import name {alias.name!r} from {module!r}") from None
     return files
+
+
+def _check_loaded_names(module: str, names: list[str]) -> None:
+    """Checks names against a module that is loaded already. A package may have further modules."""
+    loaded = sys.modules.get(module)
+    if loaded is None or hasattr(loaded, "__path__"):
+        return
+
+    for name in names:
+        if name != "*" and not hasattr(loaded, name):
+            raise ImportError(f"cannot import name {name!r} from {module!r}")
 
 
 def _may_define(source: Path | None, name: str) -> bool:

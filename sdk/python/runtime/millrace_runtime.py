@@ -139,10 +139,10 @@ def _load() -> Application:
 
     import app
 
-    found = [value for value in vars(app).values() if isinstance(value, Application)]
+    found = {value for value in vars(app).values() if isinstance(value, Application)}
     if len(found) != 1:
         raise ValueError(f"app.py has {len(found)} functions marked with @application, but needs exactly one")
-    return found[0]
+    return found.pop()
 
 
 class Functions:
