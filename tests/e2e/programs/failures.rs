@@ -57,7 +57,11 @@ fn traps_loops_and_foreign_imports_are_named() -> Result<()> {
         shell.write("bad.wasm", wat::parse_str(format!("(module {module})"))?)?;
         shell.fails("millrace run bad.wasm --from in", expected)?;
     }
-    Ok(())
+
+    shell.write("in", RECORDS)?;
+    shell.write("idle.wasm", wat::parse_str(r#"(module (func (export "_start")))"#)?)?;
+    shell
+        .fails("millrace run idle.wasm -D execution.failed-records=skip --from in --key k", "before it read any record")
 }
 
 #[test]

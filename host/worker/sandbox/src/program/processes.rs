@@ -88,7 +88,7 @@ impl Processes {
         &self,
         exit: Exit,
         command: &ProgramCommand,
-        has_read_all: bool,
+        has_read_enough: bool,
         stdout: &[u8],
     ) -> Result<(), GuestError> {
         let circumstances = Circumstances { refusal: exit.refusal, panic: None };
@@ -104,13 +104,11 @@ impl Processes {
         let mut failure = match status {
             Ok(status) if status != 0 && !is_accepted(status) => {
                 let could_be_grep =
-                    status == 1 && command.must_read_all && has_read_all && is_quiet && stdout.is_empty();
+                    status == 1 && command.must_read_all && has_read_enough && is_quiet && stdout.is_empty();
                 let hint = if could_be_grep && self.program.has_exit_statuses() { STATUS_ONE_HINT } else { "" };
                 explain_returned(format!("the program exited with status {status}{hint}"), &circumstances)
             }
-            Ok(_) if command.must_read_all && !has_read_all => {
-                explain_returned(UNREAD_INPUT.to_owned(), &circumstances)
-            }
+            Ok(_) if !has_read_enough => explain_returned(UNREAD_INPUT.to_owned(), &circumstances),
             Ok(_) => return Ok(()),
             Err(error) => explain(&error, &circumstances),
         };
@@ -168,7 +166,11 @@ impl ProgramRunner for Processes {
                     is_one_record && process.pipes.has_read() && matches!(process.pipes.available_bytes(), Some(0 | 1));
                 let only_complains = output.is_empty() && !self.stderr.is_empty();
                 let has_read_all = process.pipes.has_read_end() || (has_read_record && !only_complains);
-                if let Err(mut failure) = self.check_exit(exit, command, has_read_all, &output) {
+
+                // The adapter notices missing answers itself, but would blame a record that the program never saw.
+                let has_read_enough =
+                    if command.must_read_all { has_read_all } else { process.pipes.has_read() || only_closes };
+                if let Err(mut failure) = self.check_exit(exit, command, has_read_enough, &output) {
                     if failure.kind == GuestErrorKind::Returned && !process.pipes.has_read() {
                         failure.kind = GuestErrorKind::Startup;
                     }
