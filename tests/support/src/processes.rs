@@ -11,6 +11,7 @@ use crate::jobs::Jobs;
 use crate::process::{PATIENCE, POLL, Process};
 use crate::{repository, wait};
 use millrace_test_servers::free_address;
+use millrace_types::ExecutionState;
 
 /// JobManagers and TaskManagers; killed when dropped.
 pub struct Processes {
@@ -272,6 +273,11 @@ impl Processes {
     async fn found_running(&self, job: &str) -> Result<Option<usize>> {
         for vertex in &self.jobs.client.job(job).await?.vertices {
             for subtask in self.jobs.client.vertex(job, &vertex.id).await?.subtasks {
+                // Losing a finished subtask restarts nothing.
+                if subtask.status == ExecutionState::Finished {
+                    continue;
+                }
+
                 // A TaskManager that was declared lost comes back under a new id, which has its process id too.
                 let id = &subtask.taskmanager_id;
                 let runs_it = |process: &Process| {
