@@ -14,6 +14,12 @@ final class KeyCache {
     /** Decoded values take about this many times the size of their JSON. */
     private static final int DECODED_FACTOR = 8;
 
+    /** Beyond this size, the cache costs the collector more than it saves in decoding. */
+    private static final long CHEAP_BYTES = 4 << 20;
+
+    /** The excess counts this many more times, so that the core soon stops adding keys. */
+    private static final int EXCESS_FACTOR = 7;
+
     final ArrayList<KeyEntry> entries = new ArrayList<>();
 
     /** The size of the JSON that was last read or written for the states of all entries. */
@@ -56,6 +62,11 @@ final class KeyCache {
      */
     long heapBytes() {
         return DECODED_FACTOR * jsonBytes + (long) ENTRY_BYTES * entries.size();
+    }
+
+    /** Returns the size by which the core limits the cache. */
+    long reportedBytes() {
+        return heapBytes() + EXCESS_FACTOR * Math.max(0, heapBytes() - CHEAP_BYTES);
     }
 
     void resize(StoredValue.Slot slot, int bytes) {

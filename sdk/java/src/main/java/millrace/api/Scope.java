@@ -144,7 +144,7 @@ final class Scope implements TimerService {
             batch.field("timers");
             batch.value(timers);
         }
-        batch.field("namedBytes").append(cache.heapBytes()).append('}');
+        batch.field("namedBytes").append(cache.reportedBytes()).append('}');
     }
 
     <T> T record() {

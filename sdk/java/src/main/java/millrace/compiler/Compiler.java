@@ -131,7 +131,7 @@ public final class Compiler {
                                                     references)))
                             .setStrict(true)
                             .build();
-            vm.setOptimizationLevel(TeaVMOptimizationLevel.ADVANCED);
+            vm.setOptimizationLevel(TeaVMOptimizationLevel.FULL);
             Properties properties = new Properties();
             properties.setProperty("java.util.Locale.default", "en_US");
             vm.setProperties(properties);
