@@ -119,7 +119,7 @@ public final class WindowedStream<T, K, W> implements Aggregations<T> {
                     if (batch.isChecked() && defaults.hasChangedPart(initial)) {
                         throw new IllegalStateException(
                                 "createAccumulator() returned a shared object that another window"
-                                    + " has changed: return a new object or a copy");
+                                        + " has changed: return a new object or a copy");
                     }
                     return function.add(record, initial);
                 };

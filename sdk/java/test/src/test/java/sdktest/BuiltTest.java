@@ -101,7 +101,7 @@ class BuiltTest {
                             "cannot read the resource \"sdktest/Platform.class\"",
                             "WebAssembly has no files",
                             "this needs java.lang.Character$UnicodeScript.forName, which"
-                                + " WebAssembly lacks",
+                                    + " WebAssembly lacks",
                             "cannot read the resource \"sdktest\""),
                     Set.copyOf(rows.get("refused")));
             assertEquals(
