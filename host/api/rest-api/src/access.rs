@@ -146,9 +146,12 @@ pub struct TokenList {
 pub struct NewTenant {
     /// At most 40 lower-case letters, digits and `-`, beginning with a letter.
     pub name: String,
+    /// Its limits, which override the cluster's default quotas. `null` removes a default.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub quotas: BTreeMap<Quota, Option<u64>>,
 }
 
-/// A tenant.
+/// `GET /tenants/:tenant`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub struct TenantInfo {
@@ -171,6 +174,17 @@ pub struct TenantInfo {
 pub struct TenantChange {
     /// Refuses the tenant's tokens, and stops its jobs with savepoints. Its data stays.
     pub suspended: bool,
+    /// With `"suspended": false`, also resumes the named jobs that the suspension stopped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub resume_jobs: bool,
+}
+
+/// `PATCH /tenants/:tenant`.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub struct TenantChanged {
+    /// The named jobs that are being resumed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub resumed: Vec<String>,
 }
 
 /// A tenant that was removed, and has left data or usage.
@@ -212,6 +226,9 @@ pub struct TenantList {
     /// Removed tenants that have left data or usage.
     #[serde(default)]
     pub removed: Vec<RemovedTenant>,
+    /// Number of tenants that match the search on all pages, including removed ones.
+    #[serde(default)]
+    pub total: u64,
 }
 
 /// A job and its owner.

@@ -17,6 +17,7 @@ mod files;
 mod group;
 mod job_details;
 mod jobs;
+mod logs;
 mod metrics;
 mod peek;
 mod plan;
@@ -34,8 +35,8 @@ mod vertices;
 
 pub use access::{
     ClusterJobs, NewTenant, NewToken, ProviderCode, ProviderInfo, ProviderRedirect, ProviderSignIn, RemovedTenant,
-    SessionInfo, SignIn, TenantChange, TenantGrants, TenantInfo, TenantJob, TenantList, TenantRemoval, TokenCreated,
-    TokenInfo, TokenList, TokensRevoked,
+    SessionInfo, SignIn, TenantChange, TenantChanged, TenantGrants, TenantInfo, TenantJob, TenantList, TenantRemoval,
+    TokenCreated, TokenInfo, TokenList, TokensRevoked,
 };
 pub use alerts::{AlertInfo, AlertList, Webhook};
 pub use applications::{
@@ -63,6 +64,7 @@ pub use job_details::{
     ExceptionEntry, ExceptionHistory, ExecutionConfig, IoFigures, JobConfig, JobDetails, JobExceptions, VertexSummary,
 };
 pub use jobs::{JobIdWithStatus, JobList, JobStatusInfo, JobSummary, JobsOverview, TaskCounts};
+pub use logs::{ClusterFailures, DeploymentLog, JobFailure};
 pub use metrics::{
     AggregatedMetric, AttemptAccumulators, DataWarning, FlameGraph, FlameNode, JobAccumulators, MirroredState,
     MirroredTable, SubtaskAccumulators, SubtaskBackpressure, SubtasksAccumulators, UserAccumulator, VertexAccumulators,
@@ -91,7 +93,9 @@ pub use state::{JsonText, KeySize, StateReport, StatefulOperator};
 pub use streams::{Appended, StreamInfo, StreamList, StreamSettings};
 pub use tables::{CatalogList, CatalogObject, ObjectKind, TableChange, TableInfo, TableJob, TableList, TableStatus};
 pub use upgrades::{UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest};
-pub use usage::{ClusterUsage, JobUsage, MonthUsage, QuotaList, QuotaUse, TenantUsage, UsedAmounts};
+pub use usage::{
+    ClusterUsage, DailyUsage, DayUsage, JobUsage, MonthUsage, NameUsage, QuotaList, QuotaUse, TenantUsage, UsedAmounts,
+};
 pub use vertices::{
     Aggregate, SubtaskAttempts, SubtaskDetails, SubtaskTimes, VertexDetails, VertexFigures, VertexSubtaskTimes,
     VertexTaskManager, VertexTaskManagers,

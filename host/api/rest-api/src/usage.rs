@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::TenantGrants;
 
-/// Resources used in a month or by a job.
+/// Resources used in a period or by a job.
 #[derive(Debug, Clone, Copy, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub struct UsedAmounts {
@@ -38,9 +38,12 @@ pub struct UsedAmounts {
     /// Streams, in GiB-hours.
     #[serde(default)]
     pub stream_gib_hours: f64,
-    /// Time that the compiler took for uploads.
+    /// Elapsed time that the compiler took for uploads.
     #[serde(default)]
     pub compile_seconds: f64,
+    /// CPU time that the compiler used for uploads.
+    #[serde(default)]
+    pub compile_processor_seconds: f64,
 }
 
 /// Resources used in a month.
@@ -53,11 +56,11 @@ pub struct MonthUsage {
     pub used: UsedAmounts,
 }
 
-/// Resources used by a job. The entry is removed when the job leaves the history.
+/// Resources used by a job.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub struct JobUsage {
-    /// The job.
+    /// The job. Empty in the row for jobs that have left the history, and for usage outside jobs.
     pub jid: String,
     /// Its name.
     pub name: String,
@@ -76,7 +79,7 @@ pub struct TenantUsage {
     pub removed_at: Option<u64>,
     /// Usage by month, the newest last.
     pub months: Vec<MonthUsage>,
-    /// Usage by job.
+    /// Usage by job. These rows have the same sum as the months.
     pub jobs: Vec<JobUsage>,
 }
 
@@ -86,6 +89,38 @@ pub struct TenantUsage {
 pub struct ClusterUsage {
     /// All tenants, also removed ones whose usage was not deleted.
     pub tenants: Vec<TenantUsage>,
+    /// Number of tenants that match the search on all pages.
+    #[serde(default)]
+    pub total: u64,
+}
+
+/// `GET /tenants/:tenant/usage/days`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct DailyUsage {
+    /// The tenant.
+    pub tenant: String,
+    /// Those of the last 62 days that have usage, the newest last.
+    pub days: Vec<DayUsage>,
+}
+
+/// Resources used on a day.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct DayUsage {
+    /// The day in UTC: `2026-12-31`.
+    pub day: String,
+    /// The sum of all names.
+    pub used: UsedAmounts,
+    /// Usage by name.
+    pub names: Vec<NameUsage>,
+}
+
+/// Resources used by all jobs of one name.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct NameUsage {
+    /// The name of the deployment or job. Empty for usage outside jobs, such as storage and compilation.
+    pub name: String,
+    /// The resources used.
+    pub used: UsedAmounts,
 }
 
 /// A quota beside its use.
