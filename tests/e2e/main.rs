@@ -15,6 +15,7 @@ mod parsers;
 mod programs;
 mod repository;
 mod rest;
+mod scale;
 mod sql;
 mod state;
 mod streams;

@@ -130,6 +130,18 @@ impl Process {
         Ok(line.trim().trim_end_matches(" kB").parse::<u64>()? * 1024)
     }
 
+    /// Returns the CPU time that it has used, without that of its children. The resolution is 10 ms.
+    pub fn cpu_time(&self) -> Result<Duration> {
+        const TICK: Duration = Duration::from_millis(10);
+
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.id()))?;
+        let (_, after_name) = stat.rsplit_once(") ").context("no process name")?;
+        let mut fields = after_name.split(' ').skip(11);
+        let user_ticks: u32 = fields.next().context("no user time")?.parse()?;
+        let system_ticks: u32 = fields.next().context("no system time")?.parse()?;
+        Ok(TICK * (user_ticks + system_ticks))
+    }
+
     pub fn is_alive(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
     }
