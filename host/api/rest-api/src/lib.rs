@@ -21,6 +21,7 @@ mod logs;
 mod metrics;
 mod peek;
 mod plan;
+mod previews;
 mod processes;
 mod rescaling;
 mod runtimes;
@@ -72,6 +73,7 @@ pub use metrics::{
 };
 pub use peek::{PeekedRecord, PeekedRecords};
 pub use plan::{JobPlan, OperatorKind, PlanChain, PlanInput, PlanNode, PlanOperator, PlanResponse};
+pub use previews::{OutputDifference, PreviewVerdict, SinkOutput, SourceSample, TestResult, VersionPreview};
 pub use processes::{
     ClientHeartbeat, ConfigEntry, DataSets, EnvironmentInfo, JvmInfo, LogInfo, LogList, LogUrl, ProfileList,
     ThreadDump, ThreadInfo,
