@@ -25,6 +25,9 @@ pub struct BundleFile {
     pub uploaded: u64,
     /// Its entry point: the component with the builder.
     pub entry: Vec<EntryPoint>,
+    /// The unfinished jobs that run it. Millrace extension.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub jobs: Vec<String>,
 }
 
 /// An entry point of a bundle.

@@ -6,7 +6,7 @@ use millrace_types::{ExecutionState, JobStatus};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::JobPlan;
+use crate::{DeploymentName, JobPlan};
 
 /// `GET /jobs/:jobid`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -52,6 +52,12 @@ pub struct JobDetails {
     /// What the job is waiting for, if anything. Millrace extension.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub waiting_for: Option<String>,
+    /// The upload that it runs. Millrace extension.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub jar_id: Option<String>,
+    /// The named job that it belongs to, if any. Millrace extension.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub deployment: Option<DeploymentName>,
 }
 
 /// A vertex in a job's details.

@@ -12,6 +12,7 @@ pub mod cells;
 mod checkpoints;
 mod cluster;
 mod declarations;
+mod deployments;
 mod failed_records;
 mod files;
 mod group;
@@ -58,6 +59,10 @@ pub use cluster::{
     TaskManagerDetails, TaskManagerFigures, TaskManagerInfo, TaskManagerList,
 };
 pub use declarations::{DeclarationPlan, DeclarationRequest, DeclaredJob, DeclaredJobs, DeclaredVersion};
+pub use deployments::{
+    DeploymentChange, DeploymentInfo, DeploymentList, DeploymentName, DeploymentStatus, DeploymentVersion,
+    DeploymentVersions, RollbackRequest, VersionOutcome,
+};
 pub use failed_records::{FailedRecord, FailedRecords, RecordContent};
 pub use files::{FileInfo, FileList, SavepointInfo, SavepointList, SecretInfo, SecretList};
 pub use group::{GroupInfo, MemberInfo, NewAddresses, NewMember};
