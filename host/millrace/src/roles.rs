@@ -26,7 +26,6 @@ pub(crate) use members::parse_addresses;
 use millrace_types::{LogTail, Timestamp};
 pub(crate) use native::worker_options;
 pub(crate) use own_key::KEY_FILE;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
@@ -38,8 +37,9 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs a role to its end on the control plane threads.
 fn block_on<T>(role: impl Future<Output = Result<T>>) -> Result<T> {
-    limit_heaps();
-    allow_open_files();
+    millrace_os::memory::limit_heaps();
+    // Each file of state on disk stays open.
+    millrace_os::process::raise_open_file_limit();
     start_logging();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(CONTROL_THREADS)
@@ -54,49 +54,6 @@ fn block_on<T>(role: impl Future<Output = Result<T>>) -> Result<T> {
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     outcome
 }
-
-/// Raises the limit on open files, which is often only 1,024. Each file of state on disk stays open.
-fn allow_open_files() {
-    const OPEN_FILES_MAX: u64 = 262_144;
-
-    let limit = getrlimit(Resource::Nofile);
-    let allowed = limit.maximum.unwrap_or(u64::MAX).min(OPEN_FILES_MAX);
-    let current = limit.current.map(|current| current.max(allowed));
-    let _optional = setrlimit(Resource::Nofile, Rlimit { current, ..limit });
-}
-
-/// Limits glibc's malloc arenas. By default nearly every thread gets its own arena. After large blocks are freed, the
-/// arenas also hold blocks of up to 32 MiB. A process with large state then uses up to twice the memory.
-#[cfg(all(target_os = "linux", target_env = "gnu"))]
-fn limit_heaps() {
-    /// Minimum size of blocks that are returned to the system when they are freed, in bytes. Checkpoints use such
-    /// blocks.
-    const LARGE_BLOCK_BYTES: libc::c_int = 256 * 1024;
-    /// Maximum free memory at the end of a heap, in bytes.
-    const FREE_BYTES_MAX: libc::c_int = 4 * 1024 * 1024;
-
-    // The user has configured the allocator.
-    if std::env::vars_os().any(|(name, _)| name.to_string_lossy().starts_with("MALLOC_")) {
-        return;
-    }
-    let heaps = libc::c_int::try_from(machine::cores().max(2)).unwrap_or(libc::c_int::MAX);
-    let limits = [
-        (libc::M_ARENA_MAX, heaps),
-        (libc::M_MMAP_THRESHOLD, LARGE_BLOCK_BYTES),
-        (libc::M_TRIM_THRESHOLD, FREE_BYTES_MAX),
-    ];
-    for (limit, value) in limits {
-        #[expect(unsafe_code, reason = "only C has a function for it")]
-        // SAFETY: `mallopt` only sets an allocator parameter, and this process has no other threads yet.
-        unsafe {
-            libc::mallopt(limit, value);
-        }
-    }
-}
-
-/// Other allocators do not need limits.
-#[cfg(not(all(target_os = "linux", target_env = "gnu")))]
-fn limit_heaps() {}
 
 /// Starts logging to standard error. Standard output is reserved for output that scripts read.
 fn start_logging() {

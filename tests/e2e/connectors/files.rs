@@ -8,11 +8,11 @@ use anyhow::{Context, Result, ensure};
 use millrace_tests::cluster::{Cluster, Run};
 use millrace_tests::fuzz_targets::FuzzTarget;
 use millrace_tests::native_bundle::write_bundle;
+use millrace_tests::process::set_limit;
 use millrace_tests::rows::sorted_rows;
 use millrace_tests::{checkpoints, fuzz_files, wait};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
 const RESTARTING: [(&str, &str); 4] = [
     ("execution.checkpointing.interval", "100 ms"),
@@ -103,8 +103,7 @@ async fn a_monitored_folder_has_more_files_than_a_process_may_open_and_a_drain_r
         fs::write(folder.join("in").join(row), format!("{row}\n{last}"))?;
     }
     let cluster = Cluster::start(folder, &["--slots", "2"])?;
-    let limit = Rlimit { current: Some(1_024), maximum: Some(1_024) };
-    prlimit(Pid::from_raw(cluster.process_id().try_into()?), Resource::Nofile, limit)?;
+    set_limit(cluster.process_id(), "--nofile=1024")?;
     let bundle = copying(folder, &["in"], ", monitor-interval = \"200 ms\"", "")?;
     let options = vec![RESTARTING[0], ("restart-strategy.type", "none")];
     let run = Run { parallelism: 2, options, ..Run::default() };

@@ -31,7 +31,7 @@ const FORBIDDEN: [&str; 10] =
 
 /// The layers, bottom up. A crate may use those of lower layers.
 const LAYERS: [&[&str]; 11] = [
-    &["types", "tls", "http", "inspect", "formats", "postgres-calls", "sql-catalog"],
+    &["types", "os", "tls", "http", "inspect", "formats", "postgres-calls", "sql-catalog"],
     &["graph", "wire", "protocol", "rest-api", "kafka"],
     &["job-core", "resource-core", "metadata-core", "task-core"],
     &["state", "storage", "metadata", "network", "sandbox", "connector-api", "postgres-port", "table-core"],
@@ -136,6 +136,37 @@ fn every_native_crate_is_in_a_layer() -> Result<()> {
             assert!(LAYERS.iter().any(|layer| layer.contains(&name)), "{name} is in no layer");
         }
     }
+    Ok(())
+}
+
+/// Code that selects a system, does not compile for macOS, or behaves differently there.
+const SYSTEM_SPECIFIC: [&str; 15] = [
+    r#""/(proc|sys)[/"]"#,
+    "target_(os|env|vendor|family)",
+    "os::(linux|macos)",
+    "libc::",
+    "pidfd_",
+    "prlimit",
+    "fadvise",
+    "fallocate",
+    "statfs",
+    "mknod",
+    "sched_[gs]et",
+    "setpriority",
+    "death_signal",
+    "set_tcp_user_timeout",
+    "Resource::As",
+];
+
+#[test]
+fn only_one_crate_depends_on_the_operating_system() -> Result<()> {
+    let mut grep = Command::new("grep");
+    grep.current_dir(repository::root());
+    grep.args(["-rnE", "--include=*.rs", "--include=Cargo.toml", "--exclude-dir=os", "--exclude-dir=tests"]);
+    let output = grep.arg(SYSTEM_SPECIFIC.join("|")).args(GROUPS).arg("host/millrace").output()?;
+
+    ensure!(output.stderr.is_empty(), "{}", String::from_utf8(output.stderr)?);
+    ensure!(output.stdout.is_empty(), "move this code to host/common/os:\n{}", String::from_utf8(output.stdout)?);
     Ok(())
 }
 

@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use millrace_test_servers::bound_to_this_thread;
-use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
 use crate::repository;
 
@@ -200,10 +199,8 @@ impl Process {
 
     /// Limits the size of each of its files in bytes, as a full disk would; `None` removes the limit.
     pub fn limit_files(&self, bytes: Option<u64>) -> Result<()> {
-        let pid = i32::try_from(self.id()).ok().and_then(Pid::from_raw).context("a process id")?;
-        let limits = Rlimit { current: bytes, maximum: None };
-        prlimit(Some(pid), Resource::Fsize, limits).context("the file sizes of a process could not be limited")?;
-        Ok(())
+        let soft = bytes.map_or("unlimited".to_owned(), |bytes| bytes.to_string());
+        set_limit(self.id(), &format!("--fsize={soft}:unlimited"))
     }
 
     fn signal(&self, signal: &str) -> Result<()> {
@@ -244,4 +241,11 @@ fn secrets_of<'a>(values: impl Iterator<Item = &'a str>) -> Vec<String> {
         (is_secret && !value.is_empty()).then(|| value.to_owned())
     };
     values.filter_map(secret).collect()
+}
+
+/// Changes a resource limit of a running process. `limit` is an option of Linux's `prlimit`, such as `--nofile=1024`.
+pub fn set_limit(process_id: u32, limit: &str) -> Result<()> {
+    let status = Command::new("prlimit").arg(format!("--pid={process_id}")).arg(limit).status();
+    ensure!(status.context("cannot run prlimit")?.success(), "prlimit {limit} failed");
+    Ok(())
 }

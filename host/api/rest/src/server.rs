@@ -54,7 +54,7 @@ impl axum::serve::Listener for Connections {
 async fn listen(address: &str) -> std::io::Result<TcpListener> {
     let listener = TcpListener::bind(address).await?;
     // Connections inherit it.
-    SockRef::from(&listener).set_tcp_user_timeout(Some(UNREAD_MAX))?;
+    millrace_os::sockets::set_user_timeout(&listener, UNREAD_MAX)?;
     Ok(listener)
 }
 

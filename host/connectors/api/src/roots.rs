@@ -14,7 +14,6 @@ use std::sync::Arc;
 
 use millrace_protocol::OwnFolder;
 use millrace_types::TenantId;
-use rustix::fd::{AsRawFd, OwnedFd};
 use rustix::fs::{Mode, OFlags};
 
 use crate::ConnectorError;
@@ -293,13 +292,17 @@ impl FileRoots {
         } else {
             ("open", Mode::empty())
         };
-        let fd: OwnedFd = rustix::fs::open(path, flags | OFlags::CLOEXEC, mode)
+        let file = rustix::fs::open(path, flags | OFlags::CLOEXEC, mode)
+            .map(File::from)
             .map_err(|errno| ConnectorError::io(action, path)(errno.into()))?;
-        let opened = Path::new("/proc/self/fd").join(fd.as_raw_fd().to_string()).read_link();
-        // Without /proc, checks the path itself again. This still narrows the race window.
-        let opened = opened.or_else(|_| path.canonicalize()).map_err(ConnectorError::io(action, path))?;
+
+        let opened = match millrace_os::files::path_of(&file) {
+            Some(reported) => reported,
+            // Checking the path itself again still narrows the race window.
+            None => path.canonicalize().map_err(ConnectorError::io(action, path))?,
+        };
         if self.covers(&opened) {
-            return Ok(File::from(fd));
+            return Ok(file);
         }
         if flags.contains(OFlags::CREATE) {
             // The file was just created, through a folder that was swapped for a link.
@@ -433,7 +436,7 @@ mod tests {
     fn pipes_and_folders_are_refused_without_waiting() {
         let temp = tempfile::tempdir().unwrap();
         let pipe = temp.path().join("pipe");
-        rustix::fs::mknodat(rustix::fs::CWD, &pipe, rustix::fs::FileType::Fifo, Mode::RUSR | Mode::WUSR, 0).unwrap();
+        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
         for path in [&pipe, &temp.path().to_path_buf()] {
             assert!(matches!(FileRoots::unrestricted().open_file(path), Err(ConnectorError::Path { .. })));
         }

@@ -68,13 +68,5 @@ pub(crate) fn slots(configuration: &Configuration) -> Result<u32> {
 
 /// Makes the system send this process SIGINT when its parent exits.
 pub(super) fn end_with(parent: u32) -> Result<()> {
-    use rustix::process::{Signal, getppid, set_parent_process_death_signal};
-    set_parent_process_death_signal(Some(Signal::INT)).context("--end-with")?;
-    // The parent may have exited before the signal was set up.
-    let present = getppid().and_then(|pid| u32::try_from(pid.as_raw_pid()).ok());
-    anyhow::ensure!(
-        present == Some(parent),
-        "--end-with {parent}: that process is not the parent of this one, or has exited"
-    );
-    Ok(())
+    millrace_os::process::end_with_parent(parent).with_context(|| format!("--end-with {parent}"))
 }

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use millrace_jobmanager::{JobManagerOptions, ResourceDriver, WorkerOptions};
 use millrace_platforms::processes::{MemberSupervisor, ProcessDriver, ProcessOptions};
 use millrace_platforms::yarn::YarnDriver;
@@ -25,10 +25,18 @@ const NOT_INHERITED: [&str; 8] = [
     config::DRIVER,
 ];
 
-/// Applies `--native` as an option.
+/// Applies `--native` as an option, and checks that this system supports the driver.
 pub(crate) fn set_driver(configuration: &mut Configuration, options: &JobManagerArgs) -> Result<()> {
     if options.native {
         configuration.set(config::DRIVER, config::PROCESS_DRIVER.to_owned(), "--native")?;
+    }
+
+    if configuration.text(config::DRIVER) == config::PROCESS_DRIVER && !millrace_os::is_linux() {
+        bail!(
+            "--native ({}={}) requires Linux: use `millrace standalone`, or start each `millrace taskmanager` yourself",
+            config::DRIVER,
+            config::PROCESS_DRIVER
+        );
     }
     Ok(())
 }

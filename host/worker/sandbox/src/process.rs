@@ -1,39 +1,7 @@
-//! The resources that this process uses, guests included. Values that the machine does not report are 0.
+//! The processor load of this process, guests included.
 
-use std::fs;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
-
-use rustix::time::{ClockId, clock_gettime};
-
-/// Resource usage of this process.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct ProcessUse {
-    /// Processor time of all its threads, in nanoseconds.
-    pub cpu_ns: u64,
-    /// Resident memory, in bytes.
-    pub resident_bytes: u64,
-    pub threads: u64,
-    /// Open files and sockets.
-    pub open_files: u64,
-    /// Maximum number of open files and sockets.
-    pub open_files_max: u64,
-}
-
-/// Returns the current resource usage of this process.
-pub fn process_use() -> ProcessUse {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let limits = fs::read_to_string("/proc/self/limits").unwrap_or_default();
-    let cpu = clock_gettime(ClockId::ProcessCPUTime);
-    let cpu_ns = u64::try_from(cpu.tv_sec).unwrap_or(0) * 1_000_000_000 + u64::try_from(cpu.tv_nsec).unwrap_or(0);
-    ProcessUse {
-        cpu_ns,
-        resident_bytes: number_after(&status, "VmRSS:").saturating_mul(1024),
-        threads: number_after(&status, "Threads:"),
-        open_files: fs::read_dir("/proc/self/fd").map_or(0, |files| files.count() as u64),
-        open_files_max: number_after(&limits, "Max open files"),
-    }
-}
 
 /// Measures the process's load between samples. Cheap to clone; all clones share one state.
 #[derive(Debug, Clone, Default)]
@@ -69,29 +37,5 @@ impl ProcessLoad {
             }
         }
         last.millionths
-    }
-}
-
-/// Returns the first number after `name`, at the start of a line, as in `VmRSS: 16384 kB`.
-fn number_after(text: &str, name: &str) -> u64 {
-    let line = text.lines().find_map(|line| line.strip_prefix(name));
-    line.and_then(|rest| rest.split_whitespace().next()).and_then(|number| number.parse().ok()).unwrap_or(0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn figures_are_found_by_name() {
-        let text = "Threads:\t12\nVmRSS:     512 kB\nMax open files            1024      4096      files\n";
-        let found = ["Threads:", "VmRSS:", "Max open files", "VmSwap:"].map(|name| number_after(text, name));
-        assert_eq!(found, [12, 512, 1024, 0]);
-    }
-
-    #[test]
-    fn this_process_uses_something() {
-        let found = process_use();
-        assert!(found.resident_bytes > 0 && found.threads > 0 && found.open_files > 0, "{found:?}");
     }
 }

@@ -20,7 +20,6 @@ mod handle;
 mod inquiry;
 mod leaders;
 mod log;
-mod machine;
 mod metrics;
 mod options;
 mod peek;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_network::{BufferBudget, Exchange};
+use millrace_os::memory;
 use millrace_protocol::{
     Draining, SlotRequest, TaskDeployment, TaskManagerHeartbeat, TaskManagerRegistration, TaskReport, TaskStats,
     ToJobManager, ToTaskManager,
@@ -23,7 +24,6 @@ use crate::gauges::Gauges;
 use crate::handle::{Inbound, Inner, TaskManagerHandle};
 use crate::inquiry::LiveTasks;
 use crate::log::TaskLogs;
-use crate::machine;
 use crate::options::TaskManagerOptions;
 use crate::prefetch::Prefetches;
 use crate::run::{CacheSpace, TaskEnvironment, task_report};
@@ -83,7 +83,7 @@ impl TaskManager {
         let data = link.as_ref().map(|link| link.plane.clone());
         let stale = StaleCounts::default();
         let live = LiveTasks::default();
-        let in_memory_max = machine::state_bytes_max();
+        let in_memory_max = state_bytes_max();
         let disk = disk_options(&options)?;
         let environment = TaskEnvironment {
             id: options.id.clone(),
@@ -129,7 +129,7 @@ impl TaskManager {
             prefetches,
             claim_until: Some(Instant::now() + CLAIM_TIMEOUT),
             usage: UsageMeter::new(),
-            memory_bytes: machine::memory_bytes(),
+            memory_bytes: memory::machine_bytes(),
             options,
         };
         tokio::spawn(async move {
@@ -232,7 +232,7 @@ impl TaskManager {
         };
         self.outbox.push_back(ToJobManager::Heartbeat(heartbeat));
         if report_is_due {
-            self.memory_bytes = machine::memory_bytes();
+            self.memory_bytes = memory::machine_bytes();
             self.charge_slots();
             self.tasks.take_usage().for_each(|(job, used)| self.usage.add(job, used));
             self.outbox.extend(self.usage.report());
@@ -316,7 +316,7 @@ impl TaskManager {
             if self.slots.granted().next().is_none() {
                 self.options.drain.set_has_slots_granted(false);
                 // Releasing memory can block allocations, but no task runs here now.
-                tokio::task::spawn_blocking(machine::release_free_memory);
+                tokio::task::spawn_blocking(memory::release_free);
             }
         }
     }
@@ -359,6 +359,15 @@ impl TaskManager {
         };
         self.outbox.push_back(ToJobManager::TaskReport(report));
         self.free_if_unused(allocation);
+    }
+}
+
+/// Returns the hard limit of a task's state in memory, in bytes. Options cannot raise it: if the process runs out of
+/// memory, the system kills it and the user gets no error message.
+fn state_bytes_max() -> u64 {
+    match memory::machine_bytes() {
+        (0, _) => u64::MAX,
+        (total, _) => total / 4 * 3,
     }
 }
 

@@ -18,10 +18,6 @@ const CHECK_BYTES: usize = 1024 * 1024;
 /// Number of bytes requested from S3 at once. An object up to this size is kept in memory while it is open.
 const FETCH_BYTES: u64 = 8 * 1024 * 1024;
 
-/// Linux's numbers for NFS, SMB2, CIFS, FUSE, Ceph, Lustre, GPFS and 9P.
-const NETWORK_FILE_SYSTEMS: [u32; 8] =
-    [0x6969, 0xfe53_4d42, 0xff53_4d42, 0x6573_5546, 0x00c3_6400, 0x0bd0_0bd0, 0x4750_4653, 0x0102_1997];
-
 /// An open file.
 #[derive(Debug)]
 pub struct RangedFile {
@@ -95,7 +91,7 @@ impl RangedFile {
     /// Returns whether a read may wait for another machine. Blocks.
     pub fn is_on_network(&self) -> bool {
         let Content::File(file) = &self.content else { return false };
-        rustix::fs::fstatfs(file).is_ok_and(|system| NETWORK_FILE_SYSTEMS.contains(&(system.f_type as u32)))
+        millrace_os::files::is_on_network(file)
     }
 
     /// Returns the file's length in bytes.

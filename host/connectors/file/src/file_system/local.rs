@@ -2,7 +2,6 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::num::NonZeroU64;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -216,14 +215,12 @@ impl Upload for LocalUpload {
         }
         let before = self.staged.bytes / WRITE_BACK_BYTES;
         self.staged.bytes += bytes.len() as u64;
-        let passed = NonZeroU64::new((self.staged.bytes / WRITE_BACK_BYTES - before) * WRITE_BACK_BYTES);
+        let after = self.staged.bytes / WRITE_BACK_BYTES;
         let (path, file) = self.file()?;
         file.write_all(bytes).map_err(ConnectorError::io("write", path))?;
-        // This advice has Linux begin to write, so that a checkpoint does not wait for the whole file.
-        if passed.is_some() {
-            let _only_advice =
-                rustix::fs::fadvise(&*file, before * WRITE_BACK_BYTES, passed, rustix::fs::Advice::DontNeed);
-        }
+
+        // Otherwise a checkpoint would wait for the whole file to reach the disk.
+        millrace_os::files::start_write_back(file, before * WRITE_BACK_BYTES..after * WRITE_BACK_BYTES);
         Ok(())
     }
 

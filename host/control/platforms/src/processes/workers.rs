@@ -7,8 +7,8 @@ use std::process::Child;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use millrace_os::process_table::{self, Pid, Signal};
 use millrace_resource_core::WorkerId;
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
 use crate::processes::folders::Folders;
 use crate::processes::table;
@@ -46,14 +46,14 @@ impl Workers {
 
     /// Starts to watch a child.
     pub(super) fn started(&self, worker: WorkerId, child: Child) -> io::Result<()> {
-        match pidfd_open(Pid::from_child(&child), PidfdFlags::empty()) {
+        match process_table::open(Pid::from_child(&child)) {
             Ok(handle) => {
                 self.running().insert(worker, Running { handle, child: Some(child), kill_at: None });
                 Ok(())
             }
             Err(error) => {
                 end(child);
-                Err(error.into())
+                Err(error)
             }
         }
     }
@@ -89,7 +89,7 @@ impl Workers {
         let mut running = self.running();
         let Some(process) = running.get_mut(worker) else { return Ok(()) };
         if process.kill_at.is_none() {
-            process.signal(Signal::TERM)?;
+            process_table::signal(&process.handle, Signal::TERM)?;
             process.kill_at = Some(Instant::now() + STOP_GRACE);
         }
         Ok(())
@@ -104,14 +104,6 @@ impl Workers {
 }
 
 impl Running {
-    fn signal(&self, signal: Signal) -> io::Result<()> {
-        match pidfd_send_signal(&self.handle, signal) {
-            // `SRCH` means that the process has already exited.
-            Ok(()) | Err(rustix::io::Errno::SRCH) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
-    }
-
     /// Returns whether the process has ended. Reads a child's exit status, so that it leaves the process table.
     fn has_ended(&mut self, is_in_table: bool) -> bool {
         match self.child.as_mut().map(Child::try_wait) {
@@ -124,7 +116,7 @@ impl Running {
     fn kill_if_due(&mut self, worker: &WorkerId, now: Instant) {
         if self.kill_at.is_some_and(|at| at <= now) {
             tracing::warn!(%worker, "a TaskManager did not exit within {} s; killing it", STOP_GRACE.as_secs());
-            if let Err(error) = self.signal(Signal::KILL) {
+            if let Err(error) = process_table::signal(&self.handle, Signal::KILL) {
                 tracing::error!(%worker, %error, "a TaskManager could not be killed");
             }
             self.kill_at = Some(now + STOP_GRACE);

@@ -66,13 +66,15 @@ fn limit(request: &Request) -> Result<(), String> {
         (Resource::Core, 0, 0),
         // The soft limit's signal tells the parent what happened; the hard limit ends a child that ignores it.
         (Resource::Cpu, request.cpu_seconds_max, request.cpu_seconds_max.saturating_add(1)),
-        (Resource::As, request.address_space_bytes_max, request.address_space_bytes_max),
         (Resource::Fsize, request.artifact_bytes_max, request.artifact_bytes_max),
     ];
     for (resource, soft, hard) in limits {
         let limit = Rlimit { current: Some(soft), maximum: Some(hard) };
         setrlimit(resource, limit).map_err(|error| format!("the limit {resource:?} cannot be set: {error}"))?;
     }
+    millrace_os::memory::limit_address_space(request.address_space_bytes_max)
+        .map_err(|error| format!("its address space cannot be limited: {error}"))?;
+
     if request.niceness > 0 {
         nice(request.niceness).map_err(|error| format!("its priority cannot be lowered: {error}"))?;
     }

@@ -1,7 +1,7 @@
 //! Provides a component's machine code: from the disk cache if possible, and otherwise from a compile child.
 
 use std::fs::File;
-use std::os::fd::AsRawFd;
+use std::io::{self, Read, Seek};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -144,15 +144,25 @@ impl Loader {
 
     #[allow(unsafe_code, reason = "loading compiled code is unsafe by nature: it is as good as the file")]
     fn deserialize(&self, file: &File) -> Result<Component, ComponentError> {
-        // Wasmtime takes only a path. This one leads to the open file, even if another process has evicted it since.
-        let path = format!("/proc/self/fd/{}", file.as_raw_fd());
-
         // SAFETY: A compile child wrote the file: either just now, into this process's private directory, or earlier, in
         // which case `DiskCache::get` has verified it. Millrace never changes such a file. Only this process's user
         // could, and that user could also change the process itself.
-        let component = unsafe { Component::deserialize_file(&self.engine, path) };
+        let component = unsafe {
+            // Wasmtime maps a file only by its path, and another process may have evicted this one since it was opened.
+            match millrace_os::files::descriptor_path(file) {
+                Some(path) => Component::deserialize_file(&self.engine, path),
+                None => Component::deserialize(&self.engine, read_all(file).map_err(|error| compiler_error(&error))?),
+            }
+        };
         component.map_err(|error| compiler_error(&format!("{error:#}")))
     }
+}
+
+fn read_all(mut file: &File) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    file.rewind()?;
+    file.read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 /// The path to which a child writes. Dropping this value deletes whatever the cache has not taken.

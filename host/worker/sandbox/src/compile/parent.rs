@@ -49,6 +49,7 @@ fn start(command: &CompilerCommand, request: &Request) -> Result<Child, Componen
     Command::new(&command.program)
         .args(&command.args)
         .env_clear()
+        .envs(millrace_os::child_environment())
         .env(VARIABLE, value)
         .current_dir("/")
         .stdin(Stdio::piped())

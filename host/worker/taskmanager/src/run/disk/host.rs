@@ -170,10 +170,7 @@ impl DiskHost for TaskDisk {
         let run = move || {
             // Scratch files may have taken much of the disk since the last upload.
             cache_space.divide();
-            // Only on Linux does each thread have its own priority.
-            if cfg!(target_os = "linux") {
-                let _optional = rustix::process::setpriority_process(None, MERGE_NICENESS);
-            }
+            millrace_os::process::lower_thread_priority(MERGE_NICENESS);
             waiter.charged(work);
         };
         std::thread::Builder::new().name("state-merge".to_owned()).spawn(run).map(drop)

@@ -1,37 +1,8 @@
-//! Finds out how much memory this process may use: the machine's memory, or a lower cgroup limit as set by containers
-//! and systemd units. Unknown values are 0. Also returns free memory to the system.
+//! Finds out how much memory this process may use on Linux: the machine's memory, or a lower cgroup limit as set by
+//! containers and systemd units. Unknown values are 0.
 
 use std::fs;
 use std::path::Path;
-
-/// Returns the total and the available memory, in bytes.
-pub(crate) fn memory_bytes() -> (u64, u64) {
-    memory_below(Path::new("/"))
-}
-
-/// Returns the hard limit of a task's state in memory, in bytes. Options cannot raise it: if the process runs out of
-/// memory, the system kills it and the user gets no error message.
-pub(crate) fn state_bytes_max() -> u64 {
-    match memory_bytes() {
-        (0, _) => u64::MAX,
-        (total, _) => total / 4 * 3,
-    }
-}
-
-/// Returns free memory of glibc's heaps to the system. Keyed state consists of small blocks, which glibc keeps after
-/// they are freed. The call may block allocations in the whole process.
-#[cfg(all(target_os = "linux", target_env = "gnu"))]
-pub(crate) fn release_free_memory() {
-    #[expect(unsafe_code, reason = "only C has a function for it")]
-    // SAFETY: `malloc_trim` takes the allocator's locks, and changes only pages that hold no allocated blocks.
-    unsafe {
-        libc::malloc_trim(0);
-    }
-}
-
-/// Other allocators return free memory by themselves.
-#[cfg(not(all(target_os = "linux", target_env = "gnu")))]
-pub(crate) fn release_free_memory() {}
 
 /// The paths and names that a version of control groups uses for memory.
 struct ControlGroups {
@@ -53,7 +24,7 @@ const V2: ControlGroups =
     ControlGroups { folder: "sys/fs/cgroup", limit: "memory.max", usage: "memory.current", files: "inactive_file" };
 
 /// Returns the total and available memory of the machine whose files are below `root`.
-fn memory_below(root: &Path) -> (u64, u64) {
+pub(super) fn memory_below(root: &Path) -> (u64, u64) {
     let text = fs::read_to_string(root.join("proc/meminfo")).unwrap_or_default();
     let kib = |name| figure(&text, name).unwrap_or(0).saturating_mul(1024);
     let mut total = kib("MemTotal:");
