@@ -24,7 +24,12 @@ const SHARED_RUNTIMES: &str = "taskmanager.sandbox.shared-runtimes";
 const COMPILED: &str = "compiled";
 
 pub(super) const OPTIONS: [OptionSpec; 10] = [
-    option(INSTANCES, Kind::Count, "1000", "how many instances may exist at once; each reserves address space"),
+    option(
+        INSTANCES,
+        Kind::Count,
+        "1000",
+        "how many instances may exist at once; the default shrinks to fit the address space",
+    ),
     option(COMPILE_CPU, Kind::Duration, "5 min", "CPU time limit for compiling one component"),
     option(COMPILE_TIMEOUT, Kind::Duration, "10 min", "wall-clock time limit for compiling one component"),
     option(COMPILE_MEMORY, Kind::Memory, "4 gb", "address space limit for compiling one component"),
@@ -80,7 +85,9 @@ impl Configuration {
         options.included_program_adapter = crate::included::program_adapter;
         options.included_postgres = crate::included::postgres;
         options.included_sql = crate::included::sql;
-        options.instances_max = self.count(INSTANCES)?.max(1);
+        if self.is_set(INSTANCES) {
+            options.instances_max = Some(self.count(INSTANCES)?.max(1));
+        }
         // A builder imports the same packages as an operator does when it is opened.
         let deadline_ms = &mut options.builder.sandbox.call_deadline_ms;
         *deadline_ms = self.duration_ms(CALL_DEADLINE)?.max(*deadline_ms);
@@ -132,6 +139,6 @@ mod tests {
         assert_eq!((read.compile, read.instances_max), (defaults.compile, defaults.instances_max));
         assert_eq!(read.cache, defaults.cache);
         let read = load(&["taskmanager.sandbox.compile.cpu=10 min", "taskmanager.sandbox.max-instances=7"]);
-        assert_eq!((read.compile.cpu_seconds_max, read.instances_max), (600, 7));
+        assert_eq!((read.compile.cpu_seconds_max, read.instances_max), (600, Some(7)));
     }
 }

@@ -59,13 +59,13 @@ pub(crate) fn compile_engine() -> wasmtime::Result<Engine> {
     Engine::new(&base_config())
 }
 
-/// Creates the engine that runs guests, with room for `instances_max` instances.
-pub(crate) fn run_engine(instances_max: u32) -> wasmtime::Result<Engine> {
+/// Creates the engine that runs guests, with room for `instances_max` instances and at least `memories_min` memories.
+pub(crate) fn run_engine(instances_max: u32, memories_min: u32) -> wasmtime::Result<Engine> {
     let times = |factor: u32| instances_max.saturating_mul(factor).max(CORE_INSTANCES_MAX);
     let mut pool = PoolingAllocationConfig::new();
     pool.total_component_instances(instances_max)
         .total_core_instances(times(CORE_INSTANCES_PER_INSTANCE))
-        .total_memories(times(MEMORIES_PER_INSTANCE))
+        .total_memories(instances_max.saturating_mul(MEMORIES_PER_INSTANCE).max(memories_min))
         .total_tables(times(TABLES_PER_INSTANCE))
         .total_gc_heaps(instances_max)
         .total_stacks(instances_max)
@@ -113,6 +113,6 @@ mod tests {
 
     #[test]
     fn what_the_child_compiles_fits_what_runs_it() {
-        assert_eq!(compatibility(&compile_engine().unwrap()), compatibility(&run_engine(3).unwrap()));
+        assert_eq!(compatibility(&compile_engine().unwrap()), compatibility(&run_engine(3, MEMORIES_MAX).unwrap()));
     }
 }

@@ -65,6 +65,7 @@ mod limiter;
 mod log_gate;
 mod meter;
 mod options;
+mod pool;
 mod postgres;
 mod postgres_storage;
 mod process;

@@ -104,8 +104,9 @@ pub struct SandboxOptions {
     pub compile: CompileLimits,
     pub cache: CacheLimits,
     pub builder: BuilderLimits,
-    /// Maximum number of concurrent instances, including builders. Each reserves address space, not memory.
-    pub instances_max: u32,
+    /// Maximum number of concurrent instances, including builders. Each reserves address space, not memory. `None` means
+    /// a default that fits the address space.
+    pub instances_max: Option<u32>,
     /// Number of guests that run concurrently if several tenants compete.
     pub processors: usize,
     /// Time after which a running guest yields to others.
@@ -141,7 +142,7 @@ impl SandboxOptions {
             compile: CompileLimits::default(),
             cache: CacheLimits::default(),
             builder: BuilderLimits::default(),
-            instances_max: 1_000,
+            instances_max: None,
             processors: std::thread::available_parallelism().map_or(1, usize::from),
             slice: Duration::from_millis(1),
             blocked_time_max: Duration::from_secs(10),

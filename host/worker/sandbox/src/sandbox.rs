@@ -13,24 +13,19 @@ use crate::compile::{CompileUrgency, Compiler, LoadedRuntime};
 use crate::component::CompiledComponent;
 use crate::connector::{ConnectorInstance, ConnectorSpec};
 use crate::connector_host::ConnectorHost;
-use crate::engine::run_engine;
 use crate::error::{ComponentError, GuestError, SandboxError};
 use crate::faults::GuestFaults;
 use crate::guest::Guest;
 use crate::host::OperatorHost;
 use crate::instance::{OpenSpec, OperatorInstance};
 use crate::options::SandboxOptions;
+use crate::pool;
 use crate::postgres::PostgresInstance;
 use crate::shared::Shared;
 use crate::shares::Shares;
 use crate::stored_state::StateReader;
 use crate::thin::bound_runtime;
 use crate::ticker::Ticker;
-
-/// Returns the number of reserve instances. Tenants with few instances use them if other tenants exhaust the limit.
-fn reserved_instances(instances_max: u32) -> u32 {
-    instances_max / 10
-}
 
 /// A handle to a process's sandbox. Cheap to clone; one sandbox is enough for a process.
 #[derive(Clone)]
@@ -42,13 +37,11 @@ impl Sandbox {
     /// # Errors
     /// If the address space cannot be reserved, the directory cannot be created or the thread cannot be started.
     pub fn new(options: SandboxOptions) -> Result<Self, SandboxError> {
-        let engine_error = |error: wasmtime::Error| SandboxError::Engine(format!("{error:#}"), options.instances_max);
-        let engine =
-            run_engine(options.instances_max + reserved_instances(options.instances_max)).map_err(engine_error)?;
+        let (engine, instances_max) = pool::reserve(options.instances_max)?;
         let mut linker = Linker::new(&engine);
-        capability::link_all(&mut linker).map_err(engine_error)?;
+        capability::link_all(&mut linker).map_err(|error| SandboxError::Engine(format!("{error:#}"), instances_max))?;
         let compiler = Arc::new(Compiler::new(&engine, linker, &options)?);
-        let shares = Shares::new(options.processors, options.instances_max as usize);
+        let shares = Shares::new(options.processors, instances_max as usize);
         let ticker = Ticker::start(&engine, options.slice, Arc::clone(&shares));
         let ticker = Arc::new(ticker.map_err(SandboxError::Thread)?);
         Ok(Self(Arc::new(Shared { engine, ticker, options, faults: Arc::default(), shares, compiler })))

@@ -155,7 +155,7 @@ async fn a_guest_returns_an_error_or_nonsense() {
 
 #[tokio::test]
 async fn there_is_no_room_for_more_instances_than_configured() {
-    let fixture = fixture(|options| options.instances_max = 2);
+    let fixture = fixture(|options| options.instances_max = Some(2));
     let first = fixture.open(&Guest::application()).await;
     let second = fixture.open(&Guest::application()).await;
     let error = fixture.open_with(&Guest::application(), SandboxLimits::default()).await.unwrap_err();

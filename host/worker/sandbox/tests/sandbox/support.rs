@@ -31,7 +31,7 @@ pub fn compiler() -> CompilerCommand {
 pub fn fixture(change: impl FnOnce(&mut SandboxOptions)) -> Fixture {
     let directory = tempfile::tempdir().unwrap();
     let mut options = SandboxOptions::new(directory.path(), compiler());
-    options.instances_max = 8;
+    options.instances_max = Some(8);
     change(&mut options);
     Fixture { sandbox: Sandbox::new(options).unwrap(), directory }
 }

@@ -90,7 +90,7 @@ impl Cluster {
         let program = std::env::current_exe().unwrap();
         let compiler = CompilerCommand { program, args: args.map(str::to_owned).to_vec() };
         let mut sandbox = SandboxOptions::new(folder.path().join("cache"), compiler);
-        sandbox.instances_max = 4;
+        sandbox.instances_max = Some(4);
         let sandbox = Sandbox::new(sandbox).unwrap();
         let (outbound, messages) = mpsc::channel(64);
         let mut options = TaskManagerOptions::new(TaskManagerId("tm".to_owned()), 2, folder.path().to_owned());
