@@ -17,7 +17,7 @@ use millrace_connector_api::SecretName;
 use millrace_job_core::{Command, Input, JobCore, JobSpec, JobView, RequestId, WriteId};
 use millrace_metadata_core::Command as MetadataCommand;
 use millrace_protocol::{ComponentRef, TaskSettings, ToTaskManager};
-use millrace_resource_core::Input as ResourceInput;
+use millrace_resource_core::{Code, Input as ResourceInput};
 use millrace_storage::Manifest;
 use millrace_types::{CheckpointId, JobStatus, Timestamp};
 use tokio::sync::watch;
@@ -31,7 +31,6 @@ use crate::job::results::{Acknowledgement, Results};
 use crate::job::views::{root_failure, task_manager_of};
 use crate::planning::instance_quotas::InstanceQuotas;
 use crate::records::Records;
-use crate::resources::warming::Warming;
 use crate::shell::Driven;
 use crate::tenancy::folders;
 use checkpoints::CheckpointStore;
@@ -53,7 +52,6 @@ struct JobMaster {
     starts: Arc<SourceStarts>,
     records: Records,
     operations: Operations,
-    warming: Warming,
     spec: Arc<JobSpec>,
     /// What the job's bundle asks for.
     manifest: Arc<Manifest>,
@@ -67,7 +65,7 @@ struct JobMaster {
     environment_secrets: watch::Sender<BTreeSet<SecretName>>,
     deletions: Deletions,
     inbox: MasterInbox,
-    /// Whether all TaskManagers have been asked to compile the components of the running job.
+    /// Whether spare TaskManagers have been asked to compile the components of the running job.
     warmed: bool,
     done: bool,
 }
@@ -137,7 +135,7 @@ impl JobMaster {
         self.note_attempts();
         if !self.warmed && self.core.view().status == JobStatus::Running {
             self.warmed = true;
-            self.warming.job_runs(&self.spec);
+            self.warm_spares();
         }
         self.view.send_replace(self.core.view().clone());
     }
@@ -234,6 +232,16 @@ impl JobMaster {
         for (name, component) in components {
             component.limits = quotas.of_component(&options.sandbox_limits, &self.manifest, name);
         }
+    }
+
+    fn code(&self) -> Code {
+        let components = self.spec.components.values().map(|component| component.digest).collect();
+        Code { tenant: self.spec.tenant.clone(), components }
+    }
+
+    /// Lets spare TaskManagers compile the code that the job runs now.
+    fn warm_spares(&self) {
+        tokio::spawn(self.deployer.send_to_resources(ResourceInput::JobRuns { job: self.spec.job, code: self.code() }));
     }
 
     /// Deletes the starts of the sources in the background, since the job has ended.

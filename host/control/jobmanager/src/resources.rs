@@ -6,4 +6,3 @@ pub(crate) mod notes;
 pub(crate) mod resource_manager;
 pub(crate) mod router;
 pub(crate) mod task_managers;
-pub(crate) mod warming;

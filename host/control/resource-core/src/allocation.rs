@@ -37,6 +37,7 @@ impl ResourceCore {
         self.unplaced_changes = true;
         self.requests.remove(&job);
         self.precedence.forget(job);
+        self.warming.job_ended(job);
         self.free_all(job, |_| true, out);
     }
 
@@ -177,20 +178,18 @@ impl ResourceCore {
 
     /// Assigns free slots to the jobs that request them, and notifies the jobs that get none.
     pub(crate) fn place(&mut self, out: &mut Vec<Command>) {
+        let demands = self.unmet_demands();
+        if demands.is_empty() {
+            return;
+        }
+
         let slots = || self.registry.staying_slots();
         let held: Assignment = slots().filter_map(|(slot, state)| state.holder().map(|job| (slot, job))).collect();
         let free: BTreeSet<SlotId> =
             slots().filter(|(_, state)| matches!(state, SlotState::Free)).map(|(slot, _)| slot).collect();
-        let mut demands: Vec<_> = self.requests.iter().map(|(job, request)| (request.sequence, *job)).collect();
-        demands.sort_unstable();
-        let demand = |job: JobId| {
-            let request = &self.requests[&job];
-            Demand { job, slots: request.count, partly: request.partly }
-        };
-        let demands: Vec<Demand> = demands.into_iter().map(|(_, job)| demand(job)).collect();
-
         let problem = Problem {
-            demands: demands.clone(),
+            warm: demands.iter().map(|demand| (demand.job, self.warming.warm_task_managers(demand.job))).collect(),
+            demands,
             table_slots: free.iter().filter(|slot| self.registry.is_table_slot(slot)).cloned().collect(),
             free,
             quotas: self.shared_quotas(),
@@ -202,25 +201,37 @@ impl ResourceCore {
         for (slot, job) in assignment.iter().filter(|(slot, _)| !held.contains_key(slot)) {
             self.grant(slot, *job, out);
         }
-        for demand in demands {
-            let has = assignment.values().filter(|job| **job == demand.job).count();
-            let is_short = has < demand.slots as usize;
-            if !is_short {
-                self.precedence.satisfy(demand.job);
-            }
-            self.notify_shortage(demand, is_short, out);
-        }
+        self.notify_shortages(out);
     }
 
-    fn notify_shortage(&mut self, demand: Demand, is_short: bool, out: &mut Vec<Command>) {
-        let needed = demand.slots;
+    /// Returns the requests that lack slots, in the order of their arrival, and marks the others as satisfied.
+    fn unmet_demands(&mut self) -> Vec<Demand> {
+        let held = self.registry.held_by_job();
+        let mut demands = Vec::new();
+        for (job, request) in &mut self.requests {
+            let slots: u32 = held.get(job).map_or(0, |counts| counts.values().sum());
+            if slots < request.count {
+                demands.push(Demand { job: *job, slots: request.count, partly: request.partly });
+            } else {
+                request.notified_shortage = None;
+                self.precedence.satisfy(*job);
+            }
+        }
+
+        demands.sort_by_key(|demand| self.requests[&demand.job].sequence);
+        demands
+    }
+
+    fn notify_shortages(&mut self, out: &mut Vec<Command>) {
         let free = self.registry.free();
         let total = self.registry.total();
-        let Some(request) = self.requests.get_mut(&demand.job) else { return };
-        let shortage = is_short.then_some((needed, free, total));
-        if shortage.is_some() && request.notified_shortage != shortage {
-            out.push(Command::NotifyShortage { job: demand.job, needed, free, total });
+        for Demand { job, slots: needed, .. } in self.unmet_demands() {
+            let Some(request) = self.requests.get_mut(&job) else { continue };
+            let shortage = Some((needed, free, total));
+            if request.notified_shortage != shortage {
+                request.notified_shortage = shortage;
+                out.push(Command::NotifyShortage { job, needed, free, total });
+            }
         }
-        request.notified_shortage = shortage;
     }
 }

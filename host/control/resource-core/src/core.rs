@@ -15,6 +15,7 @@ use crate::precedence::Precedence;
 use crate::registry::{Registry, TaskManagerView};
 use crate::slot::{Grant, SlotState};
 use crate::solve::SharedQuota;
+use crate::warming::Warming;
 use crate::workers::Workers;
 
 /// The slots that a job requests.
@@ -43,6 +44,7 @@ pub struct ResourceCore {
     /// The jobs for which a higher quota holds.
     pub(crate) spared: BTreeMap<JobId, u32>,
     pub(crate) precedence: Precedence,
+    pub(crate) warming: Warming,
     /// Present in native mode only.
     pub(crate) workers: Option<Workers>,
     pub(crate) dropped: Dropped,
@@ -66,6 +68,7 @@ impl ResourceCore {
             quotas: BTreeMap::new(),
             spared: BTreeMap::new(),
             precedence: Precedence::default(),
+            warming: Warming::default(),
             workers: options.workers.map(|workers| Workers::new(workers, epoch)),
             dropped: Dropped::default(),
             now: Timestamp::default(),
@@ -86,6 +89,11 @@ impl ResourceCore {
             Input::Draining { task_manager, draining } => self.set_draining(&task_manager, draining, out),
             Input::TaskManagerLost { task_manager, reason } => self.task_manager_lost(&task_manager, &reason, out),
             Input::JobAnnounced { job, profile } => self.precedence.announce(job, profile),
+            Input::CodeAnnounced { job, code } => self.warming.announce(job, code),
+            Input::JobRuns { job, code } => {
+                self.warming.job_runs(job, code);
+                self.unplaced_changes = true;
+            }
             Input::SlotsReserved { job, tenant, count } => self.precedence.reserve(self.now, job, tenant, count),
             Input::SlotsRequested { job, tenant, count, partly } => {
                 self.slots_requested(job, tenant, count, partly, out);
@@ -115,6 +123,7 @@ impl ResourceCore {
         if std::mem::take(&mut self.unplaced_changes) {
             self.place(out);
             self.provision(out);
+            self.warming.warm_up(&self.registry, out);
         }
     }
 
@@ -122,9 +131,14 @@ impl ResourceCore {
     pub fn next_deadline(&self) -> Option<Timestamp> {
         let silent = self.registry.known.values().map(crate::registry::TaskManager::silent_since);
         let silent = silent.map(|since| since.plus_ms(self.options.heartbeat_timeout_ms));
-        let slots = self.registry.slots().filter_map(|(_, state)| state.deadline());
+        let slots = self.registry.known.values().flat_map(|known| &known.slots).filter_map(SlotState::deadline);
         let workers = self.workers.as_ref().and_then(|workers| workers.wake_at);
-        silent.chain(slots).chain(workers).chain(self.precedence.next_deadline()).min()
+        silent
+            .chain(slots)
+            .chain(workers)
+            .chain(self.precedence.next_deadline())
+            .chain(self.warming.next_deadline())
+            .min()
     }
 
     pub fn task_managers(&self) -> impl Iterator<Item = TaskManagerView> {
@@ -153,6 +167,7 @@ impl ResourceCore {
         self.drop_silent_task_managers(out);
         let now = self.now;
         self.unplaced_changes |= self.precedence.expire(now);
+        self.unplaced_changes |= self.warming.resume(now);
         self.unplaced_changes |=
             self.workers.as_ref().and_then(|workers| workers.wake_at).is_some_and(|wake_at| wake_at <= now);
         let due = |state: &SlotState| state.deadline().is_some_and(|deadline| deadline <= self.now);
@@ -168,13 +183,18 @@ impl ResourceCore {
         AllocationId::from_bytes(id.to_be_bytes())
     }
 
-    /// Returns the slot quotas, each with the jobs that share it.
+    /// Returns the slot quotas of the tenants that have jobs, each with the jobs that share it.
     pub(crate) fn shared_quotas(&self) -> Vec<SharedQuota> {
-        let jobs_of = |tenant: &TenantId| {
-            let requesting = self.requests.iter().filter(|(_, request)| request.tenant == *tenant).map(|(job, _)| *job);
-            requesting.chain(self.precedence.reserving_jobs(tenant)).collect()
-        };
-        self.quotas.iter().map(|(tenant, slots)| SharedQuota { jobs: jobs_of(tenant), slots: *slots }).collect()
+        let mut by_tenant = BTreeMap::<&TenantId, SharedQuota>::new();
+        let requesting = self.requests.iter().map(|(job, request)| (*job, &request.tenant));
+        for (job, tenant) in requesting.chain(self.precedence.reserving_jobs()) {
+            if let Some(slots) = self.quotas.get(tenant) {
+                let quota = by_tenant.entry(tenant).or_default();
+                quota.slots = *slots;
+                quota.jobs.insert(job);
+            }
+        }
+        by_tenant.into_values().collect()
     }
 
     /// Changes the state of an existing slot.

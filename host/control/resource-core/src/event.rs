@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_protocol::{Draining, SlotRequest, TaskManagerHeartbeat, TaskManagerRegistration};
-use millrace_types::{AllocationId, JobId, SlotId, TaskManagerId, TenantId, Timestamp};
+use millrace_types::{AllocationId, Digest, JobId, SlotId, TaskManagerId, TenantId, Timestamp};
 
 use crate::workers::WorkerId;
 
@@ -15,6 +15,13 @@ pub struct JobProfile {
     /// Whether it is known to have had its slots, also under an earlier leader.
     pub has_run: bool,
     pub submitted_at: Timestamp,
+}
+
+/// The components of a job. Each tenant's are compiled separately.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Code {
+    pub tenant: TenantId,
+    pub components: BTreeSet<Digest>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,6 +42,16 @@ pub enum Input {
     JobAnnounced {
         job: JobId,
         profile: JobProfile,
+    },
+    /// Names a job's code before the job requests slots, so that it gets TaskManagers that have compiled it.
+    CodeAnnounced {
+        job: JobId,
+        code: Code,
+    },
+    /// A job was deployed, adopted or upgraded, so spare TaskManagers should compile this code.
+    JobRuns {
+        job: JobId,
+        code: Code,
     },
     /// Keeps slots from waiting tables for a job that is being recovered, or that is about to replace a running one.
     SlotsReserved {
@@ -114,6 +131,8 @@ pub enum Command {
     RequestSlotFromTaskManager { task_manager: TaskManagerId, request: SlotRequest },
     /// Asks a TaskManager to free a slot. May be repeated, and may name a grant that the TaskManager does not have.
     FreeSlot { task_manager: TaskManagerId, allocation: AllocationId },
+    /// Asks a TaskManager to compile code that it may have to run. Nothing waits for that.
+    Prefetch { task_manager: TaskManagerId, code: Code },
     /// Notifies a job that it lost a TaskManager, and with it the slots it held there.
     NotifyTaskManagerLost { job: JobId, task_manager: TaskManagerId, reason: String },
     /// Notifies a job that these grants are void. The job may already have accepted them.

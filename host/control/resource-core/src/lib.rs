@@ -22,11 +22,12 @@ mod reconcile;
 mod registry;
 mod slot;
 mod solve;
+mod warming;
 mod workers;
 
 pub use crate::core::ResourceCore;
 pub use dropped::{DropReason, Dropped};
-pub use event::{Command, Input, JobProfile};
+pub use event::{Code, Command, Input, JobProfile};
 pub use options::{ResourceOptions, SLOTS_PER_TASK_MANAGER_MAX};
 pub use precedence::RESERVATION_MS_MAX;
 pub use registry::TaskManagerView;

@@ -18,6 +18,10 @@ const ID_BYTES_MAX: usize = 256;
 /// If a heartbeat timeout is noticed this many milliseconds late, this process itself was paused or starved of CPU.
 const LATE_MS: u64 = 200;
 
+/// How long a new leader waits for further TaskManagers before it chooses spares. Otherwise it would choose the first
+/// ones to register, instead of those that have compiled the code for its predecessor.
+const REGISTRATIONS_WAIT_MS: u64 = 1_000;
+
 impl ResourceCore {
     pub(crate) fn registered(&mut self, registration: TaskManagerRegistration, out: &mut Vec<Command>) {
         if let Some(known) = self.registry.known.get_mut(&registration.id)
@@ -39,6 +43,10 @@ impl ResourceCore {
             );
             self.task_manager_lost(&former, &reason, out);
         }
+        if !registration.allocated.is_empty() {
+            self.warming.pause_until(self.now.plus_ms(REGISTRATIONS_WAIT_MS));
+        }
+
         let slots = self.granted_before(&registration);
         let task_manager = TaskManager {
             last_heartbeat: self.now,
@@ -106,6 +114,7 @@ impl ResourceCore {
             return self.drop_message(DropReason::UnknownTaskManager);
         };
         self.unplaced_changes = true;
+        self.warming.task_manager_lost(id);
         let jobs: BTreeSet<_> = lost.slots.iter().filter_map(|state| state.grant().map(|grant| grant.job)).collect();
         for job in jobs {
             if self.precedence.profile(job).has_run

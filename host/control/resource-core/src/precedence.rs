@@ -67,9 +67,9 @@ impl Precedence {
         self.profiles.get(&job).copied().unwrap_or_default()
     }
 
-    /// Returns the jobs of a tenant that have reservations.
-    pub fn reserving_jobs(&self, tenant: &TenantId) -> impl Iterator<Item = JobId> {
-        self.reservations.iter().filter(move |(_, reservation)| reservation.tenant == *tenant).map(|(job, _)| *job)
+    /// Returns the jobs that have reservations, with their tenants.
+    pub fn reserving_jobs(&self) -> impl Iterator<Item = (JobId, &TenantId)> {
+        self.reservations.iter().map(|(job, reservation)| (*job, &reservation.tenant))
     }
 
     /// Assigns free slots in the order of precedence, and keeps the previous assignments.
@@ -79,14 +79,15 @@ impl Precedence {
             let profile = self.profile(demand.job);
             (!profile.has_run, profile.submitted_at)
         });
-        if self.reservations.is_empty() {
-            return solve(&problem, held);
-        }
 
         let is_new_table = |demand: &Demand| {
             let profile = self.profile(demand.job);
             profile.is_table && !profile.has_run
         };
+        if self.reservations.is_empty() || !problem.demands.iter().any(is_new_table) {
+            return solve(&problem, held);
+        }
+
         let (new_tables, others) = std::mem::take(&mut problem.demands).into_iter().partition(is_new_table);
         problem.demands = others;
         let mut assignment = solve(&problem, held);

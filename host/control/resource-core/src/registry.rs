@@ -11,6 +11,9 @@ use crate::slot::SlotState;
 /// Maximum number of lost TaskManager ids that are remembered, so that they cannot register again.
 const LOST_REMEMBERED_MAX: usize = 1_024;
 
+/// A number of slots, at least one, on each of several TaskManagers.
+pub(crate) type SlotCounts<'a> = BTreeMap<&'a TaskManagerId, u32>;
+
 #[derive(Debug, Clone)]
 pub(crate) struct TaskManager {
     pub registration: TaskManagerRegistration,
@@ -79,6 +82,22 @@ impl Registry {
     /// Returns the slots of the TaskManagers that do not drain.
     pub fn staying_slots(&self) -> impl Iterator<Item = (SlotId, &SlotState)> {
         self.slots().filter(|(slot, _)| !self.known[&slot.task_manager].is_draining())
+    }
+
+    /// Counts the slots that each job holds on TaskManagers that do not drain.
+    pub fn held_by_job(&self) -> BTreeMap<JobId, SlotCounts<'_>> {
+        let mut held = BTreeMap::<JobId, SlotCounts<'_>>::new();
+        for (id, task_manager) in self.known.iter().filter(|(_, known)| !known.is_draining()) {
+            for job in task_manager.slots.iter().filter_map(SlotState::holder) {
+                *held.entry(job).or_default().entry(id).or_default() += 1;
+            }
+        }
+        held
+    }
+
+    /// Counts the slots that any job could get.
+    pub fn free_by_task_manager(&self) -> SlotCounts<'_> {
+        self.known.iter().map(|(id, known)| (id, known.free())).filter(|(_, free)| *free > 0).collect()
     }
 
     pub fn is_table_slot(&self, slot: &SlotId) -> bool {

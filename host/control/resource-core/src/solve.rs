@@ -5,8 +5,9 @@
 //! - First come, first served, all or nothing: a job gets all the slots it lacks at once or none, so that two jobs
 //!   never hold half of what each needs. A job that does not fit is skipped for now, so that it does not block smaller
 //!   jobs after it. A job that can run with fewer slots says so, and gets the free ones.
-//! - A job's slots are packed: first on TaskManagers where it runs already, then on one TaskManager after the other by
-//!   id. That keeps its exchanges within few processes (Flink's default, `cluster.evenly-spread-out-slots: false`).
+//! - A job's slots are packed: first on TaskManagers where it runs already, then on those that have compiled its code,
+//!   then on one after the other by id. That keeps its exchanges within few processes (Flink's default,
+//!   `cluster.evenly-spread-out-slots: false`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,6 +37,8 @@ pub struct Problem {
     pub quotas: Vec<SharedQuota>,
     /// The jobs for which a higher limit on that total holds.
     pub spared: BTreeMap<JobId, u32>,
+    /// The TaskManagers that have compiled each job's code.
+    pub warm: BTreeMap<JobId, BTreeSet<TaskManagerId>>,
 }
 
 /// A slot quota, shared by the jobs of a tenant.
@@ -63,6 +66,10 @@ pub fn solve(problem: &Problem, previous: &Assignment) -> Assignment {
     let mut free = problem.free.clone();
     free.retain(|slot| !previous.contains_key(slot));
     for demand in &problem.demands {
+        if free.is_empty() {
+            break;
+        }
+
         let held = assignment.values().filter(|job| **job == demand.job).count();
         let missing = (demand.slots as usize).saturating_sub(held);
         if missing == 0 {
@@ -83,7 +90,11 @@ pub fn solve(problem: &Problem, previous: &Assignment) -> Assignment {
             .filter(|(_, job)| **job == demand.job)
             .map(|(slot, _)| slot.task_manager.clone())
             .collect();
-        usable.sort_by_key(|slot| (!serving.contains(&slot.task_manager), !problem.table_slots.contains(slot)));
+        let warm = problem.warm.get(&demand.job);
+        usable.sort_by_key(|slot| {
+            let is_warm = warm.is_some_and(|warm| warm.contains(&slot.task_manager));
+            (!serving.contains(&slot.task_manager), !problem.table_slots.contains(slot), !is_warm)
+        });
         for slot in usable.into_iter().take(missing.min(room)) {
             free.remove(&slot);
             assignment.insert(slot, demand.job);

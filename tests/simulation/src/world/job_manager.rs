@@ -192,6 +192,8 @@ impl World {
             ResourceCommand::NotifyShortage { job, needed, free, total } => {
                 self.send_to_job(job, JobInput::SlotShortage { needed, free, total });
             }
+            // Simulated tasks have nothing to compile.
+            ResourceCommand::Prefetch { .. } => {}
             ResourceCommand::StartWorker { worker } | ResourceCommand::StopWorker { worker } => {
                 panic!("{worker}: this ResourceManager has no driver");
             }

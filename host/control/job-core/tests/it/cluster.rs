@@ -228,6 +228,7 @@ impl Cluster {
             Ordered::NotifyDraining { allocations, draining, .. } => {
                 self.queue_for_job(Input::SlotsDraining { allocations, draining });
             }
+            Ordered::Prefetch { .. } => {}
             Ordered::StartWorker { worker } | Ordered::StopWorker { worker } => panic!("{worker}: there is no driver"),
             Ordered::RefuseTaskManager { task_manager, reason } => panic!("{task_manager}: {reason}"),
         }

@@ -26,7 +26,6 @@ use crate::job::results::{Results, collects};
 use crate::job::views::live_tasks;
 use crate::monitoring::traces::Traces;
 use crate::records::Records;
-use crate::resources::warming::Warming;
 use crate::{clock, shell};
 
 /// Holds the handles that a new JobMaster needs, so that callers can start jobs without them.
@@ -36,7 +35,6 @@ pub(crate) struct Launcher {
     pub(crate) splits: Arc<SplitLister>,
     pub(crate) records: Records,
     pub(crate) operations: Operations,
-    pub(crate) warming: Warming,
     pub(crate) registry: JobRegistry,
     pub(crate) traces: Traces,
     pub(crate) results_bytes_max: usize,
@@ -81,7 +79,6 @@ impl Launcher {
             starts: Arc::new(starts),
             records: self.records.clone(),
             operations: self.operations.clone(),
-            warming: self.warming.clone(),
             spec: spec.clone(),
             manifest,
             core,
@@ -96,8 +93,10 @@ impl Launcher {
             done: false,
         };
         let announcement = ResourceInput::JobAnnounced { job: spec.job, profile: self.profile_of(&spec) };
+        let code = ResourceInput::CodeAnnounced { job: spec.job, code: job_master.code() };
         let running = tokio::spawn(async move {
             job_master.deployer.send_to_resources(announcement).await;
+            job_master.deployer.send_to_resources(code).await;
             job_master.inbox.send(Input::Start).await;
             shell::run(&mut job_master, &mut inputs).await;
         });
@@ -124,7 +123,6 @@ impl Launcher {
             self.fail_job(&spec, &fault.to_string()).await;
         }
         self.operations.job_ended(spec.job);
-        self.warming.job_ended(spec.job);
         self.registry.ended(spec.job);
     }
 

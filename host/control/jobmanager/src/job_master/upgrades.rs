@@ -45,7 +45,7 @@ impl JobMaster {
                 self.spec =
                     Arc::new(JobSpec { graph, components, graph_digest, args, env, default_parallelism, ..old });
                 // Spare TaskManagers have compiled only the old code.
-                self.warming.job_runs(&self.spec);
+                self.warm_spares();
                 Outcome::Upgraded { checkpoint: checkpoint.0, unverified: [order.unverified, unverified].concat() }
             }
             Ok(UpgradeEnd::Fits { unverified }) => {

@@ -43,7 +43,6 @@ use crate::planning::runtime_store::RuntimeStore;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
-use crate::resources::warming::Warming;
 use crate::services::Services;
 use crate::streams::Streams;
 use crate::tables::catalogs::Catalogs;
@@ -186,8 +185,6 @@ async fn services(
     if let Some(supervisor) = options.supervisor.clone() {
         tokio::spawn(supervisor.run(metadata.clone()));
     }
-    let warming = Warming::default();
-    warming.spawn(epoch, &resources, gateways.clone());
     let records = Records::new(epoch, metadata, blobs.clone(), registry.clone(), options.retention, ledger);
     token_rule::decide(options, &records).await?;
     let meters = Meters::new(records.clone(), registry.clone());
@@ -215,7 +212,6 @@ async fn services(
         splits: Arc::new(SplitLister { bundles: bundles.clone(), policy: calls.policy() }),
         records: records.clone(),
         operations: operations.clone(),
-        warming,
         registry: registry.clone(),
         traces: Traces::start(&options.traces),
         results_bytes_max: options.results_bytes_max,

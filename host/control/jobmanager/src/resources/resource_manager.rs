@@ -1,6 +1,7 @@
 //! The ResourceManager: the shell around the registry of TaskManagers and the allocation of slots.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use millrace_graph::required_slots;
@@ -19,6 +20,9 @@ use crate::shell::{self, Driven};
 
 /// Maximum number of messages that wait for the ResourceManager.
 const INBOX_MAX: usize = 4_096;
+
+/// How long a TaskManager may take to accept a request to compile code in advance.
+const PREFETCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The handle of the ResourceManager; cheap to clone.
 #[derive(Clone)]
@@ -93,11 +97,6 @@ impl ResourceManager {
         self.task_managers.borrow().clone()
     }
 
-    /// Returns a channel with the current TaskManagers, which is updated with each change.
-    pub(crate) fn subscribe(&self) -> watch::Receiver<Vec<TaskManagerView>> {
-        self.task_managers.clone()
-    }
-
     /// Fills in the data addresses of the TaskManagers that consume a task's output. A lost TaskManager gets no
     /// address, since its loss fails the attempt anyway.
     pub(crate) fn fill_addresses(&self, task: &mut TaskDeployment) {
@@ -158,6 +157,15 @@ impl Driven for Shell {
                 let _ = gateways.send(&task_manager, ToTaskManager::FreeSlot { epoch, allocation }).await;
                 None
             })),
+            Command::Prefetch { task_manager, code } => {
+                let components = code.components.into_iter().collect();
+                let message = ToTaskManager::Prefetch { epoch, tenant: code.tenant, components };
+                // A spare that is stuck must not delay the slot requests after this command.
+                tokio::spawn(async move {
+                    let _ = tokio::time::timeout(PREFETCH_TIMEOUT, gateways.send(&task_manager, message)).await;
+                });
+                None
+            }
             Command::NotifyTaskManagerLost { job, task_manager, reason } => {
                 self.notify(job, JobInput::TaskManagerLost { task_manager, reason })
             }

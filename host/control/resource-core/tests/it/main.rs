@@ -8,5 +8,6 @@ mod membership;
 mod placement;
 mod properties;
 mod tables;
+mod warming;
 mod worker_properties;
 mod workers;

@@ -109,7 +109,7 @@ impl World {
                     self.taken.entry(*job).or_default().retain(|allocation, _| !allocations.contains(allocation));
                 }
                 Command::NotifyShortage { needed, free, .. } => assert!(*needed > 0 && *free < *needed),
-                Command::RefuseTaskManager { .. } | Command::NotifyDraining { .. } => {}
+                Command::RefuseTaskManager { .. } | Command::NotifyDraining { .. } | Command::Prefetch { .. } => {}
                 Command::StartWorker { worker } | Command::StopWorker { worker } => {
                     panic!("{worker}: there is no driver")
                 }

@@ -155,7 +155,10 @@ impl World {
                 let freed = slots.filter_map(|slots| slots.remove(&allocation)).next();
                 freed.filter(|slot| slot.task_manager == task_manager).map(|slot| Input::SlotFreed { slot, allocation })
             }
-            Command::NotifyShortage { .. } | Command::NotifyDraining { .. } | Command::RefuseTaskManager { .. } => None,
+            Command::NotifyShortage { .. }
+            | Command::NotifyDraining { .. }
+            | Command::RefuseTaskManager { .. }
+            | Command::Prefetch { .. } => None,
         }
     }
 
