@@ -44,6 +44,7 @@ fn connected(runtime: &Runtime, partitioning: Partitioning, channels: u32) -> (O
         target_max_parallelism: 128,
         subtask: 0,
         buffer_timeout: Duration::ZERO,
+        watermark_interval: Duration::ZERO,
     };
     (OutputEdgeWriter::new(&options, senders, budget, StdRng::seed_from_u64(1)).unwrap(), gate)
 }

@@ -190,6 +190,9 @@ pub struct TaskSettings {
     /// Whether the task reads a source and sends [`CaughtUp`](crate::ToJobManager::CaughtUp).
     #[serde(default)]
     pub reports_catching_up: bool,
+    /// Average time between two watermarks on a wide exchange, in milliseconds; 0: no limit.
+    #[serde(default)]
+    pub wide_watermark_interval_ms: u64,
 }
 
 impl Default for TaskSettings {
@@ -206,6 +209,7 @@ impl Default for TaskSettings {
             watermarks: WatermarkSettings::default(),
             watermark_holds: WatermarkHolds::default(),
             reports_catching_up: false,
+            wide_watermark_interval_ms: 0,
         }
     }
 }

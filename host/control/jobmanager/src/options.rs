@@ -34,6 +34,8 @@ pub struct JobManagerOptions {
     pub buffer_timeout_ms: u64,
     /// Interval at which time-dependent watermarks are requested, in milliseconds; 0: never.
     pub auto_watermark_interval_ms: u64,
+    /// Average time between two watermarks on a wide exchange, in milliseconds; 0: no limit.
+    pub wide_watermark_interval_ms: u64,
     /// The default restart strategy: Flink's `restart-strategy.*`.
     pub restart: RestartOptions,
     /// The default scheduler, which decides how a job reacts to missing slots: Flink's `jobmanager.scheduler` and
@@ -219,6 +221,13 @@ impl JobManagerOptions {
             setter: Setter::Duration(|options, ms| options.auto_watermark_interval_ms = ms),
         },
         Setting {
+            key: "pipeline.wide-exchange.watermark-interval",
+            default: "200 ms",
+            description: "limits a subtask that sends to more than 16 others to one watermark per interval; 0 \
+                          disables the limit",
+            setter: Setter::Duration(|options, ms| options.wide_watermark_interval_ms = ms),
+        },
+        Setting {
             key: "cluster.version.raise-delay",
             default: "10 s",
             description: "delay between upgrading the last process and raising the cluster's protocol version; a \
@@ -273,6 +282,7 @@ impl Default for JobManagerOptions {
             default_parallelism: 1,
             buffer_timeout_ms: BUFFER_TIMEOUT_MS,
             auto_watermark_interval_ms: AUTO_WATERMARK_INTERVAL_MS,
+            wide_watermark_interval_ms: 200,
             restart: RestartOptions::default(),
             scheduler: SchedulerOptions::default(),
             checkpoints: CheckpointOptions::default(),

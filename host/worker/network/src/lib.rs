@@ -31,6 +31,7 @@ mod priority;
 mod selector;
 #[cfg(test)]
 mod tests_support;
+mod watermark_limit;
 mod writer;
 
 pub use budget::BufferBudget;

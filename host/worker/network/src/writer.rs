@@ -4,7 +4,8 @@
 //! - Adding items ([`OutputEdgeWriter::push_batch`] and similar) never waits; sending ([`OutputEdgeWriter::drain`])
 //!   waits and is cancel-safe: unsent items stay, in order, for the next call.
 //! - The rows of a channel keep the order in which they were pushed, and a watermark follows all rows that were
-//!   pushed before it.
+//!   pushed before it. On a wide exchange later rows may overtake a watermark, but aligned barriers and
+//!   statuses do not.
 //! - No row waits longer than the buffer timeout, if [`OutputEdgeWriter::flush_due`] is called at
 //!   [`OutputEdgeWriter::next_flush_deadline`].
 
@@ -13,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_graph::Partitioning;
-use millrace_types::{Barrier, CheckpointId, EventTime};
+use millrace_types::{Barrier, CheckpointId, EventTime, MAX_EVENT_TIME};
 use millrace_wire::{BATCH_FRAME_BYTES_MAX, BatchBuilder, BatchFlags, BatchView};
 use rand::rngs::StdRng;
 use tokio::time::Instant;
@@ -25,6 +26,7 @@ use crate::credit::Credit;
 use crate::error::{ChannelClosed, WriteError};
 use crate::item::Item;
 use crate::selector::{KeyShare, Route, Selector};
+use crate::watermark_limit::WatermarkLimit;
 
 /// Number of batches to collect before waking a consumer. Waking a thread costs about as much as handling a batch.
 const BATCHES_TOGETHER: usize = 4;
@@ -44,6 +46,8 @@ pub struct EdgeOptions {
     pub subtask: u32,
     /// Time that a partly filled batch waits for more rows; zero means not at all.
     pub buffer_timeout: Duration,
+    /// Average time between two watermarks if the exchange is wide; zero means no limit.
+    pub watermark_interval: Duration,
 }
 
 /// Writes the output of one subtask to one edge.
@@ -58,6 +62,7 @@ pub struct OutputEdgeWriter {
     /// Deadline for sending the oldest waiting row.
     flush_at: Option<Instant>,
     buffer_timeout: Duration,
+    watermarks: WatermarkLimit,
     /// Items to send, with the channel's position.
     pending: VecDeque<(usize, Item)>,
     /// Whether pending items should be sent without waiting for more.
@@ -82,6 +87,10 @@ impl OutputEdgeWriter {
         let selector = Selector::new(options.partitioning, channels.len(), keys, options.subtask, rng)?;
         let builders = if matches!(selector, Selector::ByKey(_)) { channels.len() } else { 1 };
         let builders = (0..builders).map(|_| BatchBuilder::new(BatchFlags::default())).collect();
+
+        // Without buffering, the machine's speed must not decide which watermarks the consumers see.
+        let interval = if options.buffer_timeout.is_zero() { Duration::ZERO } else { options.watermark_interval };
+        let watermarks = WatermarkLimit::new(channels.len(), interval);
         Ok(Self {
             selector,
             channels,
@@ -90,6 +99,7 @@ impl OutputEdgeWriter {
             builders,
             flush_at: None,
             buffer_timeout: options.buffer_timeout,
+            watermarks,
             pending: VecDeque::new(),
             is_urgent: false,
             bytes_out: 0,
@@ -235,9 +245,20 @@ impl OutputEdgeWriter {
         self.is_urgent = !self.pending.is_empty();
     }
 
-    /// Flushes if the oldest buffered row has reached the buffer timeout.
+    /// Flushes, and adds the held watermark if there is one.
+    fn flush_with_watermark(&mut self) {
+        match self.watermarks.take() {
+            Some(timestamp) => self.send_watermark(timestamp),
+            None => self.flush(),
+        }
+    }
+
+    /// Flushes if the oldest buffered row has reached the buffer timeout, or the held watermark is due.
     pub fn flush_due(&mut self, now: Instant) {
-        if self.flush_at.is_some_and(|deadline| deadline <= now) {
+        if let Some(timestamp) = self.watermarks.take_due(now) {
+            self.send_watermark(timestamp);
+            self.is_urgent = true;
+        } else if self.flush_at.is_some_and(|deadline| deadline <= now) {
             self.flush();
         }
     }
@@ -245,12 +266,25 @@ impl OutputEdgeWriter {
     /// Returns when to call [`Self::flush_due`] next.
     pub fn next_flush_deadline(&self) -> Option<Instant> {
         // Items that a barrier has overtaken should be sent at once.
-        if self.is_urgent { Some(Instant::now()) } else { self.flush_at }
+        if self.is_urgent {
+            return Some(Instant::now());
+        }
+        self.flush_at.into_iter().chain(self.watermarks.deadline()).min()
     }
 
-    /// Adds a watermark after all rows so far. If the last pending item is a watermark, replaces that item, so that
-    /// watermarks do not pile up.
-    pub fn push_watermark(&mut self, timestamp: EventTime) {
+    /// Adds a watermark after all rows so far. A wide exchange may hold it until [`Self::next_flush_deadline`].
+    pub fn push_watermark(&mut self, timestamp: EventTime, now: Instant) {
+        if timestamp == MAX_EVENT_TIME {
+            // Consumers ignore the final watermark until the channel ends, so it must not replace the held one.
+            self.flush_with_watermark();
+            self.send_to_all(&Item::Watermark(timestamp));
+        } else if self.watermarks.admit(timestamp, now) {
+            self.send_watermark(timestamp);
+        }
+    }
+
+    /// If the last pending item is a watermark, replaces that item, so that watermarks do not pile up.
+    fn send_watermark(&mut self, timestamp: EventTime) {
         self.flush();
         self.withdraw_last(|item| matches!(item, Item::Watermark(_)));
         self.send_to_all(&Item::Watermark(timestamp));
@@ -259,14 +293,18 @@ impl OutputEdgeWriter {
     /// Marks the output as idle or active after all rows so far. If the last pending item is a status, replaces that
     /// item.
     pub fn push_status(&mut self, idle: bool) {
-        self.flush();
+        self.flush_with_watermark();
+        if idle {
+            self.watermarks.note_idle();
+        }
+
         self.withdraw_last(|item| matches!(item, Item::Status { .. }));
         self.send_to_all(&Item::Status { idle });
     }
 
     /// Adds a barrier on every channel, after everything pushed so far.
     pub fn push_barrier(&mut self, barrier: &Arc<Barrier>) {
-        self.flush();
+        self.flush_with_watermark();
         self.barrier = Some(barrier.checkpoint);
         self.send_to_all(&Item::Barrier(Arc::clone(barrier)));
     }
@@ -310,7 +348,7 @@ impl OutputEdgeWriter {
 
     /// Adds the end of the output: nothing may be pushed after it.
     pub fn push_end(&mut self) {
-        self.flush();
+        self.flush_with_watermark();
         self.send_to_all(&Item::EndOfInput);
     }
 
@@ -371,3 +409,5 @@ impl OutputEdgeWriter {
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod watermark_tests;

@@ -31,6 +31,7 @@ const PARALLELISM: &str = "parallelism.default";
 const PARALLELISM_OVERRIDES: &str = "pipeline.jobvertex-parallelism-overrides";
 const BUFFER_TIMEOUT: &str = "execution.buffer-timeout.interval";
 const WATERMARK_INTERVAL: &str = "pipeline.auto-watermark-interval";
+const WIDE_WATERMARK_INTERVAL: &str = "pipeline.wide-exchange.watermark-interval";
 const DISCARD_SEED: &str = "sandbox.discard-instances.seed";
 
 pub(crate) const CHECKPOINT_DIR: &str = "execution.checkpointing.dir";
@@ -63,6 +64,7 @@ pub const RUN_OPTIONS: &[(&str, &str)] = &[
     (RUNTIME_MODE, "streaming (the default), batch (for bounded input: no record is late) or automatic"),
     (BUFFER_TIMEOUT, "how long a partly filled batch waits for more rows"),
     (WATERMARK_INTERVAL, "interval at which time-dependent watermarks are emitted; 0 disables them"),
+    (WIDE_WATERMARK_INTERVAL, "limits the rate of watermarks on wide exchanges; 0 disables the limit"),
     (FUTURE_TIMESTAMP_OPTION, "a timestamp further ahead of the clock than this does not advance the watermark"),
     (CHECKPOINT_DIR, "where the job's checkpoints are written, within file.roots"),
     (SAVEPOINT_DIR, "where the job's savepoints are written, within file.roots"),
@@ -104,6 +106,7 @@ pub struct RunSettings {
     parallelism_overrides: BTreeMap<VertexId, u32>,
     buffer_timeout_ms: Option<u64>,
     auto_watermark_interval_ms: Option<u64>,
+    wide_watermark_interval_ms: Option<u64>,
     watermarks: WatermarkSettings,
     discard_instances_seed: Option<u64>,
     /// Options of the restart strategy, each checked on its own.
@@ -234,6 +237,7 @@ impl RunSettings {
         let mut settings = Self::default();
         for (key, value) in options {
             let wrong = |what: &str| DispatcherError::Invalid(format!("the option {key} is \"{value}\": {what}"));
+            let duration_ms = || parse_duration_ms(value).map_err(|error| wrong(&error.to_string()));
             match key.as_str() {
                 NAME => settings.name = Some(value.clone()),
                 DECLARATION => {}
@@ -245,18 +249,10 @@ impl RunSettings {
                 PARALLELISM_OVERRIDES => {
                     settings.parallelism_overrides = parallelism_overrides(value).map_err(|what| wrong(&what))?;
                 }
-                BUFFER_TIMEOUT => {
-                    let timeout = parse_duration_ms(value).map_err(|error| wrong(&error.to_string()))?;
-                    settings.buffer_timeout_ms = Some(timeout);
-                }
-                WATERMARK_INTERVAL => {
-                    let interval = parse_duration_ms(value).map_err(|error| wrong(&error.to_string()))?;
-                    settings.auto_watermark_interval_ms = Some(interval);
-                }
-                FUTURE_TIMESTAMP_OPTION => {
-                    let limit = parse_duration_ms(value).map_err(|error| wrong(&error.to_string()))?;
-                    settings.watermarks.future_ms_max = Some(limit);
-                }
+                BUFFER_TIMEOUT => settings.buffer_timeout_ms = Some(duration_ms()?),
+                WATERMARK_INTERVAL => settings.auto_watermark_interval_ms = Some(duration_ms()?),
+                WIDE_WATERMARK_INTERVAL => settings.wide_watermark_interval_ms = Some(duration_ms()?),
+                FUTURE_TIMESTAMP_OPTION => settings.watermarks.future_ms_max = Some(duration_ms()?),
                 RESTORED_WATERMARK_OPTION => settings.watermarks.restored_max = Some(event_time(value).map_err(wrong)?),
                 DISCARD_SEED => {
                     let seed = value.parse().map_err(|_| wrong("write a whole number"))?;
@@ -412,6 +408,7 @@ impl RunSettings {
             },
             buffer_timeout_ms: self.buffer_timeout_ms.unwrap_or(options.buffer_timeout_ms),
             auto_watermark_interval_ms: self.auto_watermark_interval_ms.unwrap_or(options.auto_watermark_interval_ms),
+            wide_watermark_interval_ms: self.wide_watermark_interval_ms.unwrap_or(options.wide_watermark_interval_ms),
             watermarks: self.watermarks,
             discard_instances_seed: self.discard_instances_seed,
             ..TaskSettings::default()

@@ -40,6 +40,7 @@ impl Setup {
             target_max_parallelism: 128,
             subtask: 0,
             buffer_timeout: Duration::ZERO,
+            watermark_interval: Duration::ZERO,
         };
         let writer = |sender| {
             let rng = StdRng::seed_from_u64(1);

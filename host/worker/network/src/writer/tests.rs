@@ -29,6 +29,7 @@ async fn writer(partitioning: Partitioning, count: u32, budget: &BufferBudget) -
         target_max_parallelism: 128,
         subtask: 0,
         buffer_timeout: Duration::from_millis(5),
+        watermark_interval: Duration::ZERO,
     };
     let rng = StdRng::seed_from_u64(7);
     (OutputEdgeWriter::new(&options, senders, budget.clone(), rng).unwrap(), gate)
@@ -75,7 +76,7 @@ async fn run(
         first += keys.len() as u64;
         settle(&mut writer);
         if first % 3 == 0 {
-            writer.push_watermark(first as i64);
+            writer.push_watermark(first as i64, now);
             settle(&mut writer);
         }
     }
@@ -209,7 +210,7 @@ async fn rows_go_when_their_time_is_up_and_not_before() {
 async fn watermarks_that_nothing_separates_become_one() {
     let (mut writer, mut gate) = writer(Partitioning::Rebalance, 3, &BufferBudget::default()).await;
     for timestamp in 0..10_000 {
-        writer.push_watermark(timestamp);
+        writer.push_watermark(timestamp, Instant::now());
     }
     writer.drain().await.unwrap();
     let mut received = BTreeMap::new();
@@ -252,6 +253,7 @@ async fn a_whole_graph_moves_on_without_any_shared_budget() {
         target_max_parallelism: 128,
         subtask: 0,
         buffer_timeout: Duration::ZERO,
+        watermark_interval: Duration::ZERO,
     };
     let make = |senders| OutputEdgeWriter::new(&options, senders, budget.clone(), StdRng::seed_from_u64(1)).unwrap();
     let mut tasks = Vec::new();

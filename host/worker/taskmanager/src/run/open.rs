@@ -145,6 +145,7 @@ impl Opener<'_> {
             target_max_parallelism: output.target_max_parallelism,
             subtask: self.task.attempt.subtask,
             buffer_timeout: Duration::from_millis(self.task.settings.buffer_timeout_ms),
+            watermark_interval: Duration::from_millis(self.task.settings.wide_watermark_interval_ms),
         };
         let edge = output.channels.first().map_or(0, |channel| channel.id.edge);
         let rng = attempt_rng(self.task, 0, edge);

@@ -236,7 +236,7 @@ impl Outlet {
     pub(crate) async fn forward_watermark(&mut self, node: NodeId, timestamp: EventTime) -> Result<(), TaskError> {
         for (source, writer) in &mut self.edges {
             if *source == node {
-                writer.push_watermark(timestamp);
+                writer.push_watermark(timestamp, Instant::now());
             }
         }
         self.drain().await
