@@ -247,7 +247,8 @@ pub enum GraphError {
     },
     #[error(
         "the application has {channels} channels between subtasks, but the limit is {max}: lower the parallelism, or \
-         use forward or rescale where every subtask need not reach every other"
+         use forward or rescale where every subtask need not reach every other; an administrator can raise \
+         jobmanager.job.channels-max"
     )]
     TooManyChannels {
         channels: u64,

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use millrace_connector_api::AccessPolicy;
+use millrace_graph::GraphLimits;
 use millrace_job_core::{CheckpointOptions, RestartOptions, SchedulerOptions};
 use millrace_metadata_core::JobRetention;
 use millrace_protocol::CheckpointSettings;
@@ -74,6 +75,7 @@ pub struct JobManagerOptions {
     /// Where in S3 clients may place and read checkpoints and savepoints.
     pub s3_roots: S3Roots,
     pub bundle_limits: BundleLimits,
+    pub graph_limits: GraphLimits,
     /// Finds the runtime that came with this binary. Called on a blocking thread when a client first needs it.
     pub shipped_runtime: fn(Runtime) -> Option<PathBuf>,
     /// The default limits of instances. A manifest may set its own.
@@ -197,6 +199,12 @@ impl JobManagerOptions {
             setter: Setter::Duration(|options, ms| options.checkpoint_alert_delay_ms = ms),
         },
         Setting {
+            key: "jobmanager.job.channels-max",
+            default: "262144",
+            description: "maximum number of channels of a job; a shuffle has one for each pair of subtasks",
+            setter: Setter::Count(|options, count| options.graph_limits.channels_max = count.into()),
+        },
+        Setting {
             key: "jobstore.max-capacity",
             default: "1000",
             description: "maximum number of ended jobs kept for each tenant",
@@ -301,6 +309,7 @@ impl Default for JobManagerOptions {
             policy: AccessPolicy::none(),
             s3_roots: S3Roots::default(),
             bundle_limits: BundleLimits::default(),
+            graph_limits: GraphLimits::default(),
             shipped_runtime: |_| None,
             sandbox_limits: SandboxLimits::default(),
             retention: JobRetention::default(),

@@ -192,7 +192,7 @@ impl TenantDispatcher {
                 .map_err(|failure| failure.in_operator("failed records"))?;
             job_graph.add_dead_letter_sink(sink).map_err(DispatcherError::Invalid)?;
         }
-        let job_graph = settings.resize(job_graph)?;
+        let job_graph = settings.resize(job_graph, &services.options.graph_limits)?;
         let widest = job_graph.vertices.iter().map(|vertex| vertex.parallelism).max();
         // A successor may be as wide as the job that it replaces, whatever the quota has become.
         let replaced = request.replaces.and_then(|job| self.job(job).ok()).map(|replaced| replaced.view);

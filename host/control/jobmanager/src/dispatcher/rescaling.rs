@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use millrace_graph::GraphLimits;
 use millrace_job_core::{AdaptiveOptions, Input, check_requirements};
 use millrace_metadata_core::Command;
 use millrace_types::{JobId, VertexId};
@@ -26,7 +25,8 @@ impl TenantDispatcher {
         let bounds = check_requirements(&info.view.graph, stated);
         let bounds = bounds.map_err(|error| DispatcherError::Invalid(error.to_string()))?;
         let desired = info.view.graph.resized(|vertex| bounds[vertex].upper);
-        desired.check_size(&GraphLimits::default()).map_err(|error| DispatcherError::Invalid(error.to_string()))?;
+        let limits = &self.services.options.graph_limits;
+        desired.check_size(limits).map_err(|error| DispatcherError::Invalid(error.to_string()))?;
         let widest = bounds.iter().map(|bounds| bounds.upper).max();
         check_parallelism(&self.services.records.state(), &self.tenant, widest.unwrap_or_default())?;
         let requirements = bounds.iter().map(|bounds| (bounds.lower, bounds.upper)).collect();

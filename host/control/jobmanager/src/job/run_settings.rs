@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use chrono::DateTime;
-use millrace_graph::JobGraph;
+use millrace_graph::{GraphLimits, JobGraph};
 use millrace_job_core::{
     AutoscalerOptions, CHECKPOINT_OPTIONS, CheckpointOptions, JobOptions, RESTART_OPTIONS, RestartOptions,
     SCHEDULER_OPTIONS, SchedulerOptions, counted,
@@ -345,7 +345,7 @@ impl RunSettings {
     ///
     /// # Errors
     /// If an override exceeds the vertex's max parallelism, or the graph becomes too large.
-    pub(crate) fn resize(&self, graph: JobGraph) -> Result<JobGraph, DispatcherError> {
+    pub(crate) fn resize(&self, graph: JobGraph, limits: &GraphLimits) -> Result<JobGraph, DispatcherError> {
         if self.parallelism_overrides.is_empty() {
             return Ok(graph);
         }
@@ -365,7 +365,7 @@ impl RunSettings {
         };
         let resized = graph.resized(subtasks);
         let too_large = |error| DispatcherError::Invalid(format!("with the option {PARALLELISM_OVERRIDES}, {error}"));
-        resized.check_size(&millrace_graph::GraphLimits::default()).map_err(too_large)?;
+        resized.check_size(limits).map_err(too_large)?;
         Ok(resized)
     }
 

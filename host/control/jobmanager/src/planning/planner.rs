@@ -55,6 +55,7 @@ pub struct PlanInput<'a> {
 pub struct Planner {
     sandbox: Sandbox,
     limits: SandboxLimits,
+    graph_limits: GraphLimits,
     /// Whether to probe the external services that connectors use.
     probes: bool,
 }
@@ -62,7 +63,14 @@ pub struct Planner {
 impl Planner {
     /// Creates a planner that runs builders in this sandbox.
     pub fn new(sandbox: Sandbox, limits: SandboxLimits) -> Self {
-        Self { sandbox, limits, probes: true }
+        // Only a cluster knows how many channels it allows.
+        let graph_limits = GraphLimits { channels_max: u64::MAX, ..GraphLimits::default() };
+        Self { sandbox, limits, graph_limits, probes: true }
+    }
+
+    /// Holds graphs to a cluster's limits.
+    pub(crate) fn with_graph_limits(self, graph_limits: GraphLimits) -> Self {
+        Self { graph_limits, ..self }
     }
 
     /// Turns off probes of external services, for plans that are only displayed.
@@ -100,7 +108,7 @@ impl Planner {
 
         let names: BTreeSet<String> = components.keys().cloned().collect();
         let context = GraphContext {
-            limits: GraphLimits::default(),
+            limits: self.graph_limits,
             components: &names,
             entry_component: of.manifest.application.entry.as_deref(),
             default_parallelism: parallelism,

@@ -149,7 +149,10 @@ impl Incoming {
     fn open(self: &Arc<Self>, handle: u32, id: ChannelId) {
         let Some(counted) = self.shared.gauges.channels_in.count_up_to(CHANNELS_MAX) else {
             self.shared.refusals.count(Refusal::TooManyChannels);
-            let reason = format!("this TaskManager has {CHANNELS_MAX} channels from others, which is the limit");
+            let reason = format!(
+                "this TaskManager has {CHANNELS_MAX} channels from others, which is the limit: lower the parallelism, \
+                 or use more TaskManagers with fewer slots each"
+            );
             self.lock().insert(handle, Channel { stage: Stage::Closed, _keeper: None, _counted: None });
             return self.queue.push(Frame::Refused { handle, reason }, None);
         };
