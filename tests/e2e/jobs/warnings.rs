@@ -3,7 +3,8 @@
 use std::process::Command;
 
 use anyhow::Result;
-use millrace_tests::cluster::Cluster;
+use millrace_tests::cluster::{Cluster, Run};
+use millrace_tests::processes::Processes;
 use millrace_tests::repository;
 
 use millrace_tests::native_bundle::write_bundle;
@@ -30,5 +31,29 @@ async fn files_of_an_endless_job_need_checkpoints() -> Result<()> {
             assert_eq!(text.contains("takes no checkpoints"), warns, "{text}");
         }
     }
+    Ok(())
+}
+
+/// The jobs only wait for slots.
+#[tokio::test]
+async fn wide_jobs_are_checked_for_uneven_key_groups_and_too_many_channels() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let cluster = Processes::start(folder.path(), 0, 1, &["-D", "jobmanager.job.channels-max=360000"]).await?;
+    let bundle = cluster.client.upload(&repository::bundle("nexmark")?).await?;
+    let run = async |query: &str, parallelism: u32| {
+        let run = Run { args: vec!["--query", query], parallelism, ..Run::default() };
+        cluster.client.run(&bundle, &run.request()).await
+    };
+
+    let warnings = run("wc", 500).await?.warnings.concat();
+    assert!(warnings.contains("46% more keys") && warnings.contains("such as 512"), "{warnings}");
+    for (query, parallelism) in [("wc", 3), ("wc", 512), ("q0x", 500)] {
+        let warnings = run(query, parallelism).await?.warnings.concat();
+        assert!(!warnings.contains("key groups"), "{warnings}");
+    }
+
+    run("wc", 600).await?;
+    let error = run("wc", 601).await.unwrap_err().to_string();
+    assert!(error.contains("360000") && error.contains("jobmanager.job.channels-max"), "{error}");
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_connector_registry::{sink, source};
-use millrace_graph::{NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
+use millrace_graph::{JobGraph, NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
 use millrace_inspect::StateType;
 use millrace_job_core::CompletedCheckpoint;
 use millrace_metadata_core::JobRecord;
@@ -17,6 +17,9 @@ use crate::job::run_settings::RunSettings;
 use crate::planning::planner::Plan;
 use crate::planning::programs::warning_of_lost_keys;
 
+/// How many more keys than the average a subtask may get without a warning.
+const KEY_EXCESS_PERCENT_MAX: u32 = 15;
+
 impl TenantDispatcher {
     /// Returns the warnings about a submitted job.
     pub async fn warnings(&self, job: JobId) -> Result<Vec<String>, DispatcherError> {
@@ -25,10 +28,16 @@ impl TenantDispatcher {
 
     /// Returns those that follow from the job's graph. Unlike the others, they need no read of its bundle.
     pub fn graph_warnings(&self, job: JobId) -> Result<Vec<String>, DispatcherError> {
-        self.warnings_of_record(&self.job(job)?.record, false)
+        let info = self.job(job)?;
+        self.warnings_of_record(&info.record, &info.view.graph, false)
     }
 
-    fn warnings_of_record(&self, record: &JobRecord, is_endless_insert: bool) -> Result<Vec<String>, DispatcherError> {
+    fn warnings_of_record(
+        &self,
+        record: &JobRecord,
+        job_graph: &JobGraph,
+        is_endless_insert: bool,
+    ) -> Result<Vec<String>, DispatcherError> {
         let submission = &record.submission;
         let job = submission.id;
         let checkpoints = RunSettings::parse(&submission.settings)?.checkpoint_options(&self.services.options)?;
@@ -46,6 +55,7 @@ impl TenantDispatcher {
         warnings.extend(of_watermarks(&graph));
         warnings.extend(of_order(&graph, submission.default_parallelism));
         warnings.extend(warning_of_lost_keys(&graph));
+        warnings.extend(of_key_groups(job_graph));
         Ok(warnings)
     }
 
@@ -56,7 +66,7 @@ impl TenantDispatcher {
     ) -> Result<Vec<String>, DispatcherError> {
         let info = self.job(job)?;
         let submission = &info.record.submission;
-        let mut warnings = self.warnings_of_record(&info.record, is_endless_insert)?;
+        let mut warnings = self.warnings_of_record(&info.record, &info.view.graph, is_endless_insert)?;
 
         // Ignores a bundle that is temporarily unreadable: the job runs, and an error would suggest that it failed.
         let manifest = self.manifest(&submission.bundle).await.ok();
@@ -210,6 +220,33 @@ fn of_order(graph: &StreamGraph, default_parallelism: u32) -> Option<String> {
             sink.name
         )
     })
+}
+
+/// Returns the warning about the keyed vertex whose key groups divide most unevenly among its subtasks.
+fn of_key_groups(graph: &JobGraph) -> Option<String> {
+    let keyed_edges = graph.edges.iter().filter(|edge| edge.partitioning == Partitioning::Hash);
+    let keyed_vertices = keyed_edges.filter_map(|edge| graph.vertices.get(edge.target_vertex));
+    let vertex = keyed_vertices.max_by_key(|vertex| key_excess_percent(vertex.parallelism, vertex.max_parallelism))?;
+
+    let subtasks = vertex.parallelism;
+    let key_groups = vertex.max_parallelism;
+    let excess = key_excess_percent(subtasks, key_groups);
+    if excess <= KEY_EXCESS_PERCENT_MAX {
+        return None;
+    }
+
+    let divisors = (1..=key_groups).filter(|divisor| key_groups.is_multiple_of(*divisor));
+    let nearest = divisors.min_by_key(|divisor| divisor.abs_diff(subtasks))?;
+    Some(format!(
+        "the {key_groups} key groups of \"{}\" divide unevenly among its {subtasks} subtasks, so the busiest gets \
+         {excess}% more keys than the average. Choose a parallelism that divides {key_groups}, such as {nearest}",
+        vertex.name
+    ))
+}
+
+/// Returns how many more key groups than the average the busiest subtask has.
+fn key_excess_percent(subtasks: u32, key_groups: u32) -> u32 {
+    100 * key_groups.div_ceil(subtasks) * subtasks / key_groups - 100
 }
 
 /// Returns the nodes that `from` selects, and all nodes downstream of them.
