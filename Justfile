@@ -101,7 +101,7 @@ compile:
 bundles: compile (_bundles "target/debug/millrace" examples)
 
 _bundles BINARY EXAMPLES:
-    printf '%s\n' {{EXAMPLES}} | { {{packages}} xargs --max-procs={{num_cpus()}} -I% {{BINARY}} build guest-examples/% --output target/bundles; }
+    printf '%s\n' {{EXAMPLES}} | { {{packages}} xargs -P {{num_cpus()}} -I% {{BINARY}} build guest-examples/% --output target/bundles; }
 
 # Run the quick tests, which need no servers, or those with NAME in their name: `just test state::`.
 test *NAME: compile (_bundles "target/debug/millrace" quick_examples)

@@ -17,7 +17,7 @@ const ENGINE = {
 
 /**
  * Zig 0.17 replaces parts of wasi-libc: its `malloc` rounds sizes up to powers of two, and some mathematical functions are not
- * those of earlier runtimes. The hashes are for Linux on x86-64 and on ARM64.
+ * those of earlier runtimes. The hashes are for Linux and macOS, each on x86-64 and ARM64.
  * @type {Package}
  */
 const COMPILER = {
@@ -27,6 +27,8 @@ const COMPILER = {
   hashes: [
     "6eb9d4d759b292c83810dbee2e9e8e3fbfbf01d864e6e9811bae711fd74e1c2f",
     "7994b27f3cbfcedea43f9b7552e38b45857bdf0e9a45065474092dd74e7048cf",
+    "7b880229c41e822c0388318de89dffe034a146ce44a7342b7e74b167329a67b9",
+    "eae7d46746b8e80a4d1a8369b09f7a6aace973ee39207b1b63cfb6bb086e84dc",
   ],
 };
 

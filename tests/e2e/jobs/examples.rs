@@ -61,6 +61,12 @@ fn texts(folder: &Path) -> Result<Vec<PathBuf>> {
         &odd,
         "Straße STRASSE ÉCOLE école 東京 東京 Ⅷ 42nd don't\r\n\n_under_score_ İstanbul ΣΑΣ a\u{301}\nno end",
     )?;
+
+    // The quick tests also run on machines without apt, which lack the novels.
+    let root = repository::root().canonicalize()?;
+    if !root.join("data/text").exists() {
+        return Ok(vec![root.join("README.md"), root.join("ARCHITECTURE.md"), odd]);
+    }
     Ok(vec![repository::data("text/persuasion.txt")?, repository::data("text/emma.txt")?, odd])
 }
 
