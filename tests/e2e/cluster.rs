@@ -8,6 +8,7 @@ mod kubernetes;
 mod native;
 mod own_storage;
 mod partitions;
+mod portability;
 mod processes;
 mod runtimes;
 mod standalone;

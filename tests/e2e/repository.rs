@@ -4,4 +4,5 @@ mod build_cache;
 mod check;
 mod install;
 mod layers;
+mod setup;
 mod style;
