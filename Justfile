@@ -123,7 +123,7 @@ check SINCE="HEAD~":
 verify: compile _lints
 
 [parallel]
-_lints: _lint-rust _lint-wasm _lint-peers _lint-javascript _lint-python _lint-go _lint-java _lint-chart _lint-workflows _lint-tiers _dependencies
+_lints: _lint-rust _lint-wasm _lint-cross _lint-peers _lint-javascript _lint-python _lint-go _lint-java _lint-chart _lint-workflows _lint-tiers _dependencies
 
 # Run the exhaustive and long suites, or the named ones. `just acceptance --help` lists them.
 acceptance *SUITES:
@@ -219,6 +219,10 @@ _lint-wasm:
     lint --manifest-path host/runtimes/sql/Cargo.toml --package millrace-sql
     (cd sdk/python/native && lint)
     cd guest-examples && lint --workspace
+
+# The code that only Arm or macOS compiles.
+_lint-cross:
+    scripts/cross lint
 
 _lint-peers:
     cd tests/oracles/smith && cargo fmt --check
