@@ -1,6 +1,6 @@
 //! Converts the plan of a job for the REST API.
 
-use millrace_graph::{JobGraph, JobVertex, StreamNode};
+use millrace_graph::{JobGraph, JobVertex, NodeKind, StreamNode};
 use millrace_rest_api::{Empty, JobPlan, OperatorKind, PlanChain, PlanInput, PlanNode, PlanOperator};
 use millrace_types::{JobId, NodeId};
 
@@ -40,7 +40,24 @@ fn operator(vertex: &JobVertex, id: NodeId, node: &StreamNode) -> PlanOperator {
     let found = segments.find(|(_, segment)| segment.nodes.contains(&id));
     let (segment, component) = found.map_or((0, None), |(number, segment)| (number, segment.component.clone()));
     let kind = if component.is_some() { OperatorKind::Wasm } else { OperatorKind::Native };
-    PlanOperator { uid: node.uid.clone(), name: node.name.clone(), kind, component, segment }
+    PlanOperator {
+        uid: node.uid.clone(),
+        name: node.name.clone(),
+        kind,
+        component,
+        segment,
+        destination: destination(node),
+    }
+}
+
+fn destination(node: &StreamNode) -> Option<String> {
+    let NodeKind::NativeSink(sink) = &node.kind else { return None };
+    if !matches!(sink.connector.as_str(), "stream" | "table") {
+        return None;
+    }
+
+    let options: serde_json::Value = serde_json::from_str(&sink.options).ok()?;
+    Some(format!("{}:{}", sink.connector, options["name"].as_str()?))
 }
 
 #[cfg(test)]
