@@ -117,6 +117,8 @@ async fn no_request_that_the_description_allows_or_forbids_is_answered_by_a_faul
     parameters["query.wait-ms"] = json!({ "dictionary": "waits", "probability": 1.0 });
     // A response that follows a stream has no end.
     parameters["query.follow"] = json!("false");
+    // Requests for a random tenant would never reach their handlers.
+    parameters["header.Millrace-Tenant"] = json!("default");
     let configuration = json!({
         // A stream of events has no end: only its beginning is checked.
         "max-stream-events": 1,

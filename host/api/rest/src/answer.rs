@@ -75,6 +75,17 @@ impl OperationOutput for EventStream {
     }
 }
 
+/// Describes responses that have either media type. Generated clients decode the first type that they know.
+pub(crate) fn either(
+    mut first: Vec<(Option<u16>, Described)>,
+    second: Vec<(Option<u16>, Described)>,
+) -> Vec<(Option<u16>, Described)> {
+    for ((_, response), (_, alternative)) in first.iter_mut().zip(second) {
+        response.content.extend(alternative.content);
+    }
+    first
+}
+
 pub(crate) fn text(media_type: &str, description: &str) -> Vec<(Option<u16>, Described)> {
     answer(media_type, description, json_schema!({ "type": "string" }))
 }

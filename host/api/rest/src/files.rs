@@ -1,9 +1,9 @@
 //! `/files`: the tenant's own folder, a Millrace extension.
 
-use aide::OperationOutput;
 use aide::axum::ApiRouter;
 use aide::generate::GenContext;
 use aide::openapi::{Operation, Response as Described};
+use aide::{OperationOutput, UseApi};
 use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -13,6 +13,7 @@ use millrace_rest_api::{Empty, FileInfo, FileList};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use crate::answer;
 use crate::download::Download;
 use crate::error::RestError;
 use crate::openapi::{delete, get, put};
@@ -55,11 +56,8 @@ impl OperationOutput for FileOrList {
     type Inner = FileList;
 
     fn inferred_responses(context: &mut GenContext, operation: &mut Operation) -> Vec<(Option<u16>, Described)> {
-        let mut responses = Json::<FileList>::inferred_responses(context, operation);
-        for ((_, list), (_, file)) in responses.iter_mut().zip(Download::inferred_responses(context, operation)) {
-            list.content.extend(file.content);
-        }
-        responses
+        let file = Download::inferred_responses(context, operation);
+        answer::either(file, Json::<FileList>::inferred_responses(context, operation))
     }
 }
 
@@ -72,8 +70,8 @@ async fn list(
     state: State<RestState>,
     tenant: Tenant<TenantFiles>,
     query: Query<ListQuery>,
-) -> Result<FileOrList, RestError> {
-    read(state, tenant, HeaderMap::new(), Path(String::new()), query).await
+) -> Result<UseApi<FileOrList, Json<FileList>>, RestError> {
+    read(state, tenant, HeaderMap::new(), Path(String::new()), query).await.map(UseApi::from)
 }
 
 /// `GET /files/*path`.

@@ -9,8 +9,8 @@
 use aide::axum::routing::{self, ApiMethodRouter};
 use aide::axum::{ApiRouter, AxumOperationHandler};
 use aide::openapi::{
-    Info, OpenApi, Parameter, ParameterData, ParameterSchemaOrContent, PathItem, PathStyle, ReferenceOr, SchemaObject,
-    SecurityScheme, Server,
+    HeaderStyle, Info, OpenApi, Parameter, ParameterData, ParameterSchemaOrContent, PathItem, PathStyle, ReferenceOr,
+    SchemaObject, SecurityScheme, Server,
 };
 use aide::transform::TransformOperation;
 use aide::{OperationInput, OperationOutput};
@@ -19,7 +19,9 @@ use axum::http::{Method, header};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use millrace_types::{BundleId, JobId, TokenId, TriggerId, VertexId};
-use schemars::{JsonSchema, Schema, SchemaGenerator};
+use schemars::transform::transform_subschemas;
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde_json::Value;
 
 use crate::error::RestError;
 use crate::options::RestOptions;
@@ -58,6 +60,9 @@ const TOKEN_SCHEME: &str = "token";
 fn stating(mut operation: TransformOperation<'_>, access: Access) -> TransformOperation<'_> {
     let Access::From(role) = access else { return operation };
     operation.inner_mut().extensions.insert(LEAST_ROLE.to_owned(), role.name().into());
+    let tenant =
+        header_parameter("Millrace-Tenant", "The tenant for which an admin acts. Defaults to the token's own.");
+    operation.inner_mut().parameters.push(tenant);
     operation.security_requirement(TOKEN_SCHEME)
 }
 
@@ -98,6 +103,10 @@ fn described(api: ApiRouter<RestState>, options: &RestOptions) -> OpenApi {
     };
     let components = document.components.get_or_insert_default();
     components.security_schemes.insert(TOKEN_SCHEME.to_owned(), ReferenceOr::Item(scheme));
+    for schema in components.schemas.values_mut() {
+        simplify(&mut schema.json_schema);
+    }
+
     if let Some(paths) = &mut document.paths {
         for (path, mut item) in std::mem::take(&mut paths.paths) {
             // OpenAPI has no notation for a parameter with slashes.
@@ -111,6 +120,38 @@ fn described(api: ApiRouter<RestState>, options: &RestOptions) -> OpenApi {
     document
 }
 
+/// Avoids valid JSON Schema that client generators mishandle.
+fn simplify(schema: &mut Schema) {
+    // openapi-python-client rejects `true`, which means the same as `{}`.
+    if schema.as_bool() == Some(true) {
+        schema.ensure_object();
+    }
+
+    // It also drops a type whose field has an object as its default, and openapi-typescript makes every field with a
+    // default mandatory. Our defaults are only the empty values of optional fields.
+    schema.remove("default");
+
+    // An enum with documented variants becomes a `oneOf`, of which a Python client accepts only the first constant.
+    if let Some(names) = variant_names(schema) {
+        schema.remove("oneOf");
+        schema.insert("type".to_owned(), "string".into());
+        schema.insert("enum".to_owned(), names.into());
+    }
+    transform_subschemas(&mut simplify, schema);
+}
+
+/// Returns the alternatives of a `oneOf`, if they are all constants.
+fn variant_names(schema: &Schema) -> Option<Vec<Value>> {
+    let mut names = Vec::new();
+    for variant in schema.get("oneOf")?.as_array()? {
+        match variant.get("const") {
+            Some(name) => names.push(name.clone()),
+            None => names.extend_from_slice(variant.get("enum")?.as_array()?),
+        }
+    }
+    Some(names)
+}
+
 fn describe_path(path: &str, item: &mut PathItem) {
     let names = path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
     item.parameters = names.map(|name| ReferenceOr::Item(path_parameter(name))).collect();
@@ -118,19 +159,29 @@ fn describe_path(path: &str, item: &mut PathItem) {
 
 fn path_parameter(name: &str) -> Parameter {
     let (json_schema, description) = schema_of(name);
+    let parameter_data = ParameterData { required: true, ..optional_parameter(name, description, json_schema) };
+    Parameter::Path { parameter_data, style: PathStyle::Simple }
+}
+
+/// Describes an optional request header.
+pub(crate) fn header_parameter(name: &str, description: &str) -> ReferenceOr<Parameter> {
+    let parameter_data = optional_parameter(name, description, json_schema!({ "type": "string" }));
+    ReferenceOr::Item(Parameter::Header { parameter_data, style: HeaderStyle::Simple })
+}
+
+fn optional_parameter(name: &str, description: &str, json_schema: Schema) -> ParameterData {
     let schema = SchemaObject { json_schema, external_docs: None, example: None };
-    let parameter_data = ParameterData {
+    ParameterData {
         name: name.to_owned(),
         description: Some(description.to_owned()),
-        required: true,
+        required: false,
         deprecated: None,
         format: ParameterSchemaOrContent::Schema(schema),
         example: None,
         examples: Default::default(),
         explode: None,
         extensions: Default::default(),
-    };
-    Parameter::Path { parameter_data, style: PathStyle::Simple }
+    }
 }
 
 /// Returns the schema and the description of a path parameter.
@@ -154,6 +205,8 @@ fn schema_of(name: &str) -> (Schema, &'static str) {
         "table" => of::<String>("The table's name."),
         "owner" => of::<String>("The `owner` in the jobs file."),
         "declared" => of::<String>("The declared job's name."),
+        "deployment" => of::<String>("The job's name."),
+        "version" => of::<u32>("The version's number, starting at 1."),
         "language" => of::<String>("`python` or `javascript`."),
         "secret" => of::<String>("The secret's name."),
         "path" => of::<String>("A path in the tenant's directory. Its slashes need no escaping."),
@@ -180,7 +233,6 @@ mod tests {
 
     use millrace_tls::RestTls;
     use millrace_types::LogTail;
-    use serde_json::Value;
 
     use super::*;
     use crate::routes;
@@ -221,7 +273,7 @@ mod tests {
                 assert!(ids.insert(id.to_owned()), "{id} is there twice");
                 let answers = operation["responses"].as_object().unwrap();
                 // Operations that are always refused have no other response.
-                assert!(answers.contains_key("default") && answers.len() <= 2, "{method} {path}: {answers:?}");
+                assert!(answers.contains_key("default") && answers.len() <= 3, "{method} {path}: {answers:?}");
             }
         }
         assert!(ids.contains("jobs_details") && ids.len() > 80, "{ids:?}");
@@ -245,6 +297,20 @@ mod tests {
             }
         }
         assert!(recorded.lines().count() > 10);
+    }
+
+    #[test]
+    fn the_document_has_what_client_generators_need() {
+        let document = document();
+        let schemas = &document["components"]["schemas"];
+        assert!(!document.to_string().contains(r#""items":true"#));
+        assert_eq!(schemas["PlanNode"]["properties"]["millrace"].get("default"), None);
+        assert_eq!(schemas["OperatorKind"]["enum"], serde_json::json!(["native", "wasm"]));
+        assert!(schemas["OptionDescription"]["properties"]["default"].is_object());
+
+        let parameters = document["paths"]["/streams/{stream}"]["post"]["parameters"].as_array().unwrap();
+        let names: Vec<_> = parameters.iter().map(|parameter| parameter["name"].as_str().unwrap()).collect();
+        assert_eq!(names, ["Idempotency-Key", "Millrace-Tenant"]);
     }
 
     #[test]

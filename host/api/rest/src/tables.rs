@@ -105,7 +105,9 @@ impl OperationOutput for Rows {
     type Inner = String;
 
     fn inferred_responses(_: &mut GenContext, _: &mut Operation) -> Vec<(Option<u16>, Described)> {
-        answer::text(LINES, "One JSON object per line: either a row, or a change with its `before` and `after` rows.")
+        let description = "One JSON object per line: either a row, or a change with its `before` and `after` rows.";
+        // A generator that does not know NDJSON would drop the response, although it can be read as text.
+        answer::either(answer::text(LINES, description), answer::text("text/plain", description))
     }
 }
 

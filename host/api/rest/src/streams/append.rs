@@ -2,8 +2,12 @@
 //!
 //! Invariant: a body is checked whole before any of it is appended.
 
+use aide::OperationInput;
+use aide::generate::GenContext;
+use aide::openapi::Operation;
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{FromRequestParts, State};
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode, header};
 use millrace_jobmanager::{self as jobmanager, DispatcherError, TenantStreams};
 use millrace_rest_api::Appended;
@@ -13,6 +17,7 @@ use serde::de::IgnoredAny;
 
 use super::stream_name;
 use crate::error::RestError;
+use crate::openapi::header_parameter;
 use crate::path::Path;
 use crate::payload::Payload;
 use crate::state::RestState;
@@ -24,10 +29,11 @@ pub(super) async fn append(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantStreams>,
     Path(name): Path<String>,
+    IdempotencyKey(key): IdempotencyKey,
     headers: HeaderMap,
     body: Payload,
 ) -> Result<Json<Appended>, RestError> {
-    let (name, key) = (stream_name(&name)?, idempotency_key(&headers)?);
+    let name = stream_name(&name)?;
     let body = body.at_most(STREAM_APPEND_BYTES_MAX as u64, "send the records in several requests")?;
     let (body, _memory) = body.whole(&state.limits.body_bytes, tenant.tenant()).await?;
     let lines = lines(body, is_json(&headers))?;
@@ -46,13 +52,27 @@ pub(super) async fn append(
     }
 }
 
-/// Returns a hash of the key.
-fn idempotency_key(headers: &HeaderMap) -> Result<Option<u128>, RestError> {
-    match headers.get("idempotency-key") {
+/// A hash of the header `Idempotency-Key`, if the request has one.
+pub(super) struct IdempotencyKey(Option<u128>);
+
+impl<S: Send + Sync> FromRequestParts<S> for IdempotencyKey {
+    type Rejection = RestError;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, RestError> {
+        let Some(key) = parts.headers.get("idempotency-key") else { return Ok(Self(None)) };
+
         // Probably a variable that was not set. All such requests would count as one.
-        Some(key) if key.is_empty() => Err(RestError::bad_request("The header Idempotency-Key is empty.")),
-        Some(key) => Ok(digest(&SHA256, key.as_bytes()).as_ref().first_chunk().copied().map(u128::from_le_bytes)),
-        None => Ok(None),
+        if key.is_empty() {
+            return Err(RestError::bad_request("The header Idempotency-Key is empty."));
+        }
+        Ok(Self(digest(&SHA256, key.as_bytes()).as_ref().first_chunk().copied().map(u128::from_le_bytes)))
+    }
+}
+
+impl OperationInput for IdempotencyKey {
+    fn operation_input(_: &mut GenContext, operation: &mut Operation) {
+        let description = "Makes the request safe to repeat: records with the same key are appended only once.";
+        operation.parameters.push(header_parameter("Idempotency-Key", description));
     }
 }
 
