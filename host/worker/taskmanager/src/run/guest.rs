@@ -550,13 +550,23 @@ impl GuestSegment {
             batch.push(Some(timer.timestamp()), Some(timer.key()), timer.namespace());
         }
         let watermark = watermark.max(self.current_watermark(node));
-        let outcome = self.call(node, Call::Timers { clock, watermark, due: batch.finish_view() }).await?;
-        if !matches!(outcome, Outcome::Undone(_)) {
-            self.shared.metrics.add(TaskCounter::FiredTimers, due.len() as u64);
-            return Ok(());
+        let call = Call::Timers { clock, watermark, due: batch.finish_view() };
+
+        // A flush moves the timers that the guest holds into the queue, and those may have to fire before these.
+        if clock == TimerClock::EventTime && !self.plan.is_program() && self.needs_flush_before(node, &call) {
+            self.requeue_timers(node, due).await?;
+            return Box::pin(self.flush_changes()).await;
         }
 
-        // One part may delete the timers of the next, so they all go back into the queue.
+        if matches!(self.call(node, call).await?, Outcome::Undone(_)) {
+            // One part may delete the timers of the next, so they all go back into the queue.
+            return self.requeue_timers(node, due).await;
+        }
+        self.shared.metrics.add(TaskCounter::FiredTimers, due.len() as u64);
+        Ok(())
+    }
+
+    async fn requeue_timers(&mut self, node: NodeId, due: &[Timer]) -> Result<(), TaskError> {
         let due = due.to_vec();
         let restoring = self.host().state.call(Effort::Much, move |state| {
             due.iter().try_for_each(|timer| state.change_timer(node, TimerKey::of(timer), true))

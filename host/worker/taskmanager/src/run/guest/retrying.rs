@@ -67,7 +67,12 @@ impl GuestSegment {
         call.size() > 1 && (is_limit || self.plan.is_program())
     }
 
-    async fn flush_changes(&mut self) -> Result<(), TaskError> {
+    /// Returns whether a call would begin with a flush, so that it can be undone.
+    pub(super) fn needs_flush_before(&mut self, node: NodeId, call: &Call) -> bool {
+        self.careful_since.is_none() && self.unflushed_items > 0 && self.needs_undo(node, call)
+    }
+
+    pub(super) async fn flush_changes(&mut self) -> Result<(), TaskError> {
         if self.unflushed_items > 0 {
             self.pre_barrier().await?;
             self.flush().await?;
