@@ -7,6 +7,7 @@ mod failures;
 mod filters;
 mod interpreters;
 mod languages;
+mod named_commands;
 mod shell;
 mod topics;
 mod uploads;

@@ -4,6 +4,7 @@ mod access;
 mod apply;
 mod cluster;
 mod debugging;
+mod deployments;
 mod drain;
 mod hidden;
 mod hosted;
@@ -27,11 +28,12 @@ use clap::{Args, Parser, Subcommand};
 use millrace_jobmanager::recovery_options;
 use millrace_types::CrashAt;
 
-use crate::paths::make_absolute;
+use crate::paths::savepoint_location;
 pub(crate) use access::{Certs, Grant, Login, Logout, NamedTenant, Tenant, TenantAction, Token, TokenAction};
 pub(crate) use apply::Apply;
 pub(crate) use cluster::{Cluster, ClusterAction, MemberArgs};
 pub(crate) use debugging::{Capture, Failed, Replay, State};
+pub(crate) use deployments::{Deploy, Deployments, DeploymentsAction, NamedJob, VersionArgs};
 pub(crate) use drain::Drain;
 pub(crate) use hidden::parse;
 pub(crate) use hosted::{Files, FilesAction, Savepoints, SavepointsAction, Secret, SecretAction};
@@ -61,6 +63,7 @@ const EXAMPLES: &str = "Examples:
   millrace new my-app && cd my-app           create a project with an example job and a test
   millrace build                             build it into target/bundles/my-app.mrb
   millrace run target/bundles/my-app.mrb -- --input lines.txt --output counts
+  millrace deploy totals app.py              run a job under a name, or upgrade it
   millrace list                              list the running jobs
   millrace cancel JOB                        cancel a job";
 
@@ -80,6 +83,10 @@ pub(crate) enum Command {
     Yarn(Yarn),
     /// Upload a bundle, a source file or a WASI program, run it as a job and show its progress until it ends.
     Run(Run),
+    /// Create a named job, or upgrade it to new code and keep its state.
+    Deploy(Deploy),
+    /// List, describe, test, preview, roll back, pause, resume and remove named jobs.
+    Deployments(Deployments),
     /// Check on sample input that a WASI program's output does not depend on batch boundaries.
     Check(Check),
     /// Run a SQL script, or open an interactive SQL shell.
@@ -415,10 +422,7 @@ impl StateArgs {
             ClaimModeArg::NoClaim => "NO_CLAIM".to_owned(),
             ClaimModeArg::Claim => "CLAIM".to_owned(),
         });
-        // The cluster looks up the id of one of its savepoints.
-        let is_id = !path.contains('/') && !folder.join(path).exists();
-        let path = if is_id { path.clone() } else { make_absolute(path, folder) };
-        recovery_options(path, claim, self.allow_non_restored_state.then_some(true))
+        recovery_options(savepoint_location(path, folder), claim, self.allow_non_restored_state.then_some(true))
     }
 }
 

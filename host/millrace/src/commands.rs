@@ -10,6 +10,7 @@ pub(crate) mod cluster;
 pub(crate) mod config;
 mod copying;
 mod data_warnings;
+pub(crate) mod deployments;
 pub(crate) mod dev;
 mod drain;
 mod embedded;
@@ -51,7 +52,7 @@ use std::future::Future;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use millrace_client::api::OperationStatus;
+use millrace_client::api::{JobSummary, OperationStatus};
 use millrace_client::{Client, ClientError, ClientOptions};
 use serde::Serialize;
 
@@ -104,17 +105,18 @@ fn absolute_folder(path: Option<&str>) -> Result<Option<String>> {
     Ok(Some(make_absolute(path, &folder)))
 }
 
-/// Returns the only job whose id begins with this prefix.
-async fn resolve_job(client: &Client, prefix: &str) -> Result<String> {
-    let prefix = prefix.to_ascii_lowercase();
+/// Returns the only job whose id begins with this text, or that is running under this name.
+async fn resolve_job(client: &Client, text: &str) -> Result<String> {
+    let prefix = text.to_ascii_lowercase();
     let jobs = client.jobs().await?.jobs;
-    let mut found = jobs.iter().filter(|job| job.jid.starts_with(&prefix));
+    let has_name = |job: &JobSummary| job.name == text && !job.state.is_terminal();
+    let mut found = jobs.iter().filter(|job| job.jid.starts_with(&prefix) || has_name(job));
     match (found.next(), found.next()) {
         (Some(job), None) => Ok(job.jid.clone()),
         (Some(_), Some(_)) => {
             bail!(
-                "more than one job id starts with \"{prefix}\"\n\
-                 Use a longer prefix. `millrace list -a` lists all jobs."
+                "more than one job matches \"{text}\"\n\
+                 Use a longer prefix of its id. `millrace list -a` lists all jobs."
             )
         }
         (None, _) => bail!("there is no job \"{prefix}\": `millrace list -a` lists all jobs"),

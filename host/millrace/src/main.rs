@@ -27,6 +27,8 @@ fn main() -> ExitCode {
         Command::Application(options) => roles::application::run(&options),
         Command::Yarn(options) => commands::yarn::run(&options),
         Command::Run(options) => commands::block_on(commands::run::run(options)),
+        Command::Deploy(options) => commands::block_on(commands::deployments::deploy(options)),
+        Command::Deployments(options) => commands::block_on(commands::deployments::run(options)),
         Command::Check(options) => commands::block_on(commands::check::run(options)),
         Command::Sql(options) => commands::block_on(commands::sql::run(options)),
         #[cfg(feature = "postgres")]

@@ -37,6 +37,12 @@ pub(crate) fn make_absolute(path: &str, folder: &Path) -> String {
     joined.to_string_lossy().into_owned()
 }
 
+/// Returns a savepoint's absolute path. An id stays unchanged, because the cluster looks it up.
+pub(crate) fn savepoint_location(path: &str, folder: &Path) -> String {
+    let is_id = !path.contains('/') && !folder.join(path).exists();
+    if is_id { path.to_owned() } else { make_absolute(path, folder) }
+}
+
 /// Returns a folder in the user's cache.
 pub(crate) fn cache(name: &str) -> Option<PathBuf> {
     Some(of_user("XDG_CACHE_HOME", ".cache")?.join(name))

@@ -256,18 +256,20 @@ fn manages_a_tenant(admin: &User, acme: &User) -> Result<()> {
     admin.run(&format!("tenant forbid acme {grants}"))?;
     assert!(!admin.run("tenant list")?.contains("example"));
     acme.prints("tenant usage", "slot-seconds")?;
+    acme.prints("tenant usage --days", "(other)")?;
 
     admin.run("tenant suspend acme")?;
     admin.prints("tenant list", "suspended")?;
     acme.fails("files ls", "suspended")?;
-    admin.run("tenant resume acme")?;
+    admin.prints("tenant resume acme --jobs", "no named jobs")?;
     acme.prints("files ls", "runs/")?;
     assert_eq!(admin.json("tenant purge acme")?, json!({ "tenant": "acme" }));
     admin.prints("tenant list", "forget-usage")?;
     admin.run("tenant forget-usage acme")?;
     assert!(!admin.run("tenant list")?.contains("acme"));
 
-    admin.run("tenant add acme")?;
+    admin.run("tenant add acme jobs=3")?;
+    admin.prints("tenant show acme", "jobs=3")?;
     admin.prints("files ls --tenant acme", "No files")?;
     admin.run("files cp --tenant acme in/empty files://")?;
     admin.prints("tenant remove acme", "millrace tenant purge acme")?;

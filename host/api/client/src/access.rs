@@ -44,17 +44,40 @@ impl Client {
         self.transport.get("/tenants").await
     }
 
+    /// `GET /tenants/:tenant`.
+    pub async fn tenant(&self, name: &str) -> Result<api::TenantInfo, ClientError> {
+        self.transport.get(&route("tenants", name)?).await
+    }
+
     /// `POST /tenants`.
     pub async fn add_tenant(&self, name: &str) -> Result<api::Empty, ClientError> {
-        let tenant = api::NewTenant { name: name.to_owned() };
+        self.add_tenant_with(name, BTreeMap::new()).await
+    }
+
+    /// `POST /tenants`, with quotas; `None` lifts a default limit.
+    pub async fn add_tenant_with(
+        &self,
+        name: &str,
+        quotas: BTreeMap<Quota, Option<u64>>,
+    ) -> Result<api::Empty, ClientError> {
+        let tenant = api::NewTenant { name: name.to_owned(), quotas };
         self.transport.json(Call::new(Method::POST, "/tenants"), &tenant).await
     }
 
-    /// `PATCH /tenants/:tenant`: suspends a tenant, or resumes it.
-    pub async fn suspend_tenant(&self, name: &str, suspended: bool) -> Result<api::Empty, ClientError> {
-        let (path, change) = (route("tenants", name)?, api::TenantChange { suspended });
+    /// Suspends a tenant, or resumes it without its jobs.
+    pub async fn suspend_tenant(&self, name: &str, suspended: bool) -> Result<api::TenantChanged, ClientError> {
+        self.change_tenant(name, &api::TenantChange { suspended, resume_jobs: false }).await
+    }
+
+    /// `PATCH /tenants/:tenant`.
+    pub async fn change_tenant(
+        &self,
+        name: &str,
+        change: &api::TenantChange,
+    ) -> Result<api::TenantChanged, ClientError> {
+        let path = route("tenants", name)?;
         let call = Call::new(Method::PATCH, &path);
-        self.transport.answer(&call, |request| request.json(&change).timeout(ENDED_WITHIN)).await
+        self.transport.answer(&call, |request| request.json(change).timeout(ENDED_WITHIN)).await
     }
 
     /// `DELETE /tenants/:tenant`.
@@ -91,6 +114,11 @@ impl Client {
     /// `GET /tenants/:tenant/usage`.
     pub async fn usage(&self, tenant: &str) -> Result<api::TenantUsage, ClientError> {
         self.transport.get(&format!("{}/usage", route("tenants", tenant)?)).await
+    }
+
+    /// `GET /tenants/:tenant/usage/days`.
+    pub async fn daily_usage(&self, tenant: &str) -> Result<api::DailyUsage, ClientError> {
+        self.transport.get(&format!("{}/usage/days", route("tenants", tenant)?)).await
     }
 
     /// `DELETE /tenants/:tenant/usage`: deletes the usage of removed tenants of this name.

@@ -7,6 +7,7 @@
 
 mod access;
 mod declarations;
+mod deployments;
 mod download;
 mod draining;
 mod error;
@@ -24,6 +25,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
+pub use deployments::VersionForm;
 pub use error::ClientError;
 pub use inspection::StateOf;
 pub use millrace_rest_api as api;

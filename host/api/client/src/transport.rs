@@ -1,7 +1,7 @@
 //! Sends requests to any of the cluster's JobManagers, and retries them if that is safe.
 //!
 //! Invariants:
-//! - A request is retried only if it had no effect (no connection, or 503) or is idempotent.
+//! - A request is retried only if it had no effect (no connection, 503, or a rate limit) or is idempotent.
 //! - All attempts together take at most [`crate::ClientOptions::retry_timeout_ms`] longer than the request itself.
 //! - If only one address is known and it has never answered, the error is reported at once.
 
@@ -106,7 +106,7 @@ impl Transport {
     ) -> Result<Response, ClientError> {
         let deadline = Instant::now() + self.retry_timeout;
         let mut backoff = BACKOFF;
-        loop {
+        'attempts: loop {
             let mut last = None;
             for _ in 0..self.bases.len() {
                 let at = self.preferred.load(Ordering::Relaxed);
@@ -117,6 +117,13 @@ impl Transport {
                 let retry = match &outcome {
                     Ok(response) => {
                         self.answered.store(true, Ordering::Relaxed);
+                        if let Some(pause) = rate_limit_pause(response)
+                            && pause < deadline.saturating_duration_since(Instant::now())
+                        {
+                            tokio::time::sleep(pause).await;
+                            continue 'attempts;
+                        }
+
                         match response.status() {
                             StatusCode::SERVICE_UNAVAILABLE => {
                                 call.insists || response.headers().contains_key("retry-after")
@@ -176,6 +183,16 @@ impl Transport {
     pub(crate) async fn delete<T: DeserializeOwned>(&self, path: &str) -> Result<T, ClientError> {
         self.answer(&Call::new(Method::DELETE, path), |request| request).await
     }
+}
+
+/// Returns how long to wait if the tenant has exceeded its request rate. Other quotas send no `Retry-After`.
+fn rate_limit_pause(response: &Response) -> Option<Duration> {
+    if response.status() != StatusCode::TOO_MANY_REQUESTS {
+        return None;
+    }
+
+    let seconds: u64 = response.headers().get("retry-after")?.to_str().ok()?.parse().ok()?;
+    Some(Duration::from_secs(seconds.max(1)))
 }
 
 /// Returns a response if its status is a success, and else the server's messages.

@@ -110,10 +110,12 @@ pub(crate) struct Tenant {
 /// Actions on tenants. All require an admin, except viewing one's own usage.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TenantAction {
-    /// Add a tenant.
+    /// Add a tenant, optionally with quotas.
     Add {
         /// The tenant's name: at most 40 lower-case letters, digits and '-', starting with a letter.
         name: String,
+        #[arg(value_name = "QUOTA=NUMBER", value_parser = parse_quota, help = quota_help())]
+        quotas: Vec<(Quota, Option<u64>)>,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
@@ -122,6 +124,8 @@ pub(crate) enum TenantAction {
         #[command(flatten)]
         cluster: ClusterArgs,
     },
+    /// Show a tenant's quotas and grants.
+    Show(NamedTenant),
     /// Change the quotas of a tenant.
     #[command(
         after_help = "Examples:\n  millrace tenant quota acme jobs=20 slots=8 memory=4gb\n  millrace tenant quota acme jobs=none"
@@ -164,13 +168,24 @@ pub(crate) enum TenantAction {
     Usage {
         /// The tenant's name. Defaults to the tenant that your token belongs to.
         name: Option<String>,
+        /// Show the last 62 days, by day and by job name.
+        #[arg(long)]
+        days: bool,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
     /// Suspend a tenant: reject its tokens and stop its jobs with savepoints. Its data is kept.
     Suspend(NamedTenant),
-    /// Resume a suspended tenant, so that its tokens work again. Its jobs are not restarted.
-    Resume(NamedTenant),
+    /// Resume a suspended tenant, so that its tokens work again.
+    Resume {
+        /// The tenant's name.
+        name: String,
+        /// Also resume the named jobs that the suspension stopped.
+        #[arg(long)]
+        jobs: bool,
+        #[command(flatten)]
+        cluster: ClusterArgs,
+    },
     /// Remove a tenant with its tokens, secrets, catalog, quotas and grants. The tenant must have no bundles, tables or
     /// running jobs. Its files, streams, savepoints, checkpoints and usage records are kept.
     Remove(NamedTenant),

@@ -2,17 +2,42 @@
 
 use anyhow::{Context, Result};
 use millrace_client::Client;
-use millrace_client::api::{TenantInfo, TenantList, TenantRemoval};
+use millrace_client::api::{TenantChange, TenantInfo, TenantList, TenantRemoval};
 use serde_json::json;
 
-use crate::cli::{Grant, NamedTenant, Tenant, TenantAction};
+use crate::cli::{ClusterArgs, Grant, NamedTenant, Tenant, TenantAction};
 use crate::commands::{client, print_done, print_json, usage};
 use crate::progress::{Progress, ago, plural, println_stdout};
 
+async fn find(client: &Client, name: &str) -> Result<TenantInfo> {
+    match client.tenant(name).await {
+        // Clusters of release 0.5 can only list all tenants.
+        Err(error) if error.is_status(404) => {
+            let listed = client.tenants().await?.tenants.into_iter().find(|tenant| tenant.name == name);
+            listed.with_context(|| format!("there is no tenant {name}"))
+        }
+        found => Ok(found?),
+    }
+}
+
+async fn resume(name: &str, resume_jobs: bool, cluster: &ClusterArgs) -> Result<()> {
+    let change = TenantChange { suspended: false, resume_jobs };
+    let resumed = client(cluster)?.change_tenant(name, &change).await?.resumed;
+
+    let jobs = if !resume_jobs {
+        "Its jobs stay stopped; add --jobs to resume its named jobs".to_owned()
+    } else if resumed.is_empty() {
+        "It has no named jobs to resume".to_owned()
+    } else {
+        format!("These jobs are resuming: {}", resumed.join(", "))
+    };
+    let done = format!("The tenant {name} was resumed, and its tokens are accepted again. {jobs}.");
+    print_done(cluster, &json!({ "tenant": name, "resumed": resumed }), &done)
+}
+
 /// Adds grants to a tenant, or removes them.
 async fn change_grants(client: &Client, name: &str, what: Vec<Grant>, allowed: bool) -> Result<()> {
-    let known = client.tenants().await?.tenants.into_iter().find(|tenant| tenant.name == name);
-    let mut grants = known.with_context(|| format!("there is no tenant {name}"))?.grants;
+    let mut grants = find(client, name).await?.grants;
     for grant in what {
         let (list, text) = match grant {
             Grant::Http(origin) => (&mut grants.http, origin),
@@ -66,8 +91,8 @@ fn warn_about(removal: &TenantRemoval) {
 
 pub(crate) async fn run(options: Tenant) -> Result<()> {
     let (done, name, cluster) = match options.action {
-        TenantAction::Add { name, cluster } => {
-            client(&cluster)?.add_tenant(&name).await?;
+        TenantAction::Add { name, quotas, cluster } => {
+            client(&cluster)?.add_tenant_with(&name, quotas.into_iter().collect()).await?;
             let hint = format!("Create its first token with `millrace token create --tenant {name} --role developer`");
             (format!("The tenant {name} was added. {hint}."), name, cluster)
         }
@@ -81,17 +106,7 @@ pub(crate) async fn run(options: Tenant) -> Result<()> {
             let effect = "its tokens are rejected, and its jobs are stopped with savepoints";
             (format!("The tenant {name} is suspended: {effect}. Its data is kept."), name, cluster)
         }
-        TenantAction::Resume(NamedTenant { name, cluster }) => {
-            client(&cluster)?.suspend_tenant(&name, false).await?;
-            (
-                format!(
-                    "The tenant {name} was resumed, and its tokens are accepted again. You must restart its stopped \
-                     jobs yourself."
-                ),
-                name,
-                cluster,
-            )
-        }
+        TenantAction::Resume { name, jobs, cluster } => return resume(&name, jobs, &cluster).await,
         TenantAction::Remove(NamedTenant { name, cluster }) => {
             warn_about(&client(&cluster)?.remove_tenant(&name).await?);
             let done = format!(
@@ -122,7 +137,11 @@ pub(crate) async fn run(options: Tenant) -> Result<()> {
             change_grants(&client(&cluster)?, &name, what, false).await?;
             (format!("Access revoked from {name}. It applies the next time each job starts."), name, cluster)
         }
-        TenantAction::Usage { name, cluster } => return usage::run(name, &cluster).await,
+        TenantAction::Usage { name, days, cluster } => return usage::run(name, days, &cluster).await,
+        TenantAction::Show(NamedTenant { name, cluster }) => {
+            let tenant = find(&client(&cluster)?, &name).await?;
+            return print_done(&cluster, &tenant, &line(&tenant));
+        }
         TenantAction::List { cluster } => {
             let found = client(&cluster)?.tenants().await?;
             if cluster.json {

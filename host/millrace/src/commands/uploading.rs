@@ -28,12 +28,18 @@ pub(super) async fn upload(
     query: &UploadQuery,
     progress: &Progress,
 ) -> Result<Uploaded> {
+    let (bytes, warnings) = read_with_attachments(path, attached)?;
+    send(client, path, bytes, warnings, query, progress).await
+}
+
+/// Returns the bytes to upload, and warnings about the attached files.
+pub(super) fn read_with_attachments(path: &Path, attached: &[PathBuf]) -> Result<(Bytes, Vec<String>)> {
     // The cluster may be of a newer release, so it alone judges a file that needs no packing.
     if attached.is_empty() {
-        return send(client, path, read(path)?, Vec::new(), query, progress).await;
+        return Ok((read(path)?, Vec::new()));
     }
     let (bundle, warnings) = pack(path, attached)?;
-    send(client, path, bundle.bytes, warnings, query, progress).await
+    Ok((bundle.bytes, warnings))
 }
 
 /// Uploads bytes under the name of `path`. The cluster stores a result of [`pack`] unchanged, unless it is thin.
@@ -71,11 +77,11 @@ fn needs_runtime(file_name: &str, bytes: &Bytes) -> bool {
     packed.is_ok_and(|(bundle, _)| !local_runtimes::thin_components(&bundle).is_empty())
 }
 
-fn file_name(path: &Path) -> String {
+pub(super) fn file_name(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-fn read(path: &Path) -> Result<Bytes> {
+pub(super) fn read(path: &Path) -> Result<Bytes> {
     Ok(std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?.into())
 }
 

@@ -1,7 +1,7 @@
 //! `millrace tenant usage`: all amounts of each month, under the names that invoices use, and a table of the jobs.
 
 use anyhow::Result;
-use millrace_client::api::UsedAmounts;
+use millrace_client::api::{DailyUsage, UsedAmounts};
 
 use crate::cli::ClusterArgs;
 use crate::commands::{client, print_json};
@@ -15,12 +15,16 @@ const NAME_CHARS: usize = 26;
 const JOB_COLUMNS: [&str; 8] =
     ["CPU s", "HOST CPU s", "SLOT s", "MEMORY GiB h", "LIVE GiB h", "STATE GiB h", "RECORDS", "BYTES"];
 
-pub(super) async fn run(name: Option<String>, cluster: &ClusterArgs) -> Result<()> {
+pub(super) async fn run(name: Option<String>, by_day: bool, cluster: &ClusterArgs) -> Result<()> {
     let client = client(cluster)?;
     let name = match name {
         Some(name) => name,
         None => client.session().await?.tenant,
     };
+    if by_day {
+        return print_days(&client.daily_usage(&name).await?, cluster);
+    }
+
     let usage = client.usage(&name).await?;
     if cluster.json {
         return print_json(&usage);
@@ -34,7 +38,7 @@ pub(super) async fn run(name: Option<String>, cluster: &ClusterArgs) -> Result<(
     for month in &usage.months {
         println_stdout(&month.month);
         for (amount, value) in amounts(&month.used) {
-            println_stdout(&format!("  {amount:<24} {value:>18}"));
+            println_stdout(&format!("  {amount:<25} {value:>17}"));
         }
     }
     if !usage.jobs.is_empty() {
@@ -42,13 +46,33 @@ pub(super) async fn run(name: Option<String>, cluster: &ClusterArgs) -> Result<(
         println_stdout(&row("JOB", &JOB_COLUMNS.map(str::to_owned)));
     }
     for job in &usage.jobs {
-        // The first amounts are those that a job has.
-        println_stdout(&row(&job.name, &amounts(&job.used).map(|(_, value)| value)[..JOB_COLUMNS.len()]));
+        print_job(&job.name, &job.used);
     }
     Ok(())
 }
 
-fn amounts(used: &UsedAmounts) -> [(&'static str, String); 12] {
+fn print_days(usage: &DailyUsage, cluster: &ClusterArgs) -> Result<()> {
+    if cluster.json {
+        return print_json(usage);
+    }
+
+    println_stdout(&row("DAY AND NAME", &JOB_COLUMNS.map(str::to_owned)));
+    for day in &usage.days {
+        print_job(&day.day, &day.used);
+        for named in &day.names {
+            let name = if named.name.is_empty() { "(other)" } else { &named.name };
+            print_job(&format!("  {name}"), &named.used);
+        }
+    }
+    Ok(())
+}
+
+fn print_job(name: &str, used: &UsedAmounts) {
+    // The first amounts are those that a job has.
+    println_stdout(&row(name, &amounts(used).map(|(_, value)| value)[..JOB_COLUMNS.len()]));
+}
+
+fn amounts(used: &UsedAmounts) -> [(&'static str, String); 13] {
     let (seconds, hours) = (|value: f64| format!("{value:.3}"), |value: f64| format!("{value:.6}"));
     [
         ("processor-seconds", seconds(used.processor_seconds)),
@@ -63,6 +87,7 @@ fn amounts(used: &UsedAmounts) -> [(&'static str, String); 12] {
         ("savepoint-gib-hours", hours(used.savepoint_gib_hours)),
         ("stream-gib-hours", hours(used.stream_gib_hours)),
         ("compile-seconds", seconds(used.compile_seconds)),
+        ("compile-processor-seconds", seconds(used.compile_processor_seconds)),
     ]
 }
 
