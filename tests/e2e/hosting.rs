@@ -1,6 +1,7 @@
 //! A cluster with many tenants: tokens, grants, quotas, files, secrets, alerts and usage.
 
 mod alerts;
+pub(crate) mod business;
 mod commands;
 pub(crate) mod customer_server;
 mod files;

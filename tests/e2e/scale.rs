@@ -1,4 +1,5 @@
 //! Large clusters on one machine (`just acceptance scale`). The tests check rows and counts, and print CPU time and
 //! memory. They have their full size only with `MILLRACE_ACCEPTANCE`, and run one at a time.
 
+mod business;
 mod size;

@@ -120,6 +120,15 @@ async fn the_guide_to_source_files_works() -> Result<()> {
     run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "source").await
 }
 
+#[tokio::test]
+async fn the_hosting_guide_works() -> Result<()> {
+    let (script, promised) = script("operate/hosting.md", "JavaScript")?;
+    assert!(!promised.is_empty());
+
+    let script = format!("millrace runtimes build javascript\n{script}");
+    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "hosting").await
+}
+
 /// Installs the binary as `just install` does, and runs everything that follows the build commands.
 #[tokio::test]
 async fn the_readme_works_from_top_to_bottom() -> Result<()> {
@@ -142,7 +151,7 @@ async fn the_readme_works_from_top_to_bottom() -> Result<()> {
             _ => {}
         }
     }
-    assert_eq!(promised.len(), 5);
+    assert_eq!(promised.len(), 6);
 
     // Use free ports, the test's directory and pinned crates, and wait for a condition instead of a fixed time.
     let script = script
