@@ -34,6 +34,8 @@ impl ProtocolVersion {
     pub const DEPLOYMENTS: Self = Self(17);
     /// From this version on, a bundle can use one of the cluster's runtimes instead of its own interpreter.
     pub const CLUSTER_RUNTIMES: Self = Self(17);
+    /// A cluster may have more than 1,000 tenants, and the ended jobs of one tenant can expire separately.
+    pub const MANY_TENANTS: Self = Self(17);
 }
 
 impl fmt::Display for ProtocolVersion {

@@ -40,6 +40,9 @@ impl MetadataState {
         let applied = self.execute(command)?;
         self.revision = self.revision.saturating_add(u64::from(is_revision));
         self.forget_usage(&applied.expired);
+        for (tenant, job) in &applied.expired {
+            self.owners.remove(&(*job, tenant.clone()));
+        }
         Ok(applied)
     }
 
@@ -56,7 +59,7 @@ impl MetadataState {
                 Ok(Applied::done())
             }
             Command::ReserveIds { count } => self.reserve_ids(count),
-            Command::BeginUpload { tenant, blobs } => self.begin_upload(tenant, blobs),
+            Command::BeginUpload { tenant, blobs } => self.begin_upload(&tenant, blobs),
             Command::AddBundle { tenant, upload, bundle } => {
                 self.check_active(&tenant)?;
                 self.add_bundle(&tenant, upload, bundle)
@@ -68,7 +71,9 @@ impl MetadataState {
                 self.set_job_status(&tenant, job, status, at, failure)
             }
             Command::ArchiveJob { tenant, job, details } => self.archive_job(&tenant, job, &details),
-            Command::ExpireJobs { now, retention, needed } => Ok(self.expire_jobs(now, retention, &needed)),
+            Command::ExpireJobs { now, retention, needed, tenant } => {
+                Ok(self.expire_jobs(now, retention, &needed, tenant))
+            }
             Command::BlobsDeleted { blobs } => Ok(self.blobs_deleted(&blobs)),
             Command::RecordAttempts { tenant, job, attempts } => self.record_attempts(&tenant, job, attempts),
             Command::RecordRequirements { tenant, job, requirements } => {
@@ -120,14 +125,15 @@ impl MetadataState {
         self.epoch = LeaderEpoch(self.epoch.0.saturating_add(1));
         let mut applied = Applied::new(Response::Epoch(self.epoch));
         // End all uploads here: the processes that began them no longer lead and cannot end them.
-        for (id, tenant) in &mut self.tenants {
-            if !tenant.uploads.is_empty() {
-                let tenant = Arc::make_mut(tenant);
+        for (id, before) in self.tenants.clone().iter() {
+            if !before.uploads.is_empty()
+                && let Some(tenant) = self.tenant_mut(id)
+            {
                 let pinned: Vec<BlobKey> = std::mem::take(&mut tenant.uploads).into_values().flatten().collect();
                 applied.condemned.extend(tenant.release(id, pinned));
+                self.forget_if_empty(id);
             }
         }
-        self.forget_empty_tenants();
         applied
     }
 
@@ -150,15 +156,11 @@ impl MetadataState {
                 && let Some(tenant) = self.tenant_mut(&blob.tenant)
             {
                 tenant.condemned.remove(blob);
+                self.forget_if_empty(&blob.tenant);
                 changed = true;
             }
         }
-        if changed {
-            self.forget_empty_tenants();
-            Applied::done()
-        } else {
-            Applied::nothing()
-        }
+        if changed { Applied::done() } else { Applied::nothing() }
     }
 
     /// Returns a tenant's mutable state, copying on write: earlier clones of the state are unaffected.
@@ -173,7 +175,9 @@ impl MetadataState {
         }
     }
 
-    fn forget_empty_tenants(&mut self) {
-        self.tenants.retain(|_, tenant| !tenant.is_empty());
+    fn forget_if_empty(&mut self, tenant: &TenantId) {
+        if self.tenants.get(tenant).is_some_and(|state| state.is_empty()) {
+            self.tenants.remove(tenant);
+        }
     }
 }

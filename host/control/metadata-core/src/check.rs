@@ -16,13 +16,13 @@ impl MetadataState {
     /// # Errors
     /// Which invariant is broken, and for which tenant.
     pub fn check(&self) -> Result<(), String> {
-        if let Some(token) = self.tokens.values().find(|token| !self.knows_tenant(&token.tenant)) {
+        if let Some((_, token)) = self.tokens().find(|(_, token)| !self.knows_tenant(&token.tenant)) {
             return Err(format!("a token of {}, a tenant that was not added", token.tenant));
         }
         if self.tenants.len() > TENANTS_MAX {
             return Err(format!("{} tenants", self.tenants.len()));
         }
-        for (id, tenant) in &self.tenants {
+        for (id, tenant) in self.tenants.iter() {
             tenant.check(id).map_err(|broken| format!("tenant {id}: {broken}"))?;
             if let Some((upload, _)) = tenant.uploads.last_key_value()
                 && upload.0 >= self.next_upload

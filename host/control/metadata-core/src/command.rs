@@ -88,6 +88,9 @@ pub enum Command {
         /// Only from `ProtocolVersion::TABLES` on.
         #[serde(default, with = "millrace_types::named::only")]
         needed: BTreeSet<JobId>,
+        /// Restricts the command to one tenant. Only from `ProtocolVersion::MANY_TENANTS` on.
+        #[serde(default, with = "millrace_types::named::only")]
+        tenant: Option<TenantId>,
     },
     /// Confirms the deletion of blobs that nothing needs.
     BlobsDeleted {

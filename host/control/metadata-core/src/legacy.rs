@@ -7,6 +7,8 @@ use millrace_types::{Digest, Grant, Grants, JobId, Quota, Role, TenantId, Timest
 use serde::{Deserialize, Serialize};
 
 use crate::access::{TenantRecord, TokenRecord, TokenScope};
+use crate::shared_map::SharedMap;
+use crate::tokens::Tokens;
 use crate::usage::TenantUsage;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,25 +75,23 @@ pub(crate) struct LegacyState {
 }
 
 impl LegacyState {
-    pub(crate) fn move_into(
-        self,
-        records: &mut BTreeMap<TenantId, Arc<TenantRecord>>,
-        tokens: &mut BTreeMap<Digest, Arc<TokenRecord>>,
-    ) {
+    pub(crate) fn move_into(self, records: &mut SharedMap<TenantId, Arc<TenantRecord>>, tokens: &mut Tokens) {
         for (tenant, (added_at, quotas)) in self.tenants {
             records.insert(tenant, Arc::new(TenantRecord { added_at, quotas, ..TenantRecord::default() }));
         }
-        tokens.extend(self.tokens.into_iter().map(|(digest, token)| (digest, Arc::new(token.into()))));
+        for (digest, token) in self.tokens {
+            tokens.insert(digest, Arc::new(token.into()));
+        }
         for (tenant, (months, jobs)) in self.usage {
             let months = months.into_iter().map(|(month, used)| (month, usage(used))).collect();
             let jobs = jobs.into_iter().map(|(job, used)| (job, usage(used))).collect();
-            Arc::make_mut(records.entry(tenant).or_default()).usage = Arc::new(TenantUsage { months, jobs });
+            Arc::make_mut(records.get_or_default(&tenant)).usage = Arc::new(TenantUsage { months, jobs });
         }
         for (tenant, grants) in self.grants {
-            grants.replace_in(&mut Arc::make_mut(records.entry(tenant).or_default()).grants);
+            grants.replace_in(&mut Arc::make_mut(records.get_or_default(&tenant)).grants);
         }
         for (tenant, brokers) in self.brokers {
-            replace_brokers(&brokers, &mut Arc::make_mut(records.entry(tenant).or_default()).grants);
+            replace_brokers(&brokers, &mut Arc::make_mut(records.get_or_default(&tenant)).grants);
         }
     }
 }

@@ -26,9 +26,11 @@ pub mod legacy;
 pub mod limits;
 mod record;
 mod rejection;
+mod shared_map;
 mod state;
 mod stream;
 mod suspensions;
+mod tokens;
 mod usage;
 
 pub use access::{

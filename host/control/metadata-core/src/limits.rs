@@ -1,8 +1,11 @@
 //! Limits of the replicated state. All replicas have to agree on them, so they are constants and not configuration.
 //! Lowering one can make an old log unreadable.
 
-/// Maximum number of tenants that own bundles or jobs.
-pub const TENANTS_MAX: usize = 1_000;
+/// Maximum number of added tenants, and of tenants that own bundles or jobs.
+pub const TENANTS_MAX: usize = 100_000;
+
+/// The same limit while the cluster may have members of release 0.5 or earlier.
+pub const LEGACY_TENANTS_MAX: usize = 1_000;
 
 /// Maximum number of valid tokens of a tenant.
 pub const TOKENS_PER_TENANT_MAX: usize = 1_000;

@@ -12,7 +12,10 @@ use crate::access::expired_until;
 use crate::access::{RemovedTenant, TenantRecord, TokenRecord, TokenRule};
 use crate::command::UploadId;
 use crate::legacy::LegacyState;
+use crate::limits::{LEGACY_TENANTS_MAX, TENANTS_MAX};
 use crate::record::{BundleRecord, JobRecord};
+use crate::shared_map::{SharedMap, SharedSet};
+use crate::tokens::Tokens;
 use crate::usage::TenantUsage;
 
 /// The replicated state. Clones are cheap: unchanged parts are shared.
@@ -22,20 +25,22 @@ pub struct MetadataState {
     pub(crate) next_id: u64,
     pub(crate) next_upload: u64,
     /// Tenants that own bundles or jobs.
-    pub(crate) tenants: BTreeMap<TenantId, Arc<TenantState>>,
+    pub(crate) tenants: SharedMap<TenantId, Arc<TenantState>>,
     /// The fields that record versions 7 to 9 added.
     legacy: LegacyState,
     /// Added in record version 10.
     pub(crate) token_rule: TokenRule,
     /// The added tenants, and the default one once it needs a record. Record version 11 added this field and the rest.
-    pub(crate) records: BTreeMap<TenantId, Arc<TenantRecord>>,
-    /// Tokens by their SHA-256.
-    pub(crate) tokens: BTreeMap<Digest, Arc<TokenRecord>>,
-    pub(crate) removed: Vec<RemovedTenant>,
+    pub(crate) records: SharedMap<TenantId, Arc<TenantRecord>>,
+    pub(crate) tokens: Tokens,
+    pub(crate) removed: Arc<Vec<RemovedTenant>>,
     #[serde(default, with = "millrace_types::named::only")]
     pub(crate) version: ProtocolVersion,
     #[serde(default, with = "millrace_types::named::only")]
     pub(crate) revision: u64,
+    /// An index of the jobs in `tenants`, which [`Self::migrated`] rebuilds.
+    #[serde(skip)]
+    pub(crate) owners: SharedSet<(JobId, TenantId)>,
 }
 
 impl Default for MetadataState {
@@ -45,14 +50,15 @@ impl Default for MetadataState {
             epoch: LeaderEpoch(0),
             next_id: 1,
             next_upload: 1,
-            tenants: BTreeMap::new(),
+            tenants: SharedMap::default(),
             legacy: LegacyState::default(),
             token_rule: TokenRule::Undecided,
-            records: BTreeMap::new(),
-            tokens: BTreeMap::new(),
-            removed: Vec::new(),
+            records: SharedMap::default(),
+            tokens: Tokens::default(),
+            removed: Arc::default(),
             version: ProtocolVersion::default(),
             revision: 0,
+            owners: SharedSet::default(),
         }
     }
 }
@@ -83,11 +89,46 @@ impl TenantState {
 }
 
 impl MetadataState {
-    /// Converts what an older record version has stored. Call this on every state that was decoded.
+    /// Converts what an older record version has stored, and indexes the jobs. Call this on every state that was decoded.
     #[must_use]
     pub fn migrated(mut self) -> Self {
         std::mem::take(&mut self.legacy).move_into(&mut self.records, &mut self.tokens);
+        for (id, tenant) in self.tenants.iter() {
+            for job in tenant.jobs.keys() {
+                self.owners.insert((*job, id.clone()), ());
+            }
+        }
         self
+    }
+
+    /// Returns the tenants that were added, removed or purged since an earlier state, or whose bundles, jobs or record
+    /// may have changed. Usage and tokens do not count. The cost depends on the number of changes, not of tenants.
+    pub fn changed_tenants(&self, earlier: &Self) -> BTreeSet<TenantId> {
+        let mut changed = self.tenants.differing_keys(&earlier.tenants, Arc::ptr_eq);
+        changed.extend(self.records.differing_keys(&earlier.records, is_same_except_usage));
+
+        if !Arc::ptr_eq(&self.removed, &earlier.removed) {
+            for tenant in self.unpurged_tenants().symmetric_difference(&earlier.unpurged_tenants()) {
+                changed.insert(TenantId::clone(tenant));
+            }
+        }
+        changed
+    }
+
+    fn unpurged_tenants(&self) -> BTreeSet<&TenantId> {
+        self.removed.iter().filter(|removed| !removed.is_purged).map(|removed| &removed.name).collect()
+    }
+
+    /// Returns the names of all tenants, including the default one.
+    pub fn all_tenants(&self) -> BTreeSet<TenantId> {
+        let mut all: BTreeSet<TenantId> = self.records.keys().chain(self.tenants.keys()).cloned().collect();
+        all.insert(TenantId::default_tenant());
+        all
+    }
+
+    /// Returns the limit that all members of the cluster apply.
+    pub(crate) fn tenants_max(&self) -> usize {
+        if self.version >= ProtocolVersion::MANY_TENANTS { TENANTS_MAX } else { LEGACY_TENANTS_MAX }
     }
 
     /// Returns the recorded protocol version of the cluster.
@@ -167,6 +208,12 @@ impl MetadataState {
         self.tokens.iter().map(|(digest, token)| (TokenId::from(*digest), token))
     }
 
+    /// Returns a tenant's tokens, including expired ones.
+    pub fn tokens_of(&self, tenant: &TenantId) -> impl Iterator<Item = (TokenId, &Arc<TokenRecord>)> {
+        let digests = self.tokens.of_tenant(tenant).into_iter();
+        digests.filter_map(|digest| Some((TokenId::from(digest), self.tokens.get(&digest)?)))
+    }
+
     pub fn token_rule(&self) -> TokenRule {
         self.token_rule
     }
@@ -232,8 +279,12 @@ impl MetadataState {
 
     /// Returns the tenant that owns a job.
     pub fn owner_of(&self, job: JobId) -> Option<&TenantId> {
-        self.tenants.iter().find(|(_, tenant)| tenant.jobs.contains_key(&job)).map(|(id, _)| id)
+        self.owners.paired_with(job).next()
     }
+}
+
+fn is_same_except_usage(one: &Arc<TenantRecord>, other: &Arc<TenantRecord>) -> bool {
+    Arc::ptr_eq(one, other) || **other == TenantRecord { usage: Arc::clone(&other.usage), ..TenantRecord::clone(one) }
 }
 
 /// Returns the higher of two limits; `None` is no limit.

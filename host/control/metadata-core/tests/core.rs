@@ -7,6 +7,8 @@ mod access;
 mod catching_up;
 #[path = "core/commands.rs"]
 mod commands;
+#[path = "core/many_tenants.rs"]
+mod many_tenants;
 #[path = "core/properties.rs"]
 mod properties;
 #[path = "core/sparing.rs"]

@@ -30,6 +30,9 @@ pub(crate) const ENTRIES_IN_FLIGHT_MAX: usize = 2;
 /// Log growth that triggers the next snapshot, in bytes. If the last snapshot is larger, its size is the threshold.
 pub(crate) const LOG_BYTES_MIN: u64 = 8 * 1024 * 1024;
 
+/// Each time the state grows by this many bytes, snapshots are another `snapshot_entries` apart.
+pub(crate) const SNAPSHOT_STEP_BYTES: u64 = 1024 * 1024;
+
 /// After a snapshot, the log keeps `snapshot_entries / LOG_KEPT_DIVISOR` entries, so that a slightly lagging follower
 /// needs no snapshot.
 pub(crate) const LOG_KEPT_DIVISOR: u64 = 16;
@@ -59,7 +62,7 @@ pub struct MetadataOptions {
     pub path: PathBuf,
     /// Size of redb's cache, in bytes.
     pub cache_bytes: usize,
-    /// Number of log entries after which a snapshot replaces them.
+    /// Number of log entries after which a snapshot replaces them. A large state waits for a multiple of it.
     pub snapshot_entries: u64,
     /// The member id of this process. A file belongs to one member forever.
     pub member: MemberId,

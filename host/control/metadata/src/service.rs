@@ -26,7 +26,7 @@ use crate::log_storage::LogStorage;
 use crate::machine::{Machine, Snapshots};
 use crate::options::{
     APPEND_ENTRIES_MAX, Formation, LOG_BYTES_MIN, LOG_KEPT_DIVISOR, MEMBERS_MAX, MetadataOptions, QUEUE_COMMANDS_MAX,
-    SNAPSHOT_CHUNK_BYTES,
+    SNAPSHOT_CHUNK_BYTES, SNAPSHOT_STEP_BYTES,
 };
 use crate::peers::{GrpcTransport, PeerEndpoint, PeerServer, Peers, Transport, serve};
 use crate::promise::Promise;
@@ -233,8 +233,9 @@ fn check(options: &MetadataOptions) -> Result<Arc<Config>, MetadataError> {
         election_timeout_max: millis(timing.election_timeout),
         install_snapshot_timeout: millis(INSTALL_TIMEOUT),
         max_payload_entries: APPEND_ENTRIES_MAX,
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(options.snapshot_entries.max(1)),
-        // A follower that lags by more entries gets a snapshot. Snapshots must be more frequent than this.
+        // `bound_entries` and `bound_log` request the snapshots.
+        snapshot_policy: SnapshotPolicy::Never,
+        // A learner that lags by more entries has not caught up yet.
         replication_lag_threshold: options.snapshot_entries.saturating_mul(2).max(2),
         snapshot_max_chunk_size: SNAPSHOT_CHUNK_BYTES,
         max_in_snapshot_log_to_keep: options.snapshot_entries / LOG_KEPT_DIVISOR,
@@ -311,6 +312,7 @@ impl Starting {
             promise: Arc::clone(&promise),
         };
         let lead = tokio::spawn(follower.follow(published_lead)).abort_handle();
+        tokio::spawn(bound_entries(raft.clone(), Arc::clone(&snapshots), options.snapshot_entries.max(1)));
         tokio::spawn(bound_log(raft.clone(), snapshots, appended));
         let member = options.member;
         let is_leaving = Arc::default();
@@ -384,6 +386,21 @@ async fn wait_to_lead(
     tokio::select! {
         leads = leads => leads,
         cause = fault.wait() => Err(cause),
+    }
+}
+
+/// Requests a snapshot when the log has many entries. A larger state waits for more of them, so that each command's
+/// share of the cost stays the same.
+async fn bound_entries(raft: Raft, snapshots: Arc<Snapshots>, snapshot_entries: u64) {
+    let mut metrics = raft.data_metrics();
+    while metrics.changed().await.is_ok() {
+        let applied = metrics.borrow().last_applied.map_or(0, |last| last.index + 1);
+        let covered = snapshots.covered().borrow().map_or(0, |last| last.index + 1);
+        let entries_max = snapshot_entries.saturating_mul(1 + snapshots.bytes() / SNAPSHOT_STEP_BYTES);
+
+        if applied.saturating_sub(covered) >= entries_max && raft.trigger().snapshot().await.is_err() {
+            return;
+        }
     }
 }
 

@@ -7,33 +7,32 @@ use millrace_types::{BlobKey, BundleId, Quota, TenantId};
 
 use crate::command::{Applied, Response, UploadId};
 use crate::limits::{
-    BUNDLES_PER_TENANT_MAX, COMPONENTS_PER_BUNDLE_MAX, CONDEMNED_PER_TENANT_MAX, NAME_BYTES_MAX, TENANTS_MAX,
-    UPLOADS_PER_TENANT_MAX,
+    BUNDLES_PER_TENANT_MAX, COMPONENTS_PER_BUNDLE_MAX, CONDEMNED_PER_TENANT_MAX, NAME_BYTES_MAX, UPLOADS_PER_TENANT_MAX,
 };
 use crate::record::{BundleRecord, blobs_of};
 use crate::rejection::{Rejection, check_at_most, check_count, check_size};
 use crate::state::{MetadataState, TenantState};
 
 impl MetadataState {
-    pub(super) fn begin_upload(&mut self, tenant: TenantId, blobs: Vec<BlobKey>) -> Result<Applied, Rejection> {
+    pub(super) fn begin_upload(&mut self, tenant: &TenantId, blobs: Vec<BlobKey>) -> Result<Applied, Rejection> {
         let blobs: BTreeSet<BlobKey> = blobs.into_iter().collect();
-        match self.tenants.get(&tenant) {
+        match self.tenants.get(tenant) {
             Some(state) => check_upload(state, &blobs)?,
             None => check_count(
                 "tenants",
                 self.tenants.len(),
-                TENANTS_MAX,
+                self.tenants_max(),
                 "delete the bundles and jobs of an unused tenant",
             )?,
         }
-        if let Some(foreign) = blobs.iter().find(|blob| blob.tenant != tenant) {
+        if let Some(foreign) = blobs.iter().find(|blob| blob.tenant != *tenant) {
             return Err(Rejection::ForeignBlob(foreign.clone()));
         }
         // The bundle itself is a blob, too.
         check_at_most("the number of blobs", blobs.len(), COMPONENTS_PER_BUNDLE_MAX + 1)?;
         let upload = UploadId(self.next_upload);
         self.next_upload = self.next_upload.saturating_add(1);
-        let state = Arc::make_mut(self.tenants.entry(tenant).or_default());
+        let state = Arc::make_mut(self.tenants.get_or_default(tenant));
         state.uploads.insert(upload, blobs);
         Ok(Applied::new(Response::Upload(upload)))
     }
@@ -73,7 +72,7 @@ impl MetadataState {
         let state = self.tenant_with_upload(tenant, upload)?;
         let pinned = state.uploads.remove(&upload).unwrap_or_default();
         let condemned = state.release(tenant, pinned);
-        self.forget_empty_tenants();
+        self.forget_if_empty(tenant);
         Ok(Applied { condemned, ..Applied::done() })
     }
 
@@ -81,7 +80,7 @@ impl MetadataState {
         let Some(state) = self.tenant_mut(tenant) else { return Err(Rejection::NoSuchBundle(id)) };
         let Some(bundle) = state.bundles.remove(&id) else { return Err(Rejection::NoSuchBundle(id)) };
         let condemned = state.release(tenant, blobs_of(tenant, &id, &bundle.components));
-        self.forget_empty_tenants();
+        self.forget_if_empty(tenant);
         Ok(Applied { condemned, ..Applied::done() })
     }
 }

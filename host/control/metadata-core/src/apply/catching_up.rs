@@ -7,8 +7,8 @@ use millrace_types::{TenantId, Timestamp};
 use super::bundles::check_bundle;
 use crate::command::{Applied, CatchUp};
 use crate::limits::{
-    BUNDLES_PER_TENANT_MAX, CATALOG_BYTES_MAX, JOB_BYTES_MAX, STREAMS_MAX, TENANTS_MAX,
-    UNFINISHED_BYTES_PER_TENANT_MAX, UNFINISHED_JOBS_PER_TENANT_MAX,
+    BUNDLES_PER_TENANT_MAX, CATALOG_BYTES_MAX, JOB_BYTES_MAX, STREAMS_MAX, UNFINISHED_BYTES_PER_TENANT_MAX,
+    UNFINISHED_JOBS_PER_TENANT_MAX,
 };
 use crate::record::{BundleRecord, JobRecord, blobs_of};
 use crate::rejection::{Rejection, check_at_most, check_size};
@@ -58,7 +58,10 @@ impl MetadataState {
             Some(own) if own.added_at >= added_at => return Ok(own.added_at == added_at),
             Some(_) => {
                 // The purge has deleted its blobs.
-                self.tenants.remove(tenant);
+                let purged = self.tenants.remove(tenant).unwrap_or_default();
+                for job in purged.jobs.keys() {
+                    self.owners.remove(&(*job, tenant.clone()));
+                }
                 let _ = self.remove_tenant(tenant.clone(), Some(added_at))?;
             }
             None if self.removed.iter().any(|removed| removed.name == *tenant && removed.removed_at >= added_at) => {
@@ -79,13 +82,13 @@ impl MetadataState {
     fn list_bundles(&mut self, tenant: &TenantId, bundles: Vec<Arc<BundleRecord>>) -> Result<(), Rejection> {
         for bundle in bundles {
             check_bundle(&bundle)?;
-            let state = Arc::make_mut(self.tenants.entry(tenant.clone()).or_default());
+            let state = Arc::make_mut(self.tenants.get_or_default(tenant));
             if state.bundles.len() < BUNDLES_PER_TENANT_MAX {
                 blobs_of(tenant, &bundle.id, &bundle.components).for_each(|blob| _ = state.condemned.remove(&blob));
                 state.bundles.entry(bundle.id.clone()).or_insert(bundle);
             }
         }
-        check_at_most("the number of tenants", self.tenants.len(), TENANTS_MAX)
+        check_at_most("the number of tenants", self.tenants.len(), self.tenants_max())
     }
 
     /// Quotas and suspensions do not apply: the job was accepted before.
@@ -103,7 +106,7 @@ impl MetadataState {
         }
         check_size("the job's arguments, settings and graphs", record.bytes(), JOB_BYTES_MAX)?;
         let tenants = self.tenants.len() + usize::from(!self.tenants.contains_key(tenant));
-        check_at_most("the number of tenants", tenants, TENANTS_MAX)?;
+        check_at_most("the number of tenants", tenants, self.tenants_max())?;
 
         // Changes a copy, so that a refusal leaves the state as it was.
         let mut state = self.tenants.get(tenant).map(|state| (**state).clone()).unwrap_or_default();
@@ -130,6 +133,7 @@ impl MetadataState {
         check_at_most("the number of unfinished jobs", state.unfinished_count(), UNFINISHED_JOBS_PER_TENANT_MAX)?;
         let condemned = state.release(tenant, unused);
         self.tenants.insert(tenant.clone(), Arc::new(state));
+        self.owners.insert((id, tenant.clone()), ());
         Ok(Applied { condemned, ..Applied::done() })
     }
 }

@@ -61,28 +61,40 @@ impl TenantState {
 }
 
 impl MetadataState {
-    pub(super) fn expire_jobs(&mut self, now: Timestamp, retention: JobRetention, needed: &BTreeSet<JobId>) -> Applied {
+    pub(super) fn expire_jobs(
+        &mut self,
+        now: Timestamp,
+        retention: JobRetention,
+        needed: &BTreeSet<JobId>,
+        only: Option<TenantId>,
+    ) -> Applied {
+        let tenants: Vec<TenantId> = match only {
+            Some(tenant) => vec![tenant],
+            None => {
+                self.tenants.iter().filter(|(_, state)| !state.history.is_empty()).map(|(id, _)| id.clone()).collect()
+            }
+        };
+
         let mut expired = Vec::new();
         let has_clocks = self.spares_jobs();
-        for (id, tenant) in &mut self.tenants {
-            let until = expired_until(
-                self.records.get(id).filter(|_| has_clocks).map(Arc::as_ref),
-                now,
-                retention.expiration_ms,
-            );
-            let beyond = tenant.beyond(until, retention);
-            if !beyond.is_empty() || tenant.history.values().any(|job| needed.contains(job)) {
-                let tenant = Arc::make_mut(tenant);
+        for id in &tenants {
+            let Some(tenant) = self.tenants.get(id) else { continue };
+            let record = self.records.get(id).filter(|_| has_clocks).map(Arc::as_ref);
+            let beyond = tenant.beyond(expired_until(record, now, retention.expiration_ms), retention);
+
+            let is_affected = !beyond.is_empty() || tenant.history.values().any(|job| needed.contains(job));
+            if is_affected && let Some(tenant) = self.tenant_mut(id) {
                 // Their new positions are not among those beyond the retention.
                 tenant.move_to_end(needed);
                 expired
                     .extend(beyond.into_iter().filter_map(|ended| tenant.forget(ended)).map(|job| (id.clone(), job)));
+                self.forget_if_empty(id);
             }
         }
+
         if expired.is_empty() && needed.is_empty() {
             return Applied::nothing();
         }
-        self.forget_empty_tenants();
         Applied { expired, ..Applied::done() }
     }
 }

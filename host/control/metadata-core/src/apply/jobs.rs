@@ -23,7 +23,7 @@ impl MetadataState {
         let components = bundle.components.clone();
         let runtimes = bundle.runtimes.clone();
         // Job ids are unique in the whole cluster, since tasks and slots are identified by them.
-        if self.tenants.values().any(|owner| owner.jobs.contains_key(&job.id)) {
+        if self.owner_of(job.id).is_some() {
             return Err(Rejection::JobExists(job.id));
         }
         let Some(state) = self.tenants.get(tenant) else { return Err(Rejection::NoSuchBundle(job.bundle)) };
@@ -59,7 +59,9 @@ impl MetadataState {
             highest_checkpoint: 0,
             submission: job,
         };
-        state.jobs.insert(record.submission.id, Arc::new(record));
+        let id = record.submission.id;
+        state.jobs.insert(id, Arc::new(record));
+        self.owners.insert((id, tenant.clone()), ());
         Ok(Applied::done())
     }
 
@@ -153,9 +155,13 @@ impl MetadataState {
 
     /// Takes each job that was deployed before the metadata kept track of progress to have made some.
     pub(super) fn note_deployed_jobs(&mut self) {
-        let jobs = self.tenants.values_mut().flat_map(|state| Arc::make_mut(state).jobs.values_mut());
-        let deployed = jobs.filter(|job| !job.status.is_terminal() && !job.attempts.is_empty());
-        deployed.for_each(|job| Arc::make_mut(job).has_progressed = true);
+        for (tenant, before) in self.clone().unfinished_jobs() {
+            if !before.attempts.is_empty()
+                && let Ok(job) = self.unfinished_job(tenant, before.submission.id)
+            {
+                job.has_progressed = true;
+            }
+        }
     }
 
     /// Returns the mutable record of an unfinished job.

@@ -20,8 +20,13 @@ impl MetadataState {
             return Err(Rejection::TenantNotPurged(tenant));
         }
         // The default tenant gets a record whenever it needs one.
-        let added = self.records.keys().filter(|known| **known != TenantId::default_tenant()).count();
-        check_count("tenants", added, TENANTS_MAX, "remove unused ones")?;
+        let added = self.records.len() - usize::from(self.records.contains_key(&TenantId::default_tenant()));
+        let remedy = if self.tenants_max() < TENANTS_MAX {
+            "remove unused ones, or finish the cluster's upgrade, which raises the limit"
+        } else {
+            "remove unused ones"
+        };
+        check_count("tenants", added, self.tenants_max(), remedy)?;
         self.records.insert(tenant, Arc::new(TenantRecord { added_at: at, ..TenantRecord::default() }));
         Ok(Applied::done())
     }
@@ -35,20 +40,27 @@ impl MetadataState {
             return Err(Rejection::NoSuchTenant(tenant));
         };
         let has_something =
-            self.bundles(&tenant).next().is_some() || self.unfinished_jobs().any(|(owner, _)| *owner == tenant);
+            self.bundles(&tenant).next().is_some() || self.jobs(&tenant).any(|job| !job.status.is_terminal());
         if has_something {
             return Err(Rejection::TenantInUse(tenant));
         }
         if let Some(removed_at) = at {
             let remedy = "purge them and delete their usage";
             check_count("removed tenants", self.removed.len(), REMOVED_TENANTS_MAX, remedy)?;
-            self.removed.push(RemovedTenant { name: tenant.clone(), removed_at, is_purged: false, usage });
+            Arc::make_mut(&mut self.removed).push(RemovedTenant {
+                name: tenant.clone(),
+                removed_at,
+                is_purged: false,
+                usage,
+            });
         }
         self.records.remove(&tenant);
-        self.tokens.retain(|_, token| token.tenant != tenant);
+        for digest in self.tokens.of_tenant(&tenant) {
+            self.tokens.remove(digest);
+        }
         // The next tenant of this name must not see the ended jobs.
         let expired = self.tenant_mut(&tenant).map_or_else(Vec::new, |state| state.forget_history(&tenant));
-        self.forget_empty_tenants();
+        self.forget_if_empty(&tenant);
         Ok(Applied { expired, ..Applied::done() })
     }
 
@@ -58,10 +70,11 @@ impl MetadataState {
         tenant: TenantId,
         change: impl Fn(&mut RemovedTenant),
     ) -> Result<Applied, Rejection> {
-        if self.removed.iter_mut().filter(|removed| removed.name == tenant).map(change).count() == 0 {
+        let all = Arc::make_mut(&mut self.removed);
+        if all.iter_mut().filter(|removed| removed.name == tenant).map(change).count() == 0 {
             return Err(Rejection::NoSuchRemovedTenant(tenant));
         }
-        self.removed.retain(|removed| !removed.is_purged || !removed.usage.months.is_empty());
+        all.retain(|removed| !removed.is_purged || !removed.usage.months.is_empty());
         Ok(Applied::done())
     }
 
@@ -70,7 +83,7 @@ impl MetadataState {
         if !self.knows_tenant(&tenant) {
             return Err(Rejection::NoSuchTenant(tenant));
         }
-        Ok(Arc::make_mut(self.records.entry(tenant).or_default()))
+        Ok(Arc::make_mut(self.records.get_or_default(&tenant)))
     }
 
     pub(super) fn set_quotas(

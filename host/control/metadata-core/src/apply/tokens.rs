@@ -22,17 +22,16 @@ impl MetadataState {
         if !self.knows_tenant(&token.tenant) {
             return Err(Rejection::NoSuchTenant(token.tenant));
         }
-        if let Some(asking) = asked_by.filter(|asking| !self.tokens().any(|(id, _)| id == *asking)) {
+        if let Some(asking) = asked_by.filter(|asking| self.tokens.with_id(*asking).next().is_none()) {
             return Err(Rejection::NoSuchToken(asking));
         }
         check_size("the token's name", token.name.len() as u64, NAME_BYTES_MAX as u64)?;
         if let Some(Creator::User(subject)) = &token.created_by {
             check_size("the user's subject", subject.len() as u64, NAME_BYTES_MAX as u64)?;
         }
-        let others = self.tokens.values().filter(|other| other.tenant == token.tenant);
-        let valid = others.filter(|other| !other.has_expired(token.created_at)).count();
+        let valid = self.tokens_of(&token.tenant).filter(|(_, other)| !other.has_expired(token.created_at)).count();
         check_count("tokens", valid, TOKENS_PER_TENANT_MAX, "revoke unused ones")?;
-        self.tokens.retain(|_, other| !other.has_expired(token.created_at));
+        self.tokens.remove_expired(token.created_at);
         self.tokens.insert(digest, Arc::new(token));
         self.token_rule = TokenRule::Required;
         Ok(Applied::done())
@@ -45,12 +44,16 @@ impl MetadataState {
     }
 
     pub(super) fn revoke_token(&mut self, tenant: &TenantId, id: TokenId) -> Result<Applied, Rejection> {
-        let found = self.tokens.iter().find(|(digest, token)| TokenId::from(**digest) == id && token.tenant == *tenant);
+        let found = self.tokens.with_id(id).find(|(_, token)| token.tenant == *tenant);
         let (digest, parent) =
             found.map(|(digest, token)| (*digest, token.parent.clone())).ok_or(Rejection::NoSuchToken(id))?;
-        self.tokens.remove(&digest);
-        for child in self.tokens.values_mut().filter(|token| token.parent == Some(Creator::Token(id))) {
-            Arc::make_mut(child).parent.clone_from(&parent);
+        self.tokens.remove(digest);
+
+        for digest in self.tokens.children_of(id) {
+            if let Some(mut child) = self.tokens.remove(digest) {
+                Arc::make_mut(&mut child).parent.clone_from(&parent);
+                self.tokens.insert(digest, child);
+            }
         }
         Ok(Applied::done())
     }
@@ -59,19 +62,14 @@ impl MetadataState {
         let mut revoked = Vec::new();
         let mut generation: BTreeSet<TokenId> = roots.into_iter().collect();
         while !generation.is_empty() {
-            let mut children = BTreeSet::new();
-            self.tokens.retain(|digest, token| {
-                let id = TokenId::from(*digest);
-                if generation.contains(&id) {
-                    revoked.push(id);
-                    return false;
+            for id in &generation {
+                let digests: Vec<Digest> = self.tokens.with_id(*id).map(|(digest, _)| *digest).collect();
+                for digest in digests {
+                    self.tokens.remove(digest);
+                    revoked.push(*id);
                 }
-                if matches!(&token.parent, Some(Creator::Token(parent)) if generation.contains(parent)) {
-                    children.insert(id);
-                }
-                true
-            });
-            generation = children;
+            }
+            generation = generation.into_iter().flat_map(|id| self.tokens.children_of(id)).map(TokenId::from).collect();
         }
         Applied { changed: !revoked.is_empty(), ..Applied::new(Response::Revoked(revoked)) }
     }

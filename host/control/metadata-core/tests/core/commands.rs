@@ -338,8 +338,9 @@ fn old_jobs_expire_by_age_and_by_number() {
     done(&mut state, Command::AddJob { tenant: tenant.clone(), job: Box::new(submission(4, 1)) });
     let mut expire = |now, capacity_per_tenant, expiration_ms| {
         let retention = JobRetention { capacity_per_tenant, expiration_ms };
-        let Applied { expired, changed, .. } =
-            state.apply(Command::ExpireJobs { now: Timestamp(now), retention, needed: [].into() }).unwrap();
+        let Applied { expired, changed, .. } = state
+            .apply(Command::ExpireJobs { now: Timestamp(now), retention, needed: [].into(), tenant: None })
+            .unwrap();
         assert_eq!(changed, !expired.is_empty());
         expired.into_iter().map(|(_, job)| job).collect::<Vec<_>>()
     };
@@ -356,7 +357,7 @@ fn a_needed_job_outlasts_a_full_history() {
     let tenant = tenant(0);
     add_bundle(&mut state, &tenant, 1, &[]);
     let retention = JobRetention { capacity_per_tenant: u32::MAX, expiration_ms: 100 };
-    let expire = |now, needed| Command::ExpireJobs { now: Timestamp(now), retention, needed };
+    let expire = |now, needed| Command::ExpireJobs { now: Timestamp(now), retention, needed, tenant: None };
     for job in 0..=limits::HISTORY_JOBS_PER_TENANT_MAX as u32 {
         let add = Command::AddJob { tenant: tenant.clone(), job: Box::new(submission(job, 1)) };
         for command in [add, status_command(&tenant, job, JobStatus::Finished, 0), expire(0, [job_id(0)].into())] {

@@ -153,7 +153,7 @@ impl World {
                 let ended =
                     owner.iter().filter_map(|owner| self.state.job(owner, needed)).filter(|it| it.status.is_terminal());
                 let ended = ended.map(|job| job.submission.id).collect();
-                self.apply(Command::ExpireJobs { now: Timestamp(now), retention, needed: ended });
+                self.apply(Command::ExpireJobs { now: Timestamp(now), retention, needed: ended, tenant: None });
                 assert_eq!(self.state.owner_of(needed), owner.as_ref(), "a needed job stays");
             }
             Step::DeleteOne { which } => self.delete_one(which),
@@ -222,7 +222,7 @@ proptest! {
         for (place, command) in world.log.iter().enumerate() {
             if place == cut {
                 let snapshot = serde_json::to_vec(&replayed).unwrap();
-                replayed = serde_json::from_slice(&snapshot).unwrap();
+                replayed = serde_json::from_slice::<MetadataState>(&snapshot).unwrap().migrated();
             }
             let _ = replayed.apply(command.clone()).unwrap();
         }

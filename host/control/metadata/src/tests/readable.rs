@@ -185,7 +185,7 @@ fn story(wild: &Wild) -> Vec<Command> {
         Command::RemoveBundle { tenant: tenant(), bundle: bundle.id },
         status(JobStatus::Finished, None),
         Command::ArchiveJob { tenant: tenant(), job, details: wild.bytes() },
-        Command::ExpireJobs { now: Timestamp(0), retention: JobRetention::default(), needed: [].into() },
+        Command::ExpireJobs { now: Timestamp(0), retention: JobRetention::default(), needed: [].into(), tenant: None },
     ]
 }
 
@@ -276,7 +276,7 @@ fn states_of_earlier_versions_are_read() {
         let before = written.strip_suffix(missing_fields).unwrap();
         assert!(record::decode_payload::<MetadataState>(before).is_err());
         let read: MetadataState = record::decode_payload(&[before, missing_fields].concat()).unwrap();
-        assert_eq!(read, state);
+        assert_eq!(read.migrated(), state);
     }
 }
 
