@@ -5,9 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use millrace_metadata::MetadataHandle;
 use millrace_metadata_core::{CatchUp, Command, MetadataState};
-use millrace_storage::BlobStore;
+use millrace_storage::{BlobStore, StorageError};
 use millrace_types::LeaderEpoch;
 use tokio::sync::Notify;
 
@@ -82,13 +83,21 @@ pub(crate) async fn begin_epoch(
     let marker = options.restore_marker.as_ref().filter(|marker| marker.exists());
     let state = own.state();
     let is_outdated = outdated.next_epoch.load(Ordering::Acquire) == epoch.0;
+    let mut reading = read(blobs.clone(), Arc::clone(&state));
     let mut ledger = if marker.is_some() || is_outdated {
-        Contents::read(blobs, &state).await?
-    } else if let Ok(Ok(ledger)) = tokio::time::timeout(READ_TIMEOUT, Contents::read(blobs, &state)).await {
-        ledger
+        reading.await?
     } else {
-        tokio::spawn(compare_later(state, own, blobs.clone(), progress.clone(), Arc::clone(outdated)));
-        return Ok((epoch, progress));
+        let outcome = tokio::time::timeout(READ_TIMEOUT, &mut reading).await;
+        let has_failed = matches!(outcome, Ok(Err(_)));
+        let Ok(Ok(ledger)) = outcome else {
+            // A large ledger is only slow, and its read continues.
+            if has_failed {
+                reading = read(blobs.clone(), Arc::clone(&state));
+            }
+            tokio::spawn(compare_later(reading, state, own, blobs.clone(), progress.clone(), Arc::clone(outdated)));
+            return Ok((epoch, progress));
+        };
+        ledger
     };
     let skip_to = match verdict(&state, &ledger) {
         _ if marker.is_some() => Some(restore(&own, blobs, &ledger).await?),
@@ -153,7 +162,14 @@ async fn restore(own: &MetadataHandle, blobs: &BlobStore, ledger: &Contents) -> 
     Ok(epoch)
 }
 
+type Reading = BoxFuture<'static, Result<Contents, StorageError>>;
+
+fn read(blobs: BlobStore, state: Arc<MetadataState>) -> Reading {
+    Box::pin(async move { Contents::read(&blobs, &state).await })
+}
+
 async fn compare_later(
+    mut reading: Reading,
     at_start: Arc<MetadataState>,
     metadata: MetadataHandle,
     blobs: BlobStore,
@@ -161,11 +177,12 @@ async fn compare_later(
     outdated: Arc<Outdated>,
 ) {
     let ledger = loop {
-        match Contents::read(&blobs, &at_start).await {
+        match reading.await {
             Ok(ledger) => break ledger,
             Err(error) => progress.fail(error.to_string()),
         }
         tokio::time::sleep(RETRY_PAUSE).await;
+        reading = read(blobs.clone(), Arc::clone(&at_start));
     };
     // This leader's own revisions would hide the missing ones.
     if verdict(&at_start, &ledger) == Verdict::Current {

@@ -13,8 +13,11 @@ use serde::{Deserialize, Serialize};
 
 use super::names::{Kind, Listing, Name};
 
-/// Number of files that are read or written concurrently.
+/// Number of files that are written or deleted concurrently.
 pub(super) const FILES_AT_ONCE: usize = 32;
+
+/// Number of files that a new leader reads concurrently. It reads one for each tenant and job, while the jobs wait.
+const READS_AT_ONCE: usize = 64;
 
 /// A job. It is written with every checkpoint, so its large and constant graphs have a file of their own.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,7 +124,7 @@ async fn read_needed<K: Ord, T: DeserializeOwned>(
             Ok((key, (name, contents)))
         });
     }
-    stream::iter(reads).buffer_unordered(FILES_AT_ONCE).try_collect().await
+    stream::iter(reads).buffer_unordered(READS_AT_ONCE).try_collect().await
 }
 
 /// Reads one file; `None` if it is missing or unreadable. That must not stop a leader whose own log is intact.

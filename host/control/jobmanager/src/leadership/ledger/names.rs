@@ -50,6 +50,14 @@ impl fmt::Display for Name {
 }
 
 impl Name {
+    /// Returns the job that the file is about.
+    pub(super) fn job(&self) -> Option<JobId> {
+        match self.kind {
+            Kind::Job(job) | Kind::Ended(job) | Kind::Graphs(job, _) => Some(job),
+            Kind::Begun | Kind::Restored(_) | Kind::Streams(_) => None,
+        }
+    }
+
     /// Returns `None` for a file that this release does not know.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let (epoch, rest) = text.split_once('.')?;

@@ -1,4 +1,4 @@
-//! Keeps the ledger equal to the leader's state. Each pass writes what has changed since the one before.
+//! Keeps the ledger equal to the leader's state. Each pass looks only at the tenants that have changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,8 +23,16 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 pub(super) struct Writer {
     epoch: LeaderEpoch,
     blobs: BlobStore,
-    /// The files that exist.
-    names: BTreeSet<Name>,
+    /// Whether the ledger says that this epoch has begun.
+    has_begun: bool,
+    /// The state of the last pass.
+    seen: Option<Arc<MetadataState>>,
+    /// The tenants that have changed since the last successful pass.
+    changed: BTreeSet<TenantId>,
+    /// The files that may have become obsolete.
+    to_check: BTreeSet<Name>,
+    /// The existing files of each job.
+    job_files: BTreeMap<JobId, BTreeSet<Name>>,
     jobs: Newest<JobId, JobEntry>,
     tenants: Newest<TenantId, TenantEntry>,
     /// The records that the ledger is known to match. A changed record is a new allocation.
@@ -34,7 +42,25 @@ pub(super) struct Writer {
 impl Writer {
     pub(super) fn new(epoch: LeaderEpoch, blobs: BlobStore, contents: Contents) -> Self {
         let Contents { listing, jobs, tenants } = contents;
-        Self { epoch, blobs, names: listing.names, jobs, tenants, matched: BTreeMap::new() }
+        let mut job_files = BTreeMap::<JobId, BTreeSet<Name>>::new();
+        for name in &listing.names {
+            if let Some(job) = name.job() {
+                job_files.entry(job).or_default().insert(name.clone());
+            }
+        }
+
+        Self {
+            epoch,
+            blobs,
+            has_begun: false,
+            seen: None,
+            changed: BTreeSet::new(),
+            to_check: listing.names,
+            job_files,
+            jobs,
+            tenants,
+            matched: BTreeMap::new(),
+        }
     }
 
     /// Runs until the tenure ends.
@@ -44,12 +70,14 @@ impl Writer {
         loop {
             let request = *requests.borrow_and_update();
             let state = metadata.state();
+            self.note_changes(&state);
             let pass = async {
                 // Tenants first, so that each job in the ledger can be told from one of its tenant's namesake.
                 self.write_tenants(&state).await?;
                 self.write_jobs(&state).await?;
+                self.changed.clear();
                 progress.set_flushed(request);
-                self.tidy(&state).await
+                self.tidy().await
             };
             if let Err(fault) = pass.await {
                 progress.fail(fault);
@@ -63,9 +91,36 @@ impl Writer {
         }
     }
 
+    /// Notes the changed tenants, and forgets the tenants and jobs that are gone.
+    fn note_changes(&mut self, state: &Arc<MetadataState>) {
+        let mut known_jobs = Vec::new();
+        if let Some(earlier) = self.seen.replace(Arc::clone(state)) {
+            for tenant in state.changed_tenants(&earlier) {
+                known_jobs.extend(earlier.jobs(&tenant).map(|record| record.submission.id));
+                self.changed.insert(tenant);
+            }
+        } else {
+            known_jobs.extend(self.jobs.keys().copied());
+            self.changed = state.all_tenants();
+            self.changed.extend(self.tenants.keys().cloned());
+        }
+
+        for job in known_jobs.into_iter().filter(|job| state.owner_of(*job).is_none()) {
+            self.jobs.remove(&job);
+            self.matched.remove(&job);
+            self.to_check.extend(self.job_files.get(&job).cloned().unwrap_or_default());
+        }
+        for tenant in &self.changed {
+            let is_purged = !state.knows_tenant(tenant) && !state.has_leftovers(tenant);
+            if is_purged && let Some((name, _)) = self.tenants.remove(tenant) {
+                self.to_check.insert(name);
+            }
+        }
+    }
+
     async fn write_jobs(&mut self, state: &MetadataState) -> Result<(), String> {
         let mut writes = Vec::new();
-        for tenant in state.tenants() {
+        for tenant in &self.changed {
             for record in state.jobs(tenant).filter(|record| self.may_differ(record)) {
                 writes.push(self.write_job(tenant, record));
             }
@@ -75,9 +130,17 @@ impl Writer {
         for result in written {
             match result {
                 Ok((record, name, entry)) => {
-                    self.names.extend(entry.graphs_name().into_iter().chain([name.clone()]));
-                    self.jobs.insert(record.submission.id, (name, Some(entry)));
-                    self.matched.insert(record.submission.id, record);
+                    let job = record.submission.id;
+                    let files = self.job_files.entry(job).or_default();
+                    files.extend(entry.graphs_name().into_iter().chain([name.clone()]));
+                    self.to_check.extend(files.iter().cloned());
+
+                    self.jobs.insert(job, (name, Some(entry)));
+                    if record.status.is_terminal() {
+                        self.matched.remove(&job);
+                    } else {
+                        self.matched.insert(job, record);
+                    }
                 }
                 Err(fault) => outcome = Err(fault),
             }
@@ -110,7 +173,8 @@ impl Writer {
         } else {
             let hash = xxh3_64_with_seed(&job_graph, xxh3_64(&stream_graph));
             entry.graphs = known.and_then(|(_, known)| known.graphs).filter(|(_, known)| *known == hash);
-            if entry.graphs_name().is_none_or(|name| !self.names.contains(&name)) {
+            let exists = |name: Name| self.job_files.get(&job).is_some_and(|files| files.contains(&name));
+            if !entry.graphs_name().is_some_and(exists) {
                 self.put(Kind::Graphs(job, hash), &Graphs { stream_graph, job_graph }).await?;
                 entry.graphs = Some((self.epoch, hash));
             }
@@ -124,48 +188,108 @@ impl Writer {
     }
 
     async fn write_tenants(&mut self, state: &MetadataState) -> Result<(), String> {
-        let (default, no_record) = (TenantId::default_tenant(), Arc::default());
-        let unrecorded = state.tenant(&default).is_none().then_some((&default, &no_record));
-        for (tenant, record) in state.added_tenants().chain(unrecorded) {
-            let is_current = |known: &TenantEntry| {
-                known.added_at == record.added_at
-                    && known.is_suspended == record.is_suspended
-                    && (*tenant != default || known.revision == state.revision())
-                    && known.streams == record.streams
-                    && known.catalog.revision == record.catalog.revision
-                    && known.bundles.iter().eq(state.bundles(tenant))
-            };
-            if !self.tenants.get(tenant).and_then(|(_, known)| known.as_ref()).is_some_and(is_current) {
-                let entry = TenantEntry {
-                    added_at: record.added_at,
-                    is_suspended: record.is_suspended,
-                    streams: record.streams.clone(),
-                    bundles: state.bundles(tenant).cloned().collect(),
-                    revision: state.revision(),
-                    catalog: record.catalog.clone(),
-                };
-                let name = self.put(Kind::Streams(tenant.clone()), &entry).await?;
-                self.names.insert(name.clone());
-                self.tenants.insert(tenant.clone(), (name, Some(entry)));
+        // The default tenant's entry follows every revision.
+        let mut tenants = self.changed.clone();
+        tenants.insert(TenantId::default_tenant());
+
+        let mut writes = Vec::new();
+        for tenant in tenants {
+            if let Some(entry) = self.changed_entry(state, &tenant) {
+                writes.push(self.write_tenant(tenant, entry));
+            }
+        }
+        let written: Vec<_> = stream::iter(writes).buffer_unordered(FILES_AT_ONCE).collect().await;
+
+        let mut outcome = Ok(());
+        for result in written {
+            match result {
+                Ok((tenant, name, entry)) => {
+                    if let Some((replaced, _)) = self.tenants.insert(tenant, (name, Some(entry))) {
+                        self.to_check.insert(replaced);
+                    }
+                }
+                Err(fault) => outcome = Err(fault),
+            }
+        }
+        outcome
+    }
+
+    /// Returns the entry that a tenant should have, unless the ledger has it already.
+    fn changed_entry(&self, state: &MetadataState, tenant: &TenantId) -> Option<TenantEntry> {
+        if !state.knows_tenant(tenant) {
+            return None;
+        }
+
+        let record = state.tenant(tenant).cloned().unwrap_or_default();
+        let is_current = |known: &TenantEntry| {
+            known.added_at == record.added_at
+                && known.is_suspended == record.is_suspended
+                && (*tenant != TenantId::default_tenant() || known.revision == state.revision())
+                && known.streams == record.streams
+                && known.catalog.revision == record.catalog.revision
+                && known.bundles.iter().eq(state.bundles(tenant))
+        };
+        if self.tenants.get(tenant).and_then(|(_, known)| known.as_ref()).is_some_and(is_current) {
+            return None;
+        }
+
+        Some(TenantEntry {
+            added_at: record.added_at,
+            is_suspended: record.is_suspended,
+            streams: record.streams.clone(),
+            bundles: state.bundles(tenant).cloned().collect(),
+            revision: state.revision(),
+            catalog: record.catalog.clone(),
+        })
+    }
+
+    async fn write_tenant(
+        &self,
+        tenant: TenantId,
+        entry: TenantEntry,
+    ) -> Result<(TenantId, Name, TenantEntry), String> {
+        let name = self.put(Kind::Streams(tenant.clone()), &entry).await?;
+        Ok((tenant, name, entry))
+    }
+
+    /// Notes that this epoch has begun, and deletes the files that are replaced or whose subjects are gone.
+    async fn tidy(&mut self) -> Result<(), String> {
+        if !self.has_begun {
+            self.put(Kind::Begun, &()).await?;
+            self.has_begun = true;
+        }
+
+        // The next pass may be waiting. It deletes the rest.
+        let mut obsolete = Vec::new();
+        while obsolete.len() < FILES_AT_ONCE
+            && let Some(name) = self.to_check.pop_first()
+        {
+            if !self.is_needed(&name) {
+                obsolete.push(name);
+            }
+        }
+
+        let texts: Vec<String> = obsolete.iter().map(Name::to_string).collect();
+        let deleted = futures::future::try_join_all(texts.iter().map(|name| self.blobs.delete_from_ledger(name))).await;
+        if let Err(error) = deleted {
+            self.to_check.extend(obsolete);
+            return Err(error.to_string());
+        }
+
+        for name in obsolete {
+            let Some(job) = name.job() else { continue };
+            let files = self.job_files.entry(job).or_default();
+            files.remove(&name);
+            if files.is_empty() {
+                self.job_files.remove(&job);
             }
         }
         Ok(())
     }
 
-    /// Notes that this epoch has begun, and deletes the files that are replaced or whose subjects are gone.
-    async fn tidy(&mut self, state: &MetadataState) -> Result<(), String> {
-        let begun = Name { epoch: self.epoch, kind: Kind::Begun };
-        if !self.names.contains(&begun) {
-            let name = self.put(Kind::Begun, &()).await?;
-            self.names.insert(name);
-        }
-        let jobs = state.tenants().flat_map(|tenant| state.jobs(tenant)).map(|record| record.submission.id);
-        let jobs: BTreeSet<JobId> = jobs.collect();
-        self.jobs.retain(|job, _| jobs.contains(job));
-        self.matched.retain(|job, record| jobs.contains(job) && !record.status.is_terminal());
-        self.tenants.retain(|tenant, _| state.knows_tenant(tenant) || state.has_leftovers(tenant));
-        let is_needed = |name: &Name| match &name.kind {
-            Kind::Begun => *name == begun,
+    fn is_needed(&self, name: &Name) -> bool {
+        match &name.kind {
+            Kind::Begun => name.epoch == self.epoch,
             Kind::Restored(_) => true,
             Kind::Job(job) | Kind::Ended(job) => self.jobs.get(job).is_some_and(|(newest, _)| newest == name),
             // The entry of an ended job may not have been read.
@@ -173,15 +297,7 @@ impl Writer {
                 entry.as_ref().is_none_or(|entry| entry.graphs_name().as_ref() == Some(name))
             }),
             Kind::Streams(tenant) => self.tenants.get(tenant).is_some_and(|(newest, _)| newest == name),
-        };
-        // The next pass may be waiting. It deletes the rest.
-        let obsolete: Vec<Name> =
-            self.names.iter().filter(|name| !is_needed(name)).take(FILES_AT_ONCE).cloned().collect();
-        let texts: Vec<String> = obsolete.iter().map(Name::to_string).collect();
-        let deleted = futures::future::try_join_all(texts.iter().map(|name| self.blobs.delete_from_ledger(name))).await;
-        deleted.map_err(|error| error.to_string())?;
-        obsolete.iter().for_each(|name| _ = self.names.remove(name));
-        Ok(())
+        }
     }
 
     async fn put(&self, kind: Kind, contents: &impl Serialize) -> Result<Name, String> {
