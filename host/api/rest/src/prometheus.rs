@@ -149,14 +149,17 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
     let gets_all = principal.role == Role::Admin && !headers.contains_key(TENANT);
     let tenants = if gets_all { state.services.tenants.all().into_keys().collect() } else { vec![principal.tenant] };
     let mut running = Vec::new();
-    for tenant in tenants.into_iter().map(|tenant| state.services.dispatcher.as_tenant(tenant)) {
-        let accounting = TenantAccounting::new(&state.services.accounting, tenant.tenant());
+    for tenant in tenants.iter().cloned().map(|tenant| state.services.dispatcher.as_tenant(tenant)) {
         let alerts = TenantAlerts::new(&state.services.alerting, tenant.tenant());
-        add_tenant(&mut exposition, &here, &tenant, &accounting, &stats);
         for job in tenant.jobs() {
             add_job(&mut exposition, &here, &tenant, &alerts, &job, &stats);
             running.extend((!job.view.status.is_terminal()).then(|| (tenant.tenant().clone(), job)));
         }
+    }
+    // Thousands of idle tenants must not displace the series of jobs.
+    for tenant in tenants {
+        let accounting = TenantAccounting::new(&state.services.accounting, &tenant);
+        add_tenant(&mut exposition, &here, &state.services.dispatcher.as_tenant(tenant), &accounting, &stats);
     }
     // Tasks come first, so that operator series are the first to be dropped at the limit.
     for of_operators in [false, true] {

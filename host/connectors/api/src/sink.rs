@@ -58,6 +58,7 @@ pub struct SinkContext {
     /// When the job was submitted. Users may choose the same id for jobs on different clusters.
     pub submitted_at: Timestamp,
     /// The other jobs that ran on the cluster when the task was deployed, of all tenants. Not to be shown to users.
+    /// Empty unless the task restores state.
     pub other_jobs: Vec<JobId>,
     /// The sink's node in the graph.
     pub node: NodeId,

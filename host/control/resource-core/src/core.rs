@@ -102,12 +102,22 @@ impl ResourceCore {
                 self.quotas = quotas;
                 self.unplaced_changes = true;
             }
+            Input::SlotQuotaChanged { tenant, slots } => {
+                match slots {
+                    Some(slots) => self.quotas.insert(tenant, slots),
+                    None => self.quotas.remove(&tenant),
+                };
+                self.unplaced_changes = true;
+            }
             Input::SparedJobs(spared) => {
-                self.spared = spared;
+                self.spared.extend(spared);
                 self.unplaced_changes = true;
             }
             Input::ReplaceSlots { job, task_manager } => self.replace_slots(job, &task_manager, out),
-            Input::JobGone { job } => self.job_gone(job, out),
+            Input::JobGone { job } => {
+                self.spared.remove(&job);
+                self.job_gone(job, out);
+            }
             Input::SlotAccepted { job, slot, allocation } => self.slot_accepted(job, &slot, allocation, out),
             Input::SlotsReleased { slots } => self.slots_released(&slots, out),
             Input::SlotFreed { slot, allocation } => self.slot_freed(&slot, allocation, out),

@@ -70,6 +70,11 @@ pub enum Input {
     },
     /// The slot quota of each tenant that has one.
     SlotQuotas(BTreeMap<TenantId, u32>),
+    /// Sets or removes the quota of one tenant.
+    SlotQuotaChanged {
+        tenant: TenantId,
+        slots: Option<u32>,
+    },
     /// The jobs that were admitted before their tenant's quota was lowered, each with the quota that holds for it.
     SparedJobs(BTreeMap<JobId, u32>),
     /// A job's tasks have failed to start on a TaskManager. If others have enough free slots, the job moves there.

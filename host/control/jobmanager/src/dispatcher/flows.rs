@@ -53,7 +53,7 @@ pub struct JobFlow {
 impl Dispatcher {
     /// Returns the metrics of all tasks of all tenants. A tenant may see only those of its own jobs.
     pub async fn cluster_stats(&self) -> Arc<ClusterStats> {
-        self.services.monitoring.stats.latest().await
+        self.services.monitoring.stats.for_clients().await
     }
 
     /// As [`Self::cluster_stats`], for callers that ask often and accept metrics that are a few seconds old.
@@ -76,7 +76,7 @@ impl TenantDispatcher {
     pub async fn job_flow(&self, job: JobId) -> Result<JobFlow, DispatcherError> {
         // Checked first: a request for an unknown job must not query TaskManagers.
         self.job(job)?;
-        let stats = self.services.monitoring.stats.latest().await;
+        let stats = self.services.monitoring.stats.for_clients().await;
         let view = self.job(job)?.view;
         let mut flow = JobFlow { at: stats.at, vertices: BTreeMap::new() };
         for (at, (vertex, tasks)) in view.graph.vertices.iter().zip(&view.vertices).enumerate() {

@@ -222,7 +222,7 @@ impl TenantDispatcher {
         services.launcher.launch(spec, starts, manifest);
         tracing::info!(tenant = %self.tenant, %job, "a job was submitted");
         if !record.spared.is_empty() {
-            services.resources.set_slot_quotas(&services.records.state()).await;
+            services.resources.set_slot_quota(&services.records.state(), &self.tenant).await;
         }
         Ok(())
     }

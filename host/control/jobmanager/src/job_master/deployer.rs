@@ -83,10 +83,16 @@ fn fill_jobs(task: &mut TaskDeployment, state: &MetadataState) {
     if !task.vertex.nodes.iter().any(|(_, node)| matches!(node.kind, NodeKind::NativeSink(_))) {
         return;
     }
+    if let Some(record) = state.job(&task.tenant, task.attempt.job) {
+        task.submitted_at = record.submission.submitted_at;
+    }
+
+    // Only restored state can refer to the output of another job.
+    if task.restore.is_none() {
+        return;
+    }
     for (_, record) in state.unfinished_jobs() {
-        if record.submission.id == task.attempt.job {
-            task.submitted_at = record.submission.submitted_at;
-        } else if record.status != JobStatus::Cancelling {
+        if record.submission.id != task.attempt.job && record.status != JobStatus::Cancelling {
             task.other_jobs.push(record.submission.id);
         }
     }

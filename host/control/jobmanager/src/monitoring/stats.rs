@@ -28,6 +28,11 @@ const FRESH: Duration = Duration::from_millis(400);
 /// The same for callers that ask often, and do not need current rates.
 const RECENT: Duration = Duration::from_secs(3);
 
+/// A refresh costs in proportion to the tasks of all tenants. So clients get metrics that may be this much older for each
+/// task, up to a limit.
+const AGE_PER_TASK: Duration = Duration::from_millis(5);
+const AGE_MAX: Duration = Duration::from_secs(5);
+
 /// How long a TaskManager may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -122,8 +127,22 @@ impl StatsStore {
 
     /// Returns fresh metrics. Waits for a refresh if the cached metrics are stale.
     pub(crate) async fn latest(&self) -> Arc<ClusterStats> {
+        self.not_older_than(FRESH).await
+    }
+
+    /// Like [`Self::latest`], but accepts older metrics on a cluster with many tasks.
+    pub(crate) async fn for_clients(&self) -> Arc<ClusterStats> {
+        self.not_older_than(self.age_for_clients()).await
+    }
+
+    fn age_for_clients(&self) -> Duration {
+        let tasks = u32::try_from(self.0.current.borrow().tasks.len()).unwrap_or(u32::MAX);
+        (AGE_PER_TASK * tasks).clamp(FRESH, AGE_MAX)
+    }
+
+    async fn not_older_than(&self, age: Duration) -> Arc<ClusterStats> {
         let mut current = self.0.current.subscribe();
-        if self.refresh() {
+        if self.refresh(age) {
             // This timeout is only a safeguard: each request to a TaskManager has its own shorter timeout.
             let _ = tokio::time::timeout(2 * ANSWER_TIMEOUT, current.changed()).await;
         }
@@ -132,24 +151,20 @@ impl StatsStore {
 
     /// Like [`Self::latest`], but accepts metrics that are up to [`RECENT`] old.
     pub(crate) async fn recent(&self) -> Arc<ClusterStats> {
-        let current = self.0.current.borrow().clone();
-        if current.asked.is_some_and(|asked| asked.elapsed() < RECENT) {
-            return current;
-        }
-        self.latest().await
+        self.not_older_than(RECENT).await
     }
 
     /// Returns the last metrics without waiting, and requests fresh ones if these are stale. `None` if they are older
     /// than [`KEPT`].
     pub(crate) fn known(&self) -> Option<Arc<ClusterStats>> {
-        self.refresh();
+        self.refresh(self.age_for_clients());
         let known = self.0.current.borrow().clone();
         known.asked.is_some_and(|asked| asked.elapsed() < KEPT).then_some(known)
     }
 
     /// Requests fresh metrics if the last ones are stale. Returns whether an update is coming.
-    fn refresh(&self) -> bool {
-        if self.0.current.borrow().asked.is_some_and(|asked| asked.elapsed() < FRESH) {
+    fn refresh(&self, age: Duration) -> bool {
+        if self.0.current.borrow().asked.is_some_and(|asked| asked.elapsed() < age) {
             return false;
         }
         if !self.0.is_asking.swap(true, Ordering::AcqRel) {

@@ -1,12 +1,13 @@
 //! The ResourceManager: the shell around the registry of TaskManagers and the allocation of slots.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use millrace_graph::required_slots;
 use millrace_job_core::Input as JobInput;
-use millrace_metadata_core::MetadataState;
+use millrace_metadata_core::{JobRecord, MetadataState};
 use millrace_protocol::{TaskDeployment, ToTaskManager};
 use millrace_resource_core::{Command, Input, ResourceCore, ResourceOptions, TaskManagerView};
 use millrace_types::{JobId, LeaderEpoch, Quota, TenantId, Timestamp};
@@ -64,12 +65,28 @@ impl ResourceManager {
             let slots = record.quotas.get(&Quota::Slots)?;
             Some((tenant.clone(), u32::try_from(*slots).unwrap_or(u32::MAX)))
         });
-        let spared = state.unfinished_jobs().filter_map(|(_, record)| {
-            let slots = record.spared.get(&Quota::Slots)?.unwrap_or(u64::MAX);
-            Some((record.submission.id, u32::try_from(slots).unwrap_or(u32::MAX)))
-        });
-        self.send(Input::SparedJobs(spared.collect())).await;
+        let spared = spared_slots(state.unfinished_jobs().map(|(_, record)| record));
+        self.send(Input::SparedJobs(spared)).await;
         self.send(Input::SlotQuotas(limited.collect())).await;
+    }
+
+    /// As [`Self::set_slot_quotas`], for one tenant.
+    pub(crate) async fn set_slot_quota(&self, state: &MetadataState, tenant: &TenantId) {
+        let spared = spared_slots(state.jobs(tenant).filter(|record| !record.status.is_terminal()));
+        let slots = state.quota(tenant, Quota::Slots).map(|slots| u32::try_from(slots).unwrap_or(u32::MAX));
+        self.send(Input::SparedJobs(spared)).await;
+        self.send(Input::SlotQuotaChanged { tenant: tenant.clone(), slots }).await;
+    }
+
+    /// Counts the slots that these jobs hold.
+    pub(crate) fn slots_held_by(&self, jobs: &BTreeSet<JobId>) -> u64 {
+        if jobs.is_empty() {
+            return 0;
+        }
+
+        let task_managers = self.task_managers.borrow();
+        let holders = task_managers.iter().flat_map(|task_manager| task_manager.slots.iter().flatten());
+        holders.filter(|job| jobs.contains(*job)).count() as u64
     }
 
     /// Reserves slots for the jobs that ran under an earlier leader. Jobs are recovered in no particular order.
@@ -112,6 +129,15 @@ impl ResourceManager {
         // An error means that the ResourceManager has stopped: there is nothing left to wait for.
         let _ = self.task_managers.clone().wait_for(condition).await;
     }
+}
+
+/// Returns the limits of those jobs that were admitted under a higher quota than today's.
+fn spared_slots<'a>(jobs: impl Iterator<Item = &'a Arc<JobRecord>>) -> BTreeMap<JobId, u32> {
+    let spared = jobs.filter_map(|record| {
+        let slots = record.spared.get(&Quota::Slots)?.unwrap_or(u64::MAX);
+        Some((record.submission.id, u32::try_from(slots).unwrap_or(u32::MAX)))
+    });
+    spared.collect()
 }
 
 struct Shell {

@@ -216,7 +216,7 @@ impl AccessControl {
             let text = format!("the token {token} has a higher role than yours ({})", principal.role);
             return Err(DispatcherError::Forbidden(text));
         }
-        let is_own = self.records.state().tokens().any(|(id, known)| id == token && known.tenant == tenant);
+        let is_own = self.records.state().tokens_of(&tenant).any(|(id, _)| id == token);
         if cascade && is_own {
             return self.revoke_trees(vec![token]).await;
         }
@@ -234,12 +234,13 @@ impl AccessControl {
         creator: Creator,
     ) -> Result<Vec<TokenId>, DispatcherError> {
         let creator = Some(creator);
-        let may = |token: &TokenRecord| {
-            principal.role == Role::Admin || (token.tenant == principal.tenant && token.role <= principal.role)
-        };
         let state = self.records.state();
-        let made =
-            state.tokens().filter(|(_, token)| may(token) && (token.created_by == creator || token.parent == creator));
+        let revocable: Vec<_> = if principal.role == Role::Admin {
+            state.tokens().collect()
+        } else {
+            state.tokens_of(&principal.tenant).filter(|(_, token)| token.role <= principal.role).collect()
+        };
+        let made = revocable.into_iter().filter(|(_, token)| token.created_by == creator || token.parent == creator);
         let roots = made.map(|(id, _)| id).collect();
         self.revoke_trees(roots).await
     }
@@ -247,7 +248,7 @@ impl AccessControl {
     fn tokens_of(&self, tenant: &TenantId) -> Vec<(TokenId, Arc<TokenRecord>)> {
         let state = self.records.state();
         let now = clock::now();
-        let own = state.tokens().filter(|(_, token)| token.tenant == *tenant && !token.has_expired(now));
+        let own = state.tokens_of(tenant).filter(|(_, token)| !token.has_expired(now));
         own.map(|(id, token)| (id, Arc::clone(token))).collect()
     }
 

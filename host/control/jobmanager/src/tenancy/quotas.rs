@@ -104,9 +104,9 @@ impl TenantQuotas {
 
     /// Counts the slots of some of the tenant's jobs.
     pub(crate) fn slots_held_by(&self, counts: impl Fn(JobId) -> bool) -> u64 {
-        let (state, task_managers) = (self.service.records.state(), self.service.resources.task_managers());
-        let holders = task_managers.iter().flat_map(|task_manager| task_manager.slots.iter().flatten());
-        holders.filter(|job| counts(**job) && state.job(&self.tenant, **job).is_some()).count() as u64
+        let state = self.service.records.state();
+        let jobs = state.jobs(&self.tenant).map(|record| record.submission.id).filter(|job| counts(*job)).collect();
+        self.service.resources.slots_held_by(&jobs)
     }
 
     /// Counts the cluster's slots that a materialized table could get, also on TaskManagers that a driver may still start.
