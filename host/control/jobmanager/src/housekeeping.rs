@@ -1,29 +1,38 @@
-//! What a leader does for tenants at intervals. Each kind of work has its own task, so slow storage delays no alert.
+//! A leader's background work for tenants. Each kind of work has its own task, so slow storage delays no alert.
+//!
+//! Invariant: a tenant causes storage requests only after a change, at a deadline, once for each new leader, and in the
+//! daily sweep (`docs/decisions/108-many-tenants.md`).
+
+mod queue;
+mod storage;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use futures::{StreamExt, stream};
 use millrace_metadata::MetadataHandle;
 use millrace_sandbox::Sandbox;
 use millrace_types::TenantId;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use crate::scoped::Scoped;
+use self::queue::{NextVisit, VisitQueue};
 use crate::services::Services;
 use crate::tenancy::abandoned_output::{self, Cleaned};
+use crate::tenancy::visits::Visits;
 
-const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(5);
-const FIRST_MEASUREMENT_DELAY: Duration = Duration::from_secs(10);
-const MEASURING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Number of measurements between two clean-ups of the objects that streams no longer need.
-const MEASUREMENTS_PER_CLEAN_UP: u64 = 60;
+/// The pause after a failure of the storage.
+const RETRY_DELAY: Duration = Duration::from_secs(30);
 
-/// Number of tenants whose records expire at the same time.
-const TENANTS_AT_ONCE: usize = 4;
+/// How long the tasks of an ended job have to remove their own output.
+const ABANDONED_OUTPUT_DELAY: Duration = Duration::from_secs(2);
+
+/// The time over which the sweep spreads its visits of all tenants.
+const SWEEP_PERIOD: Duration = Duration::from_secs(86_400);
+
+/// How long a folder may belong to no stream before it counts as a leftover.
+const ORPHAN_AGE: Duration = Duration::from_secs(3_600);
 
 /// Starts the work on the runtime of the tenure, with which it ends.
 pub(crate) fn start(services: &Arc<Services>) {
@@ -39,8 +48,8 @@ pub(crate) fn start(services: &Arc<Services>) {
     tokio::spawn(services.accounting.clone().bill_storage());
 
     tokio::spawn(expire_records(services.clone()));
-    tokio::spawn(measure_storage(services.clone()));
-    tokio::spawn(collect_leftovers(services.clone()));
+    tokio::spawn(storage::maintain(services.clone()));
+    tokio::spawn(sweep(services.clone()));
     tokio::spawn(delete_abandoned_output(services.clone()));
     tokio::spawn(delete_unused_runtimes(services.clone()));
 
@@ -52,56 +61,70 @@ pub(crate) fn start(services: &Arc<Services>) {
     });
 }
 
-fn tenants_with_streams(services: &Services) -> Vec<TenantId> {
-    services
-        .tenants
-        .all()
-        .into_iter()
-        .filter(|(_, record)| !record.streams.is_empty())
-        .map(|(tenant, _)| tenant)
-        .collect()
-}
-
 async fn expire_records(services: Arc<Services>) {
-    let streams = &services.streams;
+    let mut changes = Visits::default();
+    let mut changed_tenants = || {
+        let mut tenants = changes.take(&services.jobs.records.state());
+        tenants.retain(|tenant| !services.streams.ids(tenant).is_empty());
+        tenants
+    };
+
+    let mut queue = VisitQueue::with_first_pass(changed_tenants());
     loop {
-        let expire = |tenant: TenantId| async move { streams.expire(&tenant).await };
-        stream::iter(tenants_with_streams(&services)).for_each_concurrent(TENANTS_AT_ONCE, expire).await;
-        sleep(EXPIRY_INTERVAL).await;
+        queue.run_round(|tenant| expire_records_of(&services, tenant)).await;
+        for tenant in changed_tenants() {
+            queue.add(&tenant, EXPIRY_INTERVAL);
+        }
     }
 }
 
-async fn measure_storage(services: Arc<Services>) {
-    // Old metadata would take what it lacks for leftovers.
-    services.jobs.records.ledger.compared_at_last().await;
-    // The storage has enough to do while jobs resume.
-    sleep(FIRST_MEASUREMENT_DELAY).await;
-    for round in 1u64.. {
-        for tenant in services.tenants.all().into_keys() {
-            Scoped::new(&services.accounting, &tenant).measure_storage().await;
-            if let Err(error) = services.jobs.calls.failed_records.clean_up(&tenant).await {
-                tracing::warn!(%tenant, %error, "the failed records of expired jobs could not be deleted");
-            }
-            if round.is_multiple_of(MEASUREMENTS_PER_CLEAN_UP)
-                && let Err(error) = services.streams.clean_up(&tenant).await
-            {
-                tracing::warn!(%tenant, %error, "the leftover files of streams could not be deleted");
+async fn expire_records_of(services: &Services, tenant: TenantId) -> NextVisit {
+    let mut delays = Vec::new();
+    for stream in services.streams.ids(&tenant) {
+        match services.streams.expire(&tenant, &stream).await {
+            Ok(next) => delays.extend(next),
+            Err(error) => {
+                tracing::warn!(%tenant, stream = %stream.name, %error, "old records could not be deleted");
+                delays.push(RETRY_DELAY);
             }
         }
-        sleep(MEASURING_INTERVAL).await;
+    }
+
+    let earliest = delays.into_iter().min()?;
+    Some(earliest.max(EXPIRY_INTERVAL))
+}
+
+/// Finds what no change announces: the leftovers of crashes, and files that an operator has added or removed.
+async fn sweep(services: Arc<Services>) {
+    // Old metadata would take what it lacks for leftovers.
+    services.jobs.records.ledger.compared_at_last().await;
+
+    let mut queue = VisitQueue::default();
+    loop {
+        // Random times give each tenant its turn even if no leader lasts a whole period.
+        for tenant in services.jobs.records.state().all_tenants() {
+            queue.add(&tenant, ORPHAN_AGE + (SWEEP_PERIOD - ORPHAN_AGE).mul_f64(rand::random()));
+        }
+
+        let began = Instant::now();
+        while began.elapsed() < SWEEP_PERIOD {
+            queue.run_round(|tenant| sweep_tenant(&services, tenant)).await;
+        }
     }
 }
 
-async fn collect_leftovers(services: Arc<Services>) {
-    // Old metadata would take the jobs that it lacks for forgotten ones.
-    services.jobs.records.ledger.compared_at_last().await;
-    let shortest_ms = services.jobs.options.kept_checkpoint_ms.min(services.jobs.options.retention.expiration_ms);
-    loop {
-        sleep(Duration::from_millis(shortest_ms / 2).clamp(WATCH_INTERVAL, MEASURING_INTERVAL)).await;
-        for tenant in services.tenants.all().into_keys() {
-            if let Err(error) = services.dispatcher.as_tenant(tenant.clone()).collect_leftovers().await {
-                tracing::warn!(%tenant, %error, "the leftover files of ended jobs could not be deleted");
-            }
+async fn sweep_tenant(services: &Services, tenant: TenantId) -> NextVisit {
+    // A removed tenant's data stays until it is purged.
+    if !services.jobs.records.state().knows_tenant(&tenant) {
+        return None;
+    }
+
+    services.jobs.records.touch_storage(&tenant);
+    match services.streams.clean_up(&tenant).await {
+        Ok(has_new_orphans) => has_new_orphans.then_some(ORPHAN_AGE),
+        Err(error) => {
+            tracing::warn!(%tenant, %error, "the leftover files of streams could not be deleted");
+            Some(ORPHAN_AGE)
         }
     }
 }
@@ -109,19 +132,37 @@ async fn collect_leftovers(services: Arc<Services>) {
 async fn delete_abandoned_output(services: Arc<Services>) {
     // Old metadata may lack the checkpoints that need the output.
     services.jobs.records.ledger.compared_at_last().await;
-    let mut by_tenant = BTreeMap::<TenantId, Cleaned>::new();
+
+    let cleaned = Mutex::default();
+    let mut changes = Visits::default();
+    let mut queue = VisitQueue::default();
     loop {
-        sleep(EXPIRY_INTERVAL).await;
-        let tenants = services.tenants.all();
-        by_tenant.retain(|tenant, _| tenants.contains_key(tenant));
-        for tenant in tenants.into_keys() {
-            let cleaned = by_tenant.entry(tenant.clone()).or_default();
-            match abandoned_output::delete(&services.jobs.calls, &tenant, cleaned).await {
-                Ok(now) => *cleaned = now,
-                Err(error) => {
-                    tracing::warn!(%tenant, %error, "the uncommitted output of ended jobs could not be deleted")
-                }
+        for tenant in changes.take(&services.jobs.records.state()) {
+            queue.add(&tenant, ABANDONED_OUTPUT_DELAY);
+        }
+        queue.run_round(|tenant| delete_abandoned_output_of(&services, tenant, &cleaned)).await;
+    }
+}
+
+async fn delete_abandoned_output_of(
+    services: &Services,
+    tenant: TenantId,
+    cleaned: &Mutex<BTreeMap<TenantId, Cleaned>>,
+) -> NextVisit {
+    let lock = || cleaned.lock().unwrap_or_else(PoisonError::into_inner);
+    let before = lock().remove(&tenant).unwrap_or_default();
+
+    match abandoned_output::delete(&services.jobs.calls, &tenant, &before).await {
+        Ok(now) => {
+            if !now.is_empty() {
+                lock().insert(tenant, now);
             }
+            None
+        }
+        Err(error) => {
+            tracing::warn!(%tenant, %error, "the uncommitted output of ended jobs could not be deleted");
+            lock().insert(tenant, before);
+            Some(RETRY_DELAY)
         }
     }
 }

@@ -316,6 +316,6 @@ async fn persist(records: Records, spec: Arc<JobSpec>, write: WriteId, status: J
         }
         Err(error) => tracing::warn!(job = %spec.job, %error, "the ended job's details cannot be encoded"),
     }
-    records.expire_jobs().await;
+    records.expire_jobs(&spec.tenant).await;
     Input::MetadataWritten { write }
 }

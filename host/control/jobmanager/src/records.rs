@@ -6,16 +6,18 @@
 //! - A decision that lets output be committed or files be deleted is also in the ledger by then (`leadership/ledger.rs`).
 //! - No upload begins while this leader deletes blobs of its tenant, so a slow deletion cannot hit the new bytes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use millrace_metadata::{MetadataError, MetadataHandle, StateWatch};
 use millrace_metadata_core::{
     Applied, Command, JobRetention, MetadataState, Rejection, Response, TenantChange, TenantRecord,
 };
 use millrace_storage::BlobStore;
-use millrace_types::{BlobKey, LeaderEpoch, TenantId};
+use millrace_types::{BlobKey, LeaderEpoch, ProtocolVersion, TenantId};
 use tokio::sync::{OwnedMutexGuard, RwLock};
+use tokio::time::Instant;
 
 use crate::clock;
 use crate::error::DispatcherError;
@@ -26,6 +28,9 @@ use crate::tables::directory::Directory;
 
 /// How often an upload tries to begin while its blobs are marked for deletion.
 const UPLOAD_ATTEMPTS_MAX: u32 = 4;
+
+/// The least time between two expiries that cover the jobs of all tenants.
+const FULL_EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Gives one leader access to the metadata log; cheap to clone.
 #[derive(Clone)]
@@ -42,6 +47,10 @@ pub(crate) struct Records {
     expiry: Arc<RwLock<()>>,
     /// The locks of the tenants whose blobs are being deleted, or whose uploads begin.
     turns: Arc<Mutex<BTreeMap<TenantId, Arc<tokio::sync::Mutex<()>>>>>,
+    /// When the jobs of all tenants were last checked for expiry.
+    fully_expired_at: Arc<Mutex<Option<Instant>>>,
+    /// The tenants whose storage has changed since housekeeping last asked.
+    touched: Arc<Mutex<BTreeSet<TenantId>>>,
 }
 
 impl Records {
@@ -65,6 +74,8 @@ impl Records {
             mirrors: StoppedMirrors::default(),
             expiry: Arc::default(),
             turns: Arc::default(),
+            fully_expired_at: Arc::default(),
+            touched: Arc::default(),
         }
     }
 
@@ -81,6 +92,15 @@ impl Records {
         let state = self.state();
         let added = state.added_tenants().map(|(id, record)| (id.clone(), Arc::clone(record)));
         std::iter::once((TenantId::default_tenant(), Arc::default())).chain(added).collect()
+    }
+
+    /// Has a tenant's storage cleaned and measured soon. Call this after a write or deletion that changes no job's record.
+    pub(crate) fn touch_storage(&self, tenant: &TenantId) {
+        self.touched.lock().unwrap_or_else(PoisonError::into_inner).insert(tenant.clone());
+    }
+
+    pub(crate) fn take_touched(&self) -> BTreeSet<TenantId> {
+        std::mem::take(&mut *self.touched.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     pub(crate) fn watch(&self) -> StateWatch {
@@ -137,17 +157,35 @@ impl Records {
     }
 
     /// Deletes ended jobs beyond the retention, except those whose tables a catalog has yet to note, and those of
-    /// mirrors that can resume.
-    pub(crate) async fn expire_jobs(&self) {
+    /// mirrors that can resume. Covers one tenant, and occasionally all of them.
+    pub(crate) async fn expire_jobs(&self, tenant: &TenantId) {
         let _expiring = self.expiry.read().await;
         let state = self.state();
-        let mut needed = self.tables.needed_jobs(&state);
-        needed.extend(self.mirrors.needed_jobs(&state));
+        let covers_all = state.version() < ProtocolVersion::MANY_TENANTS || self.begin_full_expiry();
+        let covered: Vec<&TenantId> = if covers_all { state.tenants().collect() } else { vec![tenant] };
 
-        let command = Command::ExpireJobs { now: clock::now(), retention: self.retention, needed };
+        let mut needed = BTreeSet::new();
+        for tenant in covered {
+            needed.extend(self.tables.needed_jobs(&state, tenant));
+            needed.extend(self.mirrors.needed_jobs(&state, tenant));
+        }
+
+        let tenant = if covers_all { None } else { Some(tenant.clone()) };
+        let command = Command::ExpireJobs { now: clock::now(), retention: self.retention, needed, tenant };
         if let Err(error) = self.write(command).await {
             tracing::warn!(%error, "old jobs could not be expired");
         }
+    }
+
+    /// Returns whether an expiry for all tenants is due, and if so restarts its interval.
+    fn begin_full_expiry(&self) -> bool {
+        let interval = FULL_EXPIRY_INTERVAL.min(Duration::from_millis(self.retention.expiration_ms));
+        let mut last = self.fully_expired_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_due = last.is_none_or(|last| last.elapsed() >= interval);
+        if is_due {
+            *last = Some(Instant::now());
+        }
+        is_due
     }
 
     /// Deletes the blobs that an earlier leader marked for deletion but may not have deleted.

@@ -4,6 +4,7 @@ pub(crate) mod handle;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -209,20 +210,22 @@ impl Streams {
         self.records.state().expired_until(tenant, clock::now(), age_ms).unwrap_or_default()
     }
 
-    /// Lets the old records of a tenant's streams expire.
-    pub(crate) async fn expire(&self, tenant: &TenantId) {
-        for stream in self.open_all(tenant).await.into_iter().flatten() {
-            let Ok(record) = stream.record() else { continue };
-            if let Err(error) = stream.expire_before(self.expired_until(tenant, record.retention_ms)).await {
-                tracing::warn!(%tenant, stream = %stream.id.name, %error, "old records could not be deleted");
-            }
+    /// Lets the old records of a stream expire. Returns when more may expire; `None` while the tenant is suspended.
+    pub(crate) async fn expire(&self, tenant: &TenantId, id: &StreamId) -> Result<Option<Duration>, DispatcherError> {
+        let stream = self.open_one(tenant, id).await?;
+        let since = self.expired_until(tenant, stream.record()?.retention_ms);
+        stream.expire_before(since).await?;
+
+        if self.records.state().is_suspended(tenant) {
+            return Ok(None);
         }
+        Ok(Some(Duration::from_millis(stream.next_expiry_ms(since)?)))
     }
 
-    /// Deletes what failures have left of a tenant's streams.
-    pub(crate) async fn clean_up(&self, tenant: &TenantId) -> Result<(), DispatcherError> {
+    /// Deletes what failures have left of a tenant's streams. Returns whether some folder needs a second look.
+    pub(crate) async fn clean_up(&self, tenant: &TenantId) -> Result<bool, DispatcherError> {
         let Some(store) = folders::open(&self.options.storage, &folders::streams(&self.options, tenant)).await? else {
-            return Ok(());
+            return Ok(false);
         };
         // A new stream has its folder a moment before its record, so only the second look deletes one.
         let mut orphans: BTreeSet<String> = store.folders().await?.into_iter().collect();
@@ -243,6 +246,6 @@ impl Streams {
             let has_ended = |job| state.job(tenant, job).is_none_or(|record| record.status.is_terminal());
             stream.drop_abandoned(self.expired_until(tenant, kept_ms), has_ended).await?;
         }
-        Ok(())
+        Ok(!orphans.is_subset(&earlier))
     }
 }

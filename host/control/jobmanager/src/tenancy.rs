@@ -12,4 +12,5 @@ pub(crate) mod quotas;
 pub(crate) mod savepoint_list;
 pub(crate) mod secrets;
 pub(crate) mod tenants;
+pub(crate) mod visits;
 pub(crate) mod walk;

@@ -75,7 +75,7 @@ pub enum Input {
         tenant: TenantId,
         slots: Option<u32>,
     },
-    /// The jobs that were admitted before their tenant's quota was lowered, each with the quota that holds for it.
+    /// Adds jobs that were admitted before their tenant's quota was lowered, each with the quota that holds for it.
     SparedJobs(BTreeMap<JobId, u32>),
     /// A job's tasks have failed to start on a TaskManager. If others have enough free slots, the job moves there.
     ReplaceSlots {

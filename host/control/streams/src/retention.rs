@@ -35,6 +35,20 @@ impl Stream {
         Ok(())
     }
 
+    /// Returns how far the time of the last [`Self::expire_before`] can advance before there is more to delete.
+    pub fn next_expiry_ms(&self, since: Timestamp) -> Result<u64, StreamError> {
+        let record = self.record()?;
+        if record.deleted_until < record.start.object {
+            return Ok(0);
+        }
+        if record.start.object == self.end().object {
+            return Ok(record.retention_ms);
+        }
+
+        let oldest = self.lock().oldest.filter(|(object, _)| *object == record.start.object);
+        Ok(oldest.map_or(0, |(_, appended_at)| appended_at.since_ms(since).min(record.retention_ms)))
+    }
+
     /// Returns the place of the first object that was appended at a time or later.
     async fn first_since(&self, start: StreamPosition, since: Timestamp) -> Result<StreamPosition, StreamError> {
         let (mut low, mut high) = (start, self.end().object);

@@ -102,6 +102,11 @@ impl<'a> Pass<'a> {
         Self { listing, swaps, draft, active: None, waiting, warnings: Vec::new() }
     }
 
+    /// Returns whether the pass has nothing to do, now or later, unless the listing changes.
+    pub fn is_empty(&self) -> bool {
+        self.active.is_none() && self.waiting.is_empty()
+    }
+
     /// Takes the outcome of the previous command, and returns the next one; `None` when the pass is over.
     pub fn step(&mut self, now: Timestamp, input: Input) -> Option<Command<'a>> {
         if let Some(task) = self.active.take()

@@ -390,14 +390,14 @@ fn ids_are_reserved_before_they_are_used_and_go_on_where_an_earlier_life_ended()
     spec.recorded_checkpoint = 64;
     let mut harness = Harness::of(spec);
     let commands = harness.step(Input::Start);
-    assert!(commands.contains(&Command::ReserveCheckpointIds { write: WriteId(1), upto: 1_088 }), "{commands:?}");
+    assert!(commands.contains(&Command::ReserveCheckpointIds { write: WriteId(1), upto: 8_256 }), "{commands:?}");
     harness.splits(0, 3);
     harness.step(Input::SlotsOffered(vec![offer("a", 0, 1), offer("b", 0, 2)]));
     let mut harness = harness.all_running();
     harness.now = Timestamp(9_000);
     assert_eq!(harness.step(Input::DeadlineReached), [], "not reserved");
     harness.step(Input::MetadataWriteFailed { write: WriteId(1), reason: "full".into() });
-    assert_eq!(harness.deadline(), [Command::ReserveCheckpointIds { write: WriteId(2), upto: 1_088 }]);
+    assert_eq!(harness.deadline(), [Command::ReserveCheckpointIds { write: WriteId(2), upto: 8_256 }]);
     let commands = harness.written(2);
     let Command::Order { order: TaskOrder::TriggerCheckpoint(barrier), .. } = &commands[0] else {
         panic!("{commands:?}")

@@ -27,16 +27,20 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct Senders(BTreeMap<TenantId, JoinHandle<()>>);
 
 impl Senders {
-    /// Starts a sender for each tenant that has pending alerts and no sender.
-    pub(crate) fn start(&mut self, calls: &Calls) {
-        self.0.retain(|_, sender| !sender.is_finished());
-        for (tenant, record) in calls.records.state().added_tenants() {
-            if record.alerts.iter().any(|alert| alert.delivery == Delivery::Pending) {
-                self.0
-                    .entry(tenant.clone())
-                    .or_insert_with(|| tokio::spawn(send_pending(calls.clone(), tenant.clone())));
-            }
+    /// Starts a sender if the tenant has pending alerts and no sender. Returns whether it has one.
+    pub(crate) fn start(&mut self, calls: &Calls, tenant: &TenantId) -> bool {
+        if self.0.get(tenant).is_some_and(|sender| !sender.is_finished()) {
+            return true;
         }
+
+        let record = calls.records.state().tenant(tenant).cloned().unwrap_or_default();
+        let has_pending = record.alerts.iter().any(|alert| alert.delivery == Delivery::Pending);
+        if has_pending {
+            self.0.insert(tenant.clone(), tokio::spawn(send_pending(calls.clone(), tenant.clone())));
+        } else {
+            self.0.remove(tenant);
+        }
+        has_pending
     }
 }
 

@@ -21,6 +21,7 @@ use crate::records::Records;
 use crate::scoped::Scoped;
 use crate::tenancy::calls::Calls;
 use crate::tenancy::quotas::Quotas;
+use crate::tenancy::visits::Visits;
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -74,25 +75,30 @@ impl Alerting {
     /// Raises and delivers alerts until the tenure ends.
     pub(crate) async fn watch_jobs(self: Arc<Self>) {
         let mut senders = Senders::default();
+        let mut visits = Visits::default();
         let mut restarts = BTreeMap::<JobId, Restarts>::new();
         loop {
             tokio::time::sleep(WATCH_INTERVAL).await;
             let state = self.records.state();
             let mut earlier = std::mem::take(&mut restarts);
-            for tenant in state.tenants() {
+            for tenant in &visits.take(&state) {
                 let watched = state
                     .jobs(tenant)
                     .filter(|record| !matches!(record.status, JobStatus::Finished | JobStatus::Canceled));
                 let mut watched: Vec<_> = watched.collect();
                 // Failures are reported in their order, so that one time says which of them were.
                 watched.sort_by_key(|record| record.ended_at());
-                for record in watched {
+                for record in &watched {
                     let job = record.submission.id;
                     let seen = restarts.entry(job).or_insert_with(|| earlier.remove(&job).unwrap_or_default());
                     Scoped::new(&self, tenant).watch_job(record, seen).await;
                 }
+
+                let is_sending = senders.start(&self.calls, tenant);
+                if is_sending || !watched.is_empty() {
+                    visits.again_in(tenant, Duration::ZERO);
+                }
             }
-            senders.start(&self.calls);
         }
     }
 }

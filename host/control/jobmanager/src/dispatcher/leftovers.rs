@@ -2,6 +2,8 @@
 //!
 //! Invariant: the tenant's clocks decide, so nothing is deleted during a suspension.
 
+use std::time::Duration;
+
 use millrace_job_core::CheckpointStatus;
 use millrace_storage::StorageLocation;
 use millrace_types::Timestamp;
@@ -15,6 +17,9 @@ use crate::tenancy::savepoint_list::{self, Found};
 
 /// Time without a write after which a savepoint that lacks its metadata counts as interrupted.
 const INTERRUPTED_AFTER_MS: u64 = 3_600_000;
+
+/// The pause before another attempt to delete something that has expired but was in use.
+const OVERDUE_RETRY_MS: u64 = 600_000;
 
 impl TenantDispatcher {
     /// Writes the notes that ended jobs lack.
@@ -46,12 +51,14 @@ impl TenantDispatcher {
         Ok(())
     }
 
-    pub(crate) async fn collect_leftovers(&self) -> Result<(), DispatcherError> {
+    /// Returns the time after which something more may have to be deleted.
+    pub(crate) async fn collect_leftovers(&self) -> Result<Option<Duration>, DispatcherError> {
         let (options, state) = (&self.services.options, self.services.records.state());
         self.note_kept_checkpoints().await?;
         let notes = Notes::of(options, &self.tenant).all().await?;
         let found = savepoint_list::find(options, &state, &self.tenant).await?;
         self.services.records.mirrors.note_listing(&state, &self.tenant, |job| found.may_have_state_of(job));
+        let next = if state.is_suspended(&self.tenant) { None } else { next_expiry(&found, clock::now()) };
 
         for note in &notes {
             self.expire(*note, &notes, &found).await?;
@@ -71,7 +78,8 @@ impl TenantDispatcher {
                 options.storage.delete_folder(folder).await?;
             }
         }
-        self.forget_upgrades().await
+        self.forget_upgrades().await?;
+        Ok(next)
     }
 
     fn has_reached(&self, since: Timestamp, age_ms: u64) -> bool {
@@ -79,8 +87,9 @@ impl TenantDispatcher {
     }
 
     fn jobs_are_saving(&self) -> bool {
-        let running = self.services.registry.running().into_iter().filter(|(_, entry)| entry.tenant == self.tenant);
-        running.map(|(_, entry)| entry.view.borrow().checkpoints.clone()).any(|checkpoints| {
+        let unfinished = self.job_records().into_iter().filter(|record| !record.status.is_terminal());
+        let running = unfinished.filter_map(|record| self.services.registry.get(record.submission.id));
+        running.map(|entry| entry.view.borrow().checkpoints.clone()).any(|checkpoints| {
             let mut pending = checkpoints.history.iter().filter(|it| it.status == CheckpointStatus::InProgress);
             pending.any(|pending| pending.kind.is_savepoint())
         })
@@ -121,4 +130,11 @@ impl TenantDispatcher {
         let is_other = |ended: Timestamp| note.expiring_since.is_some_and(|since| since < ended);
         state.job(&self.tenant, note.job).is_some_and(|record| record.ended_at().is_none_or(is_other))
     }
+}
+
+fn next_expiry(found: &Found, now: Timestamp) -> Option<Duration> {
+    let of_checkpoints = found.savepoints.iter().filter_map(|stored| stored.expires_at);
+    let of_unfinished = found.unfinished.iter().map(|(_, written_at)| written_at.plus_ms(INTERRUPTED_AFTER_MS));
+    let delay_ms = |at: Timestamp| if at > now { at.since_ms(now) } else { OVERDUE_RETRY_MS };
+    of_checkpoints.chain(of_unfinished).map(delay_ms).min().map(Duration::from_millis)
 }

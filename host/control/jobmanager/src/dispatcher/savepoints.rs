@@ -95,6 +95,8 @@ impl TenantDispatcher {
     pub(crate) async fn delete_savepoint(&self, path: &str) -> Result<(), DispatcherError> {
         let (folder, description) = start::named(&self.services.options, &self.tenant, path).await?;
         let _held = self.services.folders.hold_unused(&self.tenant, &folder, None).await?;
-        Ok(checkpoint_files::delete_foreign(&self.services.options.storage, &folder, &description.checkpoint).await?)
+        checkpoint_files::delete_foreign(&self.services.options.storage, &folder, &description.checkpoint).await?;
+        self.services.records.touch_storage(&self.tenant);
+        Ok(())
     }
 }

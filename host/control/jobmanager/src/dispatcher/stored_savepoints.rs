@@ -61,7 +61,9 @@ impl TenantDispatcher {
             // A damaged savepoint still counts against the quota.
             Err(failure) if failure.kind == FailureKind::StateUnreadable && !is_checkpoint => {
                 let _held = self.services.folders.hold_unused(&self.tenant, &location, None).await?;
-                Ok(storage.delete_folder(&location).await?)
+                storage.delete_folder(&location).await?;
+                self.services.records.touch_storage(&self.tenant);
+                Ok(())
             }
             _ => self.delete_savepoint(&location.to_string()).await,
         }
@@ -151,6 +153,7 @@ impl TenantDispatcher {
             options.storage.delete_folder(&location).await?;
             return Err(error.into());
         }
+        self.services.records.touch_storage(&self.tenant);
         Ok(StoredSavepoint {
             id,
             location,

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use crate::dispatcher::savepoints::SavepointRequest;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
+use crate::tenancy::visits::Visits;
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -34,10 +35,20 @@ impl Dispatcher {
     /// Stops them with savepoints. A job that cannot take one ends with its checkpoints.
     pub(crate) async fn stop_suspended_jobs(self) {
         let mut attempts = BTreeMap::<JobId, Attempts>::new();
+        let mut visits = Visits::default();
         loop {
             sleep(WATCH_INTERVAL).await;
             let state = self.services.records.state();
-            let jobs: Vec<_> = state.unfinished_jobs().filter(|(tenant, _)| state.is_suspended(tenant)).collect();
+            let tenants = visits.take(&state);
+
+            let mut jobs = Vec::new();
+            for tenant in tenants.iter().filter(|tenant| state.is_suspended(tenant)) {
+                for record in state.jobs(tenant).filter(|record| !record.status.is_terminal()) {
+                    jobs.push((tenant, record));
+                    visits.again_in(tenant, Duration::ZERO);
+                }
+            }
+
             attempts.retain(|job, _| jobs.iter().any(|(_, record)| record.submission.id == *job));
             for (tenant, record) in jobs {
                 let (tenant, job) = (self.as_tenant(tenant.clone()), record.submission.id);

@@ -219,6 +219,7 @@ impl FailedRecordStore {
         }
         let (mut folder, mut place) = self.take(tenant, report.attempt).await?;
         folder.add(report).await?;
+        self.records.touch_storage(tenant);
         *place = Some(folder);
         Ok(())
     }

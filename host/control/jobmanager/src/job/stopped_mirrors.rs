@@ -37,28 +37,26 @@ impl StoppedMirrors {
         unsaved.retain(|tenant, jobs| !jobs.is_empty() && state.knows_tenant(tenant));
     }
 
-    /// Returns the jobs that must not expire.
-    pub(crate) fn needed_jobs(&self, state: &MetadataState) -> BTreeSet<JobId> {
+    /// Returns a tenant's jobs that must not expire.
+    pub(crate) fn needed_jobs(&self, state: &MetadataState, tenant: &TenantId) -> BTreeSet<JobId> {
         let mut needed = BTreeSet::new();
         if state.version() < ProtocolVersion::TABLES {
             return needed;
         }
 
         let unsaved = self.unsaved.lock().unwrap_or_else(PoisonError::into_inner);
-        for tenant in state.tenants() {
-            let mut ended_by_name: BTreeMap<&str, Vec<JobId>> = BTreeMap::new();
-            for job in mirror_jobs(state, tenant) {
-                if job.status.is_terminal() {
-                    ended_by_name.entry(&job.submission.name).or_default().push(job.submission.id);
-                } else {
-                    // It may end before the expiry is applied.
-                    needed.insert(job.submission.id);
-                }
+        let mut ended_by_name: BTreeMap<&str, Vec<JobId>> = BTreeMap::new();
+        for job in mirror_jobs(state, tenant) {
+            if job.status.is_terminal() {
+                ended_by_name.entry(&job.submission.name).or_default().push(job.submission.id);
+            } else {
+                // It may end before the expiry is applied.
+                needed.insert(job.submission.id);
             }
-
-            let is_saved = |job: JobId| unsaved.get(tenant).is_none_or(|jobs| !jobs.contains(&job));
-            needed.extend(jobs_to_keep(ended_by_name.into_values(), is_saved));
         }
+
+        let is_saved = |job: JobId| unsaved.get(tenant).is_none_or(|jobs| !jobs.contains(&job));
+        needed.extend(jobs_to_keep(ended_by_name.into_values(), is_saved));
         needed
     }
 }

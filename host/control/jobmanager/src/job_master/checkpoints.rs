@@ -155,6 +155,7 @@ impl JobMaster {
             job: Some(self.spec.job),
             trigger: TriggerId::from_bytes(request.0.to_be_bytes()),
         };
+        self.records.touch_storage(&self.spec.tenant);
         self.operations.end(&key, |kind| match (result, kind) {
             (Ok(done), Kind::Checkpoint) => Outcome::Checkpoint { id: done.checkpoint.0 },
             (Ok(done), _) => Outcome::Savepoint { location: done.location.into() },

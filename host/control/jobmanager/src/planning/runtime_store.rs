@@ -68,6 +68,11 @@ impl RuntimeStore {
     pub(crate) async fn delete_unused(&self, records: &Records) -> Result<(), DispatcherError> {
         let Ok(_no_uploads) = self.deletion.try_write() else { return Ok(()) };
         let mut known = self.known.lock().await;
+        // Usually all runtimes are current, and no tenant's bundles have to be examined.
+        if known.listed.as_ref().is_some_and(|stored| unused(stored, &BTreeSet::new()).is_empty()) {
+            return Ok(());
+        }
+
         let used = records.state().used_runtimes();
         if used.is_empty() && !known.is_used {
             return Ok(());

@@ -90,7 +90,10 @@ impl TenantCatalog {
     /// Copies to the catalog what has to outlast the records of ended jobs. The caller holds the lock.
     pub(super) async fn note_ended_jobs(&self) -> Result<(), DispatcherError> {
         let listing = self.listing()?;
-        let catalog = listing.note_ended_jobs(clock::now(), |table| self.ending_of(&listing, table));
-        self.store(&listing, &catalog).await
+        self.store(&listing, &self.with_ended_jobs(&listing)).await
+    }
+
+    pub(super) fn with_ended_jobs(&self, listing: &Listing) -> Catalog {
+        listing.note_ended_jobs(clock::now(), |table| self.ending_of(listing, table))
     }
 }

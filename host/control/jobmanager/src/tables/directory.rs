@@ -87,17 +87,13 @@ impl Directory {
     }
 
     /// Returns the ended jobs whose records alone say where the rows of some table are, or how its change has ended.
-    pub(crate) fn needed_jobs(&self, state: &MetadataState) -> BTreeSet<JobId> {
-        let mut needed = BTreeSet::new();
-        for tenant in state.tenants() {
-            if let Ok(listing) = self.list(state, tenant) {
-                needed.extend(listing.needed_jobs());
-            } else {
-                let jobs = self.jobs_with_tables(state, tenant).into_iter().map(|(job, _)| job);
-                needed.extend(jobs.filter(|job| job.status.is_terminal()).map(|job| job.submission.id));
-            }
+    pub(crate) fn needed_jobs(&self, state: &MetadataState, tenant: &TenantId) -> BTreeSet<JobId> {
+        if let Ok(listing) = self.list(state, tenant) {
+            return BTreeSet::from_iter(listing.needed_jobs());
         }
-        needed
+
+        let jobs = self.jobs_with_tables(state, tenant).into_iter().map(|(job, _)| job);
+        jobs.filter(|job| job.status.is_terminal()).map(|job| job.submission.id).collect()
     }
 
     /// Returns the oldest first.

@@ -1,14 +1,15 @@
-//! Runs the passes of the table lifecycle ([`Pass`]) for every tenant, in the background.
+//! Runs the passes of the table lifecycle ([`Pass`]) in the background, for the tenants that need them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_job_core::declared::{TIMEOUT_MS, Version};
 use millrace_rest_api::SqlRequest;
 use millrace_sql_catalog::TablePlan;
-use millrace_table_core::{Catalog, Input, Listing, Pass, Phase, TableVersion};
+use millrace_table_core::{Catalog, Input, Pass, Phase, TableVersion};
 use millrace_types::ProtocolVersion;
+use tokio::time::Instant;
 
 use super::catalogs::CatalogLock;
 use super::executor::Executor;
@@ -18,8 +19,12 @@ use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
 use crate::planning::planner::Plan;
 use crate::planning::sql::{TABLE_VARIABLE, arguments, catalog_argument};
+use crate::tenancy::visits::Visits;
 
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
+
+/// How often the caches forget removed tenants and expired jobs.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Tables {
     /// Starts rounds until the tenure ends. A tenant whose catalog is locked skips a round, and delays nobody else.
@@ -27,24 +32,24 @@ impl Tables {
         // Old metadata would take the tables that it lacks for dropped ones.
         self.records.ledger.compared_at_last().await;
 
+        let mut visits = Visits::default();
+        let mut swept_at = Instant::now();
         loop {
             tokio::time::sleep(ROUND_INTERVAL).await;
             let state = self.records.state();
-            self.catalogs.sweep(&state);
+            if swept_at.elapsed() >= SWEEP_INTERVAL {
+                self.catalogs.sweep(&state);
+                swept_at = Instant::now();
+            }
             self.snapshots.sweep();
             self.readers.lock().sweep(|tenant| state.knows_tenant(tenant));
             if state.version() < ProtocolVersion::TABLES {
                 continue;
             }
 
-            let tenants: BTreeSet<_> = state.tenants().chain(state.added_tenants().map(|(tenant, _)| tenant)).collect();
-            for tenant in tenants {
-                let tables = TenantTables::new(&self, tenant);
-                let has_work = |listing: Listing| !listing.tables.is_empty() || *listing.catalog != Catalog::default();
-                if tables.catalog().listing().is_ok_and(has_work)
-                    && let Some(lock) = tables.catalog().try_lock()
-                {
-                    tokio::spawn(tables.run_round(lock));
+            for tenant in visits.take(&state) {
+                if TenantTables::new(&self, &tenant).start_round() {
+                    visits.again_in(&tenant, Duration::ZERO);
                 }
             }
         }
@@ -52,6 +57,23 @@ impl Tables {
 }
 
 impl TenantTables {
+    /// Starts a round if there is work. Returns `false` if there will be none until the tenant's metadata changes.
+    fn start_round(self) -> bool {
+        let catalog = self.catalog();
+        let Ok(listing) = catalog.listing() else { return false };
+        if listing.tables.is_empty() && *listing.catalog == Catalog::default() {
+            return false;
+        }
+        let Some(mut lock) = catalog.try_lock() else { return true };
+
+        let has_work = catalog.with_ended_jobs(&listing) != *listing.catalog
+            || Phase::ALL.into_iter().any(|phase| !Pass::new(phase, &listing, &mut lock).is_empty());
+        if has_work {
+            tokio::spawn(self.run_round(lock));
+        }
+        has_work
+    }
+
     async fn run_round(self, mut lock: CatalogLock) {
         let warn = |error: DispatcherError| {
             tracing::warn!(tenant = %self.tenant, %error, "the tables could not be brought up to date");

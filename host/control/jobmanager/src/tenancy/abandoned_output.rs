@@ -89,6 +89,7 @@ pub(crate) async fn delete(calls: &Calls, tenant: &TenantId, before: &Cleaned) -
         stream.drop_unless_kept(|part| jobs.have_abandoned_part(part)).await?;
     }
     delete_files(calls, tenant, jobs).await?;
+    calls.records.touch_storage(tenant);
     Ok(cleaned)
 }
 

@@ -81,12 +81,14 @@ impl TenantAccounting {
     /// Measures how much of each quota the tenant uses. Leaves out rates and shares.
     pub async fn quota_use(&self) -> BTreeMap<Quota, u64> {
         self.measure_storage().await;
-        self.service.streams.open_all(&self.tenant).await;
         self.quota_use_of(&*self.service.dispatcher.cluster_stats().await)
     }
 
     /// Measures the tenant's files and savepoints. It is billed for them until the next measurement.
     pub(crate) async fn measure_storage(&self) {
+        // Only open streams have a known size.
+        self.service.streams.open_all(&self.tenant).await;
+
         let meters = &self.service.meters;
         let quotas = self.quotas();
         let measured = tokio::try_join!(self.service.files.measure(&self.tenant), quotas.savepoint_bytes());
@@ -94,7 +96,10 @@ impl TenantAccounting {
             Ok((file_bytes, savepoint_bytes)) => {
                 meters.set_stored(&self.tenant, Some(Stored { file_bytes, savepoint_bytes }))
             }
-            Err(error) => tracing::warn!(tenant = %self.tenant, %error, "a tenant's storage could not be measured"),
+            Err(error) => {
+                tracing::warn!(tenant = %self.tenant, %error, "a tenant's storage could not be measured");
+                self.service.records.touch_storage(&self.tenant);
+            }
         }
     }
 

@@ -45,6 +45,11 @@ impl FileMeter {
         estimate.lock_owned().await
     }
 
+    /// Has the tenant's files measured soon for its bill.
+    pub(crate) fn note_change(&self, tenant: &TenantId) {
+        self.records.touch_storage(tenant);
+    }
+
     pub(crate) fn forget(&self, tenant: &TenantId) {
         self.estimates.lock().unwrap_or_else(PoisonError::into_inner).remove(tenant);
     }

@@ -208,7 +208,9 @@ impl TenantFiles {
             };
             deleted.map_err(failed(&name))
         })
-        .await
+        .await?;
+        self.service.meter.note_change(&self.tenant);
+        Ok(())
     }
 
     /// Begins to store a file. `length` is what the client has announced.
@@ -308,5 +310,6 @@ impl Drop for FileUpload {
     fn drop(&mut self) {
         // After the rename there is no such file.
         let _ = fs::remove_file(&self.unfinished);
+        self.files.service.meter.note_change(&self.files.tenant);
     }
 }
