@@ -93,7 +93,7 @@ pub use files::{FILES_BYTES_MAX, add_files, split_files};
 pub use host::{HostError, LogLevel, LogSource, OperatorHost};
 pub use inspect::{ComponentInfo, InspectLimits, inspect_component};
 pub use instance::{Care, OpenSpec, OperatorInstance, OperatorSpec, PollStatus, Polled, StateDescriptor};
-pub use meter::CallCost;
+pub use meter::{CallCost, thread_guest_ns};
 pub use millrace_os::process::{ProcessUse, process_use};
 pub use options::{BuilderLimits, CacheLimits, CompileLimits, CompilerCommand, SandboxOptions};
 pub use postgres::PostgresInstance;

@@ -10,6 +10,7 @@
 //! Reading a thread's CPU clock costs a microsecond on some machines, as much as a whole small call. So the meter uses
 //! the wall clock until a tick interrupts the call for the first time. After that it uses the CPU clock.
 
+use std::cell::Cell;
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -28,6 +29,15 @@ use crate::shares::Claim;
 /// Maximum time counted for a poll that was measured by the wall clock: the thread may have been descheduled. It
 /// exceeds the time between two slow ticks.
 const ROUGH_POLL_NS_MAX: u64 = 10_000_000;
+
+thread_local! {
+    static GUEST_NS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Returns how long guests have run on this thread, in nanoseconds. This includes calls that have not returned.
+pub fn thread_guest_ns() -> u64 {
+    GUEST_NS.get()
+}
 
 /// Limits of one call.
 #[derive(Debug, Clone, Copy)]
@@ -129,6 +139,7 @@ impl Meter {
     fn end_poll(&self, is_pending: bool) -> u64 {
         let ran_ns = self.poll_ns();
         self.call_ns.fetch_add(ran_ns, Ordering::Relaxed);
+        GUEST_NS.set(GUEST_NS.get().saturating_add(ran_ns));
         let slice_ns = if is_pending { 0 } else { self.slice_ns.load(Ordering::Relaxed) + ran_ns };
         self.slice_ns.store(slice_ns, Ordering::Relaxed);
         ran_ns

@@ -138,8 +138,9 @@ pub(crate) struct TaskMetrics {
     gates: Vec<AtomicU64>,
     /// The node of the task's source, if it has one.
     source: Option<NodeId>,
-    /// Processor time of the whole task, including its guests.
-    processor_ns: AtomicU64,
+    /// Processor time inside and outside the task's guests.
+    guest_ns: AtomicU64,
+    host_ns: AtomicU64,
     rates: Mutex<Rates>,
     /// Time of the last usage reading, and the cumulative values at that time.
     used: Mutex<(Duration, Usage)>,
@@ -159,7 +160,8 @@ impl TaskMetrics {
             operators: operators.into_iter().map(|node| (node, OperatorMetrics::new())).collect(),
             gates: Vec::new(),
             source: None,
-            processor_ns: AtomicU64::new(0),
+            guest_ns: AtomicU64::new(0),
+            host_ns: AtomicU64::new(0),
             rates: Mutex::default(),
             used: Mutex::default(),
             sampler: Sampler::default(),
@@ -177,8 +179,9 @@ impl TaskMetrics {
         Self { source, ..self }
     }
 
-    pub(crate) fn add_processor_time(&self, ns: u64) {
-        self.processor_ns.fetch_add(ns, Ordering::Relaxed);
+    pub(crate) fn add_processor_time(&self, guest_ns: u64, host_ns: u64) {
+        self.guest_ns.fetch_add(guest_ns, Ordering::Relaxed);
+        self.host_ns.fetch_add(host_ns, Ordering::Relaxed);
     }
 
     /// Changes a gauge that adds up several parts, by the change of one of them.
@@ -348,7 +351,7 @@ impl TaskMetrics {
         let now = self.began.elapsed();
         let mut used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
         let (taken_at, before) = *used;
-        let more = self.used_so_far(before.host_processor_us) - before;
+        let more = self.used_so_far() - before;
         used.0 = now;
         used.1 += more;
         let memory_bytes: u64 =
@@ -360,14 +363,11 @@ impl TaskMetrics {
         Usage { memory_kib_ms, live_state_kib_ms: Usage::kib_ms(state_bytes, since_ms), ..more }
     }
 
-    /// `host_us` is the host's time that is billed already.
-    fn used_so_far(&self, host_us: u64) -> Usage {
+    fn used_so_far(&self) -> Usage {
         let of = |operator: &OperatorMetrics, counter| operator.counters[usize::from(counter)].load(Ordering::Relaxed);
-        let guests_ns: u64 = self.operators.values().map(|operator| of(operator, OperatorCounter::CpuNs)).sum();
-        // Guests are timed by the clock, which also runs while their thread waits for a processor. So their time only
-        // divides the task's.
-        let task_us = self.processor_ns.load(Ordering::Relaxed) / 1_000;
-        let processor_us = (guests_ns / 1_000).min(task_us.saturating_sub(host_us));
+        let processor_us = self.guest_ns.load(Ordering::Relaxed) / 1_000;
+        let host_processor_us = self.host_ns.load(Ordering::Relaxed) / 1_000;
+
         // A record counts where it enters the job. The host does not see records between fused operators, so for a
         // source in a guest it counts those that first leave the guest.
         let chain =
@@ -375,7 +375,7 @@ impl TaskMetrics {
         let mut emitted =
             chain.map(|operator| (of(operator, OperatorCounter::RecordsOut), of(operator, OperatorCounter::BytesOut)));
         let (records, bytes) = emitted.find(|(records, _)| *records > 0).unwrap_or_default();
-        Usage { processor_us, host_processor_us: task_us - processor_us, records, bytes, ..Usage::default() }
+        Usage { processor_us, host_processor_us, records, bytes, ..Usage::default() }
     }
 
     /// Returns all cumulative counters: those of the task, then of each operator, then of the gates.
@@ -450,14 +450,12 @@ mod tests {
         metrics.operator_out(NodeId(1), 3, 30);
         metrics.operator_in(NodeId(2), 3, 30);
         metrics.operator_out(NodeId(2), 2, 20);
-        metrics.operator(NodeId(2)).unwrap().add(OperatorCounter::CpuNs, 5_000);
-        metrics.add_processor_time(7_000);
+        metrics.add_processor_time(5_000, 2_000);
         let used = metrics.take_usage();
         assert_eq!((used.records, used.bytes, used.processor_us), (3, 30, 5));
         assert_eq!(Usage { memory_kib_ms: 0, ..metrics.take_usage() }, Usage::default());
-        // The guest's thread has mostly waited for a processor.
-        metrics.operator(NodeId(2)).unwrap().add(OperatorCounter::CpuNs, 90_000);
-        metrics.add_processor_time(10_000);
+        // A long call is billed as guest time before it returns and its operator counts it.
+        metrics.add_processor_time(10_000, 0);
         let more = metrics.take_usage();
         assert_eq!((used.host_processor_us, more.processor_us, more.host_processor_us), (2, 10, 0));
     }

@@ -130,9 +130,9 @@ impl TaskShared {
     }
 
     /// Counts processor time for the task and its tenant.
-    pub(crate) fn charge_processor(&self, ns: u64) {
-        self.metrics.add_processor_time(ns);
-        self.allowance.charge_processor(ns);
+    pub(crate) fn charge_processor(&self, guest_ns: u64, host_ns: u64) {
+        self.metrics.add_processor_time(guest_ns, host_ns);
+        self.allowance.charge_processor(guest_ns + host_ns);
     }
 
     /// Yields to the other tasks on this thread now and then, and pauses while the tenant is beyond its processor time.

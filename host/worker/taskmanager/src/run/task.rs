@@ -16,6 +16,7 @@ use millrace_connector_api::{BLOCKING_NS, thread_processor_ns};
 use millrace_protocol::{
     ChannelId, OperatorNotes, SplitAssignment, TaskDeployment, TaskReport, TaskStats, ToJobManager,
 };
+use millrace_sandbox::thread_guest_ns;
 use millrace_task_core::{ChainProgress, TaskProtocol};
 use millrace_types::{Alignment, AttemptId, CheckpointId, ExecutionState, Failure, FailureKind, NodeId, TaskManagerId};
 use tokio::runtime::Handle;
@@ -146,9 +147,14 @@ async fn metered<T>(shared: &TaskShared, work: impl Future<Output = T>) -> T {
     let mut work = std::pin::pin!(BLOCKING_NS.scope(Arc::clone(&blocking_ns), work));
     std::future::poll_fn(|context| {
         let before = thread_processor_ns();
+        let guests_before = thread_guest_ns();
         let polled = work.as_mut().poll(context);
-        let ns = thread_processor_ns().saturating_sub(before) + blocking_ns.swap(0, Ordering::Relaxed);
-        shared.charge_processor(ns);
+        let poll_ns = thread_processor_ns().saturating_sub(before);
+
+        // Short calls are timed by the wall clock, which also runs while the thread waits for a processor.
+        let guest_ns = (thread_guest_ns() - guests_before).min(poll_ns);
+        let host_ns = poll_ns - guest_ns + blocking_ns.swap(0, Ordering::Relaxed);
+        shared.charge_processor(guest_ns, host_ns);
         polled
     })
     .await

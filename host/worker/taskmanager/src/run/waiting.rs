@@ -50,7 +50,7 @@ impl Waiter {
         let Some(charged_ns) = CHARGED_NS.get() else { return false };
         let ns = thread_processor_ns().saturating_sub(charged_ns);
         CHARGED_NS.set(Some(charged_ns + ns));
-        self.shared.charge_processor(ns);
+        self.shared.charge_processor(0, ns);
         true
     }
 
