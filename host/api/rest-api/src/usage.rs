@@ -20,7 +20,7 @@ pub struct UsedAmounts {
     pub bytes: u64,
     /// State in checkpoints, in GiB-hours.
     pub state_gib_hours: f64,
-    /// CPU time outside guest code: connectors, state, and exchanges between tasks.
+    /// CPU time outside guest code: native connectors, state, and exchanges between tasks.
     #[serde(default)]
     pub host_processor_seconds: f64,
     /// Time for which jobs held slots.

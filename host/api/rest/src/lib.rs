@@ -42,6 +42,7 @@ mod operator_state;
 mod options;
 mod origin;
 mod page;
+mod paging;
 mod path;
 mod payload;
 mod peek;

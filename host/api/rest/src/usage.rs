@@ -5,28 +5,37 @@ use std::collections::BTreeMap;
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
-use millrace_jobmanager::{Principal, Services, TenantAccounting, TenantQuotas};
-use millrace_metadata_core::{self as metadata, RemovedTenant};
-use millrace_rest_api::{ClusterUsage, Empty, JobUsage, MonthUsage, QuotaList, QuotaUse, TenantUsage, UsedAmounts};
-use millrace_types::{JobId, Quota, Role, TenantId, Timestamp, Usage};
+use millrace_jobmanager::{Principal, Services, TenantAccounting, TenantQuotas, now};
+use millrace_metadata_core::{self as metadata, UsageByName};
+use millrace_rest_api::{
+    ClusterUsage, DailyUsage, DayUsage, Empty, JobUsage, MonthUsage, NameUsage, QuotaList, QuotaUse, TenantUsage,
+    UsedAmounts,
+};
+use millrace_types::{JobId, Quota, TenantId, Timestamp, Usage};
 
-use crate::access::tenants::{shown, tenant_of};
+use crate::access::tenants::{Listed, no_such_tenant, page_of_tenants, shown, tenant_of, visible_tenant};
 use crate::csv::Csv;
 use crate::error::RestError;
 use crate::metrics::value::{Metrics, Value};
 use crate::openapi::{delete, get};
-use crate::path::Path;
+use crate::paging::PageQuery;
+use crate::path::{Path, Query};
 use crate::state::RestState;
 use crate::tenant::{ADMIN, Caller, Tenant, VIEWER};
 
 /// KiB-milliseconds in a GiB-hour.
 const KIB_MS_PER_GIB_HOUR: f64 = 1_048_576.0 * 3_600_000.0;
 
+/// The name of the job row that makes these rows add up to the tenant's total.
+const OTHER_USAGE: &str = "(other)";
+
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/quotas", get(VIEWER, quotas, "List the tenant's quotas and current usage"))
         .api_route("/tenants/{tenant}/usage", get(VIEWER, usage, "Get a tenant's usage by month and by job"))
         .api_route("/tenants/{tenant}/usage.csv", get(VIEWER, usage_table, "Get a tenant's usage as CSV"))
+        .api_route("/tenants/{tenant}/usage/days", get(VIEWER, days, "Get a tenant's usage by day and by name"))
+        .api_route("/tenants/{tenant}/usage/days.csv", get(VIEWER, days_table, "Get a tenant's daily usage as CSV"))
         .api_route("/tenants/{tenant}/usage", delete(ADMIN, forget, "Delete the usage of a removed tenant"))
         .api_route("/cluster/usage", get(ADMIN, all_usage, "Get the usage of all tenants"))
         .api_route("/cluster/usage.csv", get(ADMIN, all_usage_table, "Get the usage of all tenants by month as CSV"))
@@ -48,11 +57,12 @@ fn amounts(used: Usage) -> UsedAmounts {
         savepoint_gib_hours: gib_hours(used.savepoint_kib_ms),
         stream_gib_hours: gib_hours(used.stream_kib_ms),
         compile_seconds: used.compile_ms as f64 / 1e3,
+        compile_processor_seconds: used.compile_processor_us as f64 / 1e6,
     }
 }
 
-/// Returns each amount with its names as a column and as a metric.
-fn columns(used: UsedAmounts) -> [(&'static str, &'static str, f64); 12] {
+/// Returns each amount with its names as a column and as a metric. Add new ones last, so that no column moves.
+fn columns(used: UsedAmounts) -> [(&'static str, &'static str, f64); 13] {
     [
         ("processor-seconds", "processorSeconds", used.processor_seconds),
         ("host-processor-seconds", "hostProcessorSeconds", used.host_processor_seconds),
@@ -66,14 +76,13 @@ fn columns(used: UsedAmounts) -> [(&'static str, &'static str, f64); 12] {
         ("stream-gib-hours", "streamGibHours", used.stream_gib_hours),
         ("records", "records", used.records as f64),
         ("bytes", "bytes", used.bytes as f64),
+        ("compile-processor-seconds", "compileProcessorSeconds", used.compile_processor_seconds),
     ]
 }
 
 /// Returns a tenant's usage over all months that are kept, as metrics.
 pub(crate) fn metrics(usage: &metadata::TenantUsage) -> Metrics {
-    let mut all = Usage::default();
-    usage.months.values().for_each(|used| all += *used);
-    columns(amounts(all)).map(|(_, name, amount)| (name.to_owned(), Value::Real(amount))).into()
+    columns(amounts(usage.total())).map(|(_, name, amount)| (name.to_owned(), Value::Real(amount))).into()
 }
 
 fn described(tenant: &TenantId, usage: &metadata::TenantUsage, mut names: BTreeMap<JobId, String>) -> TenantUsage {
@@ -86,35 +95,60 @@ fn described(tenant: &TenantId, usage: &metadata::TenantUsage, mut names: BTreeM
         name: names.remove(job).unwrap_or_default(),
         used: amounts(*used),
     });
-    TenantUsage { tenant: tenant.to_string(), removed_at: None, months: months.collect(), jobs: jobs.collect() }
-}
+    let mut jobs: Vec<_> = jobs.collect();
 
-fn of_tenant(services: &Services, tenant: TenantId) -> TenantUsage {
-    let usage = TenantAccounting::new(&services.accounting, &tenant).usage();
-    let tenant = services.dispatcher.as_tenant(tenant);
-    let records = tenant.job_records();
-    let names = records.iter().map(|record| (record.submission.id, record.submission.name.clone()));
-    described(tenant.tenant(), &usage, names.collect())
-}
-
-fn of_removed(removed: &RemovedTenant) -> TenantUsage {
-    TenantUsage { removed_at: Some(removed.removed_at.0), ..described(&removed.name, &removed.usage, BTreeMap::new()) }
-}
-
-/// Admins may query any tenant, or the last removed one of a name. Other callers may query only their own.
-fn of_name(services: &Services, principal: &Principal, name: &str) -> Result<TenantUsage, RestError> {
-    let absent = || RestError::not_found(format!("There is no tenant {name}."));
-    let may = |tenant: &TenantId| principal.role == Role::Admin || principal.tenant == *tenant;
-    let tenant = TenantId::new(name).ok().filter(may).ok_or_else(absent)?;
-    if services.tenants.all().contains_key(&tenant) {
-        return Ok(of_tenant(services, tenant));
+    let other = usage.outside_recorded_jobs();
+    if other != Usage::default() {
+        jobs.push(JobUsage { jid: String::new(), name: OTHER_USAGE.to_owned(), used: amounts(other) });
     }
-    services.tenants.removed_tenants().iter().rfind(|removed| removed.name == tenant).map(of_removed).ok_or_else(absent)
+    TenantUsage { tenant: tenant.to_string(), removed_at: None, months: months.collect(), jobs }
 }
 
-fn of_all(services: &Services) -> Vec<TenantUsage> {
-    let tenants = services.tenants.all().into_keys().map(|tenant| of_tenant(services, tenant));
-    tenants.chain(services.tenants.removed_tenants().iter().map(of_removed)).collect()
+fn of_tenant(services: &Services, tenant: Listed) -> TenantUsage {
+    match tenant {
+        Listed::Live(name, record) => {
+            let jobs = services.dispatcher.as_tenant(name.clone()).job_records();
+            let names = jobs.iter().map(|job| (job.submission.id, job.submission.name.clone()));
+            described(&name, &record.usage, names.collect())
+        }
+        Listed::Removed(removed) => {
+            let usage = described(&removed.name, &removed.usage, BTreeMap::new());
+            TenantUsage { removed_at: Some(removed.removed_at.0), ..usage }
+        }
+    }
+}
+
+fn of_all(services: &Services, query: &PageQuery) -> ClusterUsage {
+    let (page, total) = page_of_tenants(services, query);
+    ClusterUsage { tenants: page.into_iter().map(|tenant| of_tenant(services, tenant)).collect(), total }
+}
+
+fn days_of(tenant: &Listed) -> Vec<DayUsage> {
+    let usage = match tenant {
+        Listed::Live(_, record) => &record.usage,
+        Listed::Removed(removed) => &removed.usage,
+    };
+    usage.recent_days(now()).map(|(start, names)| of_day(start, names)).collect()
+}
+
+fn of_day(start: Timestamp, names: &UsageByName) -> DayUsage {
+    let (year, month, day) = start.date();
+    DayUsage {
+        day: format!("{year:04}-{month:02}-{day:02}"),
+        used: amounts(names.iter().map(|(_, used)| *used).sum()),
+        names: names.iter().map(|(name, used)| NameUsage { name: name.clone(), used: amounts(*used) }).collect(),
+    }
+}
+
+/// Returns the tenant of a name, or else the last removed one.
+fn find(services: &Services, principal: &Principal, name: &str) -> Result<Listed, RestError> {
+    let tenant = visible_tenant(principal, name)?;
+    if let Some(record) = services.tenants.get(&tenant) {
+        return Ok(Listed::Live(tenant, record));
+    }
+
+    let removed = services.tenants.removed_tenants().into_iter().rfind(|removed| removed.name == tenant);
+    removed.map(Listed::Removed).ok_or_else(|| no_such_tenant(name))
 }
 
 /// Returns a row for each month and for each job. Both kinds of rows count the same usage.
@@ -140,7 +174,8 @@ async fn usage(
     Caller(principal): Caller,
     Path(name): Path<String>,
 ) -> Result<Json<TenantUsage>, RestError> {
-    of_name(&state.services, &principal, &name).map(Json)
+    let tenant = find(&state.services, &principal, &name)?;
+    Ok(Json(of_tenant(&state.services, tenant)))
 }
 
 /// `GET /tenants/:tenant/usage.csv`.
@@ -149,8 +184,38 @@ async fn usage_table(
     Caller(principal): Caller,
     Path(name): Path<String>,
 ) -> Result<Csv, RestError> {
-    let usage = of_name(&state.services, &principal, &name)?;
+    let usage = of_tenant(&state.services, find(&state.services, &principal, &name)?);
     Ok(table(format!("usage-{}.csv", usage.tenant), &[usage]))
+}
+
+/// `GET /tenants/:tenant/usage/days`.
+async fn days(
+    State(state): State<RestState>,
+    Caller(principal): Caller,
+    Path(name): Path<String>,
+) -> Result<Json<DailyUsage>, RestError> {
+    let days = days_of(&find(&state.services, &principal, &name)?);
+    Ok(Json(DailyUsage { tenant: name, days }))
+}
+
+/// `GET /tenants/:tenant/usage/days.csv`.
+async fn days_table(
+    State(state): State<RestState>,
+    Caller(principal): Caller,
+    Path(name): Path<String>,
+) -> Result<Csv, RestError> {
+    let days = days_of(&find(&state.services, &principal, &name)?);
+
+    let mut table = Csv::new(format!("usage-{name}-days.csv"));
+    let meters = columns(UsedAmounts::default()).map(|(column, ..)| column);
+    table.row(["tenant", "day", "name"].into_iter().chain(meters));
+    for day in days {
+        for row in day.names {
+            let amounts = columns(row.used).map(|(.., amount)| amount.to_string());
+            table.row([name.clone(), day.day.clone(), row.name].into_iter().chain(amounts));
+        }
+    }
+    Ok(table)
 }
 
 /// `DELETE /tenants/:tenant/usage`.
@@ -160,13 +225,13 @@ async fn forget(State(state): State<RestState>, Path(name): Path<String>) -> Res
 }
 
 /// `GET /cluster/usage`.
-async fn all_usage(State(state): State<RestState>) -> Json<ClusterUsage> {
-    Json(ClusterUsage { tenants: of_all(&state.services) })
+async fn all_usage(State(state): State<RestState>, Query(query): Query<PageQuery>) -> Json<ClusterUsage> {
+    Json(of_all(&state.services, &query))
 }
 
 /// `GET /cluster/usage.csv`. It has no rows for jobs, so that its columns can be summed.
-async fn all_usage_table(State(state): State<RestState>) -> Csv {
-    let mut tenants = of_all(&state.services);
+async fn all_usage_table(State(state): State<RestState>, Query(query): Query<PageQuery>) -> Csv {
+    let mut tenants = of_all(&state.services, &query).tenants;
     tenants.iter_mut().for_each(|usage| usage.jobs.clear());
     table("usage.csv".to_owned(), &tenants)
 }

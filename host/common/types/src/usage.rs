@@ -1,5 +1,6 @@
 //! The resources that tenants use, for invoices.
 
+use std::iter::Sum;
 use std::ops::{AddAssign, Sub};
 
 use serde::{Deserialize, Serialize};
@@ -26,12 +27,14 @@ pub struct Usage {
     pub file_kib_ms: u64,
     pub savepoint_kib_ms: u64,
     pub stream_kib_ms: u64,
-    /// Time that compiling uploads took.
+    /// Elapsed time that compiling uploads took.
     pub compile_ms: u64,
+    /// Processor time that compiling uploads took, in microseconds.
+    pub compile_processor_us: u64,
 }
 
 impl Usage {
-    fn amounts(&mut self) -> [&mut u64; 12] {
+    fn amounts(&mut self) -> [&mut u64; 13] {
         [
             &mut self.processor_us,
             &mut self.memory_kib_ms,
@@ -45,6 +48,7 @@ impl Usage {
             &mut self.savepoint_kib_ms,
             &mut self.stream_kib_ms,
             &mut self.compile_ms,
+            &mut self.compile_processor_us,
         ]
     }
 
@@ -76,6 +80,12 @@ impl From<Usage> for Vec<u64> {
 impl AddAssign for Usage {
     fn add_assign(&mut self, more: Self) {
         *self = self.combined(more, u64::saturating_add);
+    }
+}
+
+impl Sum for Usage {
+    fn sum<I: Iterator<Item = Self>>(parts: I) -> Self {
+        parts.fold(Self::default(), |sum, part| sum.combined(part, u64::saturating_add))
     }
 }
 

@@ -28,6 +28,9 @@ impl ProtocolVersion {
     pub const IDLE_JOBS: Self = Self(16);
     /// From this version on, the metadata can hold alerts about a mirror's paused tables.
     pub const MIRROR_ALERTS: Self = Self(16);
+    /// From this version on, the metadata has tenants' daily usage, compiler CPU time, failures and request quotas, and a
+    /// tenant can be added with its quotas.
+    pub const HOSTING: Self = Self(17);
     /// From this version on, jobs can have environment variables, and secrets in the arguments of WASI programs.
     pub const JOB_ENVIRONMENT: Self = Self(17);
     /// From this version on, declarations have a history, and also stand for deployments and upgrades at a barrier.

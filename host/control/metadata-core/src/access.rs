@@ -70,6 +70,13 @@ pub struct RemovedTenant {
     pub usage: Arc<TenantUsage>,
 }
 
+impl RemovedTenant {
+    pub(crate) fn mark_purged(&mut self) {
+        self.is_purged = true;
+        Arc::make_mut(&mut self.usage).forget_names();
+    }
+}
+
 /// Who has made a token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Creator {

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use millrace_types::{BlobKey, LeaderEpoch, ProtocolVersion, TenantId};
 
+use crate::access::RemovedTenant;
 use crate::command::{Applied, Command, Response, UploadId};
 use crate::legacy;
 use crate::limits::IDS_PER_BLOCK_MAX;
@@ -91,7 +92,7 @@ impl MetadataState {
             }
             Command::AddTenant { tenant, at } => self.add_tenant(tenant, at),
             Command::RemoveTenant { tenant, at } => self.remove_tenant(tenant, Some(at)),
-            Command::TenantPurged { tenant } => self.change_removed(tenant, |removed| removed.is_purged = true),
+            Command::TenantPurged { tenant } => self.change_removed(tenant, RemovedTenant::mark_purged),
             Command::ForgetUsage { tenant } => self.change_removed(tenant, |removed| removed.usage = Arc::default()),
             Command::SetQuotas { tenant, quotas } => self.set_quotas(tenant, quotas),
             Command::ChangeTenant { tenant, change, at } => self.change_tenant(tenant, *change, at),

@@ -85,7 +85,8 @@ impl LegacyState {
         for (tenant, (months, jobs)) in self.usage {
             let months = months.into_iter().map(|(month, used)| (month, usage(used))).collect();
             let jobs = jobs.into_iter().map(|(job, used)| (job, usage(used))).collect();
-            Arc::make_mut(records.get_or_default(&tenant)).usage = Arc::new(TenantUsage { months, jobs });
+            Arc::make_mut(records.get_or_default(&tenant)).usage =
+                Arc::new(TenantUsage { months, jobs, days: BTreeMap::new() });
         }
         for (tenant, grants) in self.grants {
             grants.replace_in(&mut Arc::make_mut(records.get_or_default(&tenant)).grants);

@@ -43,4 +43,4 @@ pub use rejection::Rejection;
 pub use state::MetadataState;
 pub use stream::{StreamPosition, StreamRecord};
 pub use suspensions::Suspensions;
-pub use usage::TenantUsage;
+pub use usage::{TenantUsage, UsageByName};

@@ -44,6 +44,15 @@ pub const URL_BYTES_MAX: u64 = 4_096;
 /// Number of months for which a tenant's usage is kept.
 pub const USAGE_MONTHS_MAX: usize = 36;
 
+/// Number of days for which a tenant's usage is kept by name.
+pub const USAGE_DAYS_MAX: usize = 62;
+
+/// Maximum number of names in a tenant's usage of one day. Further ones count as usage outside jobs.
+pub const USAGE_NAMES_PER_DAY_MAX: usize = 2_000;
+
+/// Longest name in a day's usage, in bytes. Longer ones are cut.
+pub const USAGE_NAME_BYTES_MAX: usize = 128;
+
 pub const BUNDLES_PER_TENANT_MAX: usize = 1_000;
 
 pub const COMPONENTS_PER_BUNDLE_MAX: usize = 256;

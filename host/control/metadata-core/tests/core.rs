@@ -15,3 +15,5 @@ mod properties;
 mod sparing;
 #[path = "core/support.rs"]
 mod support;
+#[path = "core/usage.rs"]
+mod usage;

@@ -9,6 +9,7 @@
 mod cache;
 mod child;
 mod compilation;
+mod cpu_time;
 mod directory;
 mod disk_cache;
 mod loader;
@@ -20,5 +21,6 @@ mod runtimes;
 pub(crate) use cache::Compiler;
 pub use child::compile_child_main;
 pub use compilation::CompileUrgency;
+pub use cpu_time::with_compiler_time;
 pub use disk_cache::CACHE_SUBDIRECTORY;
 pub use runtimes::LoadedRuntime;

@@ -82,7 +82,7 @@ mod trap;
 mod turns;
 mod validate;
 
-pub use compile::{CACHE_SUBDIRECTORY, CompileUrgency, LoadedRuntime, compile_child_main};
+pub use compile::{CACHE_SUBDIRECTORY, CompileUrgency, LoadedRuntime, compile_child_main, with_compiler_time};
 pub use component::CompiledComponent;
 pub use connector::{ConnectorContext, ConnectorInstance, ConnectorRole, ConnectorSpec};
 pub use connector_host::{ConnectorHost, Network, Transport};

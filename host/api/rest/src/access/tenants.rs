@@ -1,16 +1,18 @@
 //! `/tenants`, and what concerns all of them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
-use millrace_jobmanager::now;
+use millrace_jobmanager::{Principal, Services, now};
+use millrace_metadata_core::{self as metadata, TenantRecord};
 use millrace_rest_api::{
     ClusterJobs, Empty, NewTenant, RemovedTenant, TenantChange, TenantGrants, TenantInfo, TenantJob, TenantList,
     TenantRemoval,
 };
-use millrace_types::{Grant, Grants, Quota, TenantId};
+use millrace_types::{Grant, Grants, Quota, Role, TenantId};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -19,6 +21,7 @@ use crate::body::Body;
 use crate::error::RestError;
 use crate::jobs::summary;
 use crate::openapi::{delete, get, patch, post, put};
+use crate::paging::PageQuery;
 use crate::path::{Path, Query};
 use crate::state::RestState;
 use crate::tenant::ADMIN;
@@ -42,20 +45,55 @@ pub(super) fn routes() -> ApiRouter<RestState> {
 
 type Answer<T> = Result<Json<T>, RestError>;
 
+/// An entry in a list of tenants.
+pub(crate) enum Listed {
+    Live(TenantId, Arc<TenantRecord>),
+    Removed(metadata::RemovedTenant),
+}
+
+impl Listed {
+    fn name(&self) -> &TenantId {
+        match self {
+            Self::Live(name, _) => name,
+            Self::Removed(removed) => &removed.name,
+        }
+    }
+}
+
+/// Returns a page of the tenants, with the removed ones last, and the number of matches on all pages.
+pub(crate) fn page_of_tenants(services: &Services, query: &PageQuery) -> (Vec<Listed>, u64) {
+    let live = services.tenants.all().into_iter().map(|(name, record)| Listed::Live(name, record));
+    let removed = services.tenants.removed_tenants().into_iter().map(Listed::Removed);
+    query.select(live.chain(removed).collect(), Listed::name)
+}
+
+fn info(services: &Services, name: TenantId, record: &TenantRecord) -> TenantInfo {
+    let tenant = services.dispatcher.as_tenant(name);
+    let unfinished = tenant.job_records().iter().filter(|job| !job.status.is_terminal()).count();
+    TenantInfo {
+        name: tenant.tenant().to_string(),
+        jobs: u32::try_from(unfinished).unwrap_or(u32::MAX),
+        quotas: record.quotas.clone(),
+        grants: shown(&tenant.quotas().grants()),
+        suspended: record.is_suspended,
+    }
+}
+
 /// `GET /tenants`.
-async fn tenants(State(state): State<RestState>) -> Json<TenantList> {
-    let tenants = state.services.tenants.all().into_iter().map(|(id, record)| {
-        let name = id.to_string();
-        let tenant = state.services.dispatcher.as_tenant(id);
-        let (jobs, grants) = (tenant.overview().jobs_running, shown(&tenant.quotas().grants()));
-        TenantInfo { name, jobs, quotas: record.quotas.clone(), grants, suspended: record.is_suspended }
-    });
-    let removed = state.services.tenants.removed_tenants().into_iter().map(|removed| RemovedTenant {
-        name: removed.name.to_string(),
-        removed_at: removed.removed_at.0,
-        purged: removed.is_purged,
-    });
-    Json(TenantList { tenants: tenants.collect(), removed: removed.collect() })
+async fn tenants(State(state): State<RestState>, Query(query): Query<PageQuery>) -> Json<TenantList> {
+    let (page, total) = page_of_tenants(&state.services, &query);
+    let mut list = TenantList { tenants: Vec::new(), removed: Vec::new(), total };
+    for listed in page {
+        match listed {
+            Listed::Live(name, record) => list.tenants.push(info(&state.services, name, &record)),
+            Listed::Removed(removed) => list.removed.push(RemovedTenant {
+                name: removed.name.to_string(),
+                removed_at: removed.removed_at.0,
+                purged: removed.is_purged,
+            }),
+        }
+    }
+    Json(list)
 }
 
 /// `GET /cluster/jobs`.
@@ -119,6 +157,18 @@ async fn set_grants(
         .set_grants(&tenant_of(&name)?, Grants { endpoints, env: stated.env.into_iter().collect() })
         .await?;
     Ok(Json(Empty {}))
+}
+
+pub(crate) fn no_such_tenant(name: &str) -> RestError {
+    RestError::not_found(format!("There is no tenant {name}."))
+}
+
+/// Returns the tenant of a name if the caller may see it. Only admins see other tenants than their own.
+pub(crate) fn visible_tenant(principal: &Principal, name: &str) -> Result<TenantId, RestError> {
+    match TenantId::new(name) {
+        Ok(tenant) if principal.role == Role::Admin || principal.tenant == tenant => Ok(tenant),
+        _ => Err(no_such_tenant(name)),
+    }
 }
 
 pub(crate) fn tenant_of(name: &str) -> Result<TenantId, RestError> {

@@ -7,8 +7,7 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use millrace_metadata_core::{BundleRecord, Command, Response};
 use millrace_storage::{Bundle, Manifest};
-use millrace_types::{BlobKey, BlobKind, BundleId, TenantId, Usage};
-use tokio::time::Instant;
+use millrace_types::{BlobKey, BlobKind, BundleId, TenantId};
 
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
@@ -44,11 +43,7 @@ impl TenantDispatcher {
         // This precedes the measurement, because no tenant pays for compiling the cluster's runtimes.
         let (bundle, _runtimes) = Box::pin(self.bind_runtimes(bundle, binding)).await?;
 
-        let began = Instant::now();
-        let checked = services.planner.check(&self.tenant, &bundle).await;
-        let compile_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        services.monitoring.meters.add_to_tenant(&self.tenant, Usage { compile_ms, ..Usage::default() });
-        checked?;
+        services.monitoring.meters.compiling(&self.tenant, services.planner.check(&self.tenant, &bundle)).await?;
         let id = BundleId::new(bundle.digest, &file_name);
         let blobs = blobs_of(&self.tenant, &bundle);
         let keys = blobs.iter().map(|(key, _)| key.clone()).collect();

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::Command;
+use millrace_sandbox::with_compiler_time;
 use millrace_types::{JobId, TenantId, Usage};
 use tokio::time::Instant;
 
@@ -18,6 +19,9 @@ use crate::records::Records;
 
 /// How often usage is written.
 const WRITE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Maximum number of jobs and tenants in one entry of the metadata log, so that other commands never wait long.
+const ROWS_PER_COMMAND_MAX: usize = 1_000;
 
 /// What a tenant had in the storage when it was last measured.
 #[derive(Debug, Clone, Copy, Default)]
@@ -35,11 +39,20 @@ pub(crate) struct Meters {
     /// Usage that belongs to no job.
     of_tenants: Arc<Mutex<BTreeMap<TenantId, Usage>>>,
     stored: Arc<Mutex<BTreeMap<TenantId, Stored>>>,
+    /// Held during a write, so that no tenant is removed while its usage is on the way.
+    writing: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Meters {
     pub(crate) fn new(records: Records, jobs: JobRegistry) -> Self {
-        Self { records, jobs, unwritten: Arc::default(), of_tenants: Arc::default(), stored: Arc::default() }
+        Self {
+            records,
+            jobs,
+            unwritten: Arc::default(),
+            of_tenants: Arc::default(),
+            stored: Arc::default(),
+            writing: Arc::default(),
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<JobId, Usage>> {
@@ -53,8 +66,9 @@ impl Meters {
         }
     }
 
-    pub(crate) fn stored(&self, tenant: &TenantId) -> Stored {
-        self.stored.lock().unwrap_or_else(PoisonError::into_inner).get(tenant).copied().unwrap_or_default()
+    /// Returns `None` until this leader has measured the tenant.
+    pub(crate) fn stored(&self, tenant: &TenantId) -> Option<Stored> {
+        self.stored.lock().unwrap_or_else(PoisonError::into_inner).get(tenant).copied()
     }
 
     /// Notes a measurement; `None` forgets a tenant that was removed.
@@ -70,6 +84,20 @@ impl Meters {
         if used != Usage::default() {
             *self.of_tenants.lock().unwrap_or_else(PoisonError::into_inner).entry(tenant.clone()).or_default() += used;
         }
+    }
+
+    /// Runs work that compiles a tenant's upload, and charges the elapsed time and the compiler's CPU time.
+    pub(crate) async fn compiling<T>(&self, tenant: &TenantId, work: impl Future<Output = T>) -> T {
+        let began = Instant::now();
+        let (output, cpu_time) = with_compiler_time(Box::pin(work)).await;
+
+        let used = Usage {
+            compile_ms: u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX),
+            compile_processor_us: u64::try_from(cpu_time.as_micros()).unwrap_or(u64::MAX),
+            ..Usage::default()
+        };
+        self.add_to_tenant(tenant, used);
+        output
     }
 
     /// Writes usage periodically while this process leads.
@@ -96,6 +124,7 @@ impl Meters {
 
     /// Writes the usage that is not written yet.
     pub(crate) async fn write(&self) {
+        let _writing = self.writing.lock().await;
         let unwritten = std::mem::take(&mut *self.lock());
         let state = self.records.state();
         let with_owner = |(job, used): (JobId, Usage)| {
@@ -105,9 +134,31 @@ impl Meters {
         let of_tenants = std::mem::take(&mut *self.of_tenants.lock().unwrap_or_else(PoisonError::into_inner));
         let of_tenants = of_tenants.into_iter().map(|(tenant, used)| (tenant, None, used));
         let used: Vec<_> = unwritten.into_iter().filter_map(with_owner).chain(of_tenants).collect();
-        if used.is_empty() {
-            return;
+        for rows in used.chunks(ROWS_PER_COMMAND_MAX) {
+            self.write_rows(rows.to_vec()).await;
         }
+    }
+
+    /// Writes the remaining usage of a tenant that is about to be removed.
+    pub(crate) async fn write_tenant(&self, tenant: &TenantId) {
+        let _writing = self.writing.lock().await;
+        let mut rows = Vec::new();
+        for record in self.records.state().jobs(tenant) {
+            let job = record.submission.id;
+            if let Some(used) = self.lock().remove(&job) {
+                rows.push((tenant.clone(), Some(job), used));
+            }
+        }
+        if let Some(used) = self.of_tenants.lock().unwrap_or_else(PoisonError::into_inner).remove(tenant) {
+            rows.push((tenant.clone(), None, used));
+        }
+
+        if !rows.is_empty() {
+            self.write_rows(rows).await;
+        }
+    }
+
+    async fn write_rows(&self, used: Vec<(TenantId, Option<JobId>, Usage)>) {
         if let Err(error) = self.records.write(Command::RecordUsage { at: clock::now(), used: used.clone() }).await {
             tracing::warn!(%error, "tenant usage could not be stored");
             // A write with an unknown outcome may have succeeded. Do not retry it, or a tenant could pay twice.

@@ -55,6 +55,12 @@ impl Tenants {
         self.records.tenants()
     }
 
+    /// Returns a tenant, if it exists.
+    pub fn get(&self, tenant: &TenantId) -> Option<Arc<TenantRecord>> {
+        let state = self.records.state();
+        state.knows_tenant(tenant).then(|| state.tenant(tenant).cloned().unwrap_or_default())
+    }
+
     /// Returns the removed tenants that have left data or usage.
     pub fn removed_tenants(&self) -> Vec<RemovedTenant> {
         self.records.state().removed_tenants().to_vec()
@@ -157,7 +163,7 @@ impl Tenants {
     }
 
     async fn forget_tenant(&self, tenant: TenantId) -> Result<(), DispatcherError> {
-        self.meters.write().await;
+        self.meters.write_tenant(&tenant).await;
         self.records.write(Command::RemoveTenant { tenant: tenant.clone(), at: clock::now() }).await?;
         for id in self.gateways.by_id().into_keys() {
             self.tell_of_removal(&id, &tenant).await;

@@ -2,23 +2,27 @@
 
 use std::sync::Arc;
 
-use millrace_types::{JobId, TenantId, Timestamp, Usage};
+use millrace_types::{JobId, ProtocolVersion, TenantId, Timestamp, Usage};
 
 use crate::command::Applied;
-use crate::limits::USAGE_MONTHS_MAX;
 use crate::state::MetadataState;
 
 impl MetadataState {
-    /// Adds usage. Usage of a removed job still counts towards the monthly total.
+    /// Adds usage. Usage of a removed job still counts towards the totals.
     pub(super) fn record_usage(&mut self, at: Timestamp, used: Vec<(TenantId, Option<JobId>, Usage)>) -> Applied {
-        for (tenant, job, used) in used {
-            let job = job.filter(|job| self.job(&tenant, *job).is_some());
+        let has_older_members = self.version < ProtocolVersion::HOSTING;
+        for (tenant, job, mut used) in used {
+            let job = job.and_then(|job| self.job(&tenant, job)).cloned();
             let Ok(record) = self.record_mut(tenant) else { continue };
             let usage = Arc::make_mut(&mut record.usage);
-            usage.add(job, at, used);
-            while usage.months.len() > USAGE_MONTHS_MAX {
-                usage.months.pop_first();
+
+            // All members must reach the same state, and older ones know neither days nor this amount.
+            if has_older_members {
+                used.compile_processor_us = 0;
+            } else {
+                usage.add_to_day(job.as_ref().map_or("", |job| &job.submission.name), at, used);
             }
+            usage.add(job.map(|job| job.submission.id), at, used);
         }
         Applied::done()
     }

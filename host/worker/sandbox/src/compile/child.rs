@@ -4,9 +4,11 @@ use std::fs::File;
 use std::io::{Read, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
+use std::sync::mpsc::{self, RecvTimeoutError};
 
 use rustix::process::{Resource, Rlimit, nice, setrlimit};
 
+use super::cpu_time;
 use super::request::{Request, VARIABLE};
 use super::rewrite::rewrite;
 use crate::engine::compile_engine;
@@ -51,8 +53,18 @@ fn run() -> Result<(), String> {
         .map_err(|error| format!("cannot start a thread: {error}"))?;
 
     // Wasmtime spreads a component's functions over the pool in which it is called.
-    let compiled = catch_unwind(AssertUnwindSafe(|| pool.install(|| compile(&request))));
-    compiled.unwrap_or_else(|_| Err("the compiler panicked".to_owned()))
+    let (done, outcome) = mpsc::sync_channel(1);
+    pool.spawn(move || drop(done.send(catch_unwind(AssertUnwindSafe(|| compile(&request))))));
+
+    loop {
+        let received = outcome.recv_timeout(cpu_time::REPORT_INTERVAL);
+        cpu_time::report();
+        match received {
+            Ok(Ok(compiled)) => return compiled,
+            Ok(Err(_)) | Err(RecvTimeoutError::Disconnected) => return Err("the compiler panicked".to_owned()),
+            Err(RecvTimeoutError::Timeout) => {}
+        }
+    }
 }
 
 fn request() -> Result<Request, String> {

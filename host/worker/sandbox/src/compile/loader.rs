@@ -5,6 +5,7 @@ use std::io::{self, Read, Seek};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use millrace_types::{Digest, TenantId};
@@ -12,6 +13,7 @@ use wasmtime::Engine;
 use wasmtime::component::Component;
 
 use super::compilation::CompileUrgency;
+use super::cpu_time;
 use super::directory::PrivateDirectory;
 use super::disk_cache::{DiskCache, Owner};
 use super::parent;
@@ -125,7 +127,13 @@ impl Loader {
         };
 
         let _turn = self.children.take(&tenant).await;
-        parent::run(&self.options.compiler, &self.options.compile, &request, bytes).await?;
+        let mut used = Duration::ZERO;
+        let outcome = parent::run(&self.options.compiler, &self.options.compile, &request, bytes, &mut used).await;
+        if matches!(owner, Owner::Tenant(_)) {
+            cpu_time::charge(used);
+        }
+        outcome?;
+
         self.compiled.fetch_add(1, Ordering::Relaxed);
         Ok(output)
     }

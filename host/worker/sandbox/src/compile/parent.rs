@@ -2,10 +2,12 @@
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitStatus, Stdio};
+use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 
+use super::cpu_time::read_reports;
 use super::request::{Request, VARIABLE};
 use crate::error::ComponentError;
 use crate::options::{CompileLimits, CompilerCommand};
@@ -21,16 +23,17 @@ const SIGNAL_SEGMENT: i32 = 11;
 const SIGNAL_CPU: i32 = 24;
 const SIGNAL_FILE_SIZE: i32 = 25;
 
-/// Runs a child that compiles `component` into the file that the request names.
+/// Runs a child that compiles `component` into the file that the request names. Sets `cpu_time` even if it fails.
 pub(super) async fn run(
     command: &CompilerCommand,
     limits: &CompileLimits,
     request: &Request,
     component: &[u8],
+    cpu_time: &mut Duration,
 ) -> Result<(), ComponentError> {
     let mut child = start(command, request)?;
     // Dropping the child kills it.
-    match tokio::time::timeout(limits.wall_time_max, feed(&mut child, component)).await {
+    match tokio::time::timeout(limits.wall_time_max, feed(&mut child, component, cpu_time)).await {
         Ok(Ok((status, message))) => judge(status, &message, limits),
         Ok(Err(error)) => Err(compiler(format!("cannot communicate with the compiler process: {error}"))),
         Err(_) => {
@@ -53,16 +56,17 @@ fn start(command: &CompilerCommand, request: &Request) -> Result<Child, Componen
         .env(VARIABLE, value)
         .current_dir("/")
         .stdin(Stdio::piped())
-        .stdout(Stdio::null())
+        .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
         .map_err(|error| compiler(format!("{} cannot be started: {error}", command.program.display())))
 }
 
-/// Writes the component to the child, reads its message and waits for its end, all concurrently.
-async fn feed(child: &mut Child, component: &[u8]) -> std::io::Result<(ExitStatus, String)> {
+/// Writes the component to the child, reads its output and waits for its end, all concurrently.
+async fn feed(child: &mut Child, component: &[u8], cpu_time: &mut Duration) -> std::io::Result<(ExitStatus, String)> {
     let stdin = child.stdin.take();
+    let stdout = child.stdout.take();
     let stderr = child.stderr.take();
     let write = async {
         if let Some(mut stdin) = stdin {
@@ -79,7 +83,12 @@ async fn feed(child: &mut Child, component: &[u8]) -> std::io::Result<(ExitStatu
         }
         std::io::Result::Ok(message)
     };
-    let ((), message) = tokio::join!(write, read);
+    let measure = async {
+        if let Some(stdout) = stdout {
+            read_reports(stdout, cpu_time).await;
+        }
+    };
+    let ((), (), message) = tokio::join!(write, measure, read);
     let status = child.wait().await?;
     Ok((status, String::from_utf8_lossy(&message?).trim().to_owned()))
 }
