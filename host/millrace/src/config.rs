@@ -23,7 +23,9 @@ use millrace_jobmanager::{
     WorkerOptions, inline_bytes, state_backend,
 };
 use millrace_storage::{StorageLocation, parse_toml};
-use millrace_types::{Setter, Setting, parse_bytes, parse_duration_ms, parse_seconds_ms, suggestion};
+use millrace_types::{
+    Quota, Setter, Setting, parse_bytes, parse_duration_ms, parse_quota, parse_seconds_ms, suggestion,
+};
 
 pub(crate) use lists::{origins, parse_definitions, split_folders, split_roots};
 pub(crate) use native::{DRIVER, KUBERNETES_DRIVER, PROCESS_DIR, PROCESS_DRIVER, PROCESS_ENDS, REPLACES, YARN_DRIVER};
@@ -181,9 +183,15 @@ impl Configuration {
                 Setter::Seconds(set) => set(options, self.seconds_ms(key)?),
                 Setter::Text(set) => set(options, self.text(key).to_owned()),
                 Setter::Url(set) => set(options, self.url(key)?),
+                Setter::Quotas(set) => set(options, self.quotas(key)?),
             }
         }
         Ok(())
+    }
+
+    fn quotas(&self, key: &'static str) -> Result<BTreeMap<Quota, Option<u64>>> {
+        let items = self.text(key).split(',').map(str::trim).filter(|item| !item.is_empty());
+        items.map(|item| parse_quota(item).map_err(|reason| anyhow!("{key}: {reason}"))).collect()
     }
 
     /// Returns the options of the restart strategies, after checking that they are consistent.

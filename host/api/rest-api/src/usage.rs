@@ -143,7 +143,7 @@ pub struct QuotaUse {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub struct QuotaList {
-    /// All quotas.
+    /// All quotas. `requests` is listed only if the tenant has that limit.
     pub quotas: Vec<QuotaUse>,
     /// What the tenant's jobs and alerts may connect to.
     pub grants: TenantGrants,

@@ -33,7 +33,12 @@ impl RestError {
 
     /// Returns the error for a request that had no effect, and can be repeated.
     pub(crate) fn try_again(error: impl Into<String>) -> Self {
-        Self { undone: true, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, error) }
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, error).retryable()
+    }
+
+    /// Adds `Retry-After`, which tells the client that the request had no effect.
+    pub(crate) fn retryable(self) -> Self {
+        Self { undone: true, ..self }
     }
 
     /// Returns the error for a response that cannot be serialized as JSON.

@@ -23,7 +23,7 @@ use crate::error::RestError;
 use crate::gate::Gate;
 use crate::limits::Share;
 use crate::state::RestState;
-use crate::tenant::{loses_access, viewer};
+use crate::tenant::{check_rate, loses_access, viewer};
 
 /// How long a statement is repeated while there is no leader, or no room for it.
 const RETRYING_MAX: Duration = Duration::from_secs(15);
@@ -162,6 +162,7 @@ impl Connection {
     /// Does what `POST /sql/postgres` does for an authorized caller.
     async fn answer_here(&self, state: &RestState, by: Principal, request: &calls::Request) -> Result<Bytes, Error> {
         let answer = async {
+            check_rate(&state.services, &by)?;
             let _share = state.limits.queries.take(&by.tenant, 1).await?;
             Ok(Scoped::new(&state.services.statements, &by.tenant).answer_postgres(request).await?)
         };

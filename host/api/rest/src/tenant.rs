@@ -86,7 +86,12 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
         let is_post = request.method() == Method::POST;
         let appends_to = if is_post { request.uri().path().strip_prefix("/streams/") } else { None };
         check_scope(&owner, appends_to, is_in_url && token.is_some())?;
-        acting(&state.services.access, owner, request.headers())
+        let principal = acting(&state.services.access, owner, request.headers())?;
+        // Followers poll this route for each idle connection to their PostgreSQL port.
+        if request.method() != Method::GET || request.uri().path() != "/session" {
+            check_rate(&state.services, &principal)?;
+        }
+        Ok(principal)
     });
     let audited = state.options.audit.as_ref().and_then(|audit| audit.begin(&mut request));
     let by = asking.clone().or(owner).ok();
@@ -193,6 +198,14 @@ fn acting(access: &AccessControl, principal: Principal, headers: &HeaderMap) -> 
     let tenant =
         tenant.ok_or_else(|| RestError::bad_request("The header Millrace-Tenant is not a valid tenant name."))?;
     Ok(access.acting_for(&principal, tenant)?)
+}
+
+/// Enforces the quota `requests`. Admins are exempt, so that a busy tenant cannot lock them out.
+pub(crate) fn check_rate(services: &Services, principal: &Principal) -> Result<(), RestError> {
+    if principal.role == Role::Admin {
+        return Ok(());
+    }
+    services.tenants.admit_request(&principal.tenant).map_err(|error| RestError::from(error).retryable())
 }
 
 fn no_token() -> RestError {

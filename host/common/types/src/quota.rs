@@ -7,7 +7,7 @@ use std::str::FromStr;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-use crate::quantity::format_bytes;
+use crate::quantity::{format_bytes, parse_bytes};
 use crate::suggestion::did_you_mean;
 
 /// The room that even an empty file takes on a disk, in bytes.
@@ -65,6 +65,7 @@ quotas! {
     FileBytes "file-bytes" true "all files",
     Streams "streams" false "streams",
     StreamBytes "stream-bytes" true "all streams",
+    Requests "requests" false "REST requests per second",
 }
 
 impl Quota {
@@ -73,6 +74,23 @@ impl Quota {
         let limit = if self.is_bytes() { format_bytes(limit) } else { limit.to_string() };
         format!("the tenant has reached its quota {self} of {limit}")
     }
+}
+
+/// Parses `QUOTA=LIMIT`, in which the limit may be `none`.
+///
+/// # Errors
+/// What is wrong with the text.
+pub fn parse_quota(text: &str) -> Result<(Quota, Option<u64>), String> {
+    let (name, limit) = text.split_once('=').ok_or("expected QUOTA=NUMBER, such as jobs=20")?;
+    let quota: Quota = name.parse().map_err(|error: QuotaError| error.to_string())?;
+    if limit == "none" {
+        return Ok((quota, None));
+    }
+    if quota.is_bytes() {
+        return Ok((quota, Some(parse_bytes(limit).map_err(|error| error.to_string())?)));
+    }
+    let limit = limit.parse().map_err(|_| format!("\"{limit}\" is neither a whole number nor `none`"))?;
+    Ok((quota, Some(limit)))
 }
 
 impl fmt::Display for Quota {

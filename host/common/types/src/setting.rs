@@ -1,5 +1,9 @@
 //! Options that are declared by the code that uses them. The binary lists, validates and applies them generically.
 
+use std::collections::BTreeMap;
+
+use crate::quota::Quota;
+
 /// An option of a process that sets a field of `T`.
 #[derive(Debug)]
 pub struct Setting<T> {
@@ -25,4 +29,6 @@ pub enum Setter<T> {
     Text(fn(&mut T, String)),
     /// An `http` or `https` URL; `None`: the option is not set.
     Url(fn(&mut T, Option<String>)),
+    /// A comma-separated list of `QUOTA=LIMIT`.
+    Quotas(fn(&mut T, BTreeMap<Quota, Option<u64>>)),
 }

@@ -1,5 +1,6 @@
 //! The options of a JobManager, with their defaults.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use millrace_resource_core::ResourceOptions;
 use millrace_storage::{BundleLimits, Runtime, S3Roots, StorageAccess, StorageLocation};
 use millrace_tls::PeerTls;
 use millrace_types::{
-    AUTO_WATERMARK_INTERVAL_MS, BUFFER_TIMEOUT_MS, CrashPoints, SandboxLimits, Setter, Setting, StateBackendKind,
+    AUTO_WATERMARK_INTERVAL_MS, BUFFER_TIMEOUT_MS, CrashPoints, Quota, SandboxLimits, Setter, Setting, StateBackendKind,
 };
 
 use crate::admin_token::AdminToken;
@@ -50,6 +51,8 @@ pub struct JobManagerOptions {
     pub checkpoint_dir: StorageLocation,
     /// The folder with a subfolder for each tenant, for its streams, savepoints and perhaps files.
     pub tenants_dir: StorageLocation,
+    /// The quotas that a new tenant gets, unless its request overrides them.
+    pub default_quotas: BTreeMap<Quota, Option<u64>>,
     /// Encrypts the secrets that tenants store.
     pub secret_keys: SecretKeys,
     /// How long a new stream keeps records, in milliseconds.
@@ -165,6 +168,12 @@ impl JobManagerOptions {
             default: "millrace",
             description: "service name in traces",
             setter: Setter::Text(|options, text| options.traces.service_name = text),
+        },
+        Setting {
+            key: "tenants.default-quotas",
+            default: "",
+            description: "quotas of new tenants, such as jobs=10,memory=1gb; existing tenants keep theirs",
+            setter: Setter::Quotas(|options, quotas| options.default_quotas = quotas),
         },
         Setting {
             key: "streams.retention",
@@ -299,6 +308,7 @@ impl Default for JobManagerOptions {
             storage: StorageAccess::default(),
             checkpoint_dir: StorageLocation::Local("/var/lib/millrace/checkpoints".into()),
             tenants_dir: StorageLocation::Local("/var/lib/millrace/_tenants".into()),
+            default_quotas: BTreeMap::new(),
             secret_keys: SecretKeys::default(),
             stream_retention_ms: 7 * 86_400_000,
             archive_bytes_max: 4 << 30,

@@ -28,6 +28,7 @@ use crate::tenancy::accounting::Accounting;
 use crate::tenancy::file_meter::FileMeter;
 use crate::tenancy::files::Files;
 use crate::tenancy::quotas::Quotas;
+use crate::tenancy::request_rates::RequestRates;
 use crate::tenancy::secrets::Secrets;
 use crate::tenancy::tenants::Tenants;
 
@@ -91,6 +92,7 @@ impl Services {
                 streams: streams.clone(),
                 files: files.clone(),
                 meters: meters.clone(),
+                request_rates: RequestRates::default(),
                 purging: tokio::sync::Mutex::default(),
             }),
             accounting: Arc::new(Accounting {

@@ -9,6 +9,7 @@ pub(crate) mod files;
 pub(crate) mod folders;
 pub(crate) mod kept;
 pub(crate) mod quotas;
+pub(crate) mod request_rates;
 pub(crate) mod savepoint_list;
 pub(crate) mod secrets;
 pub(crate) mod tenants;

@@ -90,7 +90,7 @@ impl MetadataState {
             Command::CompleteUpgrade { tenant, job, epoch, add, retained, code } => {
                 self.complete_upgrade(&tenant, job, epoch, *add, &retained, *code)
             }
-            Command::AddTenant { tenant, at } => self.add_tenant(tenant, at),
+            Command::AddTenant { tenant, at, quotas } => self.add_tenant(tenant, at, quotas),
             Command::RemoveTenant { tenant, at } => self.remove_tenant(tenant, Some(at)),
             Command::TenantPurged { tenant } => self.change_removed(tenant, RemovedTenant::mark_purged),
             Command::ForgetUsage { tenant } => self.change_removed(tenant, |removed| removed.usage = Arc::default()),

@@ -150,6 +150,9 @@ pub enum Command {
     AddTenant {
         tenant: TenantId,
         at: Timestamp,
+        /// Only from `ProtocolVersion::HOSTING` on.
+        #[serde(default, with = "millrace_types::named::only")]
+        quotas: BTreeMap<Quota, u64>,
     },
     /// In older logs: removes a tenant, and frees its name at once.
     RemoveTenantV7 {

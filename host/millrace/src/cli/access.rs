@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use millrace_types::{GrantError, Quota, Role, parse_bytes, parse_duration_ms};
+use millrace_types::{GrantError, Quota, Role, parse_duration_ms, parse_quota};
 
 use super::ClusterArgs;
 
@@ -133,7 +133,7 @@ pub(crate) enum TenantAction {
     Quota {
         /// The tenant's name.
         name: String,
-        #[arg(required = true, value_name = "QUOTA=NUMBER", value_parser = quota, help = quota_help())]
+        #[arg(required = true, value_name = "QUOTA=NUMBER", value_parser = parse_quota, help = quota_help())]
         quotas: Vec<(Quota, Option<u64>)>,
         #[command(flatten)]
         cluster: ClusterArgs,
@@ -240,17 +240,4 @@ fn grant(text: &str) -> Result<Grant, String> {
 fn quota_help() -> String {
     let names = Quota::ALL.map(Quota::name).join(", ");
     format!("A quota and its limit; `none` removes the limit. Available quotas: {names}")
-}
-
-fn quota(text: &str) -> Result<(Quota, Option<u64>), String> {
-    let (name, limit) = text.split_once('=').ok_or("expected QUOTA=NUMBER, such as jobs=20")?;
-    let quota = name.parse().map_err(|error: millrace_types::QuotaError| error.to_string())?;
-    if limit == "none" {
-        return Ok((quota, None));
-    }
-    if quota.is_bytes() {
-        return Ok((quota, Some(parse_bytes(limit).map_err(|error| error.to_string())?)));
-    }
-    let limit = limit.parse().map_err(|_| format!("\"{limit}\" is neither a whole number nor `none`"))?;
-    Ok((quota, Some(limit)))
 }

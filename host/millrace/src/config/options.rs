@@ -298,7 +298,7 @@ fn declared<T>(settings: &[Setting<T>]) -> Vec<OptionSpec> {
         Setter::Memory(_) => Kind::Memory,
         Setter::Duration(_) => Kind::Duration,
         Setter::Seconds(_) => Kind::Seconds,
-        Setter::Text(_) | Setter::Url(_) => Kind::Text,
+        Setter::Text(_) | Setter::Url(_) | Setter::Quotas(_) => Kind::Text,
     };
     settings.iter().map(|one| option(one.key, kind(&one.setter), one.default, one.description)).collect()
 }

@@ -154,6 +154,8 @@ impl Stage {
         match harm {
             Harm::LowerQuotas(bits) => {
                 let chosen = Quota::ALL.into_iter().enumerate().filter(|(bit, _)| bits >> bit & 1 == 1);
+                // This quota would reject the story's own requests.
+                let chosen = chosen.filter(|(_, quota)| *quota != Quota::Requests);
                 // There is room for what is stored, and not for the next savepoint.
                 let room = self.user.used("savepoint-bytes").await? + 1;
                 let limit = |quota| Some(if quota == Quota::SavepointBytes { room } else { 1 });

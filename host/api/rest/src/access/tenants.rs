@@ -9,8 +9,8 @@ use axum::extract::State;
 use millrace_jobmanager::{Principal, Services, now};
 use millrace_metadata_core::{self as metadata, TenantRecord};
 use millrace_rest_api::{
-    ClusterJobs, Empty, NewTenant, RemovedTenant, TenantChange, TenantGrants, TenantInfo, TenantJob, TenantList,
-    TenantRemoval,
+    ClusterJobs, Empty, NewTenant, RemovedTenant, TenantChange, TenantChanged, TenantGrants, TenantInfo, TenantJob,
+    TenantList, TenantRemoval,
 };
 use millrace_types::{Grant, Grants, Quota, Role, TenantId};
 use schemars::JsonSchema;
@@ -24,7 +24,7 @@ use crate::openapi::{delete, get, patch, post, put};
 use crate::paging::PageQuery;
 use crate::path::{Path, Query};
 use crate::state::RestState;
-use crate::tenant::ADMIN;
+use crate::tenant::{ADMIN, Caller, VIEWER};
 
 /// The scheme of the grants in the field `kafka`, which is older than the field for all connectors.
 const KAFKA: &str = "kafka";
@@ -33,6 +33,7 @@ pub(super) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/tenants", get(ADMIN, tenants, "List the tenants and their quotas"))
         .api_route("/tenants", post(ADMIN, add_tenant, "Add a tenant"))
+        .api_route("/tenants/{tenant}", get(VIEWER, details, "Get a tenant and its quotas"))
         .api_route("/tenants/{tenant}", patch(ADMIN, change_tenant, "Suspend or resume a tenant"))
         .api_route("/tenants/{tenant}", delete(ADMIN, remove_tenant, "Remove a tenant, or purge it with all its data"))
         .api_route(
@@ -94,6 +95,17 @@ async fn tenants(State(state): State<RestState>, Query(query): Query<PageQuery>)
         }
     }
     Json(list)
+}
+
+/// `GET /tenants/:tenant`.
+async fn details(
+    State(state): State<RestState>,
+    Caller(principal): Caller,
+    Path(name): Path<String>,
+) -> Answer<TenantInfo> {
+    let tenant = visible_tenant(&principal, &name)?;
+    let record = state.services.tenants.get(&tenant).ok_or_else(|| no_such_tenant(&name))?;
+    Ok(Json(info(&state.services, tenant, &record)))
 }
 
 /// `GET /cluster/jobs`.
@@ -179,7 +191,7 @@ pub(crate) fn tenant_of(name: &str) -> Result<TenantId, RestError> {
 async fn add_tenant(State(state): State<RestState>, audit: Audit, Body(stated): Body<NewTenant>) -> Answer<Empty> {
     let tenant = tenant_of(&stated.name)?;
     audit.name("tenant", [&tenant]);
-    state.services.tenants.add_tenant(tenant).await?;
+    state.services.tenants.add_tenant(tenant, stated.quotas).await?;
     Ok(Json(Empty {}))
 }
 
@@ -188,9 +200,17 @@ async fn change_tenant(
     State(state): State<RestState>,
     Path(name): Path<String>,
     Body(change): Body<TenantChange>,
-) -> Answer<Empty> {
-    state.services.tenants.set_suspended(&tenant_of(&name)?, change.suspended).await?;
-    Ok(Json(Empty {}))
+) -> Answer<TenantChanged> {
+    let tenant = tenant_of(&name)?;
+    if !change.resume_jobs {
+        state.services.tenants.set_suspended(&tenant, change.suspended).await?;
+        return Ok(Json(TenantChanged::default()));
+    }
+
+    if change.suspended {
+        return Err(RestError::bad_request("\"resume-jobs\" requires \"suspended\": false"));
+    }
+    Ok(Json(TenantChanged { resumed: state.services.tenants.resume_with_jobs(&tenant).await? }))
 }
 
 #[derive(Debug, Default, Deserialize, JsonSchema)]

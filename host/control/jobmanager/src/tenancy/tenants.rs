@@ -4,13 +4,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use millrace_metadata_core::{Command, RemovedTenant, TenantChange, TenantRecord};
 use millrace_protocol::ToTaskManager;
 use millrace_sandbox::Sandbox;
 use millrace_storage::{S3Roots, StorageLocation};
-use millrace_types::{Grants, JobId, Quota, TaskManagerId, TenantId, Timestamp};
+use millrace_types::{Grants, JobId, ProtocolVersion, Quota, TaskManagerId, TenantId, Timestamp};
 
 use crate::checkpoints::checkpoint_folders::of_tenant;
 use crate::clock;
@@ -24,6 +24,7 @@ use crate::resources::resource_manager::ResourceManager;
 use crate::streams::Streams;
 use crate::tables::service::{Tables, TenantTables};
 use crate::tenancy::file_meter::FileMeter;
+use crate::tenancy::request_rates::RequestRates;
 use crate::tenancy::savepoint_list::is_savepoint_name;
 use crate::tenancy::{folders, walk};
 
@@ -45,6 +46,7 @@ pub struct Tenants {
     pub(crate) tables: Arc<Tables>,
     pub(crate) files: FileMeter,
     pub(crate) meters: Meters,
+    pub(crate) request_rates: RequestRates,
     /// Held while a removed tenant's data is deleted.
     pub(crate) purging: tokio::sync::Mutex<()>,
 }
@@ -66,11 +68,15 @@ impl Tenants {
         self.records.state().removed_tenants().to_vec()
     }
 
-    /// Adds a tenant.
+    /// Adds a tenant. `overrides` change the default quotas; `None` removes a limit.
     ///
     /// # Errors
     /// [`DispatcherError::Conflict`] if the name is taken.
-    pub async fn add_tenant(&self, tenant: TenantId) -> Result<(), DispatcherError> {
+    pub async fn add_tenant(
+        &self,
+        tenant: TenantId,
+        overrides: BTreeMap<Quota, Option<u64>>,
+    ) -> Result<(), DispatcherError> {
         if is_savepoint_name(tenant.as_str()) || tenant.as_str().parse::<JobId>().is_ok() {
             return Err(DispatcherError::Invalid(format!(
                 "the tenant name {tenant} could collide with a savepoint or checkpoint directory: choose another name"
@@ -86,9 +92,41 @@ impl Tenants {
             );
             return Err(DispatcherError::Conflict(text));
         }
+
+        let mut limits = options.default_quotas.clone();
+        limits.extend(overrides);
+        let quotas: BTreeMap<_, _> = limits.into_iter().filter_map(|(quota, limit)| Some((quota, limit?))).collect();
+
         self.records.wait_until_current().await?;
-        self.records.write(Command::AddTenant { tenant, at: clock::now() }).await?;
+        if !quotas.is_empty() {
+            self.check_version("adding a tenant with quotas")?;
+        }
+        self.records.write(Command::AddTenant { tenant: tenant.clone(), at: clock::now(), quotas }).await?;
+        self.resources.set_slot_quota(&self.records.state(), &tenant).await;
         Ok(())
+    }
+
+    fn check_version(&self, feature: &str) -> Result<(), DispatcherError> {
+        let needed = ProtocolVersion::HOSTING;
+        if self.records.state().version() >= needed {
+            return Ok(());
+        }
+        Err(DispatcherError::Conflict(format!(
+            "{feature} needs release 0.6 on all processes: wait until `millrace cluster status` shows protocol \
+             version {needed}"
+        )))
+    }
+
+    /// Counts a request against the tenant's quota, if it has one.
+    ///
+    /// # Errors
+    /// [`DispatcherError::OverQuota`] if the request has to be rejected.
+    pub fn admit_request(&self, tenant: &TenantId) -> Result<(), DispatcherError> {
+        let Some(limit) = self.records.state().quota(tenant, Quota::Requests) else { return Ok(()) };
+        if self.request_rates.admit(tenant, limit, Instant::now()) {
+            return Ok(());
+        }
+        Err(DispatcherError::over_quota(Quota::Requests, limit, "send fewer requests per second"))
     }
 
     /// Suspends or resumes a tenant. Its jobs are stopped in the background.
@@ -97,6 +135,31 @@ impl Tenants {
     /// [`DispatcherError::NotFound`] if there is no such tenant.
     pub async fn set_suspended(&self, tenant: &TenantId, is_suspended: bool) -> Result<(), DispatcherError> {
         self.records.change_tenant(tenant, TenantChange::SetSuspended(is_suspended)).await
+    }
+
+    /// Resumes a tenant, and the named jobs that its suspension stopped. Returns their names without waiting for them.
+    ///
+    /// # Errors
+    /// [`DispatcherError::Conflict`] if some of the jobs cannot resume. Another call retries those.
+    pub async fn resume_with_jobs(&self, tenant: &TenantId) -> Result<Vec<String>, DispatcherError> {
+        self.set_suspended(tenant, false).await?;
+
+        let mut resumed = Vec::new();
+        let mut failures = Vec::new();
+        for (job, outcome) in self.dispatcher.as_tenant(tenant.clone()).resume_named_jobs().await? {
+            match outcome {
+                Ok(()) => resumed.push(job.name),
+                Err(error) => failures.push(format!("{}: {error}", job.name)),
+            }
+        }
+
+        if failures.is_empty() {
+            return Ok(resumed);
+        }
+        Err(DispatcherError::Conflict(format!(
+            "the tenant {tenant} was resumed, but these jobs were not; repeat the request to retry them:\n{}",
+            failures.join("\n")
+        )))
     }
 
     /// Removes a tenant with its tokens and its history. Its name is free at once if it has left no data.
@@ -171,6 +234,7 @@ impl Tenants {
         self.sandbox.forget_tenants(|other| *other == tenant);
         self.streams.forget(&tenant);
         self.files.forget(&tenant);
+        self.request_rates.forget(&tenant);
         self.meters.set_stored(&tenant, None);
         if matches!(has_data(&self.options, &tenant).await, Ok(false)) {
             self.records.write(Command::TenantPurged { tenant }).await?;
@@ -256,8 +320,12 @@ impl Tenants {
         tenant: TenantId,
         quotas: BTreeMap<Quota, Option<u64>>,
     ) -> Result<(), DispatcherError> {
-        self.records.write(Command::SetQuotas { tenant, quotas }).await?;
-        self.resources.set_slot_quotas(&self.records.state()).await;
+        if quotas.contains_key(&Quota::Requests) {
+            self.check_version("the quota requests")?;
+        }
+
+        self.records.write(Command::SetQuotas { tenant: tenant.clone(), quotas }).await?;
+        self.resources.set_slot_quota(&self.records.state(), &tenant).await;
         Ok(())
     }
 }

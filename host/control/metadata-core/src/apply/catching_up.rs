@@ -1,5 +1,6 @@
 //! Brings a state that was restored from a backup up to date.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use millrace_types::{TenantId, Timestamp};
@@ -73,7 +74,7 @@ impl MetadataState {
         if self.has_leftovers(tenant) {
             let _ = self.change_removed(tenant.clone(), |removed| removed.is_purged = true)?;
         }
-        let _ = self.add_tenant(tenant.clone(), added_at)?;
+        let _ = self.add_tenant(tenant.clone(), added_at, BTreeMap::new())?;
         self.record_mut(tenant.clone())?.is_suspended = true;
         Ok(true)
     }

@@ -12,7 +12,12 @@ use crate::rejection::{Rejection, check_count};
 use crate::state::{MetadataState, higher};
 
 impl MetadataState {
-    pub(super) fn add_tenant(&mut self, tenant: TenantId, at: Timestamp) -> Result<Applied, Rejection> {
+    pub(super) fn add_tenant(
+        &mut self,
+        tenant: TenantId,
+        at: Timestamp,
+        quotas: BTreeMap<Quota, u64>,
+    ) -> Result<Applied, Rejection> {
         if self.knows_tenant(&tenant) {
             return Err(Rejection::TenantExists(tenant));
         }
@@ -27,7 +32,7 @@ impl MetadataState {
             "remove unused ones"
         };
         check_count("tenants", added, self.tenants_max(), remedy)?;
-        self.records.insert(tenant, Arc::new(TenantRecord { added_at: at, ..TenantRecord::default() }));
+        self.records.insert(tenant, Arc::new(TenantRecord { added_at: at, quotas, ..TenantRecord::default() }));
         Ok(Applied::done())
     }
 

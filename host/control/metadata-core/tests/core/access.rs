@@ -36,7 +36,7 @@ fn a_token_is_of_a_tenant_that_is_known_and_goes_with_it() {
     let owner = tenant(1);
     let add = |expires| add_token(1, token(&tenant(1), 5, expires));
     assert_eq!(state.apply(add(None)), Err(Rejection::NoSuchTenant(owner.clone())));
-    let added = Command::AddTenant { tenant: owner.clone(), at: Timestamp(1) };
+    let added = Command::AddTenant { tenant: owner.clone(), at: Timestamp(1), quotas: [].into() };
     done(&mut state, added.clone());
     assert_eq!(state.apply(added), Err(Rejection::TenantExists(owner.clone())));
     done(&mut state, add(None));
@@ -99,7 +99,7 @@ fn expired_tokens_make_room() {
 fn a_quota_holds_back_what_is_new_and_leaves_what_runs() {
     let mut state = MetadataState::default();
     let owner = tenant(1);
-    done(&mut state, Command::AddTenant { tenant: owner.clone(), at: Timestamp(1) });
+    done(&mut state, Command::AddTenant { tenant: owner.clone(), at: Timestamp(1), quotas: [].into() });
     add_bundle(&mut state, &owner, 1, &[]);
     let limit = |quota, limit| Command::SetQuotas { tenant: tenant(1), quotas: BTreeMap::from([(quota, limit)]) };
     add_job(&mut state, &owner, 1).unwrap();
@@ -182,7 +182,7 @@ fn a_token_that_is_revoked_in_between_does_not_hide_what_its_maker_has_made() {
 #[test]
 fn a_removed_tenant_keeps_its_name_until_it_is_purged_and_its_usage_until_that_is_deleted() {
     let mut state = MetadataState::default();
-    let add = Command::AddTenant { tenant: tenant(1), at: Timestamp(1) };
+    let add = Command::AddTenant { tenant: tenant(1), at: Timestamp(1), quotas: [].into() };
     done(&mut state, add.clone());
     let used = vec![(tenant(1), None, Usage { records: 5, ..Usage::default() })];
     done(&mut state, Command::RecordUsage { at: Timestamp(2), used });

@@ -68,7 +68,7 @@ fn in_ledger(added_at: u64) -> Command {
 fn the_latest_holder_of_a_name_is_restored_with_its_bundles() {
     let unknown = MetadataState::default();
     let mut active = unknown.clone();
-    done(&mut active, Command::AddTenant { tenant: tenant(1), at: Timestamp(10) });
+    done(&mut active, Command::AddTenant { tenant: tenant(1), at: Timestamp(10), quotas: [].into() });
     let mut removed = active.clone();
     done(&mut removed, Command::RemoveTenant { tenant: tenant(1), at: Timestamp(20) });
     // Whether it exists afterwards, whether it is suspended, and its bundles.
@@ -92,9 +92,9 @@ fn the_latest_holder_of_a_name_is_restored_with_its_bundles() {
 #[test]
 fn members_agree_on_the_revision_wherever_their_logs_of_an_earlier_release_begin() {
     let mut state = MetadataState::default();
-    done(&mut state, Command::AddTenant { tenant: tenant(1), at: Timestamp(1) });
+    done(&mut state, Command::AddTenant { tenant: tenant(1), at: Timestamp(1), quotas: [].into() });
     done(&mut state, Command::RaiseVersion { version: VersionRange::THIS_RELEASE.max });
     assert_eq!(state.revision(), 0);
-    done(&mut state, Command::AddTenant { tenant: tenant(2), at: Timestamp(2) });
+    done(&mut state, Command::AddTenant { tenant: tenant(2), at: Timestamp(2), quotas: [].into() });
     assert_eq!((state.revision(), state.is_unused()), (1, false));
 }

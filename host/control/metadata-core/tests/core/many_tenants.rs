@@ -6,7 +6,7 @@ use millrace_types::{JobStatus, ProtocolVersion, TenantId, Timestamp, Usage};
 use crate::support::{add_bundle, done, job_id, set_status, submission, tenant};
 
 fn add_tenant(tenant: TenantId) -> Command {
-    Command::AddTenant { tenant, at: Timestamp(0) }
+    Command::AddTenant { tenant, at: Timestamp(0), quotas: [].into() }
 }
 
 #[test]

@@ -10,7 +10,7 @@ use crate::support::{add_bundle, done, job_id, set_status, submission, tenant};
 fn with_two_jobs(version: u32) -> MetadataState {
     let mut state = MetadataState::default();
     done(&mut state, Command::RaiseVersion { version: ProtocolVersion(version) });
-    done(&mut state, Command::AddTenant { tenant: tenant(1), at: Timestamp(1) });
+    done(&mut state, Command::AddTenant { tenant: tenant(1), at: Timestamp(1), quotas: [].into() });
     add_bundle(&mut state, &tenant(1), 1, &[]);
     for job in [1, 2] {
         done(&mut state, Command::AddJob { tenant: tenant(1), job: Box::new(submission(job, 1)) });

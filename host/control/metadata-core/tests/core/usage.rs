@@ -11,7 +11,7 @@ const DAY_MS: u64 = 86_400_000;
 fn with_tenant(version: ProtocolVersion) -> MetadataState {
     let mut state = MetadataState::default();
     done(&mut state, Command::RaiseVersion { version });
-    done(&mut state, Command::AddTenant { tenant: tenant(1), at: Timestamp(1) });
+    done(&mut state, Command::AddTenant { tenant: tenant(1), at: Timestamp(1), quotas: [].into() });
     add_bundle(&mut state, &tenant(1), 1, &[]);
     state
 }

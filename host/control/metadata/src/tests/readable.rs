@@ -203,13 +203,13 @@ fn story_of_access(wild: &Wild) -> Vec<Command> {
         expires_at: Some(Timestamp(wild.number)),
     };
     vec![
-        Command::AddTenant { tenant: tenant(), at: Timestamp(wild.number) },
+        Command::AddTenant { tenant: tenant(), at: Timestamp(wild.number), quotas: [].into() },
         Command::SetQuotas { tenant: tenant(), quotas: BTreeMap::from([(Quota::Jobs, Some(wild.number))]) },
         Command::AddTokenV7 { digest: digest(5), token: token.clone() },
         Command::RevokeToken { tenant: tenant(), token: TokenId::from(digest(5)) },
         Command::AddToken { digest: digest(6), token: Box::new(TokenRecord::from(token)), asked_by: None },
         Command::RevokeTokenTrees { roots: vec![TokenId::from(digest(6))] },
-        Command::AddTenant { tenant: short(), at: Timestamp(1) },
+        Command::AddTenant { tenant: short(), at: Timestamp(1), quotas: [].into() },
         Command::RemoveTenantV7 { tenant: short() },
         Command::SetGrantsV8 {
             tenant: tenant(),
