@@ -84,6 +84,7 @@ impl TaskManager {
             memory_free_bytes: 0,
             allocated: self.slots.granted().map(|(slot, grant)| (slot, grant.allocation, grant.job)).collect(),
             stats: Vec::new(),
+            logs: Vec::new(),
             metrics: BTreeMap::new(),
         })
     }

@@ -137,6 +137,6 @@ pub struct CollectedResults {
 /// The log of a job's tasks, as `GET /jobs/:jobid/log` returns it. Millrace extension.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct JobLog {
-    /// The newest lines, ordered by time for each TaskManager.
+    /// The newest lines, ordered by time.
     pub log: String,
 }

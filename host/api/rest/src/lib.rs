@@ -34,6 +34,7 @@ mod gate;
 mod group;
 mod jobs;
 mod limits;
+mod logs;
 mod metrics;
 mod oidc;
 mod open_ended;

@@ -18,8 +18,9 @@ use crate::state::RestState;
 use crate::tenant::authenticate;
 use crate::{
     access, accumulators, alerts, applications, backpressure, bundles, checkpoints, cluster, events, failed_records,
-    files, flame_graphs, formalities, group, jobs, metrics, operator_state, peek, processes, prometheus, rescaling,
-    results, runtimes, savepoints, secrets, sql, stored_savepoints, streams, tables, upgrades, usage, vertices,
+    files, flame_graphs, formalities, group, jobs, logs, metrics, operator_state, peek, processes, prometheus,
+    rescaling, results, runtimes, savepoints, secrets, sql, stored_savepoints, streams, tables, upgrades, usage,
+    vertices,
 };
 
 pub(crate) fn router(state: RestState) -> Router {
@@ -45,6 +46,7 @@ pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
         .merge(prometheus::routes())
         .merge(access::routes())
         .merge(usage::routes())
+        .merge(logs::routes())
         .merge(streams::routes())
         .merge(tables::routes())
         .merge(files::routes())

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use millrace_types::{
     AllocationId, AttemptId, EventTime, ExecutionState, Failure, JobId, NodeId, SlotId, TaskAccumulators,
-    TaskManagerId, Timestamp, Usage,
+    TaskManagerId, Timestamp, Usage, VertexId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -56,6 +56,24 @@ pub struct TaskManagerHeartbeat {
     pub stats: Vec<(AttemptId, TaskStats)>,
     /// Metrics of the process, by their names in the REST API. Ratios, whose names end in `Load`, are in millionths.
     pub metrics: BTreeMap<String, u64>,
+    /// New log entries, grouped by job. A new leader also gets the recent ones again.
+    #[serde(default)]
+    pub logs: Vec<LogEntry>,
+}
+
+/// How much of the end of a job's log the cluster keeps, in bytes of text.
+pub const KEPT_LOG_BYTES_MAX: usize = 64 * 1024;
+
+/// An entry in a subtask's log. The leader also stores these.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct LogEntry {
+    pub job: JobId,
+    pub vertex: VertexId,
+    pub subtask: u32,
+    /// Counts the entries of a TaskManager. It orders those of one millisecond, and tells equal lines apart.
+    pub number: u64,
+    /// As in the log file: it begins with the time, and ends with a newline.
+    pub text: String,
 }
 
 /// Counters of a subtask; all of them only grow.

@@ -36,8 +36,8 @@ pub use failed_records::{
 };
 pub use files::{SHARED_FOLDER, file_prefix, writer_of};
 pub use job_manager::{
-    CollectedRows, Draining, Lookahead, OperatorNotes, ReadReport, SplitId, SplitRequest, TaskManagerHeartbeat,
-    TaskManagerRegistration, TaskReport, TaskStats, ToJobManager,
+    CollectedRows, Draining, KEPT_LOG_BYTES_MAX, LogEntry, Lookahead, OperatorNotes, ReadReport, SplitId, SplitRequest,
+    TaskManagerHeartbeat, TaskManagerRegistration, TaskReport, TaskStats, ToJobManager,
 };
 pub use leader_calls::{CallError, LeaderAnswer, LeaderCall, LeaderRequest, StagedPart, StreamRecords, StreamWriter};
 pub use peek::{PEEK_RECORD_BYTES_MAX, PEEK_RECORDS_MAX, PEEK_WAIT_MS_MAX, PeekRequest, PeekedRecord};

@@ -16,6 +16,7 @@ pub(crate) mod flows;
 mod inspecting;
 pub(crate) mod jobs;
 mod leftovers;
+mod logs;
 pub(crate) mod peeks;
 mod replacing;
 pub(crate) mod rescaling;

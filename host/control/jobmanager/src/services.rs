@@ -9,6 +9,7 @@
 //! Invariant: no service holds [`Services`]. It uses only the services and parts that are passed to it here.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use millrace_types::LeaderEpoch;
 use tokio::task::JoinHandle;
@@ -31,6 +32,9 @@ use crate::tenancy::quotas::Quotas;
 use crate::tenancy::request_rates::RequestRates;
 use crate::tenancy::secrets::Secrets;
 use crate::tenancy::tenants::Tenants;
+
+/// How long a stopping process waits for its last writes.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The services of one tenure. [`crate::Scoped`] and [`Dispatcher::as_tenant`] restrict them to a tenant.
 pub struct Services {
@@ -92,6 +96,7 @@ impl Services {
                 streams: streams.clone(),
                 files: files.clone(),
                 meters: meters.clone(),
+                logs: jobs.monitoring.logs.clone(),
                 request_rates: RequestRates::default(),
                 purging: tokio::sync::Mutex::default(),
             }),
@@ -132,6 +137,15 @@ impl Services {
     /// Returns the epoch of this leader.
     pub fn epoch(&self) -> LeaderEpoch {
         self.jobs.records.epoch
+    }
+
+    /// Stores the usage and the logs that are only in memory. Call this before the process stops.
+    pub async fn flush(&self) {
+        let monitoring = &self.jobs.monitoring;
+        let writes = futures::future::join(monitoring.meters.write(), monitoring.logs.flush());
+        if tokio::time::timeout(FLUSH_TIMEOUT, writes).await.is_err() {
+            tracing::warn!("the latest usage and logs of tenants could not be stored");
+        }
     }
 
     /// Returns the group of JobManagers.

@@ -10,6 +10,7 @@ use millrace_types::{Grants, Quota, Role, StreamName, TenantId, Timestamp, Token
 use serde::{Deserialize, Serialize};
 
 use crate::alert::{Alert, Webhook};
+use crate::failures::FailureRecord;
 use crate::stream::StreamRecord;
 use crate::suspensions::Suspensions;
 use crate::usage::TenantUsage;
@@ -34,6 +35,9 @@ pub struct TenantRecord {
     pub suspensions: Suspensions,
     #[serde(default, with = "millrace_types::named::only")]
     pub catalog: CatalogRecord,
+    /// The newest first.
+    #[serde(default, with = "millrace_types::named::only")]
+    pub failures: Vec<Arc<FailureRecord>>,
 }
 
 /// A tenant's catalog of SQL. This crate does not read it.

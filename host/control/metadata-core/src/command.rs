@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::{CatalogRecord, SealedSecret, TokenRecord};
 use crate::alert::{Alert, Delivery, Webhook};
+use crate::failures::FailureRecord;
 use crate::legacy::{GrantsV8, TokenV7, UsageV8};
 use crate::record::{BundleRecord, CheckpointPointer, JobCode, JobRecord, JobRetention, JobSubmission};
 use crate::stream::{StreamPosition, StreamRecord};
@@ -327,6 +328,8 @@ pub enum TenantChange {
     },
     /// Is refused unless its revision is the next one. Only from `ProtocolVersion::TABLES` on.
     SetCatalog(CatalogRecord),
+    /// Only from `ProtocolVersion::HOSTING` on.
+    AddFailures(Vec<Arc<FailureRecord>>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

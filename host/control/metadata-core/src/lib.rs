@@ -22,6 +22,7 @@ mod apply;
 mod blobs;
 mod check;
 mod command;
+mod failures;
 pub mod legacy;
 pub mod limits;
 mod record;
@@ -38,6 +39,7 @@ pub use access::{
 };
 pub use alert::{Alert, AlertKind, Delivery, Webhook};
 pub use command::{Applied, CatchUp, Command, Response, TenantChange, UploadId};
+pub use failures::{FailureRecord, add_failures};
 pub use record::{BundleRecord, CheckpointPointer, JobCode, JobRecord, JobRetention, JobSubmission};
 pub use rejection::Rejection;
 pub use state::MetadataState;

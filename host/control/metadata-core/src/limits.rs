@@ -38,6 +38,10 @@ pub const ALERTS_MAX: usize = 1_000;
 /// Longest message or error of an alert, in bytes. Longer ones are cut.
 pub const ALERT_TEXT_BYTES_MAX: usize = 2_048;
 
+/// Number of recent failures that are kept for a tenant, and for its jobs of one name.
+pub const FAILURES_PER_TENANT_MAX: usize = 50;
+pub const FAILURES_PER_NAME_MAX: usize = 10;
+
 /// Longest URL of a webhook, in bytes.
 pub const URL_BYTES_MAX: u64 = 4_096;
 

@@ -214,11 +214,11 @@ impl Core {
         std::future::pending().await
     }
 
-    /// Persists the tenants' usage and hands over if this process is the leader. Then shuts down.
+    /// Persists the tenants' usage and logs, and hands over if this process is the leader. Then shuts down.
     pub(crate) async fn finish(self) {
         let lead = self.job_manager.lead().borrow().clone();
         if let Lead::Here(services) = lead {
-            services.accounting.write_usage().await;
+            Box::pin(services.flush()).await;
         }
         self.metadata.hand_over().await;
         self.close();

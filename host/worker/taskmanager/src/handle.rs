@@ -54,6 +54,11 @@ impl TaskManagerHandle {
         self.0.gauges.logs.read(wanted).await
     }
 
+    /// Sends the recent log entries again, since the previous leader may not have stored them.
+    pub(crate) fn resend_logs(&self) {
+        self.0.gauges.logs.recent().resend();
+    }
+
     /// Returns the newest lines of a log.
     ///
     /// # Errors

@@ -9,10 +9,11 @@
 
 mod files;
 mod reader;
+mod recent;
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use millrace_protocol::LogRequest;
 use millrace_types::{JobId, TenantId, Timestamp, VertexId};
@@ -20,6 +21,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::error::TaskManagerError;
 use files::LogFiles;
+use recent::RecentLogs;
 
 /// Maximum size of one file of a subtask's log, in bytes. A full file is rotated, and one rotated file is kept.
 pub const LOG_FILE_BYTES_MAX: u64 = 8 * 1024 * 1024;
@@ -82,6 +84,7 @@ pub(crate) struct TaskLogs {
     orders: mpsc::Sender<Order>,
     root: Arc<PathBuf>,
     dropped: Arc<AtomicU64>,
+    recent: Arc<Mutex<RecentLogs>>,
 }
 
 impl TaskLogs {
@@ -95,7 +98,11 @@ impl TaskLogs {
             .name("millrace-task-log".to_owned())
             .spawn(move || write_out(receiver, files))
             .map_err(TaskManagerError::Thread)?;
-        Ok(Self { orders, root: Arc::new(root), dropped: Arc::default() })
+        Ok(Self { orders, root: Arc::new(root), dropped: Arc::default(), recent: Arc::default() })
+    }
+
+    pub(crate) fn recent(&self) -> MutexGuard<'_, RecentLogs> {
+        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Opens the log of a task that starts.
@@ -156,7 +163,9 @@ impl TaskLog {
         // A tab marks continuation lines, so that readers can tell them from new entries.
         let text = text.trim_end_matches(['\r', '\n']).replace('\n', "\n\t");
         let line = format!("{} {} {operator} {}: {text}\n", now.rfc3339(), level.as_str(), self.suffix);
-        if self.logs.orders.try_send(Order::Line(Arc::clone(&self.key), line)).is_err() {
+        if self.logs.orders.try_send(Order::Line(Arc::clone(&self.key), line.clone())).is_ok() {
+            self.logs.recent().add(self.key.job, self.key.vertex, self.key.subtask, line);
+        } else {
             self.dropped.fetch_add(counted.max(1), Ordering::Relaxed);
             self.logs.dropped.fetch_add(u64::from(counted == 0), Ordering::Relaxed);
         }

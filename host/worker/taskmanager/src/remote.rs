@@ -112,6 +112,7 @@ impl Life {
             }
             self.newest = epoch;
             self.components.follow(connection.client.components());
+            self.handle.resend_logs();
             self.drain.set_has_leader(true);
             let lost = self.exchange_messages(&mut connection, leaders).await;
             self.drain.set_has_leader(false);

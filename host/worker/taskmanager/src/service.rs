@@ -7,13 +7,13 @@ use std::time::Duration;
 use millrace_network::{BufferBudget, Exchange};
 use millrace_os::memory;
 use millrace_protocol::{
-    Draining, SlotRequest, TaskDeployment, TaskManagerHeartbeat, TaskManagerRegistration, TaskReport, TaskStats,
-    ToJobManager, ToTaskManager,
+    Draining, LogEntry, SlotRequest, TaskDeployment, TaskManagerHeartbeat, TaskManagerRegistration, TaskReport,
+    TaskStats, ToJobManager, ToTaskManager,
 };
 use millrace_sandbox::{ProcessLoad, Sandbox};
 use millrace_state::{DiskOptions, StateLimits};
 use millrace_task_core::{EpochFence, SlotTable, StaleCounts, StaleReason, TimerLimits};
-use millrace_types::{AllocationId, ExecutionState, Failure, FailureKind, LeaderEpoch};
+use millrace_types::{AllocationId, AttemptId, ExecutionState, Failure, FailureKind, LeaderEpoch};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior};
 
@@ -216,27 +216,30 @@ impl TaskManager {
         if !self.outbox.is_empty() {
             return;
         }
-        let (memory_bytes, memory_free_bytes) = self.memory_bytes;
-        let allocated = self.slots.granted().map(|(slot, grant)| (slot, grant.allocation, grant.job)).collect();
         // The JobManager keeps the tasks' totals from heartbeats, and requests current numbers when a user looks at
         // them.
         let report_is_due = self.usage.is_due();
         let stats = if report_is_due { self.tasks.stats() } else { Vec::new() };
-        let id = self.options.id.clone();
-        let heartbeat = TaskManagerHeartbeat {
-            id,
-            memory_free_bytes,
-            allocated,
-            stats,
-            metrics: self.gauges.metrics(memory_bytes),
-        };
-        self.outbox.push_back(ToJobManager::Heartbeat(heartbeat));
+        let logs = self.gauges.logs.recent().take_unsent(Instant::now().into_std());
+        self.send_heartbeat(stats, logs);
         if report_is_due {
             self.memory_bytes = memory::machine_bytes();
             self.charge_slots();
             self.tasks.take_usage().for_each(|(job, used)| self.usage.add(job, used));
             self.outbox.extend(self.usage.report());
         }
+    }
+
+    fn send_heartbeat(&mut self, stats: Vec<(AttemptId, TaskStats)>, logs: Vec<LogEntry>) {
+        let (memory_bytes, memory_free_bytes) = self.memory_bytes;
+        self.outbox.push_back(ToJobManager::Heartbeat(TaskManagerHeartbeat {
+            id: self.options.id.clone(),
+            memory_free_bytes,
+            allocated: self.slots.granted().map(|(slot, grant)| (slot, grant.allocation, grant.job)).collect(),
+            stats,
+            metrics: self.gauges.metrics(memory_bytes),
+            logs,
+        }));
     }
 
     fn charge_slots(&mut self) {
@@ -349,6 +352,13 @@ impl TaskManager {
     fn task_ended(&mut self, ended: EndedTask) {
         let EndedTask { end, allocation, stats, accumulators, used } = ended;
         self.usage.add(end.attempt.job, used);
+
+        // Once its tasks have ended, this TaskManager may be stopped before its next regular heartbeat.
+        let logs = self.gauges.logs.recent().take_unsent_of(end.attempt.job, Instant::now().into_std());
+        if !logs.is_empty() {
+            self.send_heartbeat(Vec::new(), logs);
+        }
+
         let report = task_report(end.attempt, end.state, end.failure, stats);
         let report = TaskReport {
             accumulators,

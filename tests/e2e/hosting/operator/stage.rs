@@ -290,11 +290,11 @@ impl Stage {
     }
 }
 
-/// Adds up a folder in whole blocks. It leaves out the cluster's own small notes on streams, upgrades and ended jobs.
+/// Adds up a folder in whole blocks. It leaves out logs, and the cluster's notes on streams, upgrades and ended jobs.
 fn on_disk(folder: &Path, counts_folders: bool) -> u64 {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let size = |entry: std::fs::DirEntry| match entry.metadata() {
-        _ if ["created", "kept", "upgrades.internal"].contains(&&*entry.file_name().to_string_lossy()) => 0,
+        _ if ["created", "kept", "logs", "upgrades.internal"].contains(&&*entry.file_name().to_string_lossy()) => 0,
         Ok(found) if found.is_dir() => {
             u64::from(counts_folders) * stored_bytes(0) + on_disk(&entry.path(), counts_folders)
         }

@@ -7,6 +7,7 @@ use millrace_types::{Failure, FailureKind, JobId};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
+use crate::monitoring::failures::ENDED_ON_REQUEST;
 
 /// How long a client waits for the job to end.
 const END_TIMEOUT: Duration = Duration::from_secs(20);
@@ -35,7 +36,7 @@ impl TenantDispatcher {
         self.job(job)?;
         let asking = async {
             loop {
-                self.ask_to_abandon(job, "the job was ended on request, and has kept its checkpoints").await;
+                self.ask_to_abandon(job, ENDED_ON_REQUEST).await;
                 if let Ok(ended) = tokio::time::timeout(ASK_INTERVAL, self.wait_until_ended(job)).await {
                     return ended;
                 }

@@ -1,4 +1,4 @@
-//! The Dispatcher's jobs: run, list, details, cancel, results, logs.
+//! The Dispatcher's jobs: run, list, details, cancel, results.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,9 +10,8 @@ use millrace_graph::StreamGraph;
 use millrace_job_core::{CompletedCheckpoint, Input, JobView, fit_graph};
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord, JobSubmission, Rejection};
-use millrace_protocol::LogRequest;
 use millrace_storage::{Manifest, StorageLocation};
-use millrace_types::{BundleId, Failure, JobEnvironment, JobId, JobStatus, StateBackendKind, TaskManagerId, VertexId};
+use millrace_types::{BundleId, Failure, JobEnvironment, JobId, JobStatus, StateBackendKind, TaskManagerId};
 use tokio::time::Instant;
 
 use crate::checkpoints::shared_folder;
@@ -38,9 +37,6 @@ const ARGS_BYTES_MAX: usize = 256 * 1024;
 
 /// Maximum wait of a request for results.
 const RESULTS_WAIT_MS_MAX: u64 = 30_000;
-
-/// Maximum bytes of a job's log read from each TaskManager.
-const LOG_BYTES_MAX: u64 = 1024 * 1024;
 
 /// A request to run a bundle.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -371,26 +367,6 @@ impl TenantDispatcher {
         })?;
         entry.master.deliver(MasterInput::ResultsFetched).await;
         Ok(found)
-    }
-
-    /// Returns the newest log lines of a job's tasks, grouped by TaskManager: of all tasks, of one vertex, or of one
-    /// subtask.
-    pub async fn task_log(
-        &self,
-        job: JobId,
-        vertex: Option<VertexId>,
-        subtask: Option<u32>,
-    ) -> Result<String, DispatcherError> {
-        self.job(job)?;
-        let wanted = LogRequest { tenant: self.tenant.clone(), job, vertex, subtask, bytes_max: LOG_BYTES_MAX };
-        let mut log = String::new();
-        for gateway in self.services.gateways.all() {
-            match gateway.task_log(&wanted).await {
-                Ok(found) => log.push_str(&found),
-                Err(error) => tracing::warn!(%error, "logs could not be fetched"),
-            }
-        }
-        Ok(log)
     }
 
     /// Returns the backend of a job's keyed state.

@@ -12,6 +12,7 @@ use crate::job::unready_jobs::UnreadyJobs;
 use crate::job_master::launcher::Launcher;
 use crate::leadership::control_server::ControlServerSlot;
 use crate::monitoring::flame_graphs::FlameGraphs;
+use crate::monitoring::job_logs::JobLogs;
 use crate::monitoring::metering::Meters;
 use crate::monitoring::stats::StatsStore;
 use crate::options::JobManagerOptions;
@@ -55,11 +56,12 @@ millrace_types::prove_once!(JobServices {
     monitoring, calls, quotas, catalogs, runtime
 }: Send + Sync);
 
-/// The sources of metrics, flame graphs and usage.
+/// The sources of metrics, flame graphs, logs and usage.
 pub(crate) struct Monitoring {
     pub(crate) stats: StatsStore,
     pub(crate) flame_graphs: FlameGraphs,
     pub(crate) meters: Meters,
+    pub(crate) logs: Arc<JobLogs>,
     pub(crate) load: ProcessLoad,
     pub(crate) control_server: ControlServerSlot,
 }

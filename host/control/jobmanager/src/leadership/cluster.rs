@@ -119,7 +119,9 @@ impl JobManager {
                     Ok(Lead::Here(services)) => services.jobs.clone(),
                     _ => return,
                 };
-                router::route(message, &services.resources, &services.registry, &services.monitoring.meters).await;
+                let monitoring = &services.monitoring;
+                router::route(message, &services.resources, &services.registry, &monitoring.meters, &monitoring.logs)
+                    .await;
             }
         });
         inbox

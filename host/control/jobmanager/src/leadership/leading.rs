@@ -33,7 +33,9 @@ use crate::job_master::splits::SplitLister;
 use crate::leadership::lead::{Lead, Member};
 use crate::leadership::recovery::{self, Resumer};
 use crate::leadership::{ledger, token_rule};
+use crate::monitoring::failures;
 use crate::monitoring::flame_graphs::FlameGraphs;
+use crate::monitoring::job_logs::JobLogs;
 use crate::monitoring::metering::Meters;
 use crate::monitoring::stats::StatsStore;
 use crate::monitoring::traces::Traces;
@@ -192,6 +194,7 @@ async fn services(
         stats: StatsStore::new(gateways.clone()),
         flame_graphs: FlameGraphs::default(),
         meters: meters.clone(),
+        logs: Arc::new(JobLogs::new(options.clone(), records.clone())),
         load: ProcessLoad::default(),
         control_server: control_server.clone(),
     };
@@ -227,6 +230,8 @@ async fn services(
     resources.reserve_for_recovery(&records.state()).await;
     recovery::resume_jobs(resumer, unready.clone()).await;
     tokio::spawn(meters.run());
+    tokio::spawn(monitoring.logs.clone().run());
+    tokio::spawn(failures::record(records.clone(), registry.clone()));
     recovery::clean_up(options.clone(), records.clone(), bundles.clone());
 
     let quotas = Quotas::new(options.clone(), records.clone(), registry.clone(), resources.clone(), files.clone());

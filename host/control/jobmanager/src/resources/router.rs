@@ -9,12 +9,19 @@ use millrace_types::AttemptId;
 
 use crate::job::registry::JobRegistry;
 use crate::job_master::inbox::MasterInput;
+use crate::monitoring::job_logs::JobLogs;
 use crate::monitoring::metering::Meters;
 use crate::resources::resource_manager::ResourceManager;
 
 /// Delivers a message to its receiver. The messages of one TaskManager are routed one after the other, so that they
 /// stay in order.
-pub(crate) async fn route(message: ToJobManager, resources: &ResourceManager, jobs: &JobRegistry, meters: &Meters) {
+pub(crate) async fn route(
+    message: ToJobManager,
+    resources: &ResourceManager,
+    jobs: &JobRegistry,
+    meters: &Meters,
+    logs: &JobLogs,
+) {
     match message {
         ToJobManager::Register(registration) => resources.send(ResourceInput::Registered(registration)).await,
         ToJobManager::Present(presence) => {
@@ -29,7 +36,8 @@ pub(crate) async fn route(message: ToJobManager, resources: &ResourceManager, jo
                 resources.send(ResourceInput::SlotsReleased { slots }).await;
             }
         }
-        ToJobManager::Heartbeat(heartbeat) => {
+        ToJobManager::Heartbeat(mut heartbeat) => {
+            logs.add(&std::mem::take(&mut heartbeat.logs));
             deliver_stats(&heartbeat, jobs).await;
             resources.send(ResourceInput::Heartbeat(heartbeat)).await;
         }

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 
 use crate::job::registry::JobRegistry;
 use crate::leadership::lead::Lead;
+use crate::monitoring::job_logs::JobLogs;
 use crate::monitoring::metering::Meters;
 use crate::planning::bundle_store::BundleStore;
 use crate::records::Records;
@@ -39,6 +40,7 @@ impl ControlHandler for ControlEndpoint {
                     resources: services.resources.clone(),
                     registry: services.registry.clone(),
                     meters: services.monitoring.meters.clone(),
+                    logs: services.monitoring.logs.clone(),
                     calls: services.calls.clone(),
                 }))
             }
@@ -56,6 +58,7 @@ struct Handler {
     resources: ResourceManager,
     registry: JobRegistry,
     meters: Meters,
+    logs: Arc<JobLogs>,
     calls: Calls,
 }
 
@@ -85,12 +88,13 @@ impl LeaderHandler for Handler {
     }
 
     async fn received(&self, _id: &TaskManagerId, message: ToJobManager) {
-        router::route(message, &self.resources, &self.registry, &self.meters).await;
+        router::route(message, &self.resources, &self.registry, &self.meters, &self.logs).await;
     }
 
     async fn disconnected(&self, id: &TaskManagerId, reason: &str) {
         tracing::warn!(task_manager = %id, reason, "a TaskManager's connection has ended");
         self.gateways.remove(id);
+        self.logs.hurry();
         let lost = ResourceInput::TaskManagerLost { task_manager: id.clone(), reason: reason.to_owned() };
         self.resources.send(lost).await;
     }

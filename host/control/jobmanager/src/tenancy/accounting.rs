@@ -20,9 +20,6 @@ use crate::streams::Streams;
 use crate::tenancy::file_meter::FileMeter;
 use crate::tenancy::quotas::{Quotas, TenantQuotas};
 
-/// How long a stopping process waits for the last write.
-const LAST_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
-
 /// How often storage is charged.
 const BILLING_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -76,13 +73,6 @@ impl Accounting {
             ..Usage::default()
         };
         self.meters.add_to_tenant(tenant, used);
-    }
-
-    /// Writes the usage that is not written yet. Call this before the process stops.
-    pub async fn write_usage(&self) {
-        if tokio::time::timeout(LAST_WRITE_TIMEOUT, self.meters.write()).await.is_err() {
-            tracing::warn!("the latest tenant usage could not be stored");
-        }
     }
 }
 

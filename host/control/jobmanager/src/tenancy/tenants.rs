@@ -16,6 +16,7 @@ use crate::checkpoints::checkpoint_folders::of_tenant;
 use crate::clock;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::{DispatcherError, blocking};
+use crate::monitoring::job_logs::JobLogs;
 use crate::monitoring::metering::Meters;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
@@ -46,6 +47,7 @@ pub struct Tenants {
     pub(crate) tables: Arc<Tables>,
     pub(crate) files: FileMeter,
     pub(crate) meters: Meters,
+    pub(crate) logs: Arc<JobLogs>,
     pub(crate) request_rates: RequestRates,
     /// Held while a removed tenant's data is deleted.
     pub(crate) purging: tokio::sync::Mutex<()>,
@@ -236,6 +238,9 @@ impl Tenants {
         self.files.forget(&tenant);
         self.request_rates.forget(&tenant);
         self.meters.set_stored(&tenant, None);
+        if let Err(error) = self.logs.delete(&tenant).await {
+            tracing::warn!(%tenant, %error, "a removed tenant's logs could not be deleted: purge the tenant");
+        }
         if matches!(has_data(&self.options, &tenant).await, Ok(false)) {
             self.records.write(Command::TenantPurged { tenant }).await?;
         }

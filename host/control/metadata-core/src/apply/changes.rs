@@ -7,6 +7,7 @@ use millrace_types::{Grants, Quota, StreamId, TenantId, Timestamp};
 use crate::access::TenantRecord;
 use crate::alert::{Alert, AlertKind, Delivery};
 use crate::command::{Applied, TenantChange};
+use crate::failures::add_failures;
 use crate::limits::{
     ALERT_TEXT_BYTES_MAX, ALERTS_KEPT, ALERTS_MAX, CATALOG_BYTES_MAX, GRANTS_MAX, NAME_BYTES_MAX,
     SEALED_SECRET_BYTES_MAX, SECRETS_MAX, STREAMS_MAX, URL_BYTES_MAX,
@@ -129,6 +130,7 @@ impl TenantRecord {
                 }
                 self.catalog = catalog;
             }
+            TenantChange::AddFailures(failures) => add_failures(&mut self.failures, failures),
             TenantChange::RaiseAlert(alert) => self.raise(alert),
             TenantChange::SetDelivery { alert, delivery, error } => {
                 if let Some(known) = self.alerts.iter_mut().find(|known| known.id == alert).map(Arc::make_mut) {

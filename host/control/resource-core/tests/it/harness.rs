@@ -75,6 +75,7 @@ impl Harness {
             memory_free_bytes: 9,
             allocated,
             stats: vec![],
+            logs: Vec::new(),
             metrics: [("tasks".to_owned(), 3)].into(),
         }))
     }

@@ -171,8 +171,14 @@ impl World {
         let slot = |index| SlotId { task_manager: tm(&machine.id), index };
         let allocated = machine.granted.iter().map(|(index, (id, owner))| (slot(*index), *id, *owner)).collect();
         let id = tm(&machine.id);
-        let heartbeat =
-            TaskManagerHeartbeat { id, memory_free_bytes: 0, allocated, stats: Vec::new(), metrics: BTreeMap::new() };
+        let heartbeat = TaskManagerHeartbeat {
+            id,
+            memory_free_bytes: 0,
+            allocated,
+            stats: Vec::new(),
+            logs: Vec::new(),
+            metrics: BTreeMap::new(),
+        };
         machine.outgoing.push_back(Input::Heartbeat(heartbeat));
     }
 

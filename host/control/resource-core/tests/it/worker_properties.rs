@@ -275,6 +275,7 @@ impl World {
                 memory_free_bytes: 0,
                 allocated,
                 stats: Vec::new(),
+                logs: Vec::new(),
                 metrics: BTreeMap::new(),
             }));
         }
