@@ -161,7 +161,7 @@ impl Oidc {
                 let name = only.unwrap_or(stated).as_str().ok_or_else(|| {
                     unauthorized(&format!("its claim \"{}\" must contain exactly one name", self.options.tenant_claim))
                 })?;
-                let known = TenantId::new(name).ok().filter(|id| tenants.all().contains_key(id));
+                let known = TenantId::new(name).ok().filter(|id| tenants.get(id).is_some());
                 known.ok_or_else(|| unauthorized(&format!("there is no tenant \"{name}\"")))?
             }
             // An admin may act for any tenant.

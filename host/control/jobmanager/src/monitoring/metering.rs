@@ -66,17 +66,21 @@ impl Meters {
         }
     }
 
-    /// Returns `None` until this leader has measured the tenant.
-    pub(crate) fn stored(&self, tenant: &TenantId) -> Option<Stored> {
-        self.stored.lock().unwrap_or_else(PoisonError::into_inner).get(tenant).copied()
+    pub(crate) fn stored(&self, tenant: &TenantId) -> Stored {
+        self.stored.lock().unwrap_or_else(PoisonError::into_inner).get(tenant).copied().unwrap_or_default()
+    }
+
+    /// Returns the tenants that store anything.
+    pub(crate) fn stored_by_tenant(&self) -> BTreeMap<TenantId, Stored> {
+        self.stored.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Notes a measurement; `None` forgets a tenant that was removed.
     pub(crate) fn set_stored(&self, tenant: &TenantId, stored: Option<Stored>) {
         let mut known = self.stored.lock().unwrap_or_else(PoisonError::into_inner);
         match stored {
-            Some(stored) => known.insert(tenant.clone(), stored),
-            None => known.remove(tenant),
+            Some(stored) if stored.file_bytes > 0 || stored.savepoint_bytes > 0 => known.insert(tenant.clone(), stored),
+            _ => known.remove(tenant),
         };
     }
 

@@ -1,13 +1,13 @@
 //! The resource usage of tenants.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_job_core::JobView;
 use millrace_metadata_core::TenantUsage;
 use millrace_protocol::TaskGauge;
-use millrace_types::{Quota, TenantId, Usage};
+use millrace_types::{Quota, Usage};
 use tokio::time::Instant;
 
 use crate::dispatcher::Dispatcher;
@@ -39,40 +39,24 @@ pub type TenantAccounting = Scoped<Accounting>;
 impl Accounting {
     /// Charges tenants for what they store, until the tenure ends.
     pub(crate) async fn bill_storage(self: Arc<Self>) {
-        let tenure_began = Instant::now();
-        let mut billed_until = tenure_began;
-        // Measuring many tenants takes a new leader minutes. Each then pays for the time since the tenure began.
-        let mut unmeasured: BTreeSet<TenantId> = self.records.tenants().into_keys().collect();
-        let default_tenant = TenantId::default_tenant();
-
+        let meters = &self.meters;
         loop {
+            let began = Instant::now();
             tokio::time::sleep(BILLING_INTERVAL).await;
-            let now = Instant::now();
-            let state = self.records.state();
-            unmeasured.retain(|tenant| state.knows_tenant(tenant));
+            let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
 
-            let added = state.added_tenants().map(|(tenant, _)| tenant).filter(|tenant| **tenant != default_tenant);
-            for tenant in added.chain([&default_tenant]) {
-                let stored = self.meters.stored(tenant);
-                if stored.is_none() && unmeasured.contains(tenant) {
-                    continue;
-                }
-                let since = if unmeasured.remove(tenant) { tenure_began } else { billed_until };
-                self.charge_storage(tenant, stored.unwrap_or_default(), now - since);
+            for (tenant, stored) in meters.stored_by_tenant() {
+                let used = Usage {
+                    file_kib_ms: Usage::kib_ms(stored.file_bytes, ms),
+                    savepoint_kib_ms: Usage::kib_ms(stored.savepoint_bytes, ms),
+                    ..Usage::default()
+                };
+                meters.add_to_tenant(&tenant, used);
             }
-            billed_until = now;
+            for (tenant, bytes) in self.streams.bytes_by_tenant() {
+                meters.add_to_tenant(&tenant, Usage { stream_kib_ms: Usage::kib_ms(bytes, ms), ..Usage::default() });
+            }
         }
-    }
-
-    fn charge_storage(&self, tenant: &TenantId, stored: Stored, period: Duration) {
-        let ms = u64::try_from(period.as_millis()).unwrap_or(u64::MAX);
-        let used = Usage {
-            file_kib_ms: Usage::kib_ms(stored.file_bytes, ms),
-            savepoint_kib_ms: Usage::kib_ms(stored.savepoint_bytes, ms),
-            stream_kib_ms: Usage::kib_ms(self.streams.bytes(tenant), ms),
-            ..Usage::default()
-        };
-        self.meters.add_to_tenant(tenant, used);
     }
 }
 
@@ -134,7 +118,7 @@ impl TenantAccounting {
         let highest = |place: usize| by_task_manager.values().map(|used| used[place]).max().unwrap_or(0);
         let widest = views.iter().flat_map(|view| &view.graph.vertices).map(|vertex| vertex.parallelism).max();
         let bundles = dispatcher.bundles();
-        let stored = service.meters.stored(&self.tenant).unwrap_or_default();
+        let stored = service.meters.stored(&self.tenant);
         BTreeMap::from([
             (Quota::Jobs, views.len() as u64),
             (Quota::Parallelism, widest.map_or(0, u64::from)),

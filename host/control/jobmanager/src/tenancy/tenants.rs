@@ -215,7 +215,7 @@ impl Tenants {
     fn is_removable(&self, tenant: &TenantId) -> bool {
         let state = self.records.state();
         *tenant != TenantId::default_tenant()
-            && state.unfinished_jobs().all(|(owner, _)| owner != tenant)
+            && state.jobs(tenant).all(|job| job.status.is_terminal())
             && state.bundles(tenant).all(|bundle| TenantDispatcher::is_sql_bundle(bundle))
     }
 
