@@ -24,6 +24,7 @@ mod error;
 #[doc(hidden)]
 pub mod fuzzing;
 mod housekeeping;
+mod in_memory;
 mod inspection;
 mod job;
 mod job_master;

@@ -11,7 +11,6 @@
 
 mod accepted;
 mod findings;
-mod host;
 mod operator;
 mod runs;
 mod stages;
@@ -30,7 +29,7 @@ use tokio::time::Instant;
 use crate::clock;
 use crate::planning::bundle_store::BundleStore;
 use accepted::accepted_records;
-use findings::Finding;
+use findings::{Cause, Finding};
 use operator::Comparison;
 use runs::{Version, first_error};
 use stages::{Topology, one_by_one};
@@ -102,7 +101,7 @@ impl Trial {
         let mut records = old_topology.source_records(samples);
         let mut old_replays = old.replay(&old_topology, &records).await;
         let may_be_bad_record = first_error(&old_replays)
-            .is_some_and(|error| is_program || (error.is_of_code && running.settings.failed_records.skips));
+            .is_some_and(|error| is_program || (error.cause == Cause::Code && running.settings.failed_records.skips));
         if may_be_bad_record && !old.lacks_secrets() {
             let accepted = Box::pin(accepted_records(old, &old_topology, &records, search_deadline)).await;
             if !accepted.is_empty() {
@@ -113,13 +112,13 @@ impl Trial {
 
         let mut new_replays = new.replay(&new_topology, &records).await;
         // A task would continue with smaller batches if only those succeed.
-        if is_program && first_error(&new_replays).is_some_and(|error| error.is_of_code) {
+        if is_program && first_error(&new_replays).is_some_and(|error| error.cause == Cause::Code) {
             new_replays = new.replay(&new_topology, &one_by_one(records)).await;
         }
 
         let mut unverified = Vec::new();
         let mut new_errors = new_replays.values().filter_map(|replay| replay.run.error.as_ref());
-        if is_program && let Some(error) = new_errors.find(|error| error.is_of_code) {
+        if is_program && let Some(error) = new_errors.find(|error| error.cause == Cause::Code) {
             let has_old_passed = first_error(&old_replays).is_none();
             if has_old_passed && !self.allows_mismatch {
                 return Err(broken_program(&error.message));

@@ -1,11 +1,10 @@
 //! Runs a source or a sink in an instance of its own. `sdk/wit/connector` describes each call.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
-use millrace_types::{Digest, NodeId, SandboxLimits, TimerClock};
+use millrace_types::{Digest, SandboxLimits};
 
 use crate::bindings::connectors::exports::millrace::connector::connector as wit;
 pub use crate::bindings::connectors::exports::millrace::connector::connector::{
@@ -14,12 +13,11 @@ pub use crate::bindings::connectors::exports::millrace::connector::connector::{
 use crate::builder::{self, BuildInput};
 use crate::component::CompiledComponent;
 use crate::connector_host::ConnectorHost;
-use crate::environment::GuestEnvironment;
 use crate::error::{GuestError, GuestErrorKind};
 use crate::guest::Guest;
-use crate::host::{HostError, LogLevel, LogSource, OperatorHost};
 use crate::instance::{PollStatus, Polled};
 use crate::shared::Shared;
+use crate::stateless_host::StatelessHost;
 
 /// The connector to run in an instance, and its settings.
 #[derive(Debug, Clone)]
@@ -57,7 +55,7 @@ impl ConnectorInstance {
         spec: &ConnectorSpec,
         host: Arc<dyn ConnectorHost>,
     ) -> Result<Self, GuestError> {
-        let task = Box::new(WithoutOperators(Arc::clone(&host)));
+        let task = Box::new(StatelessHost::of_connector(Arc::clone(&host)));
         let (mut guest, instance) = Guest::instantiate(sandbox, component, &spec.limits, Some(task)).await?;
         let input = BuildInput { args: &spec.args, parallelism: spec.default_parallelism };
         builder::build_again(&mut guest, &instance, component, input, spec.graph_digest, &sandbox.options.builder)
@@ -128,51 +126,5 @@ impl ConnectorInstance {
     /// Returns the processor time used by the guest and the functions that it called.
     pub fn cpu_time(&self) -> Duration {
         self.guest.store.data().meter.total()
-    }
-}
-
-/// The interface `host` for a connector: a clock and a log.
-struct WithoutOperators(Arc<dyn ConnectorHost>);
-
-fn refused<T>() -> Result<T, HostError> {
-    Err(HostError::Contract("a connector cannot use operator outputs, state or timers".to_owned()))
-}
-
-#[async_trait]
-impl OperatorHost for WithoutOperators {
-    fn environment(&self) -> Arc<GuestEnvironment> {
-        self.0.environment()
-    }
-
-    async fn emit(&mut self, _: NodeId, _: u32, _: Bytes) -> Result<(), HostError> {
-        refused()
-    }
-
-    fn emit_watermark(&mut self, _: NodeId, _: i64) -> Result<(), HostError> {
-        refused()
-    }
-
-    async fn get(&mut self, _: u32, _: Bytes) -> Result<Vec<u8>, HostError> {
-        refused()
-    }
-
-    async fn scan(&mut self, _: u32, _: &[u8], _: Option<&[u8]>, _: u32) -> Result<Vec<u8>, HostError> {
-        refused()
-    }
-
-    async fn put(&mut self, _: u32, _: Bytes) -> Result<(), HostError> {
-        refused()
-    }
-
-    async fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
-        refused()
-    }
-
-    fn now_ms(&mut self) -> i64 {
-        SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| i64::try_from(time.as_millis()).unwrap_or(i64::MAX))
-    }
-
-    fn log(&mut self, level: LogLevel, line: &str, _: LogSource) {
-        self.0.log(level, line);
     }
 }

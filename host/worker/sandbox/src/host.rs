@@ -9,6 +9,9 @@ use millrace_types::{Accumulated, NodeId, TimerClock};
 
 use crate::environment::GuestEnvironment;
 
+/// The port on which a guest reports rows that it cannot decode.
+pub const REJECTED_PORT: u32 = u32::MAX;
+
 /// Why a host function fails the guest's call.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HostError {

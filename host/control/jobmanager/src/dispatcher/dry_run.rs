@@ -4,23 +4,23 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
-use bytes::Bytes;
 use millrace_connector_registry::environment::without_secrets;
-use millrace_graph::{JobVertex, Segment};
+use millrace_graph::JobVertex;
 use millrace_protocol::{DeclaredStates, StateDeclaration};
-use millrace_sandbox::{GuestEnvironment, HostError, LogLevel, LogSource, OpenSpec, OperatorHost, OperatorSpec};
-use millrace_types::{
-    BATCH_BYTES, Failure, FailureKind, JobEnvironment, MIN_EVENT_TIME, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES,
-    TenantId, TimerClock,
-};
+use millrace_sandbox::OpenSpec;
+use millrace_types::{Failure, FailureKind, JobEnvironment, NodeId, TenantId};
 
-use crate::clock;
+use crate::in_memory::host::MemoryHost;
+use crate::in_memory::memory::RunMemory;
+use crate::in_memory::specs::{operators_of, single_subtask};
 use crate::planning::bundle_store::BundleStore;
 use crate::planning::planner::Plan;
 
 /// Maximum size of an application's state declarations, in bytes: they are sent to its tasks.
 const DECLARED_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// Maximum size of the output and timers of operators while they open.
+const WRITTEN_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// Returns the states that an application declares, by operator uid. A dry run has no secrets, so it also returns a
 /// warning if operators may have failed to open for that reason. Their tasks check the states when they switch.
@@ -47,16 +47,12 @@ pub(crate) async fn declared_states(
                 args: args.to_vec(),
                 default_parallelism: parallelism,
                 graph_digest: component.has_builder.then_some(plan.graph_digest),
-                operators: operators(vertex, segment),
-                subtask: 0,
                 parallelism: vertex.parallelism,
-                max_parallelism: vertex.max_parallelism,
-                batch_bytes: BATCH_BYTES,
-                record_bytes_max: RECORD_BYTES_MAX,
-                state_cache_bytes: STATE_CACHE_BYTES,
-                limits: component.limits.clone(),
+                ..single_subtask(operators_of(vertex, segment), vertex.max_parallelism, component.limits.clone())
             };
-            let host = Box::new(DryRunHost { environment: Arc::clone(&environment) });
+            let mut host = MemoryHost::new(vertex.max_parallelism, RunMemory::with_limit(WRITTEN_BYTES_MAX));
+            host.environment = Arc::clone(&environment);
+
             let opened = match bundles.sandbox().open(&compiled, spec, host).await {
                 Ok(opened) => opened,
                 Err(error) if lacks_variables => {
@@ -86,63 +82,4 @@ pub(crate) async fn declared_states(
 
 fn uid_of(vertex: &JobVertex, node: NodeId) -> Option<&str> {
     vertex.nodes.iter().find(|(id, _)| *id == node).map(|(_, node)| node.uid.as_str())
-}
-
-fn operators(vertex: &JobVertex, segment: &Segment) -> Vec<OperatorSpec> {
-    let nodes = vertex.nodes.iter().filter(|(id, _)| segment.nodes.contains(id));
-    let specs = nodes.filter_map(|(id, node)| {
-        let uid = node.uid.clone();
-        let name = node.name.clone();
-        let code = node.kind.guest_code()?.clone();
-        Some(OperatorSpec { node: *id, uid, name, code, watermark: MIN_EVENT_TIME })
-    });
-    specs.collect()
-}
-
-/// The host of an instance that processes nothing.
-struct DryRunHost {
-    environment: Arc<GuestEnvironment>,
-}
-
-fn no_state() -> HostError {
-    HostError::Contract("the operators access state before declaring it".to_owned())
-}
-
-#[async_trait]
-impl OperatorHost for DryRunHost {
-    fn environment(&self) -> Arc<GuestEnvironment> {
-        Arc::clone(&self.environment)
-    }
-
-    async fn emit(&mut self, _: NodeId, _: u32, _: Bytes) -> Result<(), HostError> {
-        Ok(())
-    }
-
-    fn emit_watermark(&mut self, _: NodeId, _: i64) -> Result<(), HostError> {
-        Ok(())
-    }
-
-    async fn get(&mut self, _: u32, _: Bytes) -> Result<Vec<u8>, HostError> {
-        Err(no_state())
-    }
-
-    async fn scan(&mut self, _: u32, _: &[u8], _: Option<&[u8]>, _: u32) -> Result<Vec<u8>, HostError> {
-        Err(no_state())
-    }
-
-    async fn put(&mut self, _: u32, _: Bytes) -> Result<(), HostError> {
-        Err(no_state())
-    }
-
-    async fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
-        Ok(())
-    }
-
-    fn now_ms(&mut self) -> i64 {
-        i64::try_from(clock::now().0).unwrap_or(i64::MAX)
-    }
-
-    fn log(&mut self, _: LogLevel, line: &str, _: LogSource) {
-        tracing::debug!(line, "log output of an operator during a dry run");
-    }
 }

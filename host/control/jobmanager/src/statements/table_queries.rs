@@ -62,7 +62,7 @@ impl TenantStatements {
             sandbox,
             runtime,
             limits: self.query_limits(digest),
-            memory: service.pool.memory.for_query(&self.tenant, memory.min()),
+            memory: service.pool.memory.for_run(&self.tenant, memory.min()),
             args,
             description,
             graph,

@@ -1,12 +1,14 @@
 //! Draws conclusions from the runs of a trial. It runs no code itself.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use millrace_inspect::codec::Stored as _;
 use millrace_inspect::{KeyType, Structure};
+use millrace_sandbox::{GuestError, GuestErrorKind};
+use millrace_types::NodeId;
 use millrace_wire::BatchView;
 
-use super::host::Outputs;
 use super::stored::Stored;
 
 /// Maximum length of a key, a record or an error in a finding, in characters.
@@ -19,6 +21,9 @@ const TYPED_KEYS_MAX: usize = 256;
 /// Batches with their input ports.
 pub(super) type Input = Vec<(u32, BatchView)>;
 
+/// Batches by the node and port that emitted them.
+pub(super) type Outputs = BTreeMap<(NodeId, u32), Vec<BatchView>>;
+
 /// A reason not to call an operator's state compatible.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Finding {
@@ -28,8 +33,36 @@ pub(super) enum Finding {
 
 pub(super) struct RunError {
     pub message: String,
-    /// False if a limit, a denied request or a missing secret may have caused it.
-    pub is_of_code: bool,
+    pub cause: Cause,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    Code,
+    /// A call has exceeded a limit that tasks have too. A smaller batch might not.
+    Limit,
+    /// A task might not fail, because it has secrets, the network and more memory for state.
+    Trial,
+}
+
+impl From<GuestError> for RunError {
+    fn from(error: GuestError) -> Self {
+        use GuestErrorKind as Kind;
+
+        let cause = match error.kind {
+            Kind::Trap | Kind::Panic | Kind::Returned | Kind::Stack | Kind::Contract => Cause::Code,
+            Kind::Unflushed | Kind::MissingImport | Kind::Startup => Cause::Code,
+            Kind::Deadline | Kind::Memory | Kind::OutputLimit => Cause::Limit,
+            _ => Cause::Trial,
+        };
+        Self { message: error.message, cause }
+    }
+}
+
+impl RunError {
+    pub fn of_trial(error: impl Display) -> Self {
+        Self { message: format!("{error}"), cause: Cause::Trial }
+    }
 }
 
 /// The result of running a stage once.
@@ -39,13 +72,13 @@ pub(super) struct Run {
     pub stored: Stored,
     pub structure: Structure,
     pub outputs: Outputs,
-    pub written_bytes: usize,
+    pub held_bytes: u64,
     pub error: Option<RunError>,
 }
 
 impl Run {
     pub fn not_started(message: String) -> Self {
-        Self { error: Some(RunError { message, is_of_code: false }), ..Self::default() }
+        Self { error: Some(RunError { message, cause: Cause::Trial }), ..Self::default() }
     }
 
     /// Returns the emitted records, sorted.
@@ -83,7 +116,7 @@ fn shown(bytes: &[u8]) -> String {
 /// Judges a run of the new code on old state. The controls are the same experiment with only one version involved.
 pub(super) fn of_problem(upgraded: &Run, controls: [&Run; 2]) -> Option<Finding> {
     let problem = upgraded.problem()?;
-    let is_of_code = upgraded.error.as_ref().is_none_or(|error| error.is_of_code);
+    let is_of_code = upgraded.error.as_ref().is_none_or(|error| error.cause == Cause::Code);
     if is_of_code && controls.iter().all(|control| control.problem().is_none()) {
         return Some(Finding::Mismatch(format!("on the old code's values it {problem}")));
     }
@@ -161,10 +194,9 @@ pub(super) fn of_keys(old: &Input, new: &Input) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use millrace_types::NodeId;
     use millrace_wire::BatchBuilder;
 
-    use super::super::host::KEYED;
+    use super::super::stored::KEYED;
     use super::*;
 
     fn batch(words: &str) -> BatchView {
@@ -176,9 +208,12 @@ mod tests {
     }
 
     fn run(outcome: &str) -> Run {
-        let error = ["throws", "limit"]
-            .contains(&outcome)
-            .then(|| RunError { message: outcome.to_owned(), is_of_code: outcome == "throws" });
+        let cause = match outcome {
+            "throws" => Some(Cause::Code),
+            "limit" => Some(Cause::Limit),
+            _ => None,
+        };
+        let error = cause.map(|cause| RunError { message: outcome.to_owned(), cause });
         Run { outputs: Outputs::from([((NodeId(0), 0), vec![batch(outcome)])]), error, ..Run::default() }
     }
 

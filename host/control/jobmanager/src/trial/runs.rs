@@ -1,36 +1,35 @@
 //! Runs stages of one version of the code, each time in a new instance.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use millrace_connector_registry::environment::{secret_names, without_secrets};
 use millrace_inspect::StateType;
 use millrace_job_core::JobCode;
-use millrace_sandbox::{
-    Care, GuestError, GuestErrorKind, OpenSpec, OperatorInstance, OperatorSpec, Role, StoredStateName,
-};
+use millrace_sandbox::{Care, GuestError, OperatorHost, OperatorSpec, Role, StoredStateName};
 use millrace_state::split_state_key;
-use millrace_types::{
-    BATCH_BYTES, EventTime, Grants, MIN_EVENT_TIME, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, SandboxLimits,
-    TenantId, Timer, TimerClock,
-};
-use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
+use millrace_types::{EventTime, MIN_EVENT_TIME, NodeId, TenantId, Timer, TimerClock};
+use millrace_wire::{BatchBuilder, BatchView, Change};
 
-use super::findings::{Input, Run, RunError};
-use super::host::{KEYED, Outputs, TrialHost};
+use super::findings::{Cause, Input, Outputs, Run, RunError};
 use super::stages::{SourceRecords, Stage, Topology};
-use super::stored::{Entries, Stored};
+use super::stored::{Entries, KEYED, Stored};
+use crate::in_memory::host::{Instance, MemoryHost, timer_batch};
+use crate::in_memory::memory::RunMemory;
+use crate::in_memory::specs::without_grants;
 use crate::planning::bundle_store::BundleStore;
 
 /// A timer may set another timer for ever, so only this many generations fire.
 const TIMER_ROUNDS_MAX: usize = 3;
 
+/// Maximum total size of an instance's output, state and timers.
+const RUN_BYTES_MAX: u64 = 16 * 1024 * 1024;
+
 /// A replay skips its remaining stages once it holds this much output and state.
-const REPLAY_BYTES_MAX: usize = 32 * 1024 * 1024;
+const REPLAY_BYTES_MAX: u64 = 32 * 1024 * 1024;
 
 /// The expiry time of the values that a run starts with.
 const NEVER: [u8; 8] = i64::MAX.to_le_bytes();
-
-type Instance = OperatorInstance<TrialHost>;
 
 /// The old or the new code.
 #[derive(Clone, Copy)]
@@ -79,7 +78,7 @@ impl<'a> Version<'a> {
                 Box::pin(self.run(stage, &Stored::default(), &input)).await
             };
 
-            held_bytes += run.written_bytes;
+            held_bytes += run.held_bytes;
             if run.error.is_none() {
                 outputs.extend(run.outputs.clone());
             }
@@ -89,43 +88,36 @@ impl<'a> Version<'a> {
     }
 
     async fn run(self, stage: &Stage, stored: &Stored, input: &Input) -> Run {
-        let mut instance = match self.open(stage).await {
+        let memory = RunMemory::with_limit(RUN_BYTES_MAX);
+        let mut instance = match self.open(stage, Arc::clone(&memory)).await {
             Ok(instance) => instance,
             Err(message) => return Run::not_started(message),
         };
-        restore(&mut instance, stage.head().node, stored);
 
         let mut run = Run::default();
-        if let Err(error) = drive(&mut instance, stage, input, &mut run).await {
-            use GuestErrorKind::{MissingImport, Panic, Returned, Startup, Trap, Unflushed};
-            let is_thrown = matches!(error.kind, Trap | Panic | Returned | Unflushed | MissingImport | Startup);
-            let is_of_code = is_thrown && !instance.has_met_outage() && !self.lacks_secrets();
-            run.error = Some(RunError { is_of_code, message: error.message });
+        if let Err(mut error) = drive(&mut instance, stage, stored, input, &mut run).await {
+            if instance.has_met_outage() || self.lacks_secrets() {
+                error.cause = Cause::Trial;
+            }
+            run.error = Some(error);
         }
 
-        let host = instance.into_host();
-        Run { outputs: host.outputs, written_bytes: host.written_bytes, ..run }
+        run.held_bytes += memory.bytes();
+        for (node, port, batch) in instance.host_mut().take_output() {
+            run.outputs.entry((node, port)).or_default().push(batch);
+        }
+        run
     }
 
-    async fn open(self, stage: &Stage) -> Result<Instance, String> {
+    async fn open(self, stage: &Stage, memory: Arc<RunMemory>) -> Result<Instance, String> {
         let component = self.code.components.get(&stage.component).ok_or("the bundle lacks a component")?;
         let compiled = self.bundles.compiled(self.tenant, component.digest).await.map_err(|error| error.to_string())?;
-        let spec = OpenSpec {
-            args: self.code.args.clone(),
-            default_parallelism: self.code.default_parallelism,
-            graph_digest: component.has_builder.then_some(self.code.graph_digest),
-            operators: stage.operators.clone(),
-            subtask: 0,
-            parallelism: 1,
-            max_parallelism: stage.max_parallelism,
-            batch_bytes: BATCH_BYTES,
-            record_bytes_max: RECORD_BYTES_MAX,
-            state_cache_bytes: STATE_CACHE_BYTES,
-            limits: SandboxLimits { grants: Grants::default(), ..component.limits.clone() },
-        };
-        let environment = without_secrets(&self.code.env);
-        let host = Box::new(TrialHost { now_ms: self.now_ms, environment, ..TrialHost::default() });
-        Box::pin(self.bundles.sandbox().open(&compiled, spec, host)).await.map_err(|error| error.message)
+        let spec = without_grants(self.code, component, stage.operators.clone(), stage.max_parallelism);
+
+        let mut host = MemoryHost::new(stage.max_parallelism, memory);
+        host.environment = without_secrets(&self.code.env);
+        host.frozen_ms = Some(self.now_ms);
+        host.open(self.bundles.sandbox(), &compiled, spec).await.map_err(|failure| failure.message)
     }
 }
 
@@ -152,21 +144,36 @@ fn input_of(node: NodeId, topology: &Topology, records: &SourceRecords, outputs:
     (input, has_all_inputs)
 }
 
-fn restore(instance: &mut Instance, node: NodeId, stored: &Stored) {
-    let mut states = Vec::new();
-    for state in instance.states() {
+async fn restore(instance: &mut Instance, node: NodeId, stored: &Stored) -> Result<(), RunError> {
+    let declared = instance.states().to_vec();
+    let host = instance.host_mut();
+
+    for (id, state) in (0..).zip(declared) {
+        let Some(entries) = stored.states.get(&state.name).filter(|_| state.node == node) else { continue };
         let expiry: &[u8] = if state.expires { &NEVER } else { &[] };
-        let entries = stored.states.get(&state.name).filter(|_| state.node == node).into_iter().flatten();
-        states.push(entries.map(|(key, value)| (key.clone(), [expiry, value].concat())).collect());
+        let mut changes = BatchBuilder::new(KEYED);
+        for (key, value) in entries {
+            changes.push_change(key, Change::Set(&[expiry, value].concat()));
+        }
+        host.put(id, changes.finish()).await.map_err(RunError::of_trial)?;
     }
 
-    let host = instance.host_mut();
-    host.states = states;
-    host.timers.insert(node, stored.timers.clone());
+    for timer in &stored.timers {
+        host.timers.restore(node, timer).map_err(RunError::of_trial)?;
+    }
+    Ok(())
 }
 
-/// Delivers the input, takes a snapshot, and then ends the input, so that all windows fire.
-async fn drive(instance: &mut Instance, stage: &Stage, input: &Input, run: &mut Run) -> Result<(), GuestError> {
+/// Restores state, delivers the input, takes a snapshot, and then ends the input, so that all windows fire.
+async fn drive(
+    instance: &mut Instance,
+    stage: &Stage,
+    stored: &Stored,
+    input: &Input,
+    run: &mut Run,
+) -> Result<(), RunError> {
+    restore(instance, stage.head().node, stored).await?;
+
     // Otherwise a window would put off its fold.
     instance.set_care(Care::Careful).await?;
     for (port, batch) in input {
@@ -182,30 +189,32 @@ async fn drive(instance: &mut Instance, stage: &Stage, input: &Input, run: &mut 
         instance.watermark(operator.node, EventTime::MAX).await?;
 
         // Of the remaining timers, only those that `finish` sets will fire.
-        instance.host_mut().timers.remove(&operator.node);
+        for timer in timers_of(instance, operator.node) {
+            remove_timer(instance, operator.node, &timer);
+        }
         instance.finish(operator.node).await?;
         fire_timers(instance, operator.node, EventTime::MAX).await?;
     }
-    instance.pre_barrier().await
+    Ok(instance.pre_barrier().await?)
 }
 
 /// Records an operator's state as an upgrade would hand it over.
-async fn snapshot(instance: &mut Instance, operator: &OperatorSpec, run: &mut Run) -> Result<(), GuestError> {
+async fn snapshot(instance: &mut Instance, operator: &OperatorSpec, run: &mut Run) -> Result<(), RunError> {
     let declared = instance.states().to_vec();
-    for (id, state) in declared.into_iter().enumerate() {
+    for (id, state) in (0..).zip(declared) {
         if state.node != operator.node {
             continue;
         }
         let Some(state_type) = StateType::of_json(&state.name, &state.fingerprint) else { continue };
 
-        let mut entries = instance.host_mut().states[id].clone();
+        let mut entries = instance.host_mut().entries(id).await.map_err(RunError::of_trial)?;
         if state.expires {
             for value in entries.values_mut() {
                 value.drain(..NEVER.len().min(value.len()));
             }
         }
         let name = StoredStateName { uid: operator.uid.clone(), name: state.name, fingerprint: state.fingerprint };
-        fold_waiting(instance, operator.node, &name, &mut entries).await?;
+        run.held_bytes += fold_waiting(instance, operator.node, &name, &mut entries).await?;
 
         for (state_key, value) in &entries {
             if let Some(entry) = split_state_key(state_key).and_then(|(_, sub_key)| state_type.show(sub_key, value)) {
@@ -216,19 +225,20 @@ async fn snapshot(instance: &mut Instance, operator: &OperatorSpec, run: &mut Ru
         run.stored.states.insert(name.name, entries);
     }
 
-    run.stored.timers = instance.host_mut().timers.entry(operator.node).or_default().clone();
+    run.stored.timers = timers_of(instance, operator.node).into_iter().collect();
     Ok(())
 }
 
+/// Folds the records that wait in windows. Returns the size of the results.
 async fn fold_waiting(
     instance: &mut Instance,
     node: NodeId,
     name: &StoredStateName,
     entries: &mut Entries,
-) -> Result<(), GuestError> {
-    let Some(mut guest) = instance.stored_state() else { return Ok(()) };
+) -> Result<u64, GuestError> {
+    let Some(mut guest) = instance.stored_state() else { return Ok(0) };
     if guest.role_of(&name.uid).await? != Role::FoldingWindow {
-        return Ok(());
+        return Ok(0);
     }
 
     let mut batch = BatchBuilder::new(KEYED);
@@ -236,34 +246,46 @@ async fn fold_waiting(
         batch.push(None, Some(key), value);
     }
     let folded: BatchView = guest.fold_waiting(node, name, &batch.finish_view()).await?;
-    instance.host_mut().written_bytes += folded.byte_len();
 
     // A row without a value stands for a window whose fold has failed. That window keeps its records.
     for row in folded.rows().filter(|row| !row.payload.is_empty()) {
         entries.insert(row.key.unwrap_or_default().to_vec(), row.payload.to_vec());
     }
-    Ok(())
+    Ok(folded.byte_len() as u64)
+}
+
+/// Returns an operator's timers of both clocks, the earliest first.
+fn timers_of(instance: &mut Instance, node: NodeId) -> Vec<Timer> {
+    let service = &instance.host_mut().timers;
+    let mut timers: Vec<Timer> = service.all(node, TimerClock::EventTime).collect();
+    timers.extend(service.all(node, TimerClock::ProcessingTime));
+
+    timers.sort_by(|one, other| (one.timestamp(), one).cmp(&(other.timestamp(), other)));
+    timers
+}
+
+/// Returns whether the timer was set.
+fn remove_timer(instance: &mut Instance, node: NodeId, timer: &Timer) -> bool {
+    let service = &mut instance.host_mut().timers;
+    let bytes_before = service.bytes();
+    service.delete(node, timer.clock(), timer.timestamp(), timer.key(), timer.namespace());
+    service.bytes() < bytes_before
 }
 
 async fn fire_timers(instance: &mut Instance, node: NodeId, mut watermark: EventTime) -> Result<(), GuestError> {
     for _ in 0..TIMER_ROUNDS_MAX {
-        let mut timers: Vec<Timer> = instance.host_mut().timers.entry(node).or_default().iter().cloned().collect();
-        timers.sort_by_key(Timer::timestamp);
-
-        for timer in timers {
-            let host = instance.host_mut();
+        for timer in timers_of(instance, node) {
             // An earlier timer may have deleted this one.
-            if !host.timers.entry(node).or_default().remove(&timer) {
+            if !remove_timer(instance, node, &timer) {
                 continue;
             }
-            match timer.clock() {
-                TimerClock::EventTime => watermark = watermark.max(timer.timestamp()),
-                TimerClock::ProcessingTime => host.now_ms = host.now_ms.max(timer.timestamp().saturating_add(1)),
-            }
 
-            let mut due = BatchBuilder::new(BatchFlags { timestamped: true, keyed: true });
-            due.push(Some(timer.timestamp()), Some(timer.key()), timer.namespace());
-            instance.timers(node, timer.clock(), watermark, &due.finish()).await?;
+            let clock = timer.clock();
+            match clock {
+                TimerClock::EventTime => watermark = watermark.max(timer.timestamp()),
+                TimerClock::ProcessingTime => instance.host_mut().pass_time_of(&timer),
+            }
+            instance.timers(node, clock, watermark, &timer_batch(&[timer])).await?;
         }
     }
     Ok(())

@@ -5,13 +5,14 @@
 
 use std::collections::BTreeMap;
 
-use millrace_graph::{Format, JobEdge, JobGraph, NodeKind, Partitioning, StreamEdge};
+use millrace_graph::{Format, JobGraph, NodeKind, Partitioning, StreamEdge};
 use millrace_protocol::TaskSamples;
 use millrace_sandbox::OperatorSpec;
 use millrace_types::{MIN_EVENT_TIME, NodeId};
 use millrace_wire::{BatchBuilder, BatchView};
 
 use super::stored::Sample;
+use crate::in_memory::specs::all_edges;
 
 /// Maximum number of subtasks of a source whose records are replayed.
 const SOURCE_SAMPLES_MAX: usize = 8;
@@ -60,12 +61,7 @@ pub(super) struct Topology {
 
 impl Topology {
     pub fn of(graph: &JobGraph, sampled: &BTreeMap<String, Sample>) -> Self {
-        let mut edges: Vec<_> = graph.vertices.iter().flat_map(|vertex| vertex.chained_edges.clone()).collect();
-        for &JobEdge { source, source_port, target, target_port, partitioning, format, .. } in &graph.edges {
-            edges.push(StreamEdge { source, source_port, target, target_port, partitioning, format });
-        }
-
-        let mut topology = Self { stages: Vec::new(), edges, sources: BTreeMap::new() };
+        let mut topology = Self { stages: Vec::new(), edges: all_edges(graph), sources: BTreeMap::new() };
         for vertex in &graph.vertices {
             for (id, node) in &vertex.nodes {
                 if matches!(node.kind, NodeKind::NativeSource(_)) {

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use millrace_protocol::{StateSample, TaskSamples};
 use millrace_state::split_state_key;
 use millrace_types::{Timer, TimerClock};
-use millrace_wire::BatchView;
+use millrace_wire::{BatchFlags, BatchView};
+
+pub(super) const KEYED: BatchFlags = BatchFlags { timestamped: false, keyed: true };
 
 /// Values by their state keys.
 pub(super) type Entries = BTreeMap<Vec<u8>, Vec<u8>>;

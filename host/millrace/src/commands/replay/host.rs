@@ -7,7 +7,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_graph::{Format, StreamGraph};
 use millrace_sandbox::{
-    GuestEnvironment, GuestError, GuestErrorKind, HostError, LogLevel, LogSource, OperatorHost, StateDescriptor,
+    GuestEnvironment, GuestError, GuestErrorKind, HostError, LogLevel, LogSource, OperatorHost, REJECTED_PORT,
+    StateDescriptor,
 };
 use millrace_sdk::batch::BatchReader;
 use millrace_sdk::host::{Clock, Host};
@@ -16,9 +17,6 @@ use millrace_sdk::{graph, runtime};
 use millrace_types::{Failure, NodeId, StateKind, TimerClock};
 
 use crate::text;
-
-/// The port on which a guest reports rows that it cannot decode.
-const REJECTED_PORT: u32 = u32::MAX;
 
 pub(super) struct Adapter {
     pub host: ReplayHost,

@@ -8,14 +8,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use async_trait::async_trait;
-use bytes::Bytes;
 use millrace_connector_api::{PollStatus, SourceReader, TaskLog};
 use millrace_graph::StreamEdge;
 use millrace_protocol::TaskDeployment;
-use millrace_sandbox::{GuestEnvironment, HostError, LogLevel, LogSource, OperatorHost, OperatorInstance};
+use millrace_sandbox::{OperatorInstance, StatelessHost};
 use millrace_task_core::lookahead::Preview;
-use millrace_types::{BATCH_BYTES, EventTime, Failure, MAX_EVENT_TIME, MIN_EVENT_TIME, NodeId, TimerClock};
+use millrace_types::{BATCH_BYTES, EventTime, Failure, FailureKind, MAX_EVENT_TIME, MIN_EVENT_TIME, NodeId};
 use millrace_wire::{BatchBuilder, BatchView};
 
 use crate::run::guest::GuestPlan;
@@ -44,7 +42,7 @@ pub(crate) struct Previewer {
     /// The edges from the source to the generators.
     edges: Vec<StreamEdge>,
     /// Each instance with its operators.
-    instances: Vec<(BTreeSet<NodeId>, OperatorInstance<PreviewHost>)>,
+    instances: Vec<(BTreeSet<NodeId>, OperatorInstance<StatelessHost>)>,
     shared: Arc<TaskShared>,
 }
 
@@ -120,12 +118,7 @@ impl Previewer {
 
             let nodes: BTreeSet<_> = spec.operators.iter().map(|operator| operator.node).collect();
             if !nodes.is_empty() {
-                let host = PreviewHost {
-                    nodes: nodes.clone(),
-                    output: Vec::new(),
-                    watermarks: BTreeMap::new(),
-                    environment: self.shared.variables().resolved,
-                };
+                let host = StatelessHost::new(nodes.clone(), self.shared.variables().resolved);
                 let instance = Box::pin(plan.sandbox.open(&plan.component, spec, Box::new(host))).await?;
                 self.instances.push((nodes, instance));
             }
@@ -197,7 +190,11 @@ impl Previewer {
                 }
 
                 let host = instance.host_mut();
-                pending.extend(host.output.drain(..).rev());
+                for (emitter, port, bytes) in host.output.drain(..).rev() {
+                    let emitted = BatchView::parse(bytes)
+                        .map_err(|error| Failure::new(FailureKind::Contract, error.to_string()))?;
+                    pending.push((emitter, port, emitted));
+                }
                 for generator in &self.generators {
                     if let Some(watermark) = host.watermarks.remove(generator) {
                         seen.entry(*generator).or_default().watermark =
@@ -208,67 +205,4 @@ impl Previewer {
         }
         Ok(())
     }
-}
-
-/// Keeps what an instance emits during a call. The sandbox limits the size of that output.
-struct PreviewHost {
-    nodes: BTreeSet<NodeId>,
-    output: Vec<(NodeId, u32, BatchView)>,
-    watermarks: BTreeMap<NodeId, EventTime>,
-    environment: Arc<GuestEnvironment>,
-}
-
-fn no_state() -> HostError {
-    HostError::Failed("a preview has neither state nor timers".to_owned())
-}
-
-impl PreviewHost {
-    fn check(&self, node: NodeId) -> Result<(), HostError> {
-        if self.nodes.contains(&node) {
-            return Ok(());
-        }
-        Err(HostError::Contract(format!("emitted for node {node}, which does not run in this instance")))
-    }
-}
-
-#[async_trait]
-impl OperatorHost for PreviewHost {
-    fn environment(&self) -> Arc<GuestEnvironment> {
-        Arc::clone(&self.environment)
-    }
-
-    async fn emit(&mut self, node: NodeId, port: u32, batch: Bytes) -> Result<(), HostError> {
-        self.check(node)?;
-        let batch = BatchView::parse(batch).map_err(|error| HostError::Contract(error.to_string()))?;
-        self.output.push((node, port, batch));
-        Ok(())
-    }
-
-    fn emit_watermark(&mut self, node: NodeId, timestamp: i64) -> Result<(), HostError> {
-        self.check(node)?;
-        self.watermarks.insert(node, timestamp);
-        Ok(())
-    }
-
-    async fn get(&mut self, _: u32, _: Bytes) -> Result<Vec<u8>, HostError> {
-        Err(no_state())
-    }
-
-    async fn scan(&mut self, _: u32, _: &[u8], _: Option<&[u8]>, _: u32) -> Result<Vec<u8>, HostError> {
-        Err(no_state())
-    }
-
-    async fn put(&mut self, _: u32, _: Bytes) -> Result<(), HostError> {
-        Err(no_state())
-    }
-
-    async fn set_timers(&mut self, _: NodeId, _: TimerClock, _: Bytes) -> Result<(), HostError> {
-        Err(no_state())
-    }
-
-    fn now_ms(&mut self) -> i64 {
-        wall_clock_ms()
-    }
-
-    fn log(&mut self, _: LogLevel, _: &str, _: LogSource) {}
 }

@@ -5,9 +5,6 @@ use std::collections::BTreeMap;
 use millrace_types::{Failure, FailureKind};
 use millrace_wire::BatchView;
 
-/// The port for reports of rows that cannot be decoded.
-pub(crate) const REJECTED_PORT: u32 = u32::MAX;
-
 /// In place of a row's position: the guest asks to continue without a part of the call's work.
 const PART_OF_CALL: u32 = u32::MAX;
 /// In place of a row's position: the call's record must not be skipped as a whole.

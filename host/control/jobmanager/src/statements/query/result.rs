@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use millrace_rest_api::{SqlDescription, cells};
-use millrace_types::format_bytes;
+use millrace_types::{NodeId, format_bytes};
+use millrace_wire::BatchView;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::error::DispatcherError;
+use crate::in_memory::graph::Sinks;
 
 /// Maximum size of a result.
 const RESULT_BYTES_MAX: u64 = 32 * 1024 * 1024;
@@ -36,6 +38,12 @@ fn unreadable(reason: impl std::fmt::Display) -> DispatcherError {
     DispatcherError::Internal(format!("the result of the query cannot be read: {reason}"))
 }
 
+impl Sinks for QueryResult {
+    fn accept(&mut self, _: NodeId, batch: &BatchView) -> Result<(), DispatcherError> {
+        batch.rows().try_for_each(|row| self.apply(row.payload))
+    }
+}
+
 impl QueryResult {
     pub fn new(limit: Option<u64>) -> Self {
         Self { counts: BTreeMap::new(), count: 0, bytes: 0, limit }
@@ -45,7 +53,7 @@ impl QueryResult {
         self.limit.is_some_and(|limit| u64::try_from(self.count).is_ok_and(|count| count >= limit))
     }
 
-    pub fn apply(&mut self, change: &[u8]) -> Result<(), DispatcherError> {
+    fn apply(&mut self, change: &[u8]) -> Result<(), DispatcherError> {
         let Change { before, after } = serde_json::from_slice(change).map_err(unreadable)?;
         before.inspect(|row| self.add(row.get(), -1));
         after.inspect(|row| self.add(row.get(), 1));
