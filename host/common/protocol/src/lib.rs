@@ -42,7 +42,7 @@ pub use job_manager::{
 pub use leader_calls::{CallError, LeaderAnswer, LeaderCall, LeaderRequest, StagedPart, StreamRecords, StreamWriter};
 pub use peek::{PEEK_RECORD_BYTES_MAX, PEEK_RECORDS_MAX, PEEK_WAIT_MS_MAX, PeekRequest, PeekedRecord};
 pub use presence::{PRESENCE_TASKS_MAX, Presence, REPORTED_ACKS_MAX, ReaderPresence, TaskPresence, split_digest};
-pub use samples::{InputSample, StateSample, TaskSamples, TimerSample};
+pub use samples::{InputSample, RECENT_ROW_BYTES_MAX, RECENT_ROWS_MAX, StateSample, TaskSamples, TimerSample};
 pub use stats::{
     Answer, Counts, FlameKind, FlameRequest, FlameSamples, FlameStack, OperatorCounter, OperatorDetail, PendingRecords,
     Question, TableState, TableStatus, TaskCounter, TaskDetail, TaskGauge, WatermarkStatus,

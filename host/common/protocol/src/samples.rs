@@ -6,11 +6,16 @@ use bytes::Bytes;
 use millrace_types::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// The samples of one task. They cover only components whose states have no declared types.
+/// Maximum number of records that a task remembers for each input.
+pub const RECENT_ROWS_MAX: usize = 32;
+/// Larger records are not remembered.
+pub const RECENT_ROW_BYTES_MAX: usize = 16 * 1024;
+
+/// The samples of one task.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskSamples {
     pub inputs: Vec<InputSample>,
-    /// The operators that can have state, by uid.
+    /// The operators whose states have no declared types, by uid.
     pub operators: BTreeMap<String, StateSample>,
 }
 

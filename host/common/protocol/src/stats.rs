@@ -10,6 +10,7 @@ use millrace_types::{Accumulators, AttemptId, EventTime, JobId, NodeId, VertexId
 use serde::{Deserialize, Serialize};
 
 use crate::peek::{PeekRequest, PeekedRecord};
+use crate::samples::InputSample;
 
 /// Declares the positions in a list of numbers.
 macro_rules! numbers {
@@ -286,6 +287,8 @@ pub enum Question {
     Peek(PeekRequest),
     /// Asks whether the TaskManager sees the file at this path, which the JobManager has just written.
     Sees(String),
+    /// Requests the records that these tasks have received last, up to a size for each task.
+    RecentInput { attempts: Vec<AttemptId>, bytes_max: u32 },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -299,4 +302,6 @@ pub enum Answer {
     Records(Vec<PeekedRecord>),
     /// Answer to [`Question::Sees`].
     Sees(bool),
+    /// Answer to [`Question::RecentInput`].
+    RecentInput(Vec<InputSample>),
 }

@@ -33,6 +33,8 @@ impl ProtocolVersion {
     pub const HOSTING: Self = Self(17);
     /// From this version on, jobs can have environment variables, and secrets in the arguments of WASI programs.
     pub const JOB_ENVIRONMENT: Self = Self(17);
+    /// From this version on, the leader can ask for the recent input of tasks outside an upgrade.
+    pub const RECENT_INPUT: Self = Self(17);
     /// From this version on, declarations have a history, and also stand for deployments and upgrades at a barrier.
     pub const DEPLOYMENTS: Self = Self(17);
     /// From this version on, a bundle can use one of the cluster's runtimes instead of its own interpreter.

@@ -55,6 +55,14 @@ impl LiveTasks {
                 let tasks = self.which(of).into_iter().map(|(attempt, metrics)| (attempt, Arc::clone(&metrics.peeks)));
                 Answer::Records(peek::peek(tasks.collect(), &request).await)
             }
+            Question::RecentInput { attempts, bytes_max } => {
+                let mut inputs = Vec::new();
+                for (_, metrics) in self.which(|attempt| attempts.contains(attempt)) {
+                    let mut room_bytes = bytes_max as usize;
+                    inputs.extend(metrics.recent_input.samples(&mut room_bytes, &metrics.secrets));
+                }
+                Answer::RecentInput(inputs)
+            }
             Question::Sees(path) => Answer::Sees(tokio::fs::try_exists(path).await.unwrap_or_default()),
         }
     }

@@ -25,6 +25,7 @@ mod options;
 mod peek;
 mod prefetch;
 mod rates;
+mod recent_input;
 mod remote;
 mod run;
 mod sampler;

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use millrace_connector_api::Backlog;
+use millrace_connector_api::UsedSecrets;
 use millrace_formats::typed::Chunk;
 use millrace_protocol::{
     Counts, DataCounter, DataCounts, OperatorCounter, OperatorDetail, TaskCounter, TaskDeployment, TaskDetail,
@@ -20,6 +21,7 @@ use millrace_wire::BatchView;
 
 use crate::peek::Peeks;
 use crate::rates::Rates;
+use crate::recent_input::RecentInput;
 use crate::sampler::Sampler;
 use crate::table_reports::TableReports;
 use crate::time_account::{Activity, TimeAccount};
@@ -148,6 +150,9 @@ pub(crate) struct TaskMetrics {
     pub sampler: Sampler,
     /// Active requests to sample the records that the task sends.
     pub peeks: Arc<Peeks>,
+    pub recent_input: RecentInput,
+    /// The secrets that the task has read, which samples of its input must not reveal.
+    pub secrets: UsedSecrets,
 }
 
 impl TaskMetrics {
@@ -166,6 +171,8 @@ impl TaskMetrics {
             used: Mutex::default(),
             sampler: Sampler::default(),
             peeks: Arc::default(),
+            recent_input: RecentInput::default(),
+            secrets: UsedSecrets::default(),
         }
     }
 

@@ -42,7 +42,6 @@ use tokio::time::Instant;
 use crate::run::failed_records::Reporter;
 use crate::run::host::SegmentHost;
 use crate::run::poll_size::within_output_limit;
-use crate::run::samples::RecentInput;
 use crate::run::shared::{TaskError, TaskShared};
 use crate::run::state::Effort;
 use crate::run::state_check::StoredSegment;
@@ -166,8 +165,6 @@ pub(crate) struct GuestSegment {
     unflushed_items: usize,
     reporter: Reporter,
     examples: Examples,
-    /// Records from connectors. Unlike the examples, they do not depend on the code, so they outlast an upgrade.
-    pub recent_input: RecentInput,
     /// The input ports of operators with state of other code that have had no records since.
     unchecked_keys: BTreeSet<(NodeId, u32)>,
     /// Whether its input is the records in flight of a checkpoint, whose keys the earlier code has made.
@@ -198,7 +195,6 @@ impl GuestSegment {
             unflushed_items: 0,
             reporter,
             examples: Examples::default(),
-            recent_input: RecentInput::default(),
             unchecked_keys: BTreeSet::new(),
             is_replaying: false,
             kept_watermarks: BTreeMap::new(),
@@ -385,10 +381,10 @@ impl GuestSegment {
             self.examples.note(node, call);
         }
         if let Call::Process { port, batch } = call
-            && self.plan.has_core()
+            && !batch.flags().keyed
             && self.plan.formats.get(&(node, *port)) != Some(&Format::Internal)
         {
-            self.recent_input.remember(node, *port, batch);
+            self.shared.metrics.recent_input.remember(node, *port, batch);
         }
         if let Call::Watermark(timestamp) = call
             && let Some(operator) = self.plan.spec.operators.iter_mut().find(|operator| operator.node == node)

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a sample has either all entries of a key or none, because code may rely on its states being consistent.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use millrace_connector_api::UsedSecrets;
@@ -10,14 +10,10 @@ use millrace_inspect::{StateType, Structure};
 use millrace_protocol::{InputSample, StateSample, TaskSamples, TimerSample};
 use millrace_state::{StateDescriptor, StateId, split_state_key, state_key};
 use millrace_types::{Failure, NodeId, StateKind, TimerClock};
-use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
+use millrace_wire::BatchView;
 
 use crate::run::state::{Effort, StateAccess};
 use crate::run::state_check::{Parts, StoredSegment, readable};
-
-/// Maximum number of records that are remembered for each input, and the maximum size of one.
-const RECENT_ROWS_MAX: usize = 32;
-const ROW_BYTES_MAX: usize = 16 * 1024;
 
 /// The first keys of an operator are always sampled. Later ones are sampled only if their values have a new structure.
 const FIRST_KEYS: usize = 16;
@@ -29,50 +25,6 @@ const SEARCHED_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Maximum number of an operator's timers, for each clock, that are searched for the sampled keys.
 const SEARCHED_TIMERS_MAX: usize = 10_000;
 
-/// The newest encoded rows of each input, by node and port.
-#[derive(Default)]
-pub(crate) struct RecentInput(BTreeMap<(NodeId, u32), RecentRows>);
-
-#[derive(Default)]
-struct RecentRows {
-    flags: BatchFlags,
-    rows: VecDeque<Vec<u8>>,
-}
-
-impl RecentInput {
-    pub fn remember(&mut self, node: NodeId, port: u32, batch: &BatchView) {
-        let RecentRows { flags, rows } = self.0.entry((node, port)).or_default();
-        if *flags != batch.flags() {
-            *flags = batch.flags();
-            rows.clear();
-        }
-
-        let newest = (batch.len().saturating_sub(RECENT_ROWS_MAX)..batch.len()).map(|at| batch.row(at).bytes);
-        for row in newest.filter(|row| row.len() <= ROW_BYTES_MAX) {
-            let oldest = if rows.len() == RECENT_ROWS_MAX { rows.pop_front() } else { None };
-            let mut buffer = oldest.unwrap_or_default();
-            row.clone_into(&mut buffer);
-            rows.push_back(buffer);
-        }
-    }
-
-    /// Returns the rows that fit into `room_bytes`, and deducts their size.
-    pub fn samples(&self, room_bytes: &mut usize) -> Vec<InputSample> {
-        let mut samples = Vec::new();
-        for (&(node, port), RecentRows { flags, rows }) in &self.0 {
-            let mut batch = BatchBuilder::new(*flags);
-            for row in rows {
-                if row.len() <= *room_bytes {
-                    *room_bytes -= row.len();
-                    batch.push_encoded(row);
-                }
-            }
-            samples.push(InputSample { node, port, batch: batch.finish() });
-        }
-        samples
-    }
-}
-
 /// Samples the state of each operator, while the task keeps running. Samples that contain a secret of the job's
 /// environment are withheld, because the leader could not redact it from the trial's errors.
 pub(crate) async fn collect(
@@ -81,6 +33,7 @@ pub(crate) async fn collect(
     room_bytes: usize,
     secrets: &UsedSecrets,
 ) -> Result<TaskSamples, Failure> {
+    // The secrets of the new code were not yet known when the input was sampled.
     inputs.retain(|input| !secrets.has_environment_secret(&input.batch));
 
     let mut operators = Vec::new();

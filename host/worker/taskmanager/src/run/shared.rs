@@ -98,9 +98,9 @@ impl TaskShared {
         Self {
             attempt,
             name: String::new(),
+            secrets: metrics.secrets.clone(),
             metrics,
             log,
-            secrets: UsedSecrets::default(),
             variables: Mutex::default(),
             uncommitted: watch::Sender::default(),
             allowance,

@@ -83,12 +83,11 @@ impl Upgrades {
         let outbound = self.environment.outbound.clone();
         let fits = check_states(&upgrade.states, chain);
         let mut stored = Vec::new();
-        let mut inputs = Vec::new();
         let mut room_bytes = upgrade.sample_bytes_max as usize;
         let wants_samples = room_bytes > 0;
+        let inputs = self.shared.metrics.recent_input.samples(&mut room_bytes, &self.secrets.used);
         for segment in chain.segments_in_order() {
             let Ok(guest) = segment.guest() else { continue };
-            inputs.extend(guest.recent_input.samples(&mut room_bytes));
             if guest.has_untyped_state() {
                 stored.push(guest.stored().await?);
             }
