@@ -189,7 +189,9 @@ async fn code_that_hangs_after_a_barrier_is_taken_back() -> Result<()> {
     let bundle = repository::bundle("faulty")?;
     // No periodic checkpoints: one of them could complete before the new code has met a record.
     let faulty = |fault: &str, timeout: &str| {
-        format!("[jobs.f]\nbundle = {bundle:?}\nargs = [{fault:?}]\ntimeout = {timeout:?}")
+        // The trial may take half of this time, so it ends before the call deadline would expose the code.
+        let option = "options.execution.checkpointing.timeout = '16 s'";
+        format!("[jobs.f]\nbundle = {bundle:?}\nargs = [{fault:?}]\ntimeout = {timeout:?}\n{option}")
     };
     // The two versions have the same source, or the new one would need a job of its own.
     let first = site.apply(&faulty("full-speed", "1 min"))?.did("start")?;

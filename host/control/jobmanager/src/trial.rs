@@ -1,13 +1,13 @@
-//! Tries new code on samples of a running job, before an upgrade. This is for states without declared types.
+//! Tries new code on samples of a running job, before an upgrade.
 //!
 //! Both versions first process the sources' recent records from empty state. That shows which records and keys each
-//! operator will receive, and what it will store. The new code then continues from the old code's state.
+//! operator will receive, and what it will store. For states without declared types, the new code then continues
+//! from the old code's state.
 //!
 //! Invariants:
 //! - A trial has no effect: its instances have no grants or secrets, and their state and output are discarded.
-//! - New code is rejected for a failure only if the old code passes the same experiment, and if the new code passes it
-//!   without the old state. Anything that remains unclear is reported as unverified. A WASI program is also rejected if
-//!   it fails without the old state.
+//! - New code is rejected for a failure only if the old code passes the same experiment, and if nothing that a trial
+//!   lacks can explain it. Anything that remains unclear is reported as unverified.
 
 mod accepted;
 mod findings;
@@ -21,9 +21,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_connector_registry::environment::secret_names;
+use millrace_graph::{JobGraph, NodeKind};
 use millrace_job_core::{JobCode, JobSpec};
 use millrace_protocol::TaskSamples;
-use millrace_types::{Failure, FailureKind, Grants};
+use millrace_types::{Failure, FailureKind};
 use tokio::time::Instant;
 
 use crate::clock;
@@ -31,12 +32,15 @@ use crate::planning::bundle_store::BundleStore;
 use accepted::accepted_records;
 use findings::{Cause, Finding};
 use operator::Comparison;
-use runs::{Version, first_error};
-use stages::{Topology, one_by_one};
+use runs::{Replays, Version, first_error};
+use stages::{SourceRecords, Topology, one_by_one};
 use stored::Sample;
 
 /// Time limit of a trial. It also takes at most half of the time for which the upgrade waits.
 const DURATION_MS_MAX: u64 = 60_000;
+
+const NO_RECORDS: &str =
+    "no record has checked the new code, because the job remembers no recent input that reaches it";
 
 pub(crate) struct Trial {
     pub bundles: BundleStore,
@@ -47,9 +51,9 @@ pub(crate) struct Trial {
 }
 
 impl Trial {
-    /// Returns a sentence for each operator whose state is unverified. Fails for a demonstrated mismatch.
+    /// Returns a sentence for everything that is unverified. Fails for a demonstrated mismatch or failure.
     pub async fn run(self, samples: Vec<TaskSamples>) -> Result<Vec<String>, Failure> {
-        if self.running.args == self.new.args && self.running.env == self.new.env && self.has_same_components() {
+        if self.is_same_code() {
             return Ok(Vec::new());
         }
 
@@ -61,16 +65,55 @@ impl Trial {
         outcome.unwrap_or_else(|_| Ok(vec![format!("the trial of the new code took more than {limit_ms} ms")]))
     }
 
-    fn has_same_components(&self) -> bool {
-        let old = self.running.components.values().map(|component| component.digest);
-        old.eq(self.new.components.values().map(|component| component.digest))
+    fn is_same_code(&self) -> bool {
+        let Self { running, new, .. } = self;
+        let old_digests = running.components.values().map(|component| component.digest);
+        let has_same_components = old_digests.eq(new.components.values().map(|component| component.digest));
+
+        // A manifest's graph configures its operators without any arguments.
+        has_same_components
+            && running.graph_digest == new.graph_digest
+            && running.args == new.args
+            && running.env == new.env
     }
 
-    /// Returns whether the new code is a WASI program without grants. Nothing outside a trial can explain its failure.
-    async fn is_plain_program(&self) -> bool {
-        let Some(entry) = self.new.components.values().find(|component| component.has_builder) else { return false };
-        let is_program = self.bundles.is_program(&self.running.tenant, entry.digest).await.unwrap_or(false);
-        is_program && entry.limits.grants == Grants::default()
+    async fn runs_program(&self) -> bool {
+        for component in self.new.components.values() {
+            if self.bundles.is_program(&self.running.tenant, component.digest).await.unwrap_or(false) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Rejects new code that fails on records which the old code accepts. Returns a warning if that remains unclear.
+    fn judge_records(
+        &self,
+        records: &SourceRecords,
+        old: &Replays<'_>,
+        new: &Replays<'_>,
+    ) -> Result<Option<String>, Failure> {
+        let Some(error) = first_error(new) else {
+            let is_unchecked = !new.is_empty() && new.values().all(|replay| replay.input.is_empty());
+            return Ok(is_unchecked.then(|| NO_RECORDS.to_owned()));
+        };
+
+        let reads_host_variables =
+            self.new.components.values().any(|component| !component.limits.grants.env.is_empty());
+        let is_changed = |uid: &String| source_of(&self.running.graph, uid) != source_of(&self.new.graph, uid);
+
+        let doubt = if error.cause == Cause::Trial || reads_host_variables {
+            ", perhaps because a trial has no secrets, no grants and little memory"
+        } else if records.keys().any(is_changed) {
+            ", perhaps because they were read with other options"
+        } else if first_error(old).is_some() {
+            ", but so does the old code, so no record has checked it"
+        } else if self.allows_mismatch {
+            ""
+        } else {
+            return Err(broken_program(&error.message));
+        };
+        Ok(Some(format!("the new program fails on recent records{doubt}: {}", error.message)))
     }
 
     async fn compare(&self, samples: &[TaskSamples], search_deadline: Instant) -> Result<Vec<String>, Failure> {
@@ -90,19 +133,12 @@ impl Trial {
         let new = Version { code: &self.new, ..old };
 
         let operators = Sample::by_operator(samples);
-        let mut old_topology = Topology::of(&running.graph, &operators);
-        let mut new_topology = Topology::of(&self.new.graph, &operators);
-        let is_program = self.is_plain_program().await;
-        if !is_program {
-            old_topology.remove_stateless_end(&operators);
-            new_topology.remove_stateless_end(&operators);
-        }
+        let old_topology = Topology::of(&running.graph, &operators);
+        let new_topology = Topology::of(&self.new.graph, &operators);
 
         let mut records = old_topology.source_records(samples);
         let mut old_replays = old.replay(&old_topology, &records).await;
-        let may_be_bad_record = first_error(&old_replays)
-            .is_some_and(|error| is_program || (error.cause == Cause::Code && running.settings.failed_records.skips));
-        if may_be_bad_record && !old.lacks_secrets() {
+        if first_error(&old_replays).is_some_and(|error| error.cause != Cause::Trial) {
             let accepted = Box::pin(accepted_records(old, &old_topology, &records, search_deadline)).await;
             if !accepted.is_empty() {
                 records = accepted;
@@ -112,25 +148,17 @@ impl Trial {
 
         let mut new_replays = new.replay(&new_topology, &records).await;
         // A task would continue with smaller batches if only those succeed.
-        if is_program && first_error(&new_replays).is_some_and(|error| error.cause == Cause::Code) {
-            new_replays = new.replay(&new_topology, &one_by_one(records)).await;
+        let may_pass_in_parts = match first_error(&new_replays).map(|error| error.cause) {
+            Some(Cause::Limit) => true,
+            Some(Cause::Code) => self.runs_program().await,
+            Some(Cause::Trial) | None => false,
+        };
+        if may_pass_in_parts {
+            new_replays = new.replay(&new_topology, &one_by_one(records.clone())).await;
         }
 
         let mut unverified = Vec::new();
-        let mut new_errors = new_replays.values().filter_map(|replay| replay.run.error.as_ref());
-        if is_program && let Some(error) = new_errors.find(|error| error.cause == Cause::Code) {
-            let has_old_passed = first_error(&old_replays).is_none();
-            if has_old_passed && !self.allows_mismatch {
-                return Err(broken_program(&error.message));
-            }
-            unverified.push(format!("the new program fails on recent records: {}", error.message));
-        }
-
-        if new.lacks_secrets()
-            && let Some(error) = first_error(&new_replays)
-        {
-            unverified.push(format!("the new code fails, perhaps because a trial has no secrets: {}", error.message));
-        }
+        unverified.extend(self.judge_records(&records, &old_replays, &new_replays)?);
 
         for (uid, sample) in &operators {
             // The JobMaster has already decided whether an operator may be removed.
@@ -155,6 +183,11 @@ impl Trial {
     }
 }
 
+fn source_of<'a>(graph: &'a JobGraph, uid: &str) -> Option<&'a NodeKind> {
+    let (_, _, source) = graph.sources().find(|(_, _, source)| source.uid == uid)?;
+    Some(&source.kind)
+}
+
 fn rejection(uid: &str, why: &str) -> Failure {
     let message = format!("the new code cannot continue from the state of the operator \"{uid}\": {why}");
     Failure::new(FailureKind::InvalidApplication, message).with_remedy(
@@ -165,6 +198,8 @@ fn rejection(uid: &str, why: &str) -> Failure {
 
 fn broken_program(error: &str) -> Failure {
     let message = format!("the new program fails on recent records that the old one accepts: {error}");
-    Failure::new(FailureKind::InvalidApplication, message)
-        .with_remedy("check the options and the program's arguments after `--`, and repeat --attach if it needs files")
+    Failure::new(FailureKind::InvalidApplication, message).with_remedy(
+        "check the code, its variables and its arguments, and repeat --attach if it needs files. If it is meant to \
+         fail on these records, add --allow-non-restored-state",
+    )
 }

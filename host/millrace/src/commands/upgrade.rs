@@ -132,7 +132,9 @@ fn upgraded(job: &str, outcome: &UpgradeOutcome, json: bool) -> Result<()> {
     }
     if !outcome.unverified.is_empty() {
         println_stdout(&format!("Job {job} runs the new code after checkpoint {checkpoint}. The code was replaced"));
-        println_stdout("at a barrier, without a restart. Its state is unverified: check the job's results.");
+        println_stdout(
+            "at a barrier, without a restart. The code or its state is unverified: check the job's results.",
+        );
         return Ok(());
     }
     println_stdout(&format!(

@@ -1,7 +1,7 @@
 //! Code upgrades of a running job, at a barrier and without a restart.
 //!
-//! First, every task checks that its state fits the new code, and prepares that code. If states have no declared
-//! types, the shell tries the code on samples from all tasks. Then the job takes an upgrade checkpoint while no other
+//! First, every task checks that its state fits the new code, and prepares that code. The shell tries the
+//! code on samples from all tasks. Then the job takes an upgrade checkpoint while no other
 //! checkpoint is in progress. Each task switches to the new code after the barrier. One atomic write records both the
 //! checkpoint's pointer and the new code.
 //!
@@ -169,7 +169,8 @@ impl Coordinator {
     fn all_answered(&mut self, out: &mut Vec<Command>) {
         let Some(upgrade) = &mut self.upgrade else { return };
         let samples = std::mem::take(&mut upgrade.samples);
-        if samples.iter().all(|task| task.operators.is_empty() && task.inputs.is_empty()) {
+        // Samples without records go to the trial too, which reports that it could not check the code.
+        if samples.is_empty() {
             return self.upgrade_ready(out);
         }
         let Upgrade { request, allow_non_restored_state, .. } = *upgrade;

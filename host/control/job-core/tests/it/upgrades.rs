@@ -69,10 +69,20 @@ fn ready(attempt: AttemptId) -> Input {
     })
 }
 
-/// Lets all tasks report that they are ready. Returns the commands that follow the last report.
+/// Lets all tasks report that they are ready, and the trial pass. Returns the commands that follow.
 fn all_ready(harness: &mut Harness) -> Vec<Command> {
     let attempts = harness.all_attempts();
-    attempts.into_iter().map(|attempt| harness.step(ready(attempt))).last().unwrap()
+    let commands = attempts.into_iter().map(|attempt| harness.step(ready(attempt))).last().unwrap();
+    pass_trial(harness, commands)
+}
+
+/// Lets a trial pass, if the commands request one.
+fn pass_trial(harness: &mut Harness, mut commands: Vec<Command>) -> Vec<Command> {
+    if let Some(at) = commands.iter().position(|command| matches!(command, Command::TryUpgrade { .. })) {
+        commands.remove(at);
+        commands.extend(harness.step(Input::UpgradeTried { request: REQUEST, result: Ok(Vec::new()) }));
+    }
+    commands
 }
 
 fn answer(commands: &[Command]) -> Result<UpgradeEnd, String> {

@@ -5,14 +5,15 @@
 
 use std::ops::Range;
 
+use millrace_protocol::RECENT_ROWS_MAX;
 use millrace_wire::BatchBuilder;
 use tokio::time::Instant;
 
 use super::runs::{Version, first_error};
-use super::stages::{SourceRecords, Topology};
+use super::stages::{SOURCE_SAMPLES_MAX, SourceRecords, Topology};
 
-/// Maximum number of replays in a search. It suffices to try each recent record of one source subtask.
-const REPLAYS_MAX: usize = 64;
+/// Maximum number of replays in a search. It suffices to try each recent record of one source.
+const REPLAYS_MAX: usize = 2 * RECENT_ROWS_MAX * SOURCE_SAMPLES_MAX;
 
 /// Returns records that a version processes without an error, given that it fails on all of them together. Records that
 /// are still untried at the deadline are left out.

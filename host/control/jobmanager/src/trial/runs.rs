@@ -50,6 +50,9 @@ pub(super) struct Replay<'a> {
     pub run: Run,
 }
 
+/// By the uid of each stage's first operator.
+pub(super) type Replays<'a> = BTreeMap<String, Replay<'a>>;
+
 impl Replay<'_> {
     /// Runs the stage again, from other state.
     pub async fn rerun(&self, stored: &Stored, input: &Input) -> Run {
@@ -59,12 +62,12 @@ impl Replay<'_> {
 
 impl<'a> Version<'a> {
     /// Returns whether its tasks get secrets, which it has to do without here.
-    pub fn lacks_secrets(self) -> bool {
+    fn lacks_secrets(self) -> bool {
         !secret_names(&self.code.env).is_empty()
     }
 
-    /// Passes records through all stages. Returns the results by the uid of each stage's first operator.
-    pub async fn replay(self, topology: &'a Topology, records: &SourceRecords) -> BTreeMap<String, Replay<'a>> {
+    /// Passes records through all stages.
+    pub async fn replay(self, topology: &'a Topology, records: &SourceRecords) -> Replays<'a> {
         let mut replays = BTreeMap::new();
         let mut outputs = Outputs::new();
         let mut held_bytes = 0;
@@ -121,9 +124,10 @@ impl<'a> Version<'a> {
     }
 }
 
-/// Returns the error of a stage that has failed in a replay.
-pub(super) fn first_error<'a>(replays: &'a BTreeMap<String, Replay<'_>>) -> Option<&'a RunError> {
-    replays.values().find_map(|replay| replay.run.error.as_ref())
+/// Returns the error of a stage that has failed in a replay, preferably one that the trial has not caused.
+pub(super) fn first_error<'a>(replays: &'a Replays<'_>) -> Option<&'a RunError> {
+    let errors = replays.values().filter_map(|replay| replay.run.error.as_ref());
+    errors.min_by_key(|error| error.cause == Cause::Trial)
 }
 
 /// Returns the records for a node, and whether each of its edges has some.

@@ -88,12 +88,6 @@ impl Topology {
         topology
     }
 
-    /// Removes the stages after the last one with sampled state.
-    pub fn remove_stateless_end(&mut self, sampled: &BTreeMap<String, Sample>) {
-        let last = self.stages.iter().rposition(|stage| sampled.contains_key(&stage.head().uid));
-        self.stages.truncate(last.map_or(0, |last| last + 1));
-    }
-
     /// Returns the stage that forwards its records to a node, if the node has no other input.
     fn stage_before(&mut self, node: NodeId) -> Option<&mut Stage> {
         let mut inputs = self.edges.iter().filter(|edge| edge.target == node);
