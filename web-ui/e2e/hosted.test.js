@@ -370,7 +370,7 @@ test("markup, dots and a leading = stay text, and results are taken only on requ
     assert.equal((await ask("GET", "/session")).status, 401);
 
     await odd.cancel(job);
-    await until("the job has usage", async () => (await odd.get("/tenants/initech/usage")).jobs.length > 0);
+    await until("the job has usage", async () => (await odd.get("/tenants/initech/usage")).jobs.some(({ jid }) => jid === job));
     await go(page, "Account", "Usage");
     await row(page, "Usage by job", name).waitFor();
     assert.doesNotMatch(`${await download(page, page.getByRole("link", { name: "Download CSV" }))}`, /(^|,)"?=/m);

@@ -47,9 +47,19 @@ async fn every_meter_moves(hosted: &Hosted) -> Result<()> {
         })
         .await?;
     }
+
+    let usage = user.get("/tenants/busy/usage").await?.ok()?;
+    for meter in RUNNING.iter().chain(&STORED) {
+        let sum = |kind: &str| -> f64 {
+            let rows = usage[kind].as_array().into_iter().flatten();
+            rows.filter_map(|row| row["used"][*meter].as_f64()).sum()
+        };
+        ensure!((sum("months") - sum("jobs")).abs() <= 1e-9 * sum("months"), "{meter} does not add up: {usage}");
+    }
+
     let nothing = idle.client.usage("idle").await?;
     ensure!(nothing.months.iter().all(|month| month.used == Default::default()), "{nothing:?}");
-    for path in ["/tenants/busy/usage", "/tenants/busy/usage.csv"] {
+    for path in ["/tenants/busy/usage", "/tenants/busy/usage.csv", "/tenants/busy/usage/days"] {
         idle.get(path).await?.refused(404, "")?;
     }
     let all: ClusterJobs = hosted.admin.get("/cluster/jobs").await?.parsed()?;
@@ -66,7 +76,7 @@ async fn records_are_billed_once(hosted: &Hosted) -> Result<()> {
     let used = wait::until("the job's records", async || {
         let all: ClusterUsage = hosted.admin.get("/cluster/usage").await?.parsed()?;
         let own = all.tenants.into_iter().find(|usage| usage.tenant == "exchange");
-        Ok(own.and_then(|mut own| own.jobs.pop()).map(|job| job.used).filter(|used| used.records >= 10_000))
+        Ok(own.and_then(|own| own.jobs.into_iter().next()).map(|job| job.used).filter(|used| used.records >= 10_000))
     });
     let used = used.await?;
     ensure!(used.records == 10_000 && (1_000_000..1_300_000).contains(&used.bytes), "{used:?}");
@@ -86,11 +96,15 @@ async fn names_stay_text_in_a_spreadsheet(hosted: &Hosted) -> Result<()> {
         let run = Run { options: vec![("pipeline.name", name)], ..Run::default() };
         user.start(Pipe { from: ("datagen", "rows = 3"), ..Pipe::IDLE }, run).await?;
     }
-    let all_are_billed = async || Ok((user.client.usage("formulas").await?.jobs.len() == names.len()).then_some(()));
+    let all_are_billed = async || {
+        let jobs = user.client.usage("formulas").await?.jobs;
+        Ok(names.iter().all(|name| jobs.iter().any(|job| job.name == *name)).then_some(()))
+    };
     wait::until("the jobs' usage", all_are_billed).await?;
     let own = table(&user, "/tenants/formulas/usage.csv").await?;
     let all = table(&hosted.admin, "/cluster/usage.csv").await?;
-    for rows in [&own, &all] {
+    let daily = table(&user, "/tenants/formulas/usage/days.csv").await?;
+    for rows in [&own, &all, &daily] {
         let header = rows.first().context("a header")?;
         ensure!(RUNNING.iter().chain(&STORED).all(|meter| header.iter().any(|cell| cell == meter)), "{header:?}");
         ensure!(rows.iter().all(|row| row.len() == header.len()), "{rows:?}");

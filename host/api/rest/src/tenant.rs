@@ -87,8 +87,7 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
         let appends_to = if is_post { request.uri().path().strip_prefix("/streams/") } else { None };
         check_scope(&owner, appends_to, is_in_url && token.is_some())?;
         let principal = acting(&state.services.access, owner, request.headers())?;
-        // Followers poll this route for each idle connection to their PostgreSQL port.
-        if request.method() != Method::GET || request.uri().path() != "/session" {
+        if !is_exempt_from_rate(request.method(), request.uri().path()) {
             check_rate(&state.services, &principal)?;
         }
         Ok(principal)
@@ -198,6 +197,16 @@ fn acting(access: &AccessControl, principal: Principal, headers: &HeaderMap) -> 
     let tenant =
         tenant.ok_or_else(|| RestError::bad_request("The header Millrace-Tenant is not a valid tenant name."))?;
     Ok(access.acting_for(&principal, tenant)?)
+}
+
+fn is_exempt_from_rate(method: &Method, path: &str) -> bool {
+    match path.split('/').nth(1) {
+        // Followers poll this route for each idle connection to their PostgreSQL port.
+        Some("session") => method == Method::GET,
+        // A tenant must be able to find and revoke the token that uses up its quota.
+        Some("tokens") => method != Method::POST,
+        _ => false,
+    }
 }
 
 /// Enforces the quota `requests`. Admins are exempt, so that a busy tenant cannot lock them out.

@@ -79,7 +79,7 @@ pub(crate) async fn processor_percent(hosted: &Hosted) -> Result<()> {
     let job = user.start(Pipe { from: ("datagen", "kind = \"random\""), ..Pipe::IDLE }, Run::default()).await?;
     until_logged(&user, &job, "processor-percent").await?;
     let used = wait::until("five seconds of the job's usage", async || {
-        let used = user.client.usage("processor").await?.jobs.pop().map(|job| job.used);
+        let used = user.client.usage("processor").await?.jobs.first().map(|job| job.used);
         Ok(used.filter(|used| used.slot_seconds >= 5.0 && used.host_processor_seconds > 0.0))
     });
     let used = used.await?;

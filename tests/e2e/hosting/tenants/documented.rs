@@ -8,7 +8,7 @@ const DEVELOPER: Option<Role> = Some(Role::Developer);
 const ADMIN: Option<Role> = Some(Role::Admin);
 
 /// Method, path and lowest role; `None`: everybody.
-pub(crate) const ROUTES: [(&str, &str, Option<Role>); 33] = [
+pub(crate) const ROUTES: [(&str, &str, Option<Role>); 34] = [
     ("GET", "/streams", VIEWER),
     ("GET", "/streams/{stream}", VIEWER),
     ("POST", "/streams/{stream}", OPERATOR),
@@ -37,6 +37,7 @@ pub(crate) const ROUTES: [(&str, &str, Option<Role>); 33] = [
     ("GET", "/runtimes", VIEWER),
     ("POST", "/runtimes/{language}", ADMIN),
     ("GET", "/cluster/jobs", ADMIN),
+    ("GET", "/cluster/failures", ADMIN),
     ("GET", "/cluster/usage", ADMIN),
     ("GET", "/cluster/usage.csv", ADMIN),
     ("GET", "/session/provider", None),

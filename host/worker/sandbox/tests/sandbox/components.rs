@@ -123,7 +123,9 @@ fn slow_to_compile() -> Vec<u8> {
 async fn an_exploding_compilation_hits_its_limits_alone() {
     let component = slow_to_compile();
     let cpu = fixture(|options| options.compile.cpu_seconds_max = 1);
-    let error = cpu.try_compile(&component).await.unwrap_err();
+    let (outcome, cpu_time) = millrace_sandbox::with_compiler_time(cpu.try_compile(&component)).await;
+    assert!(!cpu_time.is_zero(), "a compiler that was killed is billed too");
+    let error = outcome.unwrap_err();
     assert!(matches!(&error, ComponentError::CompileLimit { limit } if limit.contains("CPU time")), "{error}");
     assert_works(&cpu).await;
 
