@@ -2,37 +2,24 @@
 //!
 //! The leader stores a [`Declaration`] as JSON, so new fields need defaults.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod history;
+mod upgrade;
+mod version;
 
-use millrace_types::{BundleId, Digest, Failure, JobId, JobStatus, TriggerId};
+use std::collections::BTreeMap;
+
+use millrace_types::{Failure, FailureKind, JobId, JobStatus, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// Bounds of the time in which a version has to complete a checkpoint, in milliseconds.
-pub const TIMEOUT_MS: std::ops::RangeInclusive<u64> = 1_000..=86_400_000;
+pub use history::{Artifact, Entry, History, Origin, VERSIONS_KEPT, Verdict};
+pub use upgrade::{FinishedUpgrade, Upgrade};
+pub use version::{DEFAULT_TIMEOUT_MS, TIMEOUT_MS, Version};
 
-/// What a user declares for a job.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Version {
-    pub bundle: BundleId,
-    /// A digest of the files in the bundle, which stays the same if they are packed again.
-    pub content: Option<Digest>,
-    /// Whether another bundle with the same content is a change too, because it is bound to another runtime.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub rebinds: bool,
-    pub args: Vec<String>,
-    /// Environment variables, with their references to secrets.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub env: BTreeMap<String, String>,
-    pub parallelism: Option<u32>,
-    pub options: BTreeMap<String, String>,
-    /// A higher one leaves the job's state behind.
-    pub generation: u32,
-    /// The savepoint that a generation begins with.
-    pub start_from: Option<String>,
-    pub allow_non_restored_state: bool,
-    /// The time in which the version has to complete a checkpoint, in milliseconds.
-    pub timeout_ms: u64,
-}
+/// Number of a job's earlier upgrades whose results stay available.
+const EARLIER_UPGRADES_KEPT: usize = 16;
+
+/// Says that new code has taken over without a trial.
+pub const NO_TRIAL: &str = "no record could check the new version, because the job's tasks were not running";
 
 /// A job that runs a version, or has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +32,8 @@ pub struct Run {
     pub scaled: BTreeMap<String, u32>,
     /// Noted here because the cluster soon forgets jobs that have ended.
     pub end: Option<End>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ended_at: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,6 +58,9 @@ pub struct Change {
     pub to: Option<Version>,
     /// Whether the job was running, so that there is something to go back to.
     pub was_running: bool,
+    /// Whether the declaration is deleted once its job has stopped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub removes: bool,
     pub stage: Stage,
 }
 
@@ -84,6 +76,8 @@ pub enum Stage {
     Ending { trial: Run, why: String },
     /// A job has to go on from the newest state. Without an error, the new version has completed a checkpoint after all.
     Resuming { run: Run, error: Option<String> },
+    /// The only stage of an upgrade that keeps its job: the JobMaster has to replace the code, or only check it.
+    Upgrading,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -99,22 +93,25 @@ pub struct Declaration {
     /// Describes the state that could not be shown to be compatible with the newest change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unverified: Vec<String>,
+    /// Empty for tables and upgrades, and while a process of release 0.5 might drop it.
+    #[serde(default, skip_serializing_if = "History::is_empty")]
+    pub history: History,
 }
 
-/// An upgrade that needs a new job.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Upgrade {
-    /// The id with which its client asks for the outcome.
-    pub trigger: TriggerId,
-    /// The upgraded job, and those that this upgrade and its earlier ones may have started. Only one may go on.
-    pub jobs: BTreeSet<JobId>,
-    /// Why the code is not replaced at a barrier.
-    pub reason: String,
-    pub is_from_checkpoint: bool,
-    /// The parent folder of the savepoint.
-    pub target: Option<String>,
-    /// Why the job was left unchanged.
-    pub refusal: Option<Failure>,
+/// What a user asks of a declared job.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Goal {
+    Run(Box<Version>),
+    /// Run an earlier version with the current state; by default the one before the current one.
+    RollBack {
+        number: Option<u32>,
+        allow_non_restored_state: bool,
+    },
+    Pause,
+    /// Run the current version again.
+    Resume,
+    /// Stop the job, and delete the declaration.
+    Remove,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -131,6 +128,21 @@ pub enum Action {
     Stop,
 }
 
+impl Action {
+    /// Returns its name in the REST API.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Keep => "keep",
+            Self::Start => "start",
+            Self::Resume => "resume",
+            Self::Upgrade => "upgrade",
+            Self::Rescale => "rescale",
+            Self::Reset => "reset",
+            Self::Stop => "stop",
+        }
+    }
+}
+
 /// What it takes to reach a version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
@@ -140,48 +152,25 @@ pub struct Plan {
     pub from: Option<String>,
 }
 
-impl Version {
-    /// Returns whether a change to another version would leave the job's code as it is.
-    pub fn has_same_code(&self, to: &Self) -> bool {
-        let has_same_content = self.content.is_some() && self.content == to.content;
-        self.bundle.digest() == to.bundle.digest() || (has_same_content && !to.rebinds)
-    }
-
-    /// Returns in words what a running job would notice of a change to another version.
-    fn differences(&self, to: &Self) -> Vec<String> {
-        let mut differences = Vec::new();
-        if !self.has_same_code(to) {
-            let named = |bundle: &BundleId| format!("{} ({:.8})", bundle.file_name(), bundle.digest().to_string());
-            differences.push(format!("bundle: {} -> {}", named(&self.bundle), named(&to.bundle)));
-        }
-        if self.args != to.args {
-            differences.push(format!("args: {:?} -> {:?}", self.args, to.args));
-        }
-        let mut compare = |key: &str, before: Option<String>, after: Option<String>| {
-            if before != after {
-                let [before, after] = [before, after].map(|value| value.unwrap_or_else(|| "unset".to_owned()));
-                differences.push(format!("{key}: {before} -> {after}"));
-            }
-        };
-        let parallelism = |version: &Self| version.parallelism.map(|number| number.to_string());
-        compare("parallelism", parallelism(self), parallelism(to));
-        for key in self.options.keys().chain(to.options.keys()).collect::<BTreeSet<_>>() {
-            compare(key, self.options.get(key).cloned(), to.options.get(key).cloned());
-        }
-        for name in self.env.keys().chain(to.env.keys()).collect::<BTreeSet<_>>() {
-            let quoted = |version: &Self| version.env.get(name).map(|value| format!("{value:?}"));
-            compare(&format!("env.{name}"), quoted(self), quoted(to));
-        }
-        differences
-    }
-
-    /// Returns whether another version differs at most in code, arguments and variables, which can change at a barrier.
-    pub fn runs_like(&self, other: &Self) -> bool {
-        (self.generation, self.parallelism, &self.options) == (other.generation, other.parallelism, &other.options)
+impl From<Option<Version>> for Goal {
+    fn from(version: Option<Version>) -> Self {
+        version.map_or(Self::Pause, |version| Self::Run(Box::new(version)))
     }
 }
 
 impl Run {
+    pub fn new(job: JobId, version: Version, from: Option<String>) -> Self {
+        Self { job, version, from, scaled: BTreeMap::new(), end: None, ended_at: None }
+    }
+
+    /// Returns the savepoint or checkpoint with which the run has ended.
+    pub fn saved_state(&self) -> Option<&String> {
+        match &self.end {
+            Some(End::Interrupted { state, .. }) => state.as_ref(),
+            _ => None,
+        }
+    }
+
     /// Returns a version's new `start_from`, unless this run has ended there.
     fn would_ignore<'a>(&self, to: &'a Version) -> Option<&'a str> {
         let is_own = |from: &str| matches!(&self.end, Some(End::Interrupted { state: Some(state), .. }) if state.ends_with(from));
@@ -194,7 +183,7 @@ impl Run {
         // A parallelism that the user has changed replaces the autoscaler's.
         let scaled =
             if version.parallelism == self.version.parallelism { self.scaled.clone() } else { BTreeMap::new() };
-        Some(Self { job, version, from: state.clone(), scaled, end: None })
+        Some(Self { scaled, ..Self::new(job, version, state.clone()) })
     }
 }
 
@@ -202,6 +191,32 @@ impl Declaration {
     /// Returns the current run, unless it has ended.
     pub fn running(&self) -> Option<&Run> {
         self.current.as_ref().filter(|run| run.end.is_none())
+    }
+
+    /// Returns the version that a goal stands for; `None` if the job has to stop.
+    ///
+    /// # Errors
+    /// The goal refers to a version that the declaration does not have.
+    pub fn version_for(&self, goal: &Goal) -> Result<Option<Version>, String> {
+        let current = self.current.as_ref().map(|run| &run.version);
+        match (goal, current) {
+            (Goal::Pause | Goal::Remove, _) => Ok(None),
+            (Goal::Run(to), _) => {
+                // An older file must not make the next one look like a new generation.
+                let generation = to.generation.max(current.map_or(0, |current| current.generation));
+                Ok(Some(Version { generation, ..(**to).clone() }))
+            }
+            (_, None) => Err("no version of this job has succeeded yet: deploy one".to_owned()),
+            (Goal::Resume, Some(current)) => Ok(Some(current.clone())),
+            (Goal::RollBack { number, allow_non_restored_state }, Some(current)) => Ok(Some(Version {
+                // What the earlier version said about state applied to the state of that time.
+                generation: current.generation,
+                start_from: current.start_from.clone(),
+                allow_non_restored_state: *allow_non_restored_state,
+                rebinds: true,
+                ..self.history.rollback_target(*number)?.version.clone()
+            })),
+        }
     }
 
     /// Returns what it takes to run a version, or none.
@@ -254,21 +269,116 @@ impl Declaration {
     pub fn next_run(&self, job: JobId, to: &Version) -> Option<Run> {
         match self.current.as_ref().filter(|run| run.version.generation >= to.generation) {
             Some(run) => run.successor(job, to.clone()),
-            None => {
-                Some(Run { job, version: to.clone(), from: to.start_from.clone(), scaled: BTreeMap::new(), end: None })
-            }
+            None => Some(Run::new(job, to.clone(), to.start_from.clone())),
         }
     }
 
+    /// Notes a request that leaves the job as it is. Returns whether the declaration has to be stored all the same.
+    pub fn keep(&mut self, goal: &Goal, cleans_up: Option<bool>) -> bool {
+        if self.history.is_empty() {
+            return false;
+        }
+
+        let before = self.history.clone();
+        self.history.is_paused = *goal == Goal::Pause;
+        self.history.cleans_up = cleans_up.unwrap_or(before.cleans_up);
+        self.history != before
+    }
+
+    /// Begins a change. With an origin, a version that differs from the current one also enters the history.
+    pub fn begin(&mut self, change: Change, origin: Option<Origin>) {
+        self.unverified.clear();
+
+        if let (Some(to), Some(origin)) = (&change.to, origin) {
+            let current = self.current.as_ref().map(|run| &run.version);
+            let predecessor = current.filter(|current| current.generation == to.generation);
+            if !change.was_running && predecessor.is_some_and(|before| before.computes_differently(to)) {
+                self.unverified.push(NO_TRIAL.to_owned());
+            }
+            if predecessor.is_none_or(|before| !before.differences(to).is_empty()) {
+                self.history.add_pending(change.id, to.clone(), origin);
+            }
+        }
+        self.change = Some(change);
+    }
+
     /// Ends the change that is under way.
-    pub fn conclude(&mut self, error: Option<String>) {
-        self.concluded = self.change.take().map(|change| (change.id, error));
+    pub(crate) fn conclude(&mut self, error: Option<String>) {
+        let Some(change) = self.change.take() else { return };
+        let verdict = match &error {
+            None => Verdict::Succeeded,
+            Some(_) if self.running().is_none() => Verdict::Failed,
+            Some(_) if change.stage == Stage::Accepted => Verdict::Rejected,
+            Some(_) => Verdict::RolledBack,
+        };
+
+        if !self.history.is_empty() {
+            if let Some(run) = &self.current {
+                self.history.note_current(run.job, &run.version);
+            }
+            self.history.conclude(verdict, error.as_deref(), &self.unverified);
+            if verdict == Verdict::Succeeded {
+                self.history.is_paused = change.to.is_none();
+            }
+        }
+        self.concluded = Some((change.id, error));
+    }
+
+    /// Returns the bundles and the state that a run, a change or a rollback may need.
+    pub fn needed_artifacts(&self) -> Vec<Artifact> {
+        // A finished upgrade starts no job any more.
+        if self.upgrade.is_some() && self.change.is_none() {
+            return Vec::new();
+        }
+
+        let mut versions: Vec<_> = self.history.entries.iter().map(|entry| &entry.version).collect();
+        versions.extend(self.change.as_ref().and_then(|change| change.to.as_ref()));
+        let mut states = Vec::new();
+        if let Some(run) = &self.current {
+            versions.push(&run.version);
+            states.extend(run.saved_state().or(run.from.as_ref()).cloned());
+        }
+        states.extend(versions.iter().filter_map(|version| version.start_from.clone()));
+
+        let bundles = versions.iter().map(|version| Artifact::Bundle(version.bundle.clone()));
+        bundles.chain(states.into_iter().map(Artifact::State)).collect()
+    }
+
+    /// Returns whether the job was interrupted within a period, other than by a pause or a cancellation.
+    pub fn was_interrupted_between(&self, from: Timestamp, until: Timestamp) -> bool {
+        let Some(Run { end: Some(End::Interrupted { status, .. }), ended_at: Some(at), .. }) = &self.current else {
+            return false;
+        };
+        (from..=until).contains(at) && *status != JobStatus::Canceled && !self.history.is_paused
+    }
+
+    /// Returns the results of the most recent upgrades that this declaration has stood for, oldest first.
+    pub fn finished_upgrades(&self) -> Vec<FinishedUpgrade> {
+        let (Some(upgrade), Some(run)) = (&self.upgrade, &self.current) else { return Vec::new() };
+        let mut finished = upgrade.earlier.clone();
+
+        if let Some((_, error)) = &self.concluded {
+            let plain_failure = error.as_ref().map(|error| Failure::new(FailureKind::Checkpoint, error));
+            finished.push(FinishedUpgrade {
+                trigger: upgrade.trigger,
+                reason: upgrade.reason.clone(),
+                keeps_job: upgrade.keeps_job,
+                checkpoint: upgrade.checkpoint,
+                job: run.job,
+                from: run.from.clone(),
+                unverified: self.unverified.clone(),
+                failure: upgrade.refusal.clone().or(plain_failure),
+            });
+        }
+        finished.split_off(finished.len().saturating_sub(EARLIER_UPGRADES_KEPT))
     }
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use millrace_types::{BundleId, Digest};
+
     use super::*;
 
     const JOB: JobId = JobId::from_bytes([1; 16]);
@@ -291,10 +401,7 @@ mod tests {
 
     fn after(end: Option<End>) -> Declaration {
         let scaled = BTreeMap::from([("count".to_owned(), 7)]);
-        Declaration {
-            current: Some(Run { job: JOB, version: version(1, 1), from: None, scaled, end }),
-            ..Default::default()
-        }
+        Declaration { current: Some(Run { scaled, end, ..Run::new(JOB, version(1, 1), None) }), ..Default::default() }
     }
 
     #[test]

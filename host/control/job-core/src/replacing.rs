@@ -1,4 +1,4 @@
-//! Replaces one job by another: the sequence behind `upgrade`, `upgrade --from-checkpoint` and `apply`.
+//! Replaces one job by another: the sequence behind deployments, `apply` and every kind of `upgrade`.
 //!
 //! The stages are stored in a [`Declaration`]. The shell calls [`Replacer::step`], carries out the [`Step`], and calls it
 //! again with the answer. If an outcome is unknown, it starts over with a new `Replacer` and the stored declaration, as
@@ -17,7 +17,7 @@ use millrace_types::{Failure, JobId, JobStatus, Timestamp};
 
 pub use facts::{JobFacts, Jobs};
 
-use crate::declared::{Change, Declaration, End, Run, Stage, Version};
+use crate::declared::{Artifact, Change, Declaration, End, Run, Stage, Version};
 
 /// How long a job may take to get all its tasks running before it counts as unable to take a savepoint.
 const HEALTHY_WITHIN_MS: u64 = 10_000;
@@ -27,6 +27,12 @@ const TRIAL_MS: u64 = 5_000;
 
 /// A new version that has restarted this often without a checkpoint has failed, whatever its timeout.
 const RESTARTS_MAX: u32 = 3;
+
+/// How long a new leader waits for a job's tasks before it gives up an upgrade at a barrier.
+const RECOVERED_WITHIN_MS: u64 = 60_000;
+
+const FINDINGS_LOST: &str =
+    "the upgrade was interrupted, so it is not known whether any record checked the new version";
 
 /// How a new version gets the state of a running job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,10 +49,14 @@ pub enum Handover {
 pub enum Step {
     /// Store the declaration. The replacement is over if it has no change any more.
     Store,
+    /// Delete the declaration instead of storing it. Its job has ended.
+    Remove,
     /// Let a moment pass.
     Wait,
     /// Check that a version can go on from a job's state.
     Check { job: JobId, to: Box<Version>, handover: Handover },
+    /// Pass the declaration's upgrade to the JobMaster unless this leader has done so, and wait for the answer.
+    Upgrade { job: JobId, to: Box<Version> },
     /// Stop a job with a savepoint, and wait for its end.
     Stop(JobId),
     /// End a job with its checkpoints kept, and wait for its end.
@@ -74,6 +84,8 @@ pub struct Replacer {
     healthy_since: Option<Timestamp>,
     /// The step that the next call answers.
     asked: Option<Step>,
+    /// Whether this leader has seen the new version pass its check.
+    has_checked: bool,
 }
 
 enum Next {
@@ -115,10 +127,29 @@ impl Replacer {
     ) -> Step {
         declared.current.iter_mut().for_each(|run| run.note_end(jobs));
         let Some(change) = declared.change.clone() else { return Step::Store };
+        if refusal.is_none() {
+            self.note_success(declared);
+        }
+
         let turn = Turn { now, declared, change: &change, jobs, asked: self.asked.take(), refusal };
-        match self.next(turn) {
+        let next = self.next(turn);
+        if !self.has_checked && follows_check(declared, &change, &next) {
+            declared.unverified = vec![FINDINGS_LOST.to_owned()];
+        }
+
+        match next {
             Next::Do(step) => return self.asked.insert(step).clone(),
-            Next::Enter(stage) => declared.change = Some(Change { stage: *stage, ..change }),
+            Next::Enter(stage) => {
+                if let Stage::Trying(trial) = &*stage {
+                    declared.history.note_trial(trial.job, now);
+                }
+                declared.change = Some(Change { stage: *stage, ..change });
+            }
+            Next::Over(_, None) if change.removes => {
+                declared.conclude(None);
+                declared.history.expire_all();
+                return Step::Remove;
+            }
             Next::Over(run, error) => {
                 declared.current = run.map(|run| *run).or(declared.current.take());
                 declared.conclude(error);
@@ -130,6 +161,21 @@ impl Replacer {
         }
         *self = Self::default();
         Step::Store
+    }
+
+    /// Records what the previous step has achieved.
+    fn note_success(&mut self, declared: &mut Declaration) {
+        match &self.asked {
+            Some(Step::Check { .. } | Step::Upgrade { .. }) => self.has_checked = true,
+            // Only the leader that has ended a job knows that its last state is not a savepoint of the user's.
+            Some(Step::Stop(job) | Step::Abandon(job)) => {
+                let Some(run) = declared.current.as_ref().filter(|run| run.job == *job) else { return };
+                if let Some(state) = run.saved_state().filter(|state| Some(*state) != run.from.as_ref()) {
+                    declared.history.note_created(Artifact::State(state.clone()));
+                }
+            }
+            _ => {}
+        }
     }
 
     fn next(&mut self, turn: Turn<'_>) -> Next {
@@ -153,9 +199,45 @@ impl Replacer {
             Stage::Resuming { run, error } => match turn.submit(run) {
                 Ok(Some(step)) => Next::Do(step),
                 Ok(None) => Next::Over(Some(Box::new(run.clone())), error.clone()),
-                Err(why) => not_resumed(run, error.as_deref(), why),
+                Err(why) => not_resumed(run, error.as_deref(), why, turn.now),
             },
+            Stage::Upgrading => self.upgrade_in_place(turn),
         }
+    }
+
+    /// Completes an upgrade that keeps its job. A new leader repeats the request unless the job shows the new code.
+    fn upgrade_in_place(&mut self, turn: Turn<'_>) -> Next {
+        let (Some(run), Some(upgrade), Some(to)) = (&turn.declared.current, &turn.declared.upgrade, &turn.change.to)
+        else {
+            return failed("the stored upgrade is incomplete".to_owned());
+        };
+        let request = Next::Do(Step::Upgrade { job: run.job, to: Box::new(to.clone()) });
+        let upgraded = Next::Over(None, None);
+
+        if let Some(refusal) = turn.refusal {
+            return Next::Refused(run.job, refusal);
+        }
+        if self.has_checked {
+            return upgraded;
+        }
+        if turn.jobs.has_requested_upgrade(run.job, upgrade.trigger) {
+            return request;
+        }
+
+        let interrupted = |why: &str| failed(format!("the upgrade of job {} was interrupted, and {why}", run.job));
+        let Some(job) = turn.jobs.job(run.job) else { return interrupted("the cluster no longer knows the job") };
+        if !job.has_code_of(&run.version) {
+            return if job.has_code_of(to) { upgraded } else { interrupted("the job has got other code meanwhile") };
+        }
+        if job.is_healthy {
+            return request;
+        }
+
+        let (began, _) = *self.began.get_or_insert((turn.now, job.restarts));
+        if job.status.is_terminal() || turn.now.since_ms(began) >= RECOVERED_WITHIN_MS {
+            return interrupted("its tasks are not running. It still has the old code");
+        }
+        Next::Do(Step::Wait)
     }
 
     /// Gives a running job the new code at a barrier, or else ends it with its state.
@@ -164,7 +246,7 @@ impl Replacer {
         let (to, upgrade) = (turn.change.to.as_ref(), turn.declared.upgrade.as_ref());
         let in_place = to.filter(|to| upgrade.is_none() && run.version.runs_like(to));
         // The job shows whether its code was replaced, also if another leader has asked for that.
-        if let Some(to) = in_place.filter(|to| job.bundle == to.bundle && job.args == to.args && job.env == to.env) {
+        if let Some(to) = in_place.filter(|to| job.has_code_of(to)) {
             return enter(Stage::Trying(Run { version: to.clone(), ..run.clone() }));
         }
         let heir = to.filter(|to| to.generation == run.version.generation);
@@ -177,7 +259,7 @@ impl Replacer {
             (None, true) => check_or(Handover::Checkpoint, Step::Abandon(run.job)),
             (None, false) => refuse(format!(
                 "the job cannot take a savepoint ({why}), and it has no periodic checkpoints: to discard its \
-                 progress, run `millrace cancel {}` and apply again",
+                 progress, run `millrace cancel {}` and try again",
                 run.job
             )),
         };
@@ -246,7 +328,7 @@ impl Turn<'_> {
         self.declared.next_run(self.change.id, to).map_or_else(
             || {
                 failed(
-                    "the job ended during the change and cannot be resumed automatically: apply again to see why"
+                    "the job ended during the change and cannot be resumed automatically: try again to see why"
                         .to_owned(),
                 )
             },
@@ -303,14 +385,23 @@ impl Turn<'_> {
     }
 }
 
+/// Returns whether a change moves past the point at which the new version is checked against the running job.
+fn follows_check(declared: &Declaration, change: &Change, next: &Next) -> bool {
+    let (Some(run), Some(to)) = (&declared.current, &change.to) else { return false };
+    let moves_on =
+        matches!((&change.stage, next), (Stage::Accepted, Next::Enter(_)) | (Stage::Upgrading, Next::Over(_, None)));
+    moves_on && change.was_running && run.version.generation == to.generation && run.version.computes_differently(to)
+}
+
 /// Ends a change whose new version may have committed output. Neither it nor the one before can start from the old state.
 fn unknown(trial: &Run) -> Next {
     let error = format!("the cluster no longer knows job {}, which ran the new version", trial.job);
     Next::Over(Some(Box::new(Run { end: Some(End::Unknown), ..trial.clone() })), Some(error))
 }
 
-fn not_resumed(run: &Run, error: Option<&str>, why: &str) -> Next {
-    let run = Run { end: Some(End::Interrupted { status: JobStatus::Failed, state: run.from.clone() }), ..run.clone() };
+fn not_resumed(run: &Run, error: Option<&str>, why: &str, now: Timestamp) -> Next {
+    let end = End::Interrupted { status: JobStatus::Failed, state: run.from.clone() };
+    let run = Run { end: Some(end), ended_at: Some(now), ..run.clone() };
     let error = error.unwrap_or("The job had to restart.");
     let error = format!("{error}\nHowever, that job could not be started: {why}{}", nothing_runs(&run));
     Next::Over(Some(Box::new(run)), Some(error))

@@ -2,20 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use millrace_types::{BundleId, JobId, JobStatus, SnapshotKind};
+use millrace_types::{BundleId, JobId, JobStatus, SnapshotKind, Timestamp, TriggerId};
 
-use crate::declared::{End, Run};
+use crate::declared::{End, Run, Version};
 
 /// The jobs of a tenant as they are now.
 pub trait Jobs {
     /// Returns `None` if the cluster does not know the job.
     fn job(&self, job: JobId) -> Option<JobFacts>;
+
+    /// Returns whether this leader has passed an upgrade to the job's JobMaster.
+    fn has_requested_upgrade(&self, job: JobId, trigger: TriggerId) -> bool;
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JobFacts {
     /// As recorded, so an end is durable.
     pub status: JobStatus,
+    pub ended_at: Option<Timestamp>,
     pub bundle: BundleId,
     pub args: Vec<String>,
     pub env: BTreeMap<String, String>,
@@ -33,6 +37,11 @@ pub struct JobFacts {
 }
 
 impl JobFacts {
+    /// Returns whether the job has everything of a version that can change at a barrier.
+    pub(super) fn has_code_of(&self, version: &Version) -> bool {
+        self.bundle == version.bundle && self.args == version.args && self.env == version.env
+    }
+
     /// Returns whether the job's newest code has completed a checkpoint, or its whole input. The checkpoint of an
     /// upgrade has the state of the code before, which is not the trial's if that came `in_place`.
     pub(super) fn has_proved_itself(&self, in_place: bool) -> bool {
@@ -47,7 +56,7 @@ impl Run {
         if self.end.is_some() {
             return;
         }
-        let Some(JobFacts { status, newest, scaled, .. }) = jobs.job(self.job) else {
+        let Some(JobFacts { status, ended_at, newest, scaled, .. }) = jobs.job(self.job) else {
             self.end = Some(End::Unknown);
             return;
         };
@@ -57,6 +66,7 @@ impl Run {
             JobStatus::Finished if !has_stopped => End::Completed,
             _ => End::Interrupted { status, state: newest.map(|(_, folder)| folder).or_else(|| self.from.clone()) },
         });
+        self.ended_at = ended_at;
         if !scaled.is_empty() {
             self.scaled = scaled;
         }
