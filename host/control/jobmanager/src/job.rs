@@ -2,6 +2,8 @@
 
 pub(crate) mod archive;
 pub(crate) mod autoscaling;
+pub(crate) mod change_markers;
+pub(crate) mod changes;
 pub(crate) mod declaration_store;
 pub(crate) mod failed_record_options;
 pub(crate) mod failed_record_store;

@@ -47,6 +47,8 @@ mod trial;
 pub use admin_token::AdminToken;
 pub use alerts::service::{Alerting, TenantAlerts};
 pub use clock::now;
+pub use dispatcher::declarations::AcceptedChange;
+pub use dispatcher::deployments::settings::VersionSettings;
 pub use dispatcher::flows::{JobFlow, VertexFlow, input_watermark, time_share};
 pub use dispatcher::jobs::{JobInfo, RunRequest, Submitted};
 pub use dispatcher::peeks::PeekedRecords;
@@ -55,6 +57,7 @@ pub use dispatcher::upgrades::UpgradeRequest;
 pub use dispatcher::{Dispatcher, Overview, TenantDispatcher};
 pub use error::DispatcherError;
 pub use inspection::Inspection;
+pub use job::declaration_store::DeclaredName;
 pub use job::operations::Outcome;
 pub use job::results::{ResultRows, ResultsError};
 pub use job::run_settings::{

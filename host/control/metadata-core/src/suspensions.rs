@@ -27,6 +27,11 @@ impl Suspensions {
         }
     }
 
+    /// Returns the beginning and the end of the latest suspension that is over.
+    pub fn last_ended(&self) -> Option<(Timestamp, Timestamp)> {
+        self.ended.last().copied()
+    }
+
     /// Returns the newest time since which a tenant that is active now has been so for `age_ms`.
     pub(crate) fn active_since(&self, now: Timestamp, age_ms: u64) -> Option<Timestamp> {
         let (mut until, mut left_ms) = (now, age_ms);

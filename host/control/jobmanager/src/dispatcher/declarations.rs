@@ -6,45 +6,47 @@
 
 mod checking;
 
-use std::collections::BTreeSet;
-use std::time::Duration;
+use std::sync::Arc;
 
-use millrace_job_core::declared::{Action, Change, Declaration, Plan, Stage, Version};
+use millrace_job_core::declared::{Action, Artifact, Change, Declaration, Goal, Origin, Plan, Stage, Version};
 use millrace_types::JobId;
+use tokio::sync::broadcast;
 
-use crate::dispatcher::{Dispatcher, TenantDispatcher};
+use crate::clock;
+use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
-use crate::job::run_settings::{DECLARATION, portable_options};
+use crate::job::run_settings::portable_options;
+use crate::tenancy::access::Principal;
 
 /// Maximum number of a tenant's declarations, including those of jobs that have ended.
 const DECLARATIONS_MAX: usize = 1_000;
 
-/// How often the leader looks for declared jobs that have ended.
-const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-
 /// Number of tries to store a change while others write the same declaration.
 const TRIES_MAX: u32 = 4;
 
-impl Dispatcher {
-    /// Notes the ends of declared jobs before their records expire.
-    pub(crate) async fn watch_declared_jobs(self) {
-        let mut seen = BTreeSet::new();
-        loop {
-            let (earlier, state) = (std::mem::take(&mut seen), self.services.records.state());
-            for tenant in state.tenants() {
-                for record in state.jobs(tenant).filter(|record| record.status.is_terminal()) {
-                    let stated = record.submission.settings.get(DECLARATION);
-                    let Some(name) = stated.and_then(|name| DeclaredName::parse(name)) else { continue };
-                    if !earlier.contains(&record.submission.id) {
-                        self.as_tenant(tenant.clone()).settle(name);
-                    }
-                    seen.insert(record.submission.id);
-                }
-            }
-            tokio::time::sleep(WATCH_INTERVAL).await;
-        }
+pub(crate) struct ChangeRequest {
+    pub(crate) goal: Goal,
+    pub(crate) by: Option<String>,
+    /// What was stored only for this request.
+    pub(crate) created: Vec<Artifact>,
+    /// Whether to clean up after expired versions from now on; `None`: as before.
+    pub(crate) cleans_up: Option<bool>,
+}
+
+impl ChangeRequest {
+    pub(crate) fn new(goal: Goal) -> Self {
+        Self { goal, by: None, created: Vec::new(), cleans_up: None }
     }
+}
+
+/// The answer to a request for a change.
+pub struct AcceptedChange {
+    /// `None` if nothing has to change.
+    pub id: Option<JobId>,
+    pub plan: Plan,
+    pub declaration: Declaration,
+    pub(super) ends: broadcast::Receiver<Arc<Declaration>>,
 }
 
 impl TenantDispatcher {
@@ -60,11 +62,14 @@ impl TenantDispatcher {
 
     /// Returns a declaration, which is empty if the job was never declared.
     pub async fn declaration(&self, owner: &str, name: &str) -> Result<Declaration, DispatcherError> {
-        let name = DeclaredName::new(owner, name)?;
-        let (_, declaration) = self.read_declaration(&name).await?;
+        self.current_declaration(&DeclaredName::new(owner, name)?).await
+    }
+
+    pub(super) async fn current_declaration(&self, name: &DeclaredName) -> Result<Declaration, DispatcherError> {
+        let (_, declaration) = self.read_declaration(name).await?;
         if declaration.change.is_some() {
             // Does nothing if the change is being carried out.
-            self.settle(name);
+            self.settle(name.clone());
         }
         Ok(declaration)
     }
@@ -84,8 +89,11 @@ impl TenantDispatcher {
         owner: &str,
         name: &str,
         to: Option<Version>,
+        by: &Principal,
     ) -> Result<Option<JobId>, DispatcherError> {
-        self.declare_as(DeclaredName::new(owner, name)?, to).await
+        let goal = Goal::from(to.map(portable));
+        let request = ChangeRequest { by: self.author(by), cleans_up: Some(false), ..ChangeRequest::new(goal) };
+        Ok(self.request_change(&DeclaredName::new(owner, name)?, &request).await?.id)
     }
 
     pub(crate) async fn declare_as(
@@ -93,16 +101,38 @@ impl TenantDispatcher {
         name: DeclaredName,
         to: Option<Version>,
     ) -> Result<Option<JobId>, DispatcherError> {
-        let to = to.map(portable);
+        let request = ChangeRequest::new(Goal::from(to.map(portable)));
+        Ok(self.request_change(&name, &request).await?.id)
+    }
+
+    pub(super) async fn request_change(
+        &self,
+        name: &DeclaredName,
+        request: &ChangeRequest,
+    ) -> Result<AcceptedChange, DispatcherError> {
+        let _protection = self.services.changes.protect_artifacts(&self.tenant).await;
         let mut tries = 1;
         loop {
-            match self.accept(&name, to.clone()).await {
+            match Box::pin(self.accept(name, request)).await {
                 Err(DispatcherError::Unavailable(_)) if tries < TRIES_MAX => tries += 1,
-                accepted => {
-                    self.settle(name);
-                    return accepted;
-                }
+                accepted => return accepted,
             }
+        }
+    }
+
+    /// Returns how the history names a user; `None` if the cluster requires no tokens.
+    pub(super) fn author(&self, user: &Principal) -> Option<String> {
+        if user.subject.is_some() {
+            return user.subject.clone();
+        }
+
+        let id = user.token?;
+        let state = self.services.records.state();
+        // The names of an administrator's tokens are not for tenants to see.
+        let own = state.tokens_of(&self.tenant).find(|(known, token)| *known == id && !token.name.is_empty());
+        match own {
+            Some((_, token)) => Some(format!("{} (token {id})", token.name)),
+            None => Some(format!("token {id}")),
         }
     }
 
@@ -113,43 +143,78 @@ impl TenantDispatcher {
         if declaration.running().is_some() || declaration.change.is_some() {
             return Err(DispatcherError::Conflict(format!("the declared job {name} has not ended: stop it first")));
         }
-        self.declaration_store().remove(&name).await
+        self.remove_declaration(&name).await
     }
 
-    async fn accept(&self, name: &DeclaredName, mut to: Option<Version>) -> Result<Option<JobId>, DispatcherError> {
+    async fn accept(&self, name: &DeclaredName, request: &ChangeRequest) -> Result<AcceptedChange, DispatcherError> {
+        // The change may be under way already, and end right after the read.
+        let ends = self.services.changes.subscribe();
         let (revision, mut declaration) = self.read_declaration(name).await?;
-        if let (Some(to), Some(run)) = (&mut to, &declaration.current) {
-            // An older file must not make the next one look like a new generation.
-            to.generation = to.generation.max(run.version.generation);
-        }
-        match &declaration.change {
-            Some(change) if change.to == to => return Ok(Some(change.id)),
-            Some(_) => {
-                let text = format!("another change of the job {name} is under way: apply again when it has ended");
+        let to = declaration.version_for(&request.goal).map_err(DispatcherError::Conflict)?;
+        let removes = request.goal == Goal::Remove;
+
+        if let Some(change) = &declaration.change {
+            self.settle(name.clone());
+            if change.to != to || change.removes != removes {
+                let text = format!("another change of the job {} is under way: try again when it has ended", name.name);
                 return Err(DispatcherError::Conflict(text));
             }
-            None if self.checked_plan(name, &declaration, to.as_ref()).await?.action == Action::Keep => {
-                return Ok(None);
-            }
-            None => {}
+            let plan = declaration.plan(to.as_ref()).map_err(DispatcherError::Conflict)?;
+            return Ok(AcceptedChange { id: Some(change.id), plan, declaration, ends });
         }
+
+        let origin = self.origin_of(request, &declaration)?;
+        let plan = self.checked_plan(name, &declaration, to.as_ref()).await?;
+        if plan.action == Action::Keep && !removes {
+            if declaration.keep(&request.goal, request.cleans_up) {
+                self.store_declaration(name, revision, &declaration).await?;
+            }
+            return Ok(AcceptedChange { id: None, plan, declaration, ends });
+        }
+
         if let Some(to) = &to {
             self.bundle(&to.bundle)?;
         }
-        let declared = |all: BTreeSet<DeclaredName>| all.iter().filter(|name| !name.is_upgrade()).count();
-        if revision == 0 && declared(self.declaration_store().all().await?) >= DECLARATIONS_MAX {
-            return Err(DispatcherError::OverQuota(format!(
-                "the tenant has reached the limit of {DECLARATIONS_MAX} declared jobs: remove declarations of ended \
-                 jobs with DELETE /declarations/OWNER/NAME"
-            )));
+        if revision == 0 {
+            self.check_room_for_declaration().await?;
         }
+
         let [id, spare] = [rand::random(), rand::random()].map(JobId::from_bytes);
         let was_running = declaration.running().is_some();
-        declaration.unverified.clear();
-        declaration.change = Some(Change { id, spare, to, was_running, stage: Stage::Accepted });
-        self.declaration_store().write(name, revision, &declaration).await?;
+        let change = Change { id, spare, to, was_running, removes, stage: Stage::Accepted };
+        declaration.history.cleans_up = request.cleans_up.unwrap_or(declaration.history.cleans_up);
+        declaration.begin(change, self.has_history(name).then_some(origin));
+
+        self.start_change(name, revision, &declaration, None).await?;
         tracing::info!(tenant = %self.tenant, %name, change = %id, "a change of a declared job was accepted");
-        Ok(Some(id))
+        Ok(AcceptedChange { id: Some(id), plan, declaration, ends })
+    }
+
+    /// Returns what the history says about a request. Refuses a rollback to code that is gone.
+    fn origin_of(&self, request: &ChangeRequest, declaration: &Declaration) -> Result<Origin, DispatcherError> {
+        let mut rollback_to = None;
+        if let Goal::RollBack { number, .. } = request.goal {
+            let target = declaration.history.rollback_target(number).map_err(DispatcherError::Conflict)?;
+            if self.bundle(&target.version.bundle).is_err() {
+                return Err(DispatcherError::Conflict(format!(
+                    "the upload of version {}, {}, was deleted: deploy its code again, or choose another version",
+                    target.number, target.version.bundle
+                )));
+            }
+            rollback_to = Some(target.number);
+        }
+        Ok(Origin { by: request.by.clone(), at: Some(clock::now()), rollback_to, created: request.created.clone() })
+    }
+
+    async fn check_room_for_declaration(&self) -> Result<(), DispatcherError> {
+        let names = self.declaration_store().all().await?;
+        if names.iter().filter(|name| !name.is_upgrade()).count() < DECLARATIONS_MAX {
+            return Ok(());
+        }
+        Err(DispatcherError::OverQuota(format!(
+            "the tenant has reached the limit of {DECLARATIONS_MAX} declared jobs: remove unused ones with DELETE \
+             /deployments/NAME or DELETE /declarations/OWNER/NAME"
+        )))
     }
 }
 

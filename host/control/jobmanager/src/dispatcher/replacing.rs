@@ -3,6 +3,7 @@
 
 mod checks;
 mod runs;
+mod watching;
 
 use std::time::Duration;
 
@@ -13,12 +14,14 @@ use millrace_types::{Failure, FailureKind, JobId, JobStatus, TriggerId};
 use tokio::time::sleep;
 
 use crate::clock;
+use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::savepoints::SavepointRequest;
-use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
+use crate::job::change_markers;
 use crate::job::declaration_store::DeclaredName;
 use crate::job::operations::{Kind, OperationKey, Outcome};
 use crate::job::registry::ChangeClaim;
+use crate::job_master::inbox::PendingUpgrade;
 
 const POLL: Duration = Duration::from_millis(50);
 
@@ -27,34 +30,32 @@ const POLL: Duration = Duration::from_millis(50);
 const TRIES_MAX: u32 = 600;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// How often the leader looks for changes that nothing carries out.
-const RESUME_INTERVAL: Duration = Duration::from_secs(600);
-
-impl Dispatcher {
-    /// Goes on with the changes that earlier leaders have left, or that a long outage has interrupted.
-    pub(crate) async fn resume_changes(self) {
-        loop {
-            let mut pause = RESUME_INTERVAL;
-            let tenants: Vec<_> = self.services.records.state().tenants().cloned().collect();
-            for tenant in tenants.into_iter().map(|tenant| self.as_tenant(tenant)) {
-                let store = tenant.declaration_store();
-                let names = store.all().await.unwrap_or_else(|error| {
-                    tracing::warn!(%error, "declarations could not be listed");
-                    pause = RETRY_DELAY * 10;
-                    Default::default()
-                });
-                for name in names {
-                    if !matches!(store.read(&name).await, Ok((_, Declaration { change: None, .. }))) {
-                        tenant.settle(name);
-                    }
-                }
-            }
-            sleep(pause).await;
-        }
-    }
-}
-
 impl TenantDispatcher {
+    /// Stores a declaration with a new change, and begins to carry that out. `order` is the planned code of an upgrade
+    /// that keeps its job, which saves planning it again.
+    pub(super) async fn start_change(
+        &self,
+        name: &DeclaredName,
+        revision: u64,
+        declaration: &Declaration,
+        order: Option<PendingUpgrade>,
+    ) -> Result<(), DispatcherError> {
+        if let Some(change) = &declaration.change {
+            change_markers::write(&self.services.options, change.id, &self.tenant, name).await?;
+        }
+
+        let mut outcome = self.store_declaration(name, revision, declaration).await;
+        if outcome.is_ok()
+            && let Some(order) = order
+        {
+            outcome = self.send_upgrade(declaration, order).await;
+        }
+
+        // After an error it may be stored all the same.
+        self.settle(name.clone());
+        outcome
+    }
+
     /// Brings a declaration up to date in the background: completes its change, or notes the end of its job.
     pub(super) fn settle(&self, name: DeclaredName) {
         let tenant = self.clone();
@@ -75,10 +76,10 @@ impl TenantDispatcher {
         loop {
             let (revision, stored) = self.declaration_store().read(name).await?;
             let mut declaration = stored.clone();
-            self.update(&mut declaration);
+            self.update(name, &mut declaration);
             match &declaration.change {
                 None if declaration == stored => return Ok(()),
-                None => {}
+                None => self.store_declaration(name, revision, &declaration).await?,
                 // The stage is read again under the claim, since its last holder may have gone on meanwhile.
                 Some(change) if claim.as_ref().is_none_or(|claim| claim.change != change.id) => {
                     let replaced = declaration.current.as_ref().filter(|_| change.was_running && change.to.is_some());
@@ -87,19 +88,49 @@ impl TenantDispatcher {
                     if claim.is_none() {
                         return Ok(());
                     }
-                    continue;
                 }
-                Some(_) => self.complete_stage(name, &mut declaration).await?,
-            }
-            self.declaration_store().write(name, revision, &declaration).await?;
-            if let (Some(_), None, Some((_, error))) = (&stored.change, &declaration.change, &declaration.concluded) {
-                tracing::info!(tenant = %self.tenant, %name, error, "a job replacement has ended");
+                Some(_) => self.advance(name, revision, declaration).await?,
             }
         }
     }
 
-    /// Carries out steps until the declaration has to be stored.
-    async fn complete_stage(&self, name: &DeclaredName, declaration: &mut Declaration) -> Result<(), DispatcherError> {
+    /// Completes one stage of a change, and stores the result.
+    async fn advance(
+        &self,
+        name: &DeclaredName,
+        revision: u64,
+        mut declaration: Declaration,
+    ) -> Result<(), DispatcherError> {
+        let last_step = self.complete_stage(name, &mut declaration).await?;
+        let (None, Some((change, error))) = (&declaration.change, declaration.concluded.clone()) else {
+            return self.store_declaration(name, revision, &declaration).await;
+        };
+
+        Box::pin(self.clean_up(name, &mut declaration)).await;
+        if last_step == Step::Remove {
+            self.remove_declaration(name).await?;
+        } else {
+            self.store_declaration(name, revision, &declaration).await?;
+        }
+
+        tracing::info!(tenant = %self.tenant, %name, error, "a job replacement has ended");
+        self.services.changes.announce_end(declaration);
+        self.delete_marker(change).await;
+        Ok(())
+    }
+
+    async fn delete_marker(&self, change: JobId) {
+        if let Err(error) = change_markers::delete(&self.services.options, change).await {
+            tracing::warn!(%change, %error, "the marker of a change could not be deleted yet");
+        }
+    }
+
+    /// Carries out steps until the declaration has to be stored or removed, and returns that step.
+    async fn complete_stage(
+        &self,
+        name: &DeclaredName,
+        declaration: &mut Declaration,
+    ) -> Result<Step, DispatcherError> {
         let (mut replacer, mut refusal) = (Replacer::default(), None);
         loop {
             let step = replacer.step(clock::now(), declaration, refusal, self);
@@ -114,7 +145,7 @@ impl TenantDispatcher {
             }
 
             let outcome = match step {
-                Step::Store => return Ok(()),
+                Step::Store | Step::Remove => return Ok(step),
                 Step::Wait => {
                     sleep(POLL).await;
                     Ok(())
@@ -123,6 +154,7 @@ impl TenantDispatcher {
                     let checked = Box::pin(self.check_handover(name, job, &to, handover)).await;
                     checked.map(|unverified| declaration.unverified = unverified)
                 }
+                Step::Upgrade { job, to } => Box::pin(self.upgrade_in_place(name, job, &to, declaration)).await,
                 Step::Stop(job) => self.stop(job, declaration.upgrade.as_ref().and_then(|it| it.target.clone())).await,
                 Step::Abandon(job) => self.abandon(job).await,
                 Step::Submit { run, replaces } => Box::pin(self.submit(name, &run, replaces)).await,

@@ -2,8 +2,8 @@
 //!
 //! Invariant: a refused request leaves the job unchanged.
 
-mod by_restart;
 mod files;
+mod stored;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,8 +18,9 @@ use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::dry_run;
 use crate::dispatcher::jobs::{JobInfo, RunRequest};
 use crate::error::DispatcherError;
+use crate::job::declaration_store::DeclaredName;
 use crate::job::operations::Kind;
-use crate::job::run_settings::{DECLARATION, RunSettings, with_overrides};
+use crate::job::run_settings::{RunSettings, with_overrides};
 use crate::job_master::inbox::PendingUpgrade;
 use crate::planning::instance_quotas::InstanceQuotas;
 use crate::planning::planner::Plan;
@@ -87,14 +88,20 @@ impl TenantDispatcher {
         }
         let allow_non_restored_state = request.allow_non_restored_state;
         if !is_rescue && (order.restart_because.is_none() || !request.may_restart) {
+            if self.supports_deployments() {
+                return self.accept_upgrade_in_place(&info, &request, run, order).await;
+            }
+            // A leader of release 0.5 could not read the stored upgrade.
             let input = order.asked(allow_non_restored_state);
             return self.ask(job, Kind::Upgrade, request.trigger, input).await;
         }
-        if let Some(name) = submission.settings.get(DECLARATION) {
-            return Err(DispatcherError::Conflict(format!(
-                "this upgrade needs a new job, but job {job} is declared as {name}: change its file, and run `millrace \
-                 apply`"
-            )));
+        if let Some(name) = DeclaredName::of_job(submission) {
+            let remedy = if name.is_named_job() && name.stated_owner().is_none() {
+                format!("belongs to a deployment: use `millrace deploy`, or POST /deployments/{}", name.name)
+            } else {
+                format!("is declared as {name}: change its file, and run `millrace apply`")
+            };
+            return Err(DispatcherError::Conflict(format!("this upgrade needs a new job, but job {job} {remedy}")));
         }
         if is_rescue {
             self.check_rescue(&info)?;

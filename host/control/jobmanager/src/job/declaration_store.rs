@@ -6,17 +6,19 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use millrace_job_core::declared::Declaration;
+use millrace_metadata_core::JobSubmission;
 use millrace_storage::{CheckpointStore, StorageAccess, StorageLocation};
 use millrace_types::{JobId, TenantId};
 
 use crate::error::DispatcherError;
+use crate::job::run_settings::DECLARATION;
 use crate::options::JobManagerOptions;
 use crate::tenancy::folders;
 
 /// Maximum length of an owner and of a job's name, in bytes.
 const NAME_BYTES_MAX: usize = 63;
 
-/// Maximum size of a revision, in bytes. It has up to three versions, each with its arguments and options.
+/// Maximum size of a revision, in bytes. It has a few versions, each with its arguments and options.
 const REVISION_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 /// Number of revisions that are kept, so that a slow writer finds its number taken.
@@ -26,12 +28,14 @@ const REVISIONS_KEPT: u64 = 16;
 pub(crate) const UPGRADES: &str = "upgrades.internal";
 /// The owner of the versions of materialized tables.
 const TABLES: &str = "tables.internal";
+/// The owner of deployments. They cannot share one with `apply`, which stops the jobs that its file omits.
+const DEPLOYMENTS: &str = "deployments.internal";
 
 /// Identifies a declared job within its tenant.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct DeclaredName {
+pub struct DeclaredName {
     owner: String,
-    pub(crate) name: String,
+    pub name: String,
 }
 
 fn check_name(what: &str, name: &str) -> Result<(), DispatcherError> {
@@ -51,7 +55,31 @@ impl DeclaredName {
         Ok(Self { owner: owner.to_owned(), name: name.to_owned() })
     }
 
-    /// Names the newest upgrade of a job that is not declared.
+    /// Names a deployment or, with an owner, a job of `millrace apply`.
+    pub fn of_deployment(owner: Option<&str>, name: &str) -> Result<Self, DispatcherError> {
+        if let Some(owner) = owner {
+            return Self::new(owner, name);
+        }
+        check_name("the name of a deployment", name)?;
+        Ok(Self { owner: DEPLOYMENTS.to_owned(), name: name.to_owned() })
+    }
+
+    /// Returns the declaration that has started a job, if any.
+    pub fn of_job(job: &JobSubmission) -> Option<Self> {
+        Self::parse(job.settings.get(DECLARATION)?)
+    }
+
+    /// Returns whether this is a deployment or a job of `millrace apply`.
+    pub fn is_named_job(&self) -> bool {
+        self.owner != UPGRADES && self.owner != TABLES
+    }
+
+    /// Returns the owner of a job of `millrace apply`.
+    pub fn stated_owner(&self) -> Option<&str> {
+        (self.is_named_job() && self.owner != DEPLOYMENTS).then_some(self.owner.as_str())
+    }
+
+    /// Names the newest upgrade that was requested for a job's id.
     pub(crate) fn of_upgrade(job: JobId) -> Self {
         Self { owner: UPGRADES.to_owned(), name: job.to_string() }
     }
@@ -70,6 +98,7 @@ impl DeclaredName {
         match text.split_once('/')? {
             (UPGRADES, job) => job.parse().ok().map(Self::of_upgrade),
             (TABLES, table) => millrace_connector_api::table::check_name(table).ok().map(|()| Self::of_table(table)),
+            (DEPLOYMENTS, name) => Self::of_deployment(None, name).ok(),
             (owner, name) => Self::new(owner, name).ok(),
         }
     }
@@ -152,6 +181,10 @@ impl<'a> DeclarationStore<'a> {
         // A write creates only one level of folders.
         let owned = folders::create(self.storage, &self.folder.join(&name.owner)).await?;
         owned.write_once(&format!("{}/{}", name.name, read + 1), vec![json.into()]).await?;
+        if read < REVISIONS_KEPT {
+            return Ok(());
+        }
+
         let tidied = async {
             let store = folders::create(self.storage, &self.folder).await?;
             let old = revisions(&store, name).await?.into_iter().filter(|old| old + REVISIONS_KEPT <= read);

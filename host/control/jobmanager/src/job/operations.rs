@@ -34,8 +34,8 @@ pub enum Outcome {
     Disposed,
     /// A job runs new code.
     Upgraded {
-        /// The checkpoint after which the new code runs.
-        checkpoint: u64,
+        /// The checkpoint after which the new code runs; `None` if the leader died before it could note that.
+        checkpoint: Option<u64>,
         /// Describes the state that could not be shown to be compatible.
         unverified: Vec<String>,
     },

@@ -46,7 +46,10 @@ impl JobMaster {
                     Arc::new(JobSpec { graph, components, graph_digest, args, env, default_parallelism, ..old });
                 // Spare TaskManagers have compiled only the old code.
                 self.warm_spares();
-                Outcome::Upgraded { checkpoint: checkpoint.0, unverified: [order.unverified, unverified].concat() }
+                Outcome::Upgraded {
+                    checkpoint: Some(checkpoint.0),
+                    unverified: [order.unverified, unverified].concat(),
+                }
             }
             Ok(UpgradeEnd::Fits { unverified }) => {
                 let unverified = [order.unverified, unverified].concat();

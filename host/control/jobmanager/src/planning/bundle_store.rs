@@ -52,10 +52,14 @@ impl BundleStore {
         self.blobs.remove_unfinished().await
     }
 
+    pub(crate) async fn bytes(&self, tenant: &TenantId, id: &BundleId) -> Result<Bytes, Failure> {
+        let key = BlobKey { tenant: tenant.clone(), kind: BlobKind::Bundle, digest: id.digest() };
+        self.blobs.get(&key).await.map_err(|error| read_failure(&error))
+    }
+
     /// Returns the manifest of a stored bundle. That of a bare component depends on the file name in the id.
     pub(crate) async fn manifest(&self, tenant: &TenantId, id: &BundleId) -> Result<Manifest, Failure> {
-        let key = BlobKey { tenant: tenant.clone(), kind: BlobKind::Bundle, digest: id.digest() };
-        let bytes = self.blobs.get(&key).await.map_err(|error| read_failure(&error))?;
+        let bytes = self.bytes(tenant, id).await?;
         // The operator may have lowered the limit since the upload.
         read_manifest(&bytes, id.file_name(), &BundleLimits::highest())
             .map_err(|error| Failure::new(FailureKind::Internal, format!("{}: {error}", error.code())))

@@ -140,7 +140,7 @@ impl TenantDispatcher {
             Err(error @ (DispatcherError::Unavailable(_) | DispatcherError::NotLeading(_))) => Err(error),
             Err(error) => Err(DispatcherError::Conflict(format!(
                 "a rollback to the running version would fail: {error}\nFix that error. To change the job without the \
-                 option of a rollback, first apply it with stopped = true"
+                 option of a rollback, first pause it, or apply it with stopped = true"
             ))),
         }
     }

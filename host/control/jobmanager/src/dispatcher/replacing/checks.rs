@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use millrace_connector_registry::source;
 use millrace_inspect::StateType;
-use millrace_job_core::declared::Version;
+use millrace_job_core::declared::{NO_TRIAL, Version};
 use millrace_job_core::replacing::Handover;
 use millrace_job_core::{CompletedCheckpoint, JobCode, fit_graph};
 use millrace_metadata_core::JobRecord;
@@ -75,7 +75,14 @@ impl TenantDispatcher {
         let mut order = self.order(&record, &to.bundle, &request).await?;
         if handover == Handover::Checkpoint {
             self.check_last_state(job, &order.code, to.allow_non_restored_state).await?;
-            return Ok([untried(&order.code), order.unverified].concat());
+
+            let mut unverified = untried(&order.code);
+            let old = &record.submission;
+            let has_new_code = old.bundle != to.bundle || old.args != to.args || old.env.variables != to.env;
+            if has_new_code && unverified.is_empty() {
+                unverified.push(NO_TRIAL.to_owned());
+            }
+            return Ok([unverified, order.unverified].concat());
         }
         if handover == Handover::Savepoint || order.restart_because.is_some() {
             order.restart_because.get_or_insert_with(|| "its options change".to_owned());

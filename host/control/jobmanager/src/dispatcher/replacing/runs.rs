@@ -6,14 +6,16 @@ use millrace_graph::JobVertex;
 use millrace_job_core::declared::{Declaration, Run, Version};
 use millrace_job_core::replacing::{JobFacts, Jobs};
 use millrace_metadata_core::JobSubmission;
-use millrace_types::{ExecutionState, JobId, JobStatus, Quota};
+use millrace_types::{ExecutionState, JobId, JobStatus, ProtocolVersion, Quota, TriggerId};
 
 use crate::checkpoints::checkpoint_folders::restore_folder;
+use crate::clock;
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::jobs::{JobInfo, RunRequest};
 use crate::error::DispatcherError;
 use crate::job::declaration_store::{DeclarationStore, DeclaredName};
 use crate::job::interface::Interface;
+use crate::job::operations::Kind;
 use crate::job::run_settings::{RECOVERY_PATH, RunSettings, begin_with, declared_options, with_overrides};
 use crate::job::views::root_failure;
 
@@ -31,6 +33,7 @@ impl Jobs for TenantDispatcher {
         let interface = Interface::of(&record.submission);
         Some(JobFacts {
             status: record.status,
+            ended_at: record.ended_at(),
             bundle: record.submission.bundle.clone(),
             args: record.submission.args.clone(),
             env: record.submission.env.variables.clone(),
@@ -47,6 +50,10 @@ impl Jobs for TenantDispatcher {
                 .or_else(checkpoint),
         })
     }
+
+    fn has_requested_upgrade(&self, job: JobId, trigger: TriggerId) -> bool {
+        self.outcome(Some(job), trigger, Kind::Upgrade).is_ok()
+    }
 }
 
 impl TenantDispatcher {
@@ -57,11 +64,44 @@ impl TenantDispatcher {
     /// Returns the newest revision of a declaration, with what has become of its job since.
     pub(crate) async fn read_declaration(&self, name: &DeclaredName) -> Result<(u64, Declaration), DispatcherError> {
         let (revision, mut declaration) = self.declaration_store().read(name).await?;
-        self.update(&mut declaration);
+        self.update(name, &mut declaration);
         Ok((revision, declaration))
     }
 
-    pub(super) fn update(&self, declaration: &mut Declaration) {
+    /// Writes the revision after the one that was read.
+    pub(in crate::dispatcher) async fn store_declaration(
+        &self,
+        name: &DeclaredName,
+        read: u64,
+        declaration: &Declaration,
+    ) -> Result<(), DispatcherError> {
+        self.declaration_store().write(name, read, declaration).await?;
+        self.services.records.touch_storage(&self.tenant);
+        Ok(())
+    }
+
+    pub(in crate::dispatcher) async fn remove_declaration(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
+        self.declaration_store().remove(name).await?;
+        self.services.records.touch_storage(&self.tenant);
+        Ok(())
+    }
+
+    /// Returns false while a leader of release 0.5 might rewrite a declaration, and drop what it does not know.
+    pub(in crate::dispatcher) fn supports_deployments(&self) -> bool {
+        self.services.records.state().version() >= ProtocolVersion::DEPLOYMENTS
+    }
+
+    pub(in crate::dispatcher) fn has_history(&self, name: &DeclaredName) -> bool {
+        name.is_named_job() && self.supports_deployments()
+    }
+
+    /// Notes what has become of a declaration's job.
+    pub(in crate::dispatcher) fn update(&self, name: &DeclaredName, declaration: &mut Declaration) {
+        // Rewriting a finished upgrade could collide with the next one.
+        if name.is_upgrade() && declaration.change.is_none() {
+            return;
+        }
+
         let Some(run) = &mut declaration.current else { return };
         // Somebody may have upgraded the job by hand. During a change, the run keeps the version to go back to.
         if let (None, None, Ok(job)) = (&declaration.change, &run.end, self.job(run.job)) {
@@ -73,6 +113,10 @@ impl TenantDispatcher {
             run.version.env.clone_from(&submission.env.variables);
         }
         run.note_end(self);
+
+        if declaration.change.is_none() && self.has_history(name) {
+            declaration.history.adopt(run.job, &run.version, clock::now());
+        }
     }
 
     /// Returns the request that runs a version without state. Checks its options.

@@ -1,0 +1,146 @@
+//! Named jobs as `/deployments` offers them: an upload and a declaration in one request
+//! (`docs/decisions/106-deployments.md`).
+
+mod cleanup;
+mod resuming;
+pub(crate) mod settings;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use millrace_job_core::declared::{Artifact, Declaration, Goal};
+use millrace_types::{BundleId, ProtocolVersion};
+use tokio::time::timeout;
+
+use self::settings::VersionSettings;
+use crate::dispatcher::TenantDispatcher;
+use crate::dispatcher::declarations::{AcceptedChange, ChangeRequest};
+use crate::error::DispatcherError;
+use crate::job::declaration_store::DeclaredName;
+use crate::planning::uploads::BundleUpload;
+use crate::tenancy::access::Principal;
+
+/// How long a request waits for the outcome of its change.
+const WAIT_MAX: Duration = Duration::from_secs(120);
+
+/// Number of declarations that a listing reads at once.
+const READS_AT_ONCE: usize = 16;
+
+impl AcceptedChange {
+    /// Waits until the change has ended, and updates the declaration. After a time limit, leaves it as it was accepted.
+    pub async fn wait(&mut self) {
+        let Some(id) = self.id else { return };
+        let ended = async {
+            while let Ok(declaration) = self.ends.recv().await {
+                if declaration.concluded.as_ref().is_some_and(|(change, _)| *change == id) {
+                    return Some(declaration);
+                }
+            }
+            None
+        };
+
+        if let Ok(Some(declaration)) = timeout(WAIT_MAX, ended).await {
+            self.declaration = Arc::unwrap_or_clone(declaration);
+        }
+    }
+}
+
+impl TenantDispatcher {
+    /// Returns the named jobs of an owner, or all of them, ordered by name.
+    pub async fn deployments(&self, owner: Option<&str>) -> Result<Vec<(DeclaredName, Declaration)>, DispatcherError> {
+        let mut names = match owner {
+            Some(owner) => self.declaration_store().names(owner).await?,
+            None => self.named_jobs().await?,
+        };
+        names.sort_by(|a, b| a.name.cmp(&b.name));
+
+        let mut found = Vec::new();
+        for batch in names.chunks(READS_AT_ONCE) {
+            let declarations = try_join_all(batch.iter().map(|name| self.current_declaration(name))).await?;
+            found.extend(batch.iter().cloned().zip(declarations));
+        }
+
+        // A name may have been removed since it was listed.
+        found.retain(|(_, declaration)| *declaration != Declaration::default());
+        Ok(found)
+    }
+
+    pub async fn deployment(&self, name: &DeclaredName) -> Result<Declaration, DispatcherError> {
+        let declaration = self.current_declaration(name).await?;
+        if declaration == Declaration::default() {
+            return Err(DispatcherError::NotFound(format!(
+                "there is no deployment \"{}\": GET /deployments lists the names, and the owners of the jobs of \
+                 `millrace apply`",
+                name.name
+            )));
+        }
+        Ok(declaration)
+    }
+
+    /// Stores code, and accepts it as the next version of a named job. Also returns warnings about the upload.
+    pub async fn deploy(
+        &self,
+        name: &DeclaredName,
+        code: BundleUpload,
+        settings: VersionSettings,
+        by: &Principal,
+    ) -> Result<(AcceptedChange, Vec<String>), DispatcherError> {
+        self.check_deployments_supported()?;
+        let (_, declaration) = self.read_declaration(name).await?;
+
+        let protection = self.services.changes.protect_artifacts(&self.tenant).await;
+        let earlier: BTreeSet<BundleId> = self.bundles().iter().map(|bundle| bundle.id.clone()).collect();
+        let (bundle, warnings) = Box::pin(self.upload_bundle_with(code, settings.binding(&declaration))).await?;
+        let created = if earlier.contains(&bundle) { Vec::new() } else { vec![Artifact::Bundle(bundle.clone())] };
+
+        let cleans_up = settings.cleanup;
+        let goal = Goal::Run(Box::new(self.version_of(bundle, settings)));
+        let request = ChangeRequest { goal, by: self.author(by), created, cleans_up: Some(cleans_up) };
+        let accepted = self.request_change(name, &request).await;
+        drop(protection);
+
+        // No version will ever expire for such an upload.
+        let is_unused = match &accepted {
+            Ok(accepted) => accepted.id.is_none(),
+            Err(error) => !error.is_retryable(),
+        };
+        if cleans_up && is_unused && !request.created.is_empty() {
+            Box::pin(self.delete_unneeded(&request.created, None)).await;
+        }
+        Ok((accepted?, warnings))
+    }
+
+    /// Accepts a rollback, pause, resumption or removal of a named job.
+    pub async fn change_deployment(
+        &self,
+        name: &DeclaredName,
+        goal: Goal,
+        by: &Principal,
+    ) -> Result<AcceptedChange, DispatcherError> {
+        self.check_deployments_supported()?;
+        self.deployment(name).await?;
+        self.request_change(name, &ChangeRequest { by: self.author(by), ..ChangeRequest::new(goal) }).await
+    }
+
+    /// Returns a stored bundle as if it had been sent again.
+    pub async fn stored_upload(&self, id: &BundleId) -> Result<BundleUpload, DispatcherError> {
+        self.bundle(id)?;
+        Ok(BundleUpload::new(id.file_name(), self.services.bundles.bytes(&self.tenant, id).await?))
+    }
+
+    async fn named_jobs(&self) -> Result<Vec<DeclaredName>, DispatcherError> {
+        Ok(self.declaration_store().all().await?.into_iter().filter(DeclaredName::is_named_job).collect())
+    }
+
+    fn check_deployments_supported(&self) -> Result<(), DispatcherError> {
+        if self.supports_deployments() {
+            return Ok(());
+        }
+        Err(DispatcherError::Conflict(format!(
+            "deployments need release 0.6 on all processes: wait until `millrace cluster status` shows protocol version {}",
+            ProtocolVersion::DEPLOYMENTS
+        )))
+    }
+}

@@ -1,0 +1,99 @@
+//! Deletes the uploads and savepoints of expired versions, if their deployment asks for that.
+//!
+//! Invariant: nothing is deleted that an unfinished job or any of the tenant's declarations may still need.
+
+use std::collections::BTreeSet;
+
+use millrace_job_core::declared::{Artifact, Declaration};
+
+use crate::dispatcher::TenantDispatcher;
+use crate::error::DispatcherError;
+use crate::job::declaration_store::DeclaredName;
+
+impl TenantDispatcher {
+    /// Deletes a declaration's leftovers. Those that have to stay are tried again after its next change.
+    pub(in crate::dispatcher) async fn clean_up(&self, name: &DeclaredName, declaration: &mut Declaration) {
+        if declaration.history.cleans_up && !declaration.history.leftovers.is_empty() {
+            let deleted = self.delete_unneeded(&declaration.history.leftovers, Some((name, declaration))).await;
+            declaration.history.leftovers.retain(|artifact| !deleted.contains(artifact));
+        }
+    }
+
+    /// Returns the artifacts that are gone now. `newer` takes the place of a stored declaration.
+    pub(super) async fn delete_unneeded(
+        &self,
+        artifacts: &[Artifact],
+        newer: Option<(&DeclaredName, &Declaration)>,
+    ) -> Vec<Artifact> {
+        let Some(_cleaning) = self.services.changes.begin_cleanup(&self.tenant) else { return Vec::new() };
+        let needed = match self.needed_artifacts(newer).await {
+            Ok(needed) => needed,
+            Err(error) => {
+                tracing::warn!(tenant = %self.tenant, %error, "the cleanup after a deployment was skipped");
+                return Vec::new();
+            }
+        };
+
+        let mut deleted = Vec::new();
+        for artifact in artifacts {
+            match self.delete_artifact(artifact, &needed).await {
+                Ok(true) => deleted.push(artifact.clone()),
+                Ok(false) => {}
+                Err(error) => {
+                    tracing::info!(tenant = %self.tenant, ?artifact, %error, "a leftover cannot be deleted yet")
+                }
+            }
+        }
+        deleted
+    }
+
+    /// Returns whether the artifact is gone.
+    async fn delete_artifact(&self, artifact: &Artifact, needed: &BTreeSet<Artifact>) -> Result<bool, DispatcherError> {
+        let Some(artifact) = self.locate(artifact).await? else { return Ok(true) };
+        if needed.contains(&artifact) {
+            return Ok(false);
+        }
+
+        // These refuse a bundle with SQL functions, and state that a job or a table depends on.
+        match &artifact {
+            Artifact::Bundle(bundle) => self.delete_bundle(bundle).await?,
+            Artifact::State(folder) => self.delete_savepoint(folder).await?,
+        }
+        Ok(true)
+    }
+
+    async fn needed_artifacts(
+        &self,
+        newer: Option<(&DeclaredName, &Declaration)>,
+    ) -> Result<BTreeSet<Artifact>, DispatcherError> {
+        let mut stated = BTreeSet::new();
+        for name in self.declaration_store().all().await? {
+            match newer {
+                Some((own, declaration)) if *own == name => stated.extend(declaration.needed_artifacts()),
+                _ => stated.extend(self.read_declaration(&name).await?.1.needed_artifacts()),
+            }
+        }
+
+        let mut needed = BTreeSet::new();
+        for artifact in stated {
+            needed.extend(self.locate(&artifact).await?);
+        }
+        for record in self.job_records().iter().filter(|record| !record.status.is_terminal()) {
+            needed.insert(Artifact::Bundle(record.submission.bundle.clone()));
+        }
+        Ok(needed)
+    }
+
+    /// Returns an artifact in the form in which it is compared, since `start-from` may be an id or a path. `None` if it
+    /// does not exist.
+    async fn locate(&self, artifact: &Artifact) -> Result<Option<Artifact>, DispatcherError> {
+        match artifact {
+            Artifact::Bundle(bundle) => Ok(self.bundle(bundle).is_ok().then(|| artifact.clone())),
+            Artifact::State(stated) => match self.read_state(stated).await {
+                Ok((folder, _)) => Ok(Some(Artifact::State(folder.to_string()))),
+                Err(DispatcherError::Invalid(_) | DispatcherError::NotFound(_)) => Ok(None),
+                Err(error) => Err(error),
+            },
+        }
+    }
+}
