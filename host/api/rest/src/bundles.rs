@@ -57,19 +57,28 @@ type Answer<T> = Result<Json<T>, RestError>;
 async fn list(State(state): State<RestState>, Tenant(tenant): Tenant, headers: HeaderMap) -> Json<BundleList> {
     let host = headers.get("host").and_then(|host| host.to_str().ok()).map(str::to_owned);
     let address = format!("{}://{}", state.options.tls.scheme(), host.unwrap_or_else(|| state.address.to_string()));
-    let files = tenant.bundles().iter().map(|bundle| file_of(bundle)).collect();
+
+    let mut users = BTreeMap::<BundleId, Vec<String>>::new();
+    for job in tenant.job_records().iter().filter(|job| !job.status.is_terminal()) {
+        users.entry(job.submission.bundle.clone()).or_default().push(job.submission.id.to_string());
+    }
+
+    let mut files = Vec::new();
+    for bundle in tenant.bundles() {
+        files.push(BundleFile {
+            id: bundle.id.to_string(),
+            name: bundle.id.file_name().to_owned(),
+            uploaded: bundle.uploaded_at.0,
+            entry: entry_points(&bundle),
+            jobs: users.remove(&bundle.id).unwrap_or_default(),
+        });
+    }
     Json(BundleList { address, files })
 }
 
-fn file_of(bundle: &BundleRecord) -> BundleFile {
+fn entry_points(bundle: &BundleRecord) -> Vec<EntryPoint> {
     let description = Some(format!("{} {}", bundle.name, bundle.version));
-    let entry = bundle.entry.iter().map(|name| EntryPoint { name: name.clone(), description: description.clone() });
-    BundleFile {
-        id: bundle.id.to_string(),
-        name: bundle.id.file_name().to_owned(),
-        uploaded: bundle.uploaded_at.0,
-        entry: entry.collect(),
-    }
+    bundle.entry.iter().map(|name| EntryPoint { name: name.clone(), description: description.clone() }).collect()
 }
 
 /// `POST /jars/upload`: a multipart form with a bundle, and any files to attach to it.
@@ -128,7 +137,7 @@ async fn manifest(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<Bund
     };
     Ok(Json(BundleManifest {
         program: tenant.runs_program(&id).await?,
-        entries: file_of(&record).entry,
+        entries: entry_points(&record),
         name: application.name,
         version: application.version,
         capabilities,

@@ -12,7 +12,7 @@ use axum::extract::multipart::MultipartError;
 use axum::extract::{FromRequest, Multipart, Request};
 use axum::http::StatusCode;
 use futures::StreamExt;
-use schemars::json_schema;
+use schemars::{Schema, json_schema};
 
 use crate::error::RestError;
 use crate::payload::announced_length;
@@ -105,14 +105,20 @@ impl OperationInput for Form {
             },
             "required": ["jarfile"],
         });
-        let schema = Some(SchemaObject { json_schema, external_docs: None, example: None });
-        let content = MediaType { schema, ..MediaType::default() };
-        let body = RequestBody {
-            description: Some("The bundle as `jarfile` or as the first file, and any files to attach.".to_owned()),
-            content: [("multipart/form-data".to_owned(), content)].into_iter().collect(),
-            required: true,
-            ..RequestBody::default()
-        };
-        set_body(context, operation, body);
+        let description = "The bundle as `jarfile` or as the first file, and any files to attach.";
+        describe_form(context, operation, description, json_schema);
     }
+}
+
+/// Gives an operation of the OpenAPI document a multipart form as its body.
+pub(crate) fn describe_form(context: &mut GenContext, operation: &mut Operation, description: &str, fields: Schema) {
+    let schema = Some(SchemaObject { json_schema: fields, external_docs: None, example: None });
+    let content = MediaType { schema, ..MediaType::default() };
+    let body = RequestBody {
+        description: Some(description.to_owned()),
+        content: [("multipart/form-data".to_owned(), content)].into_iter().collect(),
+        required: true,
+        ..RequestBody::default()
+    };
+    set_body(context, operation, body);
 }

@@ -14,14 +14,17 @@ const BUNDLE_FIELD: &str = "jarfile";
 /// How many ignored fields a warning names.
 const NAMED_FIELDS_MAX: usize = 10;
 
-/// A part of a form. The limit on a form's overhead bounds their number and their names.
+/// A part of a form. The limit on a form's overhead bounds their number, their names, and the text fields.
+#[derive(Default)]
 pub(crate) struct Part {
-    field: String,
-    file_name: Option<String>,
+    pub(crate) field: String,
+    pub(crate) file_name: Option<String>,
     /// Whether its name or content has an encoding from e-mail, which RFC 7578 does not ask a server to decode.
-    is_encoded: bool,
+    pub(crate) is_encoded: bool,
     /// The position of its content among the contents of all files.
     pub(crate) range: Range<usize>,
+    /// That of a file is filled in when the form is complete.
+    pub(crate) content: Bytes,
 }
 
 impl Part {
@@ -36,6 +39,7 @@ impl Part {
             field: field.name().unwrap_or_default().to_owned(),
             file_name: field.file_name().map(str::to_owned),
             range: offset..offset,
+            content: Bytes::new(),
         }
     }
 
@@ -44,13 +48,23 @@ impl Part {
     }
 
     /// A browser sends such a part for an input in which no file was chosen.
-    fn is_blank(&self) -> bool {
+    pub(crate) fn is_blank(&self) -> bool {
         self.file_name.as_deref() == Some("") && self.range.is_empty()
+    }
+
+    pub(crate) fn check_not_encoded(&self) -> Result<(), RestError> {
+        if !self.is_encoded {
+            return Ok(());
+        }
+        Err(RestError::bad_request(format!(
+            "The file {:?} has a MIME-encoded name or content: send a plain UTF-8 name and the raw bytes, or upload a zip",
+            self.file_name.as_ref().unwrap_or(&self.field)
+        )))
     }
 }
 
 /// Returns the bundle with its further files, and a warning if the form has other parts.
-pub(crate) fn interpret(parts: Vec<Part>, contents: &Bytes) -> Result<(BundleUpload, Option<String>), RestError> {
+pub(crate) fn interpret(parts: Vec<Part>) -> Result<(BundleUpload, Option<String>), RestError> {
     let (mut files, ignored): (Vec<_>, Vec<_>) = parts.into_iter().partition(|part| part.is_file() && !part.is_blank());
     if files.is_empty() {
         return Err(RestError::bad_request(
@@ -65,14 +79,9 @@ pub(crate) fn interpret(parts: Vec<Part>, contents: &Bytes) -> Result<(BundleUpl
         ));
     }
 
-    if let Some(part) = files.iter().find(|part| part.is_encoded) {
-        return Err(RestError::bad_request(format!(
-            "The file {:?} has a MIME-encoded name or content: send a plain UTF-8 name and the raw bytes, or upload a zip",
-            part.file_name.as_deref().unwrap_or_default()
-        )));
-    }
+    files.iter().try_for_each(Part::check_not_encoded)?;
 
-    let named_content = |part: Part| (part.file_name.unwrap_or_default(), contents.slice(part.range));
+    let named_content = |part: Part| (part.file_name.unwrap_or_default(), part.content);
     let (file_name, bytes) = named_content(bundle);
     let attached = files.into_iter().map(named_content).collect();
     Ok((BundleUpload { file_name, bytes, attached }, warning_about(&ignored)))

@@ -6,10 +6,10 @@ use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_graph::slot_sharing_group_id;
 use millrace_job_core::{ExceptionEntry as Exception, JobView};
-use millrace_jobmanager::{JobInfo, TenantDispatcher, visible_arguments};
+use millrace_jobmanager::{DeclaredName, JobInfo, TenantDispatcher, visible_arguments};
 use millrace_rest_api::{
-    Empty, ExceptionEntry, ExceptionHistory, ExecutionConfig, JobConfig, JobDetails, JobExceptions, JobIdWithStatus,
-    JobList, JobStatusInfo, JobSummary, JobsOverview, PlanResponse, TaskCounts, VertexSummary,
+    DeploymentName, Empty, ExceptionEntry, ExceptionHistory, ExecutionConfig, JobConfig, JobDetails, JobExceptions,
+    JobIdWithStatus, JobList, JobStatusInfo, JobSummary, JobsOverview, PlanResponse, TaskCounts, VertexSummary,
 };
 use millrace_types::{ExecutionState, JobId, JobStatus, Timestamp};
 use schemars::JsonSchema;
@@ -127,6 +127,7 @@ pub(crate) async fn details(Tenant(tenant): Tenant, Path(id): Path<String>) -> A
         None => waiting.to_string(),
     });
     let waiting_for = if waits { waiting_for } else { tenant.waits_for_watermark(view).await };
+    let named = DeclaredName::of_job(&job.record.submission).filter(DeclaredName::is_named_job);
     Ok(Json(JobDetails {
         jid: view.job.to_string(),
         application_id: view.job.to_string(),
@@ -146,6 +147,8 @@ pub(crate) async fn details(Tenant(tenant): Tenant, Path(id): Path<String>) -> A
         plan: plan_of(&view.graph, view.job, &view.name),
         pending_operators: 0,
         waiting_for,
+        jar_id: Some(job.record.submission.bundle.to_string()),
+        deployment: named.map(|name| DeploymentName { owner: name.stated_owner().map(str::to_owned), name: name.name }),
     }))
 }
 

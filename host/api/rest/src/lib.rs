@@ -19,6 +19,8 @@ mod checkpoint_stats;
 mod checkpoints;
 mod cluster;
 mod csv;
+mod deployment_name;
+mod deployments;
 mod download;
 mod error;
 mod events;
@@ -70,6 +72,7 @@ mod tenant;
 mod upgrades;
 mod uploads;
 mod usage;
+mod version_form;
 mod vertices;
 
 pub use audit::AuditLog;

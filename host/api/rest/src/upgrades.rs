@@ -59,7 +59,7 @@ async fn outcome(
         Outcome::Upgraded { checkpoint, unverified } => UpgradeOutcome {
             unverified,
             mode: Some(UPGRADED_AT_A_BARRIER.to_owned()),
-            checkpoint_id: Some(checkpoint),
+            checkpoint_id: checkpoint,
             ..UpgradeOutcome::default()
         },
         Outcome::RestartNeeded { reason, unverified } => UpgradeOutcome {

@@ -40,6 +40,9 @@ const WHOLE_PER_TENANT_MAX: usize = 2;
 /// How long a complete upload waits for its turn.
 const TURN_TIMEOUT: Duration = Duration::from_secs(3_600);
 
+/// How long an upload waits for more memory. It is short, because the upload holds some already.
+const MORE_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Size of the write buffer of an upload.
 const BUFFER_BYTES: usize = 256 * 1024;
 
@@ -75,8 +78,14 @@ pub(crate) struct Upload {
     pub(crate) content: BundleUpload,
     /// Names the parts that were ignored.
     pub(crate) warning: Option<String>,
-    /// The upload counts against the limits until it is dropped.
-    _counted: (OfTenant, OwnedSemaphorePermit, Share, Share),
+    _permit: UploadPermit,
+}
+
+/// An upload counts against the limits until this is dropped.
+pub(crate) struct UploadPermit {
+    counted: OfTenant,
+    _place: OwnedSemaphorePermit,
+    shares: Vec<Share>,
 }
 
 fn kib(bytes: u64) -> usize {
@@ -122,8 +131,20 @@ impl Uploads {
         Ok(OfTenant(self.clone(), tenant.clone()))
     }
 
-    /// Receives the form's files. The quota limits the number of the tenant's uploads in progress.
+    /// Receives a form with a bundle and its files. The quota limits the number of the tenant's uploads in progress.
     pub(crate) async fn receive(&self, tenant: &TenantId, quota: Option<u64>, form: Form) -> Result<Upload, RestError> {
+        let (parts, permit) = self.receive_parts(tenant, quota, form).await?;
+        let (content, warning) = interpret(parts)?;
+        Ok(Upload { content, warning, _permit: permit })
+    }
+
+    /// Receives any form, and leaves it to the caller what its parts mean.
+    pub(crate) async fn receive_parts(
+        &self,
+        tenant: &TenantId,
+        quota: Option<u64>,
+        form: Form,
+    ) -> Result<(Vec<Part>, UploadPermit), RestError> {
         if form.exceeds(self.bytes_max) {
             return Err(self.too_large());
         }
@@ -133,13 +154,23 @@ impl Uploads {
             return Err(RestError::new(StatusCode::SERVICE_UNAVAILABLE, text));
         };
 
-        let (file, length, parts) = self.write(form).await?;
+        let (file, length, mut parts) = self.write(form).await?;
         let turn = self.turns.take_within(tenant, 1, TURN_TIMEOUT).await?;
         let memory = self.memory_kib.take_within(tenant, kib(length), TURN_TIMEOUT).await?;
         let contents = read(file, length).await.map_err(|error| self.storage_error(&error))?;
 
-        let (content, warning) = interpret(parts, &contents)?;
-        Ok(Upload { content, warning, _counted: (counted, place, turn, memory) })
+        for part in parts.iter_mut().filter(|part| part.is_file()) {
+            part.content = contents.slice(part.range.clone());
+        }
+        Ok((parts, UploadPermit { counted, _place: place, shares: vec![turn, memory] }))
+    }
+
+    /// Counts a stored bundle that a form refers to as part of the upload.
+    pub(crate) async fn reserve_more(&self, permit: &mut UploadPermit, bytes: u64) -> Result<(), RestError> {
+        let OfTenant(_, tenant) = &permit.counted;
+        let memory = self.memory_kib.take_within(tenant, kib(bytes.min(self.bytes_max)), MORE_TIMEOUT).await?;
+        permit.shares.push(memory);
+        Ok(())
     }
 
     /// Writes all files of a form into one file on disk. Returns it with its length, and the form's parts.
@@ -168,6 +199,10 @@ impl Uploads {
                 }
                 file.write_all(&chunk).await.map_err(|error| self.storage_error(&error))?;
                 part.range.end += chunk.len();
+            }
+            if !part.is_file() {
+                // Text counts as overhead, which limits its size.
+                part.content = progress.wait(field.bytes()).await?.map_err(broken)?;
             }
             parts.push(part);
         }

@@ -124,22 +124,23 @@ fn is_retryable(error: &ClientError) -> bool {
 }
 
 fn upgraded(job: &str, outcome: &UpgradeOutcome, json: bool) -> Result<()> {
-    let checkpoint = outcome.checkpoint_id.unwrap_or_default();
+    let checkpoint = outcome.checkpoint_id;
     if json {
         return print_json(&json!({
             "jobid": job, "way": UPGRADED_AT_A_BARRIER, "checkpoint": checkpoint, "unverified": outcome.unverified
         }));
     }
+
+    // A new leader may not know the checkpoint.
+    let since = checkpoint.map(|checkpoint| format!(" after checkpoint {checkpoint}")).unwrap_or_default();
     if !outcome.unverified.is_empty() {
-        println_stdout(&format!("Job {job} runs the new code after checkpoint {checkpoint}. The code was replaced"));
+        println_stdout(&format!("Job {job} runs the new code{since}. The code was replaced"));
         println_stdout(
             "at a barrier, without a restart. The code or its state is unverified: check the job's results.",
         );
         return Ok(());
     }
-    println_stdout(&format!(
-        "Job {job} runs the new code after checkpoint {checkpoint}: its topology is unchanged and its"
-    ));
+    println_stdout(&format!("Job {job} runs the new code{since}: its topology is unchanged and its"));
     println_stdout("state is compatible, so the code was replaced at a barrier, without a restart.");
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use aide::axum::ApiRouter;
 use axum::Json;
-use millrace_job_core::declared::{Action, Declaration, End, Version};
+use millrace_job_core::declared::{Declaration, End, Version};
 use millrace_jobmanager::TenantDispatcher;
 use millrace_rest_api::{DeclarationPlan, DeclarationRequest, DeclaredJob, DeclaredJobs, DeclaredVersion, Empty};
 use millrace_types::JobStatus;
@@ -12,7 +12,7 @@ use crate::error::RestError;
 use crate::openapi::{delete, get, post, put};
 use crate::path::Path;
 use crate::state::RestState;
-use crate::tenant::{DEVELOPER, Tenant, VIEWER};
+use crate::tenant::{Caller, DEVELOPER, Tenant, VIEWER};
 
 pub(super) fn routes() -> ApiRouter<RestState> {
     const JOB: &str = "/declarations/{owner}/{declared}";
@@ -91,10 +91,11 @@ async fn one(Tenant(tenant): Tenant, Path((owner, name)): Named) -> Answer<Decla
 /// `PUT /declarations/:owner/:name`.
 async fn declare(
     Tenant(tenant): Tenant,
+    Caller(user): Caller,
     Path((owner, name)): Named,
     Body(request): Body<DeclarationRequest>,
 ) -> Answer<DeclaredJob> {
-    let change = tenant.declare(&owner, &name, request.version.map(version_of).transpose()?).await?;
+    let change = tenant.declare(&owner, &name, request.version.map(version_of).transpose()?, &user).await?;
     let declaration = tenant.declaration(&owner, &name).await?;
     Ok(Json(DeclaredJob { change: change.map(|id| id.to_string()), ..described(&tenant, name, declaration) }))
 }
@@ -113,14 +114,5 @@ async fn preview(
 ) -> Answer<DeclarationPlan> {
     let version = request.version.map(version_of).transpose()?;
     let plan = tenant.preview(&owner, &name, version.as_ref()).await?;
-    let action = match plan.action {
-        Action::Keep => "keep",
-        Action::Start => "start",
-        Action::Resume => "resume",
-        Action::Upgrade => "upgrade",
-        Action::Rescale => "rescale",
-        Action::Reset => "reset",
-        Action::Stop => "stop",
-    };
-    Ok(Json(DeclarationPlan { action: action.to_owned(), differences: plan.differences, from: plan.from }))
+    Ok(Json(DeclarationPlan { action: plan.action.name().to_owned(), differences: plan.differences, from: plan.from }))
 }

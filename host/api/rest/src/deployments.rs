@@ -1,0 +1,144 @@
+//! `/deployments`: named jobs with a history of versions. A Millrace extension.
+
+mod outcome;
+mod views;
+
+use aide::axum::ApiRouter;
+use axum::Json;
+use axum::extract::{DefaultBodyLimit, State};
+use millrace_job_core::declared::{Goal, VERSIONS_KEPT};
+use millrace_rest_api::{DeploymentInfo, DeploymentList, DeploymentVersion, DeploymentVersions, RollbackRequest};
+
+use self::outcome::{Changed, WaitQuery};
+use crate::audit::Audit;
+use crate::body::Body;
+use crate::deployment_name::{Named, OwnerQuery};
+use crate::error::RestError;
+use crate::openapi::{delete, get, post};
+use crate::path::{Path, Query, path_parameter};
+use crate::state::RestState;
+use crate::tenant::{Caller, DEVELOPER, OPERATOR, Tenant, VIEWER};
+use crate::version_form::VersionForm;
+
+pub(crate) fn routes() -> ApiRouter<RestState> {
+    ApiRouter::new()
+        .api_route("/deployments", get(VIEWER, list, "List the named jobs"))
+        .api_route("/deployments/{deployment}", get(VIEWER, details, "Get a named job"))
+        .api_route(
+            "/deployments/{deployment}",
+            // The form has the limits.
+            post(DEVELOPER, deploy, "Create or upgrade a named job").layer(DefaultBodyLimit::disable()),
+        )
+        .api_route("/deployments/{deployment}", delete(DEVELOPER, remove, "Stop a named job and forget its name"))
+        .api_route("/deployments/{deployment}/versions", get(VIEWER, versions, "List the versions of a named job"))
+        .api_route("/deployments/{deployment}/versions/{version}", get(VIEWER, version, "Get a version of a named job"))
+        .api_route("/deployments/{deployment}/rollback", post(DEVELOPER, rollback, "Return to an earlier version"))
+        .api_route("/deployments/{deployment}/pause", post(OPERATOR, pause, "Stop a named job with a savepoint"))
+        .api_route("/deployments/{deployment}/resume", post(OPERATOR, resume, "Resume a named job from its state"))
+}
+
+type Answer<T> = Result<Json<T>, RestError>;
+
+/// `GET /deployments`.
+async fn list(Tenant(tenant): Tenant, Query(query): Query<OwnerQuery>) -> Answer<DeploymentList> {
+    let found = tenant.deployments(query.owner.as_deref()).await?;
+    let deployments = found.iter().map(|(name, declaration)| views::deployment(&tenant, name, declaration)).collect();
+    Ok(Json(DeploymentList { deployments }))
+}
+
+/// `GET /deployments/:name`.
+async fn details(Tenant(tenant): Tenant, Named(name): Named) -> Answer<DeploymentInfo> {
+    let declaration = tenant.deployment(&name).await?;
+    Ok(Json(views::deployment(&tenant, &name, &declaration)))
+}
+
+/// `GET /deployments/:name/versions`.
+async fn versions(Tenant(tenant): Tenant, Caller(user): Caller, Named(name): Named) -> Answer<DeploymentVersions> {
+    let history = tenant.deployment(&name).await?.history;
+    let versions = history.entries.iter().rev().map(|entry| views::version(&tenant, &history, entry, user.role));
+    Ok(Json(DeploymentVersions { versions: versions.collect() }))
+}
+
+/// `GET /deployments/:name/versions/:version`.
+async fn version(
+    Tenant(tenant): Tenant,
+    Caller(user): Caller,
+    Named(name): Named,
+    Path((_, number)): Path<(String, String)>,
+) -> Answer<DeploymentVersion> {
+    let number: u32 = path_parameter("version", &number)?;
+    let history = tenant.deployment(&name).await?.history;
+    let Some(entry) = history.entry(number) else {
+        let text = format!("{} has no version {number}: at most {VERSIONS_KEPT} versions are kept", name.name);
+        return Err(RestError::not_found(text));
+    };
+    Ok(Json(views::version(&tenant, &history, entry, user.role)))
+}
+
+/// `POST /deployments/:name`.
+async fn deploy(
+    State(state): State<RestState>,
+    Tenant(tenant): Tenant,
+    Caller(user): Caller,
+    audit: Audit,
+    Named(name): Named,
+    Query(query): Query<WaitQuery>,
+    form: VersionForm,
+) -> Result<Changed, RestError> {
+    let sent = form.receive(&state, &tenant).await?;
+    let (change, warnings) = Box::pin(tenant.deploy(&name, sent.code, sent.settings, &user)).await?;
+    // Other uploads need not wait for the outcome.
+    drop(sent.permit);
+    audit.name("bundle", change.declaration.history.pending().map(|entry| &entry.version.bundle));
+
+    let Changed(mut changed) = Changed::of(&tenant, &name, change, query).await?;
+    changed.warnings.extend(warnings);
+    Ok(Changed(changed))
+}
+
+/// `POST /deployments/:name/rollback`.
+async fn rollback(
+    Tenant(tenant): Tenant,
+    Caller(user): Caller,
+    Named(name): Named,
+    Query(query): Query<WaitQuery>,
+    Body(request): Body<RollbackRequest>,
+) -> Result<Changed, RestError> {
+    let allow_non_restored_state = request.allow_non_restored_state.unwrap_or(false);
+    let goal = Goal::RollBack { number: request.version, allow_non_restored_state };
+    let change = tenant.change_deployment(&name, goal, &user).await?;
+    Changed::of(&tenant, &name, change, query).await
+}
+
+/// `POST /deployments/:name/pause`.
+async fn pause(
+    Tenant(tenant): Tenant,
+    Caller(user): Caller,
+    Named(name): Named,
+    Query(query): Query<WaitQuery>,
+) -> Result<Changed, RestError> {
+    let change = tenant.change_deployment(&name, Goal::Pause, &user).await?;
+    Changed::of(&tenant, &name, change, query).await
+}
+
+/// `POST /deployments/:name/resume`.
+async fn resume(
+    Tenant(tenant): Tenant,
+    Caller(user): Caller,
+    Named(name): Named,
+    Query(query): Query<WaitQuery>,
+) -> Result<Changed, RestError> {
+    let change = tenant.change_deployment(&name, Goal::Resume, &user).await?;
+    Changed::of(&tenant, &name, change, query).await
+}
+
+/// `DELETE /deployments/:name`.
+async fn remove(
+    Tenant(tenant): Tenant,
+    Caller(user): Caller,
+    Named(name): Named,
+    Query(query): Query<WaitQuery>,
+) -> Result<Changed, RestError> {
+    let change = tenant.change_deployment(&name, Goal::Remove, &user).await?;
+    Changed::of(&tenant, &name, change, query).await
+}

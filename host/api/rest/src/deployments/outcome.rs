@@ -1,0 +1,94 @@
+//! The response to a change of a named job.
+//!
+//! Invariant: the status is 200 only if the change is known to have succeeded, or nothing had to change.
+
+use aide::OperationOutput;
+use aide::generate::GenContext;
+use aide::openapi::{Operation, Response as Described};
+use axum::Json;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use millrace_jobmanager::{AcceptedChange, DeclaredName, TenantDispatcher};
+use millrace_rest_api::{DeploymentChange, DeploymentStatus};
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use super::views;
+use crate::answer::Accepted;
+use crate::error::RestError;
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct WaitQuery {
+    /// Whether to wait up to two minutes for the outcome; `true` by default.
+    wait: Option<bool>,
+}
+
+/// Has the status 202 while the change is under way.
+pub(super) struct Changed(pub(super) DeploymentChange);
+
+impl Changed {
+    /// Waits for a change unless the query says otherwise. A change that has failed is an error.
+    pub(super) async fn of(
+        tenant: &TenantDispatcher,
+        name: &DeclaredName,
+        mut change: AcceptedChange,
+        query: WaitQuery,
+    ) -> Result<Self, RestError> {
+        let removes = change.declaration.change.as_ref().is_some_and(|change| change.removes);
+        if query.wait.unwrap_or(true) {
+            change.wait().await;
+        }
+
+        let AcceptedChange { id, plan, declaration, .. } = change;
+        let info = views::deployment(tenant, name, &declaration);
+        let new_version = id.and_then(|id| declaration.history.entry_of(id)).map(|entry| entry.number);
+        let has_ended = id.is_some() && declaration.change.is_none();
+
+        if has_ended && let Some(error) = info.error {
+            let what = new_version.map_or_else(|| "The change".to_owned(), |number| format!("Version {number}"));
+            let text = format!("{what} of {} has failed: {error}", name.name);
+            return Err(RestError::new(StatusCode::UNPROCESSABLE_ENTITY, text));
+        }
+
+        let mut warnings = Vec::new();
+        if has_ended && let Some(run) = declaration.running() {
+            warnings = tenant.graph_warnings(run.job).unwrap_or_default();
+        }
+        Ok(Self(DeploymentChange {
+            name: info.name,
+            status: if has_ended && removes { DeploymentStatus::Removed } else { info.status },
+            action: plan.action.name().to_owned(),
+            version: new_version.or(info.version),
+            url: url_of(name, new_version),
+            job_id: info.job_id,
+            savepoint: info.savepoint,
+            differences: plan.differences,
+            unverified: if has_ended { declaration.unverified } else { Vec::new() },
+            warnings,
+        }))
+    }
+}
+
+fn url_of(name: &DeclaredName, version: Option<u32>) -> String {
+    let version = version.map(|number| format!("/versions/{number}")).unwrap_or_default();
+    let query = name.stated_owner().map(|owner| format!("?owner={owner}")).unwrap_or_default();
+    format!("/deployments/{}{version}{query}", name.name)
+}
+
+impl IntoResponse for Changed {
+    fn into_response(self) -> Response {
+        if self.0.status == DeploymentStatus::Changing {
+            return Accepted(self.0).into_response();
+        }
+        Json(self.0).into_response()
+    }
+}
+
+impl OperationOutput for Changed {
+    type Inner = DeploymentChange;
+
+    fn inferred_responses(context: &mut GenContext, operation: &mut Operation) -> Vec<(Option<u16>, Described)> {
+        let Some(answer) = Json::<DeploymentChange>::operation_response(context, operation) else { return Vec::new() };
+        vec![(Some(StatusCode::OK.as_u16()), answer.clone()), (Some(StatusCode::ACCEPTED.as_u16()), answer)]
+    }
+}

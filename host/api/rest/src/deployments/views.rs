@@ -1,0 +1,82 @@
+//! Describes named jobs and their versions to clients.
+
+use millrace_job_core::declared::{Declaration, End, Entry, History, Verdict};
+use millrace_job_core::replacing::Jobs;
+use millrace_jobmanager::{DeclaredName, TenantDispatcher, visible_arguments};
+use millrace_rest_api::{DeploymentInfo, DeploymentStatus, DeploymentVersion, VersionOutcome};
+use millrace_types::{JobStatus, Role};
+
+pub(super) fn deployment(tenant: &TenantDispatcher, name: &DeclaredName, declaration: &Declaration) -> DeploymentInfo {
+    let run = declaration.current.as_ref();
+    let job_status = run.and_then(|run| match &run.end {
+        None => tenant.job(run.job).ok().map(|job| job.view.status),
+        Some(End::Interrupted { status, .. }) => Some(*status),
+        Some(End::Completed) => Some(JobStatus::Finished),
+        Some(End::Unknown) => None,
+    });
+
+    let status = status_of(declaration, job_status);
+    let is_in_trouble = matches!(status, DeploymentStatus::Restarting | DeploymentStatus::Failed);
+    let failure = if is_in_trouble { run.and_then(|run| Jobs::job(tenant, run.job)?.trouble) } else { None };
+
+    DeploymentInfo {
+        name: name.name.clone(),
+        owner: name.stated_owner().map(str::to_owned),
+        status,
+        version: declaration.history.current,
+        pending_version: declaration.history.pending().map(|entry| entry.number),
+        job_id: run.map(|run| run.job.to_string()),
+        job_status,
+        jar_id: run.map(|run| run.version.bundle.to_string()),
+        savepoint: run.and_then(|run| run.saved_state().cloned()),
+        error: declaration.concluded.as_ref().and_then(|(_, error)| error.clone()),
+        failure,
+        cleanup: declaration.history.cleans_up,
+    }
+}
+
+fn status_of(declaration: &Declaration, job_status: Option<JobStatus>) -> DeploymentStatus {
+    if declaration.change.is_some() {
+        return DeploymentStatus::Changing;
+    }
+
+    let Some(run) = &declaration.current else { return DeploymentStatus::Failed };
+    match &run.end {
+        None if job_status == Some(JobStatus::Running) => DeploymentStatus::Running,
+        None => DeploymentStatus::Restarting,
+        Some(End::Completed) => DeploymentStatus::Finished,
+        Some(End::Interrupted { .. }) if declaration.history.is_paused => DeploymentStatus::Paused,
+        Some(End::Interrupted { status: JobStatus::Failed, .. } | End::Unknown) => DeploymentStatus::Failed,
+        Some(End::Interrupted { .. }) => DeploymentStatus::Stopped,
+    }
+}
+
+pub(super) fn version(tenant: &TenantDispatcher, history: &History, entry: &Entry, role: Role) -> DeploymentVersion {
+    let outcome = match entry.verdict {
+        Verdict::Pending => VersionOutcome::Pending,
+        Verdict::Succeeded => VersionOutcome::Succeeded,
+        Verdict::Rejected => VersionOutcome::Rejected,
+        Verdict::RolledBack => VersionOutcome::RolledBack,
+        Verdict::Failed => VersionOutcome::Failed,
+    };
+
+    let version = &entry.version;
+    DeploymentVersion {
+        version: entry.number,
+        current: history.current == Some(entry.number),
+        outcome,
+        error: entry.error.clone(),
+        unverified: entry.unverified.clone(),
+        deployed_by: entry.origin.by.clone(),
+        deployed_at: entry.origin.at.or(entry.started_at).map(|at| at.0),
+        rollback_to: entry.origin.rollback_to,
+        jar_id: version.bundle.to_string(),
+        jar_deleted: tenant.bundle(&version.bundle).is_err(),
+        args: visible_arguments(&version.args, role),
+        env: version.env.clone(),
+        parallelism: version.parallelism,
+        options: version.options.clone(),
+        generation: version.generation,
+        job_ids: entry.jobs.iter().map(ToString::to_string).collect(),
+    }
+}
