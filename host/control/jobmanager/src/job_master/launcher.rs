@@ -95,9 +95,10 @@ impl Launcher {
         let announcement = ResourceInput::JobAnnounced { job: spec.job, profile: self.profile_of(&spec) };
         let code = ResourceInput::CodeAnnounced { job: spec.job, code: job_master.code() };
         let running = tokio::spawn(async move {
+            // This has to precede the reports of TaskManagers, even if the ResourceManager is busy.
+            job_master.inbox.send(Input::Start).await;
             job_master.deployer.send_to_resources(announcement).await;
             job_master.deployer.send_to_resources(code).await;
-            job_master.inbox.send(Input::Start).await;
             shell::run(&mut job_master, &mut inputs).await;
         });
         tokio::spawn(self.clone().supervise(spec, running));

@@ -22,7 +22,7 @@ use crate::planning::bundle_store::BundleStore;
 use crate::records::Records;
 use crate::tables::directory::fills_tables;
 pub(crate) use resuming::Resumer;
-use resuming::{KnownManifests, RESUMED_AT_ONCE, resume};
+use resuming::{KnownManifests, RESUMED_AT_ONCE, prepare};
 use unready::UnreadyJob;
 
 /// How long a new leader waits for its jobs to become ready before it starts anyway. This is shorter than
@@ -74,16 +74,26 @@ pub(crate) async fn resume_jobs(resumer: Resumer, list: UnreadyJobs) {
         let record = record.clone();
         async move {
             let job = record.submission.id;
-            let resumed = tokio::time::timeout_at(deadline, resume(resumer, &known, &tenant, &record)).await;
+            let prepared = tokio::time::timeout_at(deadline, prepare(resumer, &known, &tenant, &record)).await;
             let late = || {
                 let message = format!("the job's files could not be read within {} s", READY_WITHIN.as_secs());
                 Failure::new(FailureKind::Storage, message)
             };
-            let because = resumed.unwrap_or_else(|_| Err(late())).err()?;
-            Some(UnreadyJob { tenant, job, because })
+            prepared.unwrap_or_else(|_| Err(late())).map_err(|because| UnreadyJob { tenant, job, because })
         }
     });
-    let unready = futures::stream::iter(jobs.collect::<Vec<_>>()).buffer_unordered(RESUMED_AT_ONCE);
-    let unready: Vec<_> = unready.filter_map(std::future::ready).collect().await;
+    let outcomes: Vec<_> =
+        futures::stream::iter(jobs.collect::<Vec<_>>()).buffer_unordered(RESUMED_AT_ONCE).collect().await;
+
+    // TaskManagers can report their tasks only after this function returns. A JobMaster that started while other jobs
+    // were still being read would use up its time for adoption.
+    let mut unready = Vec::new();
+    for outcome in outcomes {
+        match outcome {
+            Ok(Some(ready)) => ready.launch(&resumer),
+            Ok(None) => {}
+            Err(job) => unready.push(job),
+        }
+    }
     unready::resume_later(resumer, list, unready);
 }

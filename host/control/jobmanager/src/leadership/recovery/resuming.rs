@@ -58,34 +58,45 @@ impl KnownManifests {
     }
 }
 
-/// Resumes a job, or ends it if it cannot run.
+/// A job whose files have been read.
+pub(super) struct ReadyJob {
+    spec: JobSpec,
+    starts: SourceStarts,
+    manifest: Arc<Manifest>,
+}
+
+impl ReadyJob {
+    pub(super) fn launch(self, resumer: &Resumer) {
+        tracing::info!(job = %self.spec.job, name = %self.spec.name, "recovered an unfinished job");
+        resumer.launcher.launch(self.spec, self.starts, self.manifest);
+    }
+}
+
+/// Reads what a job needs to resume. Ends the job and returns `None` if it cannot run.
 ///
 /// # Errors
 /// If a temporary failure prevents both.
-pub(super) async fn resume(
+pub(super) async fn prepare(
     resumer: &Resumer,
     known: &KnownManifests,
     tenant: &TenantId,
     record: &JobRecord,
-) -> Result<(), Failure> {
+) -> Result<Option<ReadyJob>, Failure> {
     let job = record.submission.id;
     if record.status == JobStatus::Cancelling {
         end(&resumer.records, tenant, record, JobStatus::Canceled, None).await;
-        return Ok(());
+        return Ok(None);
     }
     resumer.records.ledger.compared().await?;
     match spec_of(resumer, known, tenant, record).await {
-        Ok((spec, starts, manifest)) => {
-            tracing::info!(%job, name = %spec.name, "recovered an unfinished job");
-            resumer.launcher.launch(spec, starts, manifest);
-        }
-        Err(failure) if is_temporary(&failure) => return Err(failure),
+        Ok(ready) => Ok(Some(ready)),
+        Err(failure) if is_temporary(&failure) => Err(failure),
         Err(failure) => {
             tracing::error!(%job, %failure, "an unfinished job cannot be recovered");
             end(&resumer.records, tenant, record, JobStatus::Failed, Some(failure)).await;
+            Ok(None)
         }
     }
-    Ok(())
 }
 
 /// Returns whether a failure may be temporary. Missing or damaged data does not count as temporary.
@@ -119,7 +130,7 @@ async fn spec_of(
     known: &KnownManifests,
     tenant: &TenantId,
     record: &JobRecord,
-) -> Result<(JobSpec, SourceStarts, Arc<Manifest>), Failure> {
+) -> Result<ReadyJob, Failure> {
     let options = &resumer.options;
     let submission = &record.submission;
     let graph: JobGraph = postcard::from_bytes(&submission.job_graph).map_err(|error| {
@@ -162,7 +173,7 @@ async fn spec_of(
         }
         starts => starts?,
     };
-    Ok((spec, starts, manifest))
+    Ok(ReadyJob { spec, starts, manifest })
 }
 
 /// Reads where a job's sources begin. Decides it if the file is missing: an earlier release has accepted the job, or

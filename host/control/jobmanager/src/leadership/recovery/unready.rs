@@ -11,7 +11,7 @@ use millrace_job_core::Input;
 use millrace_types::Backoff;
 use millrace_types::{Failure, JobId, JobStatus, TenantId};
 
-use super::resuming::{KnownManifests, RESUMED_AT_ONCE, Resumer, end, resume};
+use super::resuming::{KnownManifests, RESUMED_AT_ONCE, Resumer, end, prepare};
 use crate::job::unready_jobs::UnreadyJobs;
 use crate::records::Records;
 
@@ -69,16 +69,20 @@ async fn attempt(
     let UnreadyJob { tenant, job, .. } = unready;
     let record = resumer.records.state().job(tenant, *job).cloned();
     if let Some(record) = record {
-        let resumed = tokio::select! {
-            resumed = resume(resumer, known, tenant, &record) => resumed,
+        let prepared = tokio::select! {
+            prepared = prepare(resumer, known, tenant, &record) => prepared,
             () = one_is_cancelled(&resumer.records, std::slice::from_ref(unready)) => {
                 end(&resumer.records, tenant, &record, JobStatus::Canceled, None).await;
-                Ok(())
+                Ok(None)
             }
         };
-        if let Err(because) = resumed {
-            list.insert(*job, because.clone());
-            return Some(UnreadyJob { because, ..unready.clone() });
+        match prepared {
+            Ok(Some(ready)) => ready.launch(resumer),
+            Ok(None) => {}
+            Err(because) => {
+                list.insert(*job, because.clone());
+                return Some(UnreadyJob { because, ..unready.clone() });
+            }
         }
     }
     // The job may have been cancelled before its JobMaster existed to receive the request.
