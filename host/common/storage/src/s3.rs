@@ -14,13 +14,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use http::Method;
 use http::header::{HeaderValue, IF_NONE_MATCH};
+use http::{Method, Uri};
 use millrace_http::{Proxies, SetupError, Tls};
 use millrace_types::parse_duration_ms;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
-use object_store::client::{HttpClient, HttpConnector, HttpError, HttpRequest, HttpResponse, HttpService};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+};
 use object_store::{BackoffConfig, ClientConfigKey, ClientOptions, RetryConfig};
+use reqwest::Url;
 use reqwest::redirect::Policy;
 use tokio::sync::Semaphore;
 
@@ -53,7 +56,7 @@ pub struct S3Options {
     /// The key's id.
     pub access_key: Option<String>,
     pub secret_key: Option<String>,
-    /// Whether requests name the bucket in the path instead of the host name.
+    /// Whether requests name the bucket in the path instead of the host name. An IP address implies this.
     pub path_style: bool,
     /// Time limit for retries after transient server errors or failed connections; by default a minute.
     pub retry_timeout: Option<Duration>,
@@ -73,10 +76,13 @@ impl S3Options {
     pub(crate) fn client(&self, bucket: &str, requests: &Requests) -> Result<AmazonS3, object_store::Error> {
         let text = |(name, value): (OsString, OsString)| Some((name.into_string().ok()?, value.into_string().ok()?));
         let builder = self.builder(bucket, std::env::vars_os().filter_map(text));
+        let bucket_host = check_url(&builder, bucket)
+            .map_err(|reason| object_store::Error::Generic { store: "S3", source: reason.into() })?;
+
         let backoff = BackoffConfig { max_backoff: BACKOFF_MAX, ..BackoffConfig::default() };
         let retry_timeout = self.retry_timeout.unwrap_or(RETRY_TIMEOUT);
         let retry = RetryConfig { backoff, max_retries: RETRIES_MAX, retry_timeout };
-        let connector = CreateOnlyConnector(requests.clone());
+        let connector = CreateOnlyConnector { requests: requests.clone(), bucket_host };
         builder.with_retry(retry).with_http_connector(connector).build()
     }
 
@@ -107,15 +113,40 @@ impl S3Options {
             builder = builder.with_access_key_id(id).with_secret_access_key(key);
         }
         let mut client = ClientOptions::new();
+        let mut path_style = self.path_style;
         if let Some(endpoint) = self.endpoint.clone().or(of_s3).or(of_all) {
             let endpoint = endpoint.trim_end_matches('/');
+            path_style |= Url::parse(endpoint).is_ok_and(|url| url.domain().is_none());
             client = client.with_allow_http(endpoint.starts_with("http://"));
             builder = builder.with_endpoint(match endpoint.split_once("://") {
-                Some((scheme, host)) if !self.path_style => format!("{scheme}://{bucket}.{host}"),
+                Some((scheme, host)) if !path_style => format!("{scheme}://{bucket}.{host}"),
                 _ => endpoint.to_owned(),
             });
         }
-        builder.with_virtual_hosted_style_request(!self.path_style).with_client_options(client)
+        builder.with_virtual_hosted_style_request(!path_style).with_client_options(client)
+    }
+}
+
+/// Rejects a URL on which `object_store` would panic. Returns the host if it is the bucket's name in front of an endpoint.
+fn check_url(builder: &AmazonS3Builder, bucket: &str) -> Result<Option<String>, String> {
+    let is_in_host = builder.get_config_value(&Key::VirtualHostedStyleRequest).is_some_and(|value| value == "true");
+    let endpoint = builder.get_config_value(&Key::Endpoint);
+    let region = builder.get_config_value(&Key::Region).unwrap_or_else(|| "us-east-1".to_owned());
+    let text = match &endpoint {
+        Some(endpoint) => endpoint.clone(),
+        None if is_in_host => format!("https://{bucket}.s3.{region}.amazonaws.com"),
+        None => format!("https://s3.{region}.amazonaws.com"),
+    };
+
+    // A request passes through both parsers. The message omits the URL, which may contain a password.
+    let is_http = text.parse::<Uri>().is_ok_and(|uri| matches!(uri.scheme_str(), Some("http" | "https")));
+    match Url::parse(&text) {
+        Ok(url) if is_http && is_in_host && endpoint.is_some() => Ok(url.host_str().map(str::to_owned)),
+        Ok(_) if is_http => Ok(None),
+        _ => Err(format!(
+            "the bucket {bucket} has no valid URL: s3.endpoint or AWS_ENDPOINT_URL must have the form \
+             https://HOST[:PORT], and the region and the bucket must be valid in a host name"
+        )),
     }
 }
 
@@ -148,13 +179,20 @@ impl Default for Requests {
 }
 
 #[derive(Debug)]
-struct CreateOnlyConnector(Requests);
+struct CreateOnlyConnector {
+    requests: Requests,
+    bucket_host: Option<String>,
+}
 
 impl HttpConnector for CreateOnlyConnector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let failed = |error: SetupError| object_store::Error::Generic { store: "S3", source: error.into() };
         let inner = HttpClient::new(http_client(options).map_err(failed)?);
-        Ok(HttpClient::new(CreateOnly { inner, requests: self.0.clone() }))
+        Ok(HttpClient::new(CreateOnly {
+            inner,
+            requests: self.requests.clone(),
+            bucket_host: self.bucket_host.clone(),
+        }))
     }
 }
 
@@ -179,6 +217,8 @@ fn http_client(options: &ClientOptions) -> Result<reqwest::Client, SetupError> {
 struct CreateOnly {
     inner: HttpClient,
     requests: Requests,
+    /// `BUCKET.HOST` of a custom endpoint. Most self-hosted servers have no such DNS name.
+    bucket_host: Option<String>,
 }
 
 #[async_trait]
@@ -189,8 +229,24 @@ impl HttpService for CreateOnly {
         }
         // The semaphore is never closed; if it were, no request would have to wait.
         let _permit = self.requests.0.acquire().await.ok();
-        self.inner.execute(request).await
+        let bucket_host = self.bucket_host.as_deref().filter(|host| request.uri().host() == Some(*host));
+        self.inner.execute(request).await.map_err(|error| match bucket_host {
+            Some(host) if error.kind() == HttpErrorKind::Connect => suggest_path_style(&error, host),
+            _ => error,
+        })
     }
+}
+
+fn suggest_path_style(error: &HttpError, host: &str) -> HttpError {
+    let mut cause: &dyn std::error::Error = error;
+    while let Some(source) = cause.source() {
+        cause = source;
+    }
+
+    let message = format!(
+        "cannot connect to {host}: {cause}; if the server has no host name for each bucket, set s3.path.style.access=true"
+    );
+    HttpError::new_boxed(error.kind(), message.into())
 }
 
 fn ends_upload(request: &HttpRequest) -> bool {
@@ -238,7 +294,28 @@ mod tests {
             ..path_style
         };
         assert_eq!(built(&stated), values(["id", "key", "", "http://127.0.0.1:8333", "us-east-2", "bucket"]));
-        let in_host = S3Options { path_style: false, ..stated };
-        assert_eq!(built(&in_host)[3].as_deref(), Some("http://bucket.127.0.0.1:8333"));
+    }
+
+    fn at(endpoint: &str) -> S3Options {
+        S3Options { endpoint: Some(endpoint.to_owned()), ..S3Options::default() }
+    }
+
+    #[test]
+    fn the_bucket_is_put_in_front_of_a_host_name_but_not_of_an_ip_address() {
+        for (endpoint, host) in [
+            ("http://127.0.0.1:8333", None),
+            ("http://[::1]:8333", None),
+            ("https://s3.example", Some("bucket.s3.example".to_owned())),
+        ] {
+            assert_eq!(check_url(&at(endpoint).builder("bucket", []), "bucket"), Ok(host));
+        }
+    }
+
+    #[test]
+    fn an_invalid_url_is_an_error() {
+        for endpoint in ["", "s3.example:9000", "127.0.0.1:9000", "http://a b", "http://1.2.3.4.5", "http://s3:port"] {
+            assert!(check_url(&at(endpoint).builder("bucket", []), "bucket").is_err(), "{endpoint}");
+        }
+        assert!(check_url(&S3Options::default().builder("xn--0", []), "xn--0").is_err());
     }
 }
