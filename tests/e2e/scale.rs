@@ -2,4 +2,7 @@
 //! memory. They have their full size only with `MILLRACE_ACCEPTANCE`, and run one at a time.
 
 mod business;
+mod customers;
 mod size;
+mod storage_requests;
+mod tenants;
