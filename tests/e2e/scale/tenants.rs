@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use millrace_tests::access::{ADMIN, Access};
 use millrace_tests::answer::Answer;
+use millrace_tests::hosted::Hosted;
 use millrace_tests::process::Process;
 use millrace_tests::processes::Processes;
 use millrace_tests::user::User;
@@ -196,4 +197,27 @@ async fn many_tenants_do_not_slow_each_other_and_their_jobs_survive_the_leader()
     report(&cluster, successor, "all jobs adopted and exact", began)?;
     ensure!(!is_full_size() || highest_ratio <= COST_RATIO_MAX, "an operation costs {highest_ratio:.2} times as much");
     Ok(())
+}
+
+#[tokio::test]
+#[ignore = "part of `just acceptance scale`"]
+async fn a_new_leader_bills_and_expires_the_data_of_a_tenant_that_does_nothing() -> Result<()> {
+    let mut hosted = Hosted::start(&[])?;
+    let user = hosted.tenant("idle").await?;
+    user.put("/files/notes", "a").await?.ok()?;
+    user.append("lasting", "a").await?;
+    user.append("expiring", "a").await?;
+    user.json(Method::PATCH, "/streams/expiring", json!({ "retention-ms": 15_000 })).await?.ok()?;
+
+    let user = hosted.kill_and_restart(&user)?;
+    for meter in ["file-gib-hours", "stream-gib-hours"] {
+        wait::until(&format!("{meter} to move"), async || {
+            let usage = user.get("/tenants/idle/usage").await?.ok()?;
+            Ok(usage["months"][0]["used"][meter].as_f64().filter(|amount| *amount > 0.0))
+        })
+        .await?;
+    }
+
+    let expired = async || Ok(user.stream("expiring").await?.filter(|stream| stream.first == stream.next));
+    wait::until("the record to expire", expired).await.map(drop)
 }

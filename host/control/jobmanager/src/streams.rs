@@ -206,6 +206,18 @@ impl Streams {
         self.lock().get(tenant).map_or(0, |streams| streams.owner.bytes.load(std::sync::atomic::Ordering::Relaxed))
     }
 
+    /// Returns [`Self::bytes`] for each tenant where it is not zero.
+    pub(crate) fn bytes_by_tenant(&self) -> Vec<(TenantId, u64)> {
+        let mut sizes = Vec::new();
+        for (tenant, streams) in self.lock().iter() {
+            let bytes = streams.owner.bytes.load(std::sync::atomic::Ordering::Relaxed);
+            if bytes > 0 {
+                sizes.push((tenant.clone(), bytes));
+            }
+        }
+        sizes
+    }
+
     fn expired_until(&self, tenant: &TenantId, age_ms: u64) -> Timestamp {
         self.records.state().expired_until(tenant, clock::now(), age_ms).unwrap_or_default()
     }

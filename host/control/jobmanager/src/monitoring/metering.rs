@@ -3,7 +3,7 @@
 //! Invariant: no usage is counted twice, and the usage shown to clients never shrinks, since only written usage is
 //! shown. Usage that is not written when a leader ends is lost, in the tenant's favour.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -39,6 +39,8 @@ pub(crate) struct Meters {
     /// Usage that belongs to no job.
     of_tenants: Arc<Mutex<BTreeMap<TenantId, Usage>>>,
     stored: Arc<Mutex<BTreeMap<TenantId, Stored>>>,
+    /// The tenants from before this tenure whose storage it has yet to measure.
+    unmeasured: Arc<Mutex<BTreeSet<TenantId>>>,
     /// Held during a write, so that no tenant is removed while its usage is on the way.
     writing: Arc<tokio::sync::Mutex<()>>,
 }
@@ -46,6 +48,7 @@ pub(crate) struct Meters {
 impl Meters {
     pub(crate) fn new(records: Records, jobs: JobRegistry) -> Self {
         Self {
+            unmeasured: Arc::new(Mutex::new(records.state().all_tenants())),
             records,
             jobs,
             unwritten: Arc::default(),
@@ -82,6 +85,11 @@ impl Meters {
             Some(stored) if stored.file_bytes > 0 || stored.savepoint_bytes > 0 => known.insert(tenant.clone(), stored),
             _ => known.remove(tenant),
         };
+        self.unmeasured.lock().unwrap_or_else(PoisonError::into_inner).remove(tenant);
+    }
+
+    pub(crate) fn unmeasured(&self) -> BTreeSet<TenantId> {
+        self.unmeasured.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(crate) fn add_to_tenant(&self, tenant: &TenantId, used: Usage) {

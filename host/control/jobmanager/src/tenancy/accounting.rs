@@ -7,7 +7,7 @@ use std::time::Duration;
 use millrace_job_core::JobView;
 use millrace_metadata_core::TenantUsage;
 use millrace_protocol::TaskGauge;
-use millrace_types::{Quota, Usage};
+use millrace_types::{Quota, TenantId, Usage};
 use tokio::time::Instant;
 
 use crate::dispatcher::Dispatcher;
@@ -40,12 +40,26 @@ impl Accounting {
     /// Charges tenants for what they store, until the tenure ends.
     pub(crate) async fn bill_storage(self: Arc<Self>) {
         let meters = &self.meters;
+        let tenure_began = Instant::now();
+        let mut billed_until = tenure_began;
+        let mut never_billed = meters.unmeasured();
+
         loop {
-            let began = Instant::now();
             tokio::time::sleep(BILLING_INTERVAL).await;
-            let ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+            let now = Instant::now();
+
+            // A new leader needs minutes to measure many tenants. Each then pays for the time since the tenure began.
+            let unmeasured = meters.unmeasured();
+            let billable_ms = |tenant: &TenantId| {
+                if unmeasured.contains(tenant) {
+                    return 0;
+                }
+                let since = if never_billed.contains(tenant) { tenure_began } else { billed_until };
+                u64::try_from((now - since).as_millis()).unwrap_or(u64::MAX)
+            };
 
             for (tenant, stored) in meters.stored_by_tenant() {
+                let ms = billable_ms(&tenant);
                 let used = Usage {
                     file_kib_ms: Usage::kib_ms(stored.file_bytes, ms),
                     savepoint_kib_ms: Usage::kib_ms(stored.savepoint_bytes, ms),
@@ -54,8 +68,12 @@ impl Accounting {
                 meters.add_to_tenant(&tenant, used);
             }
             for (tenant, bytes) in self.streams.bytes_by_tenant() {
-                meters.add_to_tenant(&tenant, Usage { stream_kib_ms: Usage::kib_ms(bytes, ms), ..Usage::default() });
+                let stream_kib_ms = Usage::kib_ms(bytes, billable_ms(&tenant));
+                meters.add_to_tenant(&tenant, Usage { stream_kib_ms, ..Usage::default() });
             }
+
+            billed_until = now;
+            never_billed = unmeasured;
         }
     }
 }
