@@ -8,6 +8,7 @@ mod filters;
 mod interpreters;
 mod languages;
 mod named_commands;
+mod previews;
 mod shell;
 mod topics;
 mod uploads;

@@ -13,7 +13,7 @@ pub struct TestResult {
     pub errors: Vec<String>,
     /// What each sink would have received.
     pub output: Vec<SinkOutput>,
-    /// The last lines of the code's log.
+    /// The first lines of the code's log.
     pub log: Vec<String>,
     /// The CPU time that the code used, in milliseconds. It excludes compilation.
     pub cpu_ms: u64,

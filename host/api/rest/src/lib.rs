@@ -51,6 +51,7 @@ mod payload;
 mod peek;
 mod plan;
 mod postgres;
+mod previews;
 mod processes;
 mod prometheus;
 mod query;

@@ -314,6 +314,7 @@ tenant_handles! {
     TenantAccounting => accounting,
     TenantAlerts => alerting,
     TenantFiles => files,
+    TenantPreviews => previews,
     TenantQuotas => quotas,
     TenantSecrets => secrets,
     TenantStatements => statements,

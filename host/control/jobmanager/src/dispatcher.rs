@@ -19,6 +19,7 @@ pub(crate) mod jobs;
 mod leftovers;
 mod logs;
 pub(crate) mod peeks;
+pub(crate) mod previewing;
 mod replacing;
 pub(crate) mod rescaling;
 mod runtimes;

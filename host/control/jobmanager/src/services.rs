@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! Statements ──▶ Tables ──▶ Dispatcher ──▶ Catalogs, Quotas
+//!              Previews ──▶ Dispatcher, Statements
 //!   Tenants, Accounting ──▶ Dispatcher
 //!  Alerting, Accounting ──▶ Quotas
 //! ```
@@ -20,6 +21,7 @@ use crate::clock;
 use crate::dispatcher::Dispatcher;
 use crate::dispatcher::services::JobServices;
 use crate::leadership::group::Group;
+use crate::previews::Previews;
 use crate::statements::service::{QueryPool, Statements};
 use crate::streams::Streams;
 use crate::tables::readers::Readers;
@@ -41,6 +43,7 @@ pub struct Services {
     pub dispatcher: Dispatcher,
     pub tables: Arc<Tables>,
     pub statements: Arc<Statements>,
+    pub previews: Arc<Previews>,
     pub streams: Arc<Streams>,
     pub tenants: Arc<Tenants>,
     pub access: Arc<AccessControl>,
@@ -54,7 +57,8 @@ pub struct Services {
 }
 
 millrace_types::prove_once!(Services {
-    dispatcher, tables, statements, streams, tenants, access, quotas, accounting, files, secrets, alerting, jobs
+    dispatcher, tables, statements, previews,
+    streams, tenants, access, quotas, accounting, files, secrets, alerting, jobs
 }: Send + Sync);
 
 impl Services {
@@ -73,18 +77,25 @@ impl Services {
             jobs.runtime.clone(),
         ));
 
+        let statements = Arc::new(Statements {
+            records: records.clone(),
+            dispatcher: dispatcher.clone(),
+            tables: tables.clone(),
+            registry: registry.clone(),
+            sandbox: sandbox.clone(),
+            planner: jobs.planner.clone(),
+            calls: calls.clone(),
+            meters: meters.clone(),
+            pool: QueryPool::default(),
+        });
+
         Self {
-            statements: Arc::new(Statements {
-                records: records.clone(),
+            previews: Arc::new(Previews {
                 dispatcher: dispatcher.clone(),
-                tables: tables.clone(),
-                registry: registry.clone(),
+                statements: statements.clone(),
                 sandbox: sandbox.clone(),
-                planner: jobs.planner.clone(),
-                calls: calls.clone(),
-                meters: meters.clone(),
-                pool: QueryPool::default(),
             }),
+            statements,
             tenants: Arc::new(Tenants {
                 tables: tables.clone(),
                 options: options.clone(),

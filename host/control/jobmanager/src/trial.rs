@@ -33,6 +33,7 @@ use accepted::accepted_records;
 use findings::{Cause, Finding};
 use operator::Comparison;
 use runs::{Replays, Version, first_error};
+pub(crate) use stages::SOURCE_SAMPLES_MAX;
 use stages::{SourceRecords, Topology, one_by_one};
 use stored::Sample;
 

@@ -7,6 +7,7 @@ use anyhow::{Context, Result, bail, ensure};
 use millrace_client::api::{RunRequest, UploadQuery};
 use millrace_client::{Client, ClientOptions};
 use millrace_connector_api::PLACEHOLDER;
+use millrace_jobmanager::batch_dependence;
 use millrace_types::BATCH_BYTES;
 use tempfile::NamedTempFile;
 
@@ -72,7 +73,9 @@ async fn check(options: &Check) -> Result<()> {
     let singly = output_of(&client, &bundle, &program, options, &progress).await?;
     progress.done();
 
-    compare(&together, &singly)?;
+    if let Some(difference) = batch_dependence(&together, &singly) {
+        bail!(difference);
+    }
     ensure!(
         !together.is_empty(),
         "the program wrote nothing, so nothing was checked: use another sample, or more --lines"
@@ -126,24 +129,4 @@ async fn output_of(
         records.sort();
     }
     Ok(records)
-}
-
-fn compare(together: &[String], singly: &[String]) -> Result<()> {
-    if together == singly {
-        return Ok(());
-    }
-
-    let equal = together.iter().zip(singly).take_while(|(one, other)| one == other).count();
-    let shown = |records: &[String]| records.get(equal).cloned().unwrap_or_else(|| "(no more records)".to_owned());
-    bail!(
-        "the program's output depends on how its input is divided into batches. The first difference is:\n\
-         \x20 in one batch:      {:.200}\n\
-         \x20 record by record:  {:.200}\n\
-         Keep what the program must remember in \"state\", with --key, and not in its variables. The outputs also differ \
-         if the program emits once for each call instead of each record, or uses the clock or random numbers. With \
-         --time, they differ if --max-delay is too small, or if the program expects a timer to fire before later \
-         records arrive.",
-        shown(together),
-        shown(singly)
-    )
 }

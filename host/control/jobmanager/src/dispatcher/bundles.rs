@@ -12,6 +12,7 @@ use millrace_types::{BlobKey, BlobKind, BundleId, TenantId};
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::jobs::RunRequest;
+use crate::dispatcher::runtimes::HeldRuntimes;
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
 use crate::planning::binding::{Binding, bound_runtimes};
@@ -22,6 +23,13 @@ use crate::planning::uploads::BundleUpload;
 
 /// The option with which the jobs of WASI programs checkpoint by default.
 const PROGRAM_CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
+
+pub(super) struct CheckedUpload<'a> {
+    id: BundleId,
+    pub bundle: Bundle,
+    pub warnings: Vec<String>,
+    _runtimes: Option<HeldRuntimes<'a>>,
+}
 
 impl TenantDispatcher {
     /// Checks and compiles a bundle, stores its bytes, then records it. The same bytes under the same name yield the
@@ -37,14 +45,7 @@ impl TenantDispatcher {
         binding: Binding,
     ) -> Result<(BundleId, Vec<String>), DispatcherError> {
         let services = &self.services;
-        // A bare component takes its application name from the file name, also when the stored bundle is read again.
-        let file_name = BundleId::nearest_file_name(sent.file_name.rsplit(['/', '\\']).next().unwrap_or_default());
-        let (bundle, warnings) = services.bundles.read(BundleUpload { file_name: file_name.clone(), ..sent }).await?;
-        // This precedes the measurement, because no tenant pays for compiling the cluster's runtimes.
-        let (bundle, _runtimes) = Box::pin(self.bind_runtimes(bundle, binding)).await?;
-
-        services.monitoring.meters.compiling(&self.tenant, services.planner.check(&self.tenant, &bundle)).await?;
-        let id = BundleId::new(bundle.digest, &file_name);
+        let CheckedUpload { id, bundle, warnings, _runtimes } = Box::pin(self.check_upload(sent, binding)).await?;
         let blobs = blobs_of(&self.tenant, &bundle);
         let keys = blobs.iter().map(|(key, _)| key.clone()).collect();
         services.records.wait_until_current().await?;
@@ -78,6 +79,24 @@ impl TenantDispatcher {
             return Err(error);
         }
         Ok((id, warnings))
+    }
+
+    /// Reads, binds and compiles an upload, without storing it.
+    pub(super) async fn check_upload(
+        &self,
+        sent: BundleUpload,
+        binding: Binding,
+    ) -> Result<CheckedUpload<'_>, DispatcherError> {
+        let services = &self.services;
+        // A bare component takes its application name from the file name, also when the stored bundle is read again.
+        let file_name = BundleId::nearest_file_name(sent.file_name.rsplit(['/', '\\']).next().unwrap_or_default());
+        let (bundle, warnings) = services.bundles.read(BundleUpload { file_name: file_name.clone(), ..sent }).await?;
+        // This precedes the measurement, because no tenant pays for compiling the cluster's runtimes.
+        let (bundle, _runtimes) = Box::pin(self.bind_runtimes(bundle, binding)).await?;
+
+        services.monitoring.meters.compiling(&self.tenant, services.planner.check(&self.tenant, &bundle)).await?;
+        let id = BundleId::new(bundle.digest, &file_name);
+        Ok(CheckedUpload { id, bundle, warnings, _runtimes })
     }
 
     pub fn bundle(&self, id: &BundleId) -> Result<Arc<BundleRecord>, DispatcherError> {

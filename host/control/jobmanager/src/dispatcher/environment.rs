@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use millrace_connector_api::secret_text::SecretText;
 use millrace_connector_api::{PLACEHOLDER, SecretName};
 use millrace_connector_registry::environment::secret_names;
+use millrace_graph::GuestCode;
 use millrace_types::{JobEnvironment, ProtocolVersion};
 use serde::Deserialize;
 
@@ -17,6 +18,22 @@ use crate::planning::planner::Plan;
 struct Step {
     /// Millrace's options, then `--` and the program's own arguments.
     options: Vec<String>,
+}
+
+/// Returns the arguments of a WASI program that refer to secrets.
+pub(super) fn secret_arguments_of(operator: &str, code: &GuestCode) -> Result<BTreeSet<String>, DispatcherError> {
+    let step: Step = serde_json::from_str(&code.config)
+        .map_err(|error| DispatcherError::Internal(format!("a program's step cannot be read: {error}")))?;
+    let arguments = step.options.into_iter().skip_while(|word| word != "--");
+
+    let mut found = BTreeSet::new();
+    for argument in arguments.filter(|argument| argument.contains(PLACEHOLDER)) {
+        SecretText::parse(&argument).map_err(|why| {
+            DispatcherError::Invalid(format!("an argument of the operator \"{operator}\" is invalid: {why}"))
+        })?;
+        found.insert(argument);
+    }
+    Ok(found)
 }
 
 impl TenantDispatcher {
@@ -49,18 +66,8 @@ impl TenantDispatcher {
         for node in &plan.stream_graph.nodes {
             let Some(code) = node.kind.guest_code().filter(|code| code.config.contains(PLACEHOLDER)) else { continue };
             let Some(component) = code.component.as_ref().and_then(|name| plan.components.get(name)) else { continue };
-            if !self.services.bundles.is_program(&self.tenant, component.digest).await? {
-                continue;
-            }
-
-            let step: Step = serde_json::from_str(&code.config)
-                .map_err(|error| DispatcherError::Internal(format!("a program's step cannot be read: {error}")))?;
-            let arguments = step.options.into_iter().skip_while(|word| word != "--");
-            for argument in arguments.filter(|argument| argument.contains(PLACEHOLDER)) {
-                SecretText::parse(&argument).map_err(|why| {
-                    DispatcherError::Invalid(format!("an argument of the operator \"{}\" is invalid: {why}", node.name))
-                })?;
-                found.insert(argument);
+            if self.services.bundles.is_program(&self.tenant, component.digest).await? {
+                found.extend(secret_arguments_of(&node.name, code)?);
             }
         }
         Ok(found)

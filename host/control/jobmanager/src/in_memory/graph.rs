@@ -200,6 +200,11 @@ impl<'a, S: Sinks> GraphRun<'a, S> {
         let host = self.instances[place].host_mut();
         self.log.append(&mut host.log);
         self.log.truncate(LOG_LINES_MAX);
+
+        // The sandbox would report this as a broken contract.
+        if let Some(reason) = host.rejection.take() {
+            return Err(Failure::new(FailureKind::GuestError, reason));
+        }
         outcome?;
 
         for (node, port, batch) in host.take_output() {

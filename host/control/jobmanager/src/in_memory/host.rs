@@ -30,6 +30,8 @@ pub(crate) struct MemoryHost {
     /// The highest watermark that each of the instance's operators has emitted.
     pub watermarks: BTreeMap<NodeId, EventTime>,
     pub log: Vec<String>,
+    /// Why the guest could not decode a record, if that has failed its call.
+    pub rejection: Option<String>,
     backend: KeyedBackend,
     states: SegmentStates,
     output: Vec<(NodeId, u32, BatchView)>,
@@ -61,6 +63,7 @@ impl MemoryHost {
             timers: TimerService::new(TimerLimits { bytes_max: u64::MAX }),
             watermarks: BTreeMap::new(),
             log: Vec::new(),
+            rejection: None,
             backend: KeyedBackend::open(BackendOptions { key_groups, max_parallelism, limits: StateLimits::default() }),
             states: SegmentStates::default(),
             output: Vec::new(),
@@ -142,7 +145,9 @@ impl OperatorHost for MemoryHost {
         }
         if port == REJECTED_PORT {
             let reason = batch.row(0).payload.get(size_of::<u32>()..).unwrap_or_default();
-            return Err(refused(format!("a record cannot be decoded: {}", String::from_utf8_lossy(reason))));
+            let reason = String::from_utf8_lossy(reason);
+            self.rejection = Some(reason.to_string());
+            return Err(refused(format!("a record cannot be decoded: {reason}")));
         }
 
         self.output_bytes += batch.byte_len() as u64;

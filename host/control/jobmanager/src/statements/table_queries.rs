@@ -15,6 +15,7 @@ use super::service::TenantStatements;
 use super::thread::{RUNNING_MAX, on_own_thread, too_much};
 use crate::dispatcher::sql_bundles::{NAME, sql_manifest};
 use crate::error::DispatcherError;
+use crate::in_memory::memory::RunMemory;
 use crate::planning::instance_quotas::InstanceQuotas;
 use crate::tables::snapshot::TableSnapshot;
 
@@ -57,12 +58,11 @@ impl TenantStatements {
             planned.try_for_each(|columns| snapshot.check_columns(&columns.schema, &columns.key))?;
         }
         let notices: BTreeSet<_> = snapshots.iter().filter_map(TableSnapshot::notice).collect();
-        let memory = [Quota::Memory, Quota::StateBytes].into_iter().filter_map(|quota| self.quota(quota));
         let query = Query {
             sandbox,
             runtime,
             limits: self.query_limits(digest),
-            memory: service.pool.memory.for_run(&self.tenant, memory.min()),
+            memory: self.run_memory(),
             args,
             description,
             graph,
@@ -87,9 +87,20 @@ impl TenantStatements {
         &self,
         query: Pin<&mut impl Future<Output = Result<T, DispatcherError>>>,
     ) -> Result<T, DispatcherError> {
+        let outcome = tokio::time::timeout(RUNNING_MAX, self.metered(query)).await;
+        outcome.map_err(|_| too_much(&format!("{} s", RUNNING_MAX.as_secs())))?
+    }
+
+    /// Runs guests on the leader within the tenant's CPU quota, and bills their time.
+    pub(crate) async fn metered<T>(&self, work: Pin<&mut impl Future<Output = T>>) -> T {
         let budget = self.service.pool.scheduler.begin(self.tenant.clone(), self.quota(Quota::ProcessorPercent));
         let metered = Metered { tenant: self, budget };
-        let outcome = tokio::time::timeout(RUNNING_MAX, metered.budget.run(query)).await;
-        outcome.map_err(|_| too_much(&format!("{} s", RUNNING_MAX.as_secs())))?
+        metered.budget.run(work).await
+    }
+
+    /// Returns an account for state and output on the leader, which counts against the tenant's quotas.
+    pub(crate) fn run_memory(&self) -> Arc<RunMemory> {
+        let quotas = [Quota::Memory, Quota::StateBytes].into_iter().filter_map(|quota| self.quota(quota));
+        self.service.pool.memory.for_run(&self.tenant, quotas.min())
     }
 }

@@ -15,7 +15,7 @@ use super::stored::Sample;
 use crate::in_memory::specs::all_edges;
 
 /// Maximum number of subtasks of a source whose records are replayed.
-const SOURCE_SAMPLES_MAX: usize = 8;
+pub(crate) const SOURCE_SAMPLES_MAX: usize = 8;
 
 /// Recent records and their format, by the uid of their source.
 pub(super) type SourceRecords = BTreeMap<String, (Format, Vec<BatchView>)>;

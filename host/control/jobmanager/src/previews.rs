@@ -1,0 +1,126 @@
+//! Tests uploaded code on sample records, and compares its output with that of a running job (`docs/write/previews.md`).
+//!
+//! Invariants:
+//! - The code starts without state, and has no connector, secret or grant. Nothing of a test is stored.
+//! - A test counts against the same quotas as the tenant's queries, and is billed like them.
+
+mod attempt;
+pub(crate) mod batch_check;
+mod comparing;
+mod endpoints;
+mod output;
+mod records;
+mod testing;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use millrace_rest_api::{TestResult, VersionPreview};
+use millrace_sandbox::Sandbox;
+use millrace_types::JobId;
+
+use self::attempt::Tester;
+use self::records::Record;
+use self::testing::{Tested, test};
+use crate::clock;
+use crate::dispatcher::Dispatcher;
+use crate::dispatcher::jobs::RunRequest;
+use crate::dispatcher::previewing::LoadedCode;
+use crate::error::{DispatcherError, blocking};
+use crate::planning::binding::Binding;
+use crate::planning::uploads::BundleUpload;
+use crate::scoped::Scoped;
+use crate::statements::service::Statements;
+use crate::statements::thread::on_own_thread;
+
+/// A test ends when more records than this have failed. Each failure costs another run.
+const FAILED_RECORDS_MAX: usize = 10;
+
+/// The same for the running version, whose sample may be full of records that its job has skipped.
+const RUNNING_FAILED_RECORDS_MAX: usize = 64;
+
+/// Runs the tests and previews of all tenants.
+pub struct Previews {
+    pub(crate) dispatcher: Dispatcher,
+    /// Has the accounts of the CPU time and memory that tenants use on the leader.
+    pub(crate) statements: Arc<Statements>,
+    pub(crate) sandbox: Sandbox,
+}
+
+/// Runs tests and previews for one tenant.
+pub type TenantPreviews = Scoped<Previews>;
+
+/// Code to test, with its settings and sample records.
+pub struct TestRequest {
+    pub code: BundleUpload,
+    pub binding: Binding,
+    pub run: RunRequest,
+    /// Lines of records, each with the name of their source. The name is optional if there is only one source.
+    pub inputs: Vec<(Option<String>, Bytes)>,
+}
+
+impl TenantPreviews {
+    /// Runs code on the request's records. A failure on those records is part of the result.
+    pub async fn test(&self, request: TestRequest) -> Result<TestResult, DispatcherError> {
+        if request.inputs.is_empty() {
+            let text = "a test needs sample records, one on each line: add -F input=@records.jsonl";
+            return Err(DispatcherError::Invalid(text.to_owned()));
+        }
+
+        let dispatcher = self.service.dispatcher.as_tenant(self.tenant.clone());
+        let loaded = Box::pin(dispatcher.load_upload(request.code, request.binding, request.run)).await?;
+
+        let tester = self.tester();
+        let records = records::parse(&endpoints::sources(&loaded.code.graph), &request.inputs, tester.now_ms)?;
+        Ok(run(tester, loaded, records, FAILED_RECORDS_MAX).await?.into_result())
+    }
+
+    /// Tests both a job's code and new code, on the request's records or else on the job's recent ones.
+    pub async fn preview(&self, job: JobId, request: TestRequest) -> Result<VersionPreview, DispatcherError> {
+        let dispatcher = self.service.dispatcher.as_tenant(self.tenant.clone());
+        let new = Box::pin(dispatcher.load_upload(request.code, request.binding, request.run)).await?;
+        let job = dispatcher.job(job)?;
+        let old = Box::pin(dispatcher.load_job(&job)).await?;
+
+        let tester = self.tester();
+        let old_sources = endpoints::sources(&old.code.graph);
+        let mut notes = Vec::new();
+        let old_records = if request.inputs.is_empty() {
+            let samples = Box::pin(dispatcher.recent_input(&job)).await?;
+            let recent = records::recent(&old.code.graph, &old_sources, samples);
+            notes.push(records::coverage(&recent));
+            recent
+        } else {
+            records::parse(&old_sources, &request.inputs, tester.now_ms)?
+        };
+
+        let sample = records::show(&old_sources, &old_records);
+        let new_records =
+            records::readdress(&old_records, &old_sources, &endpoints::sources(&new.code.graph), &mut notes);
+
+        let old = run(tester.clone(), old, old_records, RUNNING_FAILED_RECORDS_MAX).await?;
+        let new = run(tester, new, new_records, old.failed.len() + FAILED_RECORDS_MAX).await?;
+        blocking(move || Ok(comparing::compare(old, new, sample, notes))).await
+    }
+
+    fn tester(&self) -> Tester {
+        Tester {
+            sandbox: self.service.sandbox.clone(),
+            accounts: Scoped::new(&self.service.statements, &self.tenant),
+            now_ms: clock::now().0.cast_signed(),
+        }
+    }
+}
+
+async fn run(
+    tester: Tester,
+    loaded: LoadedCode,
+    records: Vec<Record>,
+    failures_max: usize,
+) -> Result<Tested, DispatcherError> {
+    on_own_thread(async move || {
+        let mut testing = Box::pin(test(&tester, &loaded, records, failures_max));
+        tester.accounts.metered(testing.as_mut()).await
+    })
+    .await
+}

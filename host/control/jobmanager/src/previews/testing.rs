@@ -1,0 +1,144 @@
+//! Tests one version: runs it, finds the records on which it fails, and says what the test could not show.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use millrace_connector_registry::environment::secret_names;
+use millrace_graph::NodeKind;
+use millrace_rest_api::{SinkOutput, TestResult};
+use millrace_types::{Failure, FailureKind, Grants};
+use tokio::time::Instant;
+
+use super::attempt::{Attempt, End, Pace, TIMER_ROUNDS_MAX, Tester};
+use super::batch_check;
+use super::output::{Output, first_records, texts_of};
+use super::records::Record;
+use crate::dispatcher::previewing::LoadedCode;
+use crate::error::DispatcherError;
+use crate::in_memory::host::LOG_LINES_MAX;
+
+/// Time limit of all attempts of a test, apart from the check of batches.
+const DURATION_MAX: Duration = Duration::from_secs(60);
+
+/// Maximum length of a record in an error, in characters.
+const QUOTED_CHARS_MAX: usize = 200;
+
+#[derive(Default)]
+pub(super) struct Tested {
+    pub output: Output,
+    /// The numbers of the records on which the code fails.
+    pub failed: BTreeSet<usize>,
+    /// Whether it has processed the other records to their end.
+    pub is_finished: bool,
+    /// Whether the code got no records, or some of them ended at a lookup.
+    pub is_partial: bool,
+    /// Everything but the output.
+    pub result: TestResult,
+}
+
+pub(super) async fn test(
+    tester: &Tester,
+    loaded: &LoadedCode,
+    mut records: Vec<Record>,
+    failures_max: usize,
+) -> Result<Tested, DispatcherError> {
+    let mut tested = Tested { is_partial: records.is_empty(), ..Tested::default() };
+    tested.result.notes = notes_on_code(loaded, &records);
+
+    let deadline = Instant::now() + DURATION_MAX;
+    let mut attempt = tester.attempt(loaded, &records, Pace::Together, deadline).await?;
+    if matches!(attempt.end, End::Failed { .. }) {
+        attempt = tester.attempt(loaded, &records, Pace::Singly, deadline).await?;
+    }
+
+    // A failed instance is lost, together with the state in its cache. So each failure needs a new attempt.
+    while let End::Failed { failure, record: Some(position) } = &attempt.end {
+        tested.add_failed_record(&records.remove(*position), failure);
+        if tested.failed.len() > failures_max || failure.kind == FailureKind::Deadline {
+            break;
+        }
+
+        tested.result.log.extend(attempt.log.drain(attempt.earlier_lines..));
+        tested.result.log.truncate(LOG_LINES_MAX);
+        attempt = tester.attempt(loaded, &records, Pace::Singly, deadline).await?;
+    }
+
+    if matches!(attempt.end, End::Finished) && !tested.failed.is_empty() {
+        // Only a run in batches is comparable with that of a version without failures.
+        let together = tester.attempt(loaded, &records, Pace::Together, deadline).await?;
+        if matches!(together.end, End::Finished) {
+            attempt = together;
+        }
+    }
+
+    tested.conclude(attempt);
+    if tested.is_finished {
+        batch_check::check(tester, loaded, &records, &mut tested.result).await?;
+    }
+    Ok(tested)
+}
+
+fn notes_on_code(loaded: &LoadedCode, records: &[Record]) -> Vec<String> {
+    let code = &loaded.code;
+    let mut notes = loaded.warnings.clone();
+
+    for (_, id, source) in code.graph.sources() {
+        if !records.iter().any(|record| record.source == id) {
+            notes.push(format!("The source \"{}\" had no records.", source.name));
+        }
+    }
+    if !secret_names(&code.env).is_empty() {
+        notes.push(
+            "A test has no secrets: variables that use one were not set, and in arguments they were empty.".to_owned(),
+        );
+    }
+    if code.components.values().any(|component| component.limits.grants != Grants::default()) {
+        notes.push("A test has no grants: the code could not use the network or the host's variables.".to_owned());
+    }
+    notes
+}
+
+impl Tested {
+    fn add_failed_record(&mut self, record: &Record, failure: &Failure) {
+        let text = texts_of(&record.payload, record.format).next().unwrap_or_default();
+        self.result.errors.push(format!("record {} ({text:.QUOTED_CHARS_MAX$}): {failure}", record.number));
+        self.failed.insert(record.number);
+    }
+
+    /// Takes the results of the last attempt.
+    fn conclude(&mut self, attempt: Attempt) {
+        let TestResult { errors, notes, log, cpu_ms, .. } = &mut self.result;
+        match attempt.end {
+            End::Finished => self.is_finished = true,
+            End::Failed { record: Some(_), .. } => notes.push("The test ended at the last failed record.".to_owned()),
+            End::Failed { record: None, failure } => errors.push(failure.to_string()),
+            End::OutOfTime => {
+                errors.push(format!("the test took more than {} s: send fewer records", DURATION_MAX.as_secs()))
+            }
+        }
+
+        if attempt.has_dropped_timers {
+            notes.push(format!("Timers kept setting new timers, and were dropped after {TIMER_ROUNDS_MAX} rounds."));
+        }
+        for (sink, records) in attempt.output.sinks.iter().zip(&attempt.output.records) {
+            if matches!(sink.node.kind, NodeKind::NativeOperator(_)) && !records.is_empty() {
+                self.is_partial = true;
+                notes
+                    .push(format!("Records ended at the lookup \"{}\", and the output shows its requests.", sink.name));
+            }
+        }
+
+        log.extend(attempt.log);
+        log.truncate(LOG_LINES_MAX);
+        *cpu_ms = attempt.cpu_time.as_micros().div_ceil(1_000) as u64;
+        self.output = attempt.output;
+    }
+
+    pub fn into_result(self) -> TestResult {
+        let mut output = Vec::new();
+        for (sink, records) in self.output.sinks.into_iter().zip(self.output.records) {
+            output.push(SinkOutput { sink: sink.name, count: records.len() as u64, records: first_records(records) });
+        }
+        TestResult { passed: self.result.errors.is_empty(), output, ..self.result }
+    }
+}
