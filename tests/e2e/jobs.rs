@@ -7,6 +7,7 @@ mod autoscaling;
 mod bad_bundles;
 mod bad_guests;
 mod clock;
+mod deployments;
 mod examples;
 mod leaks;
 mod lifecycle;

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use millrace_job_core::declared::{Change, Declaration, Run, Stage, Upgrade, Version};
+use millrace_job_core::declared::{Change, Declaration, Goal, Origin, Run, Stage, Upgrade, Verdict, Version};
 use millrace_job_core::replacing::{Handover, JobFacts, Jobs, Refusal, Replacer, Step};
 use millrace_types::{BundleId, Digest, JobId, JobStatus, SnapshotKind, Timestamp, TriggerId};
 
@@ -25,6 +25,11 @@ enum Verb {
     ApplyAtBarrier,
     ApplyByRestart,
     ApplyToFailingJob,
+    UpgradeAtBarrier,
+    RollBack,
+    Pause,
+    Resume,
+    Remove,
 }
 
 /// What a version does. It is also the version's only argument.
@@ -46,8 +51,17 @@ enum Fault {
     Refused,
 }
 
-const VERBS: [Verb; 5] =
-    [Verb::Upgrade, Verb::FromCheckpoint, Verb::ApplyAtBarrier, Verb::ApplyByRestart, Verb::ApplyToFailingJob];
+/// The verbs that bring new code, and those that do not.
+const VERBS: [Verb; 7] = [
+    Verb::Upgrade,
+    Verb::FromCheckpoint,
+    Verb::ApplyAtBarrier,
+    Verb::ApplyByRestart,
+    Verb::ApplyToFailingJob,
+    Verb::UpgradeAtBarrier,
+    Verb::RollBack,
+];
+const PLAIN_VERBS: [Verb; 3] = [Verb::Pause, Verb::Resume, Verb::Remove];
 const CODES: [Code; 6] = [Code::Good, Code::Unfit, Code::Failing, Code::Waiting, Code::Old, Code::OldAndFailing];
 const FAULTS: [Fault; 4] = [Fault::LeaderDiesBefore, Fault::LeaderDiesAfter, Fault::TaskManagerDies, Fault::Refused];
 
@@ -91,8 +105,12 @@ impl Job {
 struct Cluster {
     jobs: BTreeMap<JobId, Job>,
     committed: u64,
+    was_running: bool,
     is_checked: bool,
     is_way_back_refused: bool,
+    /// Whether the current leader has passed an upgrade to the JobMaster.
+    is_upgrade_requested: bool,
+    is_removed: bool,
 }
 
 impl Jobs for Cluster {
@@ -101,6 +119,7 @@ impl Jobs for Cluster {
         let Version { bundle, args, .. } = version(job.code, 1);
         Some(JobFacts {
             status: job.status,
+            ended_at: None,
             bundle,
             args,
             env: Default::default(),
@@ -112,6 +131,10 @@ impl Jobs for Cluster {
             scaled: BTreeMap::new(),
             trouble: None,
         })
+    }
+
+    fn has_requested_upgrade(&self, _: JobId, _: TriggerId) -> bool {
+        self.is_upgrade_requested
     }
 }
 
@@ -148,8 +171,10 @@ impl Cluster {
 
     fn execute(&mut self, step: &Step) -> Result<(), &'static str> {
         match step {
-            Step::Store | Step::Wait => {}
-            Step::Check { to, .. } if code_of(to) == Code::Unfit => return Err("the state does not fit"),
+            Step::Store | Step::Remove | Step::Wait => {}
+            Step::Check { to, .. } | Step::Upgrade { to, .. } if code_of(to) == Code::Unfit => {
+                return Err("the state does not fit");
+            }
             Step::Check { job, to, handover } => {
                 match handover {
                     Handover::Barrier => self.checkpoint(*job, SnapshotKind::Upgrade)?.code = code_of(to),
@@ -157,6 +182,10 @@ impl Cluster {
                     Handover::Checkpoint => {}
                 }
                 self.is_checked = true;
+            }
+            Step::Upgrade { job, to } => {
+                assert_eq!(self.jobs[job].code, Code::Old, "a job is upgraded twice");
+                self.checkpoint(*job, SnapshotKind::Upgrade)?.code = code_of(to);
             }
             Step::Stop(job) => {
                 assert!(self.is_checked, "a job is stopped before the check");
@@ -168,7 +197,7 @@ impl Cluster {
             }
             Step::Submit { run, .. } if self.jobs.contains_key(&run.job) => {}
             Step::Submit { run, replaces } => {
-                assert_eq!(*replaces, Some(OLD));
+                assert_eq!(*replaces, self.was_running.then_some(OLD));
                 let base = run.from.as_ref().and_then(|from| from.strip_prefix("at-")?.parse().ok()).unwrap();
                 self.start(run.job, code_of(&run.version), base, None);
             }
@@ -179,26 +208,51 @@ impl Cluster {
 }
 
 fn begin(verb: Verb, code: Code) -> (Cluster, Declaration) {
-    let old =
-        if matches!(verb, Verb::FromCheckpoint | Verb::ApplyToFailingJob) { Code::OldAndFailing } else { Code::Old };
-    let mut cluster = Cluster::default();
+    let old = match verb {
+        Verb::FromCheckpoint | Verb::ApplyToFailingJob => Code::OldAndFailing,
+        Verb::Pause | Verb::Resume | Verb::Remove => code,
+        _ => Code::Old,
+    };
+    let was_running = verb != Verb::Resume;
+    let mut cluster = Cluster {
+        was_running,
+        is_checked: PLAIN_VERBS.contains(&verb),
+        is_upgrade_requested: true,
+        ..Cluster::default()
+    };
     cluster.start(OLD, old, 0, Some(SnapshotKind::Checkpoint));
-    let to = Some(version(code, if verb == Verb::ApplyAtBarrier { 1 } else { 2 }));
-    let upgrade = Upgrade {
-        trigger: TriggerId::from_bytes([0; 16]),
-        jobs: [OLD, NEW, SPARE].into(),
-        reason: String::new(),
-        is_from_checkpoint: verb == Verb::FromCheckpoint,
-        target: None,
-        refusal: None,
+    if !was_running {
+        cluster.execute(&Step::Stop(OLD)).unwrap();
+    }
+
+    let mut declaration = Declaration { current: Some(Run::new(OLD, version(old, 1), None)), ..Declaration::default() };
+    let is_upgrade = matches!(verb, Verb::Upgrade | Verb::FromCheckpoint | Verb::UpgradeAtBarrier);
+    if is_upgrade {
+        declaration.upgrade = Some(Upgrade {
+            jobs: [OLD, NEW, SPARE].into(),
+            is_from_checkpoint: verb == Verb::FromCheckpoint,
+            keeps_job: verb == Verb::UpgradeAtBarrier,
+            ..Upgrade::new(TriggerId::from_bytes([0; 16]), String::new())
+        });
+    } else {
+        // A rollback returns to the first of these.
+        declaration.history.adopt(OLD, &version(code, 2), Timestamp(0));
+        declaration.history.adopt(OLD, &version(old, 1), Timestamp(0));
+        declaration.history.is_paused = !was_running;
+    }
+
+    let goal = match verb {
+        Verb::RollBack => Goal::RollBack { number: None, allow_non_restored_state: false },
+        Verb::Pause => Goal::Pause,
+        Verb::Resume => Goal::Resume,
+        Verb::Remove => Goal::Remove,
+        Verb::ApplyAtBarrier | Verb::UpgradeAtBarrier => Goal::Run(Box::new(version(code, 1))),
+        _ => Goal::Run(Box::new(version(code, 2))),
     };
-    let declaration = Declaration {
-        current: Some(Run { job: OLD, version: version(old, 1), from: None, scaled: BTreeMap::new(), end: None }),
-        change: Some(Change { id: NEW, spare: SPARE, to, was_running: true, stage: Stage::Accepted }),
-        concluded: None,
-        unverified: Vec::new(),
-        upgrade: matches!(verb, Verb::Upgrade | Verb::FromCheckpoint).then_some(upgrade),
-    };
+    let to = declaration.version_for(&goal).unwrap();
+    let stage = if verb == Verb::UpgradeAtBarrier { Stage::Upgrading } else { Stage::Accepted };
+    let change = Change { id: NEW, spare: SPARE, to, was_running, removes: verb == Verb::Remove, stage };
+    declaration.begin(change, (!is_upgrade).then(Origin::default));
     (cluster, declaration)
 }
 
@@ -213,7 +267,7 @@ fn replace(
     let (mut replacer, mut declaration, mut refusal) = (Replacer::default(), stored.clone(), None);
     for number in 0..STEPS_MAX {
         if stored.change.is_none() {
-            return (judge(&cluster, &stored, code), number);
+            return (judge(&cluster, &stored, verb, code), number);
         }
         let step = replacer.step(Timestamp(number as u64 * STEP_MS), &mut declaration, refusal.take(), &cluster);
         let fault = fault_at(number);
@@ -222,7 +276,8 @@ fn replace(
         }
         let outcome = match (&step, fault) {
             (_, Some(Fault::LeaderDiesBefore)) => Ok(()),
-            (Step::Store, _) => {
+            (Step::Store | Step::Remove, _) => {
+                cluster.is_removed = step == Step::Remove;
                 stored = declaration.clone();
                 Ok(())
             }
@@ -236,30 +291,83 @@ fn replace(
         if matches!(fault, Some(Fault::LeaderDiesBefore | Fault::LeaderDiesAfter)) {
             (replacer, declaration, refusal) = (Replacer::default(), stored.clone(), None);
             cluster.jobs.values_mut().for_each(|job| job.restarts = 0);
+            cluster.is_upgrade_requested = false;
         }
         cluster.tick(number % period == period - 1);
     }
     panic!("the replacement does not end: {stored:#?}");
 }
 
-/// Checks that the user has no less than before, and is told what runs.
-fn judge(cluster: &Cluster, stored: &Declaration, code: Code) -> Option<String> {
-    let (run, error) = (stored.current.as_ref().unwrap(), stored.concluded.clone().unwrap().1);
+/// Checks that the user has no less than before, and is told what runs. Returns the error.
+fn judge(cluster: &Cluster, stored: &Declaration, verb: Verb, code: Code) -> Option<String> {
+    let (_, error) = stored.concluded.clone().unwrap();
+    assert_eq!(cluster.is_removed, verb == Verb::Remove && error.is_none());
+
+    match verb {
+        Verb::Pause | Verb::Resume | Verb::Remove => judge_stop_or_resume(cluster, stored, verb, error.is_none()),
+        Verb::UpgradeAtBarrier => {
+            assert_eq!(cluster.running(), [OLD]);
+            assert_eq!(cluster.jobs[&OLD].code == code, stored.finished_upgrades()[0].failure.is_none(), "{error:?}");
+        }
+        _ => judge_replacement(cluster, stored, code, error.as_deref()),
+    }
+    error
+}
+
+fn judge_stop_or_resume(cluster: &Cluster, stored: &Declaration, verb: Verb, has_succeeded: bool) {
+    let run = stored.current.as_ref().unwrap();
+    let should_run = (verb == Verb::Resume) == has_succeeded;
+    if should_run {
+        assert_eq!(cluster.running(), [run.job]);
+    } else {
+        assert_eq!(cluster.running(), []);
+        assert_eq!(run.saved_state(), Some(&format!("at-{}", cluster.committed)));
+    }
+
+    if !cluster.is_removed {
+        assert_eq!(stored.history.is_paused, !should_run);
+        assert_eq!(stored.history.entries.len(), 2, "a version was added");
+    }
+}
+
+fn judge_replacement(cluster: &Cluster, stored: &Declaration, code: Code, error: Option<&str>) {
+    let run = stored.current.as_ref().unwrap();
+    if stored.upgrade.is_none() {
+        judge_history(cluster, stored, error);
+    }
+
     if cluster.running().is_empty() {
         assert!(cluster.is_way_back_refused, "nothing runs: {error:?}");
-        assert!(error.as_ref().unwrap().contains(&format!("saved state is in at-{}.", cluster.committed)), "{error:?}");
-        return error;
+        assert!(error.unwrap().contains(&format!("saved state is in at-{}.", cluster.committed)), "{error:?}");
+        return;
     }
     assert_eq!(cluster.running(), [run.job]);
     let runs = cluster.jobs[&run.job].code;
     assert_eq!((runs, runs == code), (code_of(&run.version), error.is_none()), "{error:?}");
-    assert!(error.as_ref().is_none_or(|error| error.contains(&run.job.to_string())), "{error:?}");
+    assert!(error.is_none_or(|error| error.contains(&run.job.to_string())), "{error:?}");
     assert!(error.is_some() || code == Code::Good, "bad code has passed");
-    error
+}
+
+/// Checks that a change has added one version, and that the history says what has happened.
+fn judge_history(cluster: &Cluster, stored: &Declaration, error: Option<&str>) {
+    let history = &stored.history;
+    let verdict = match cluster.running().first() {
+        _ if error.is_none() => Verdict::Succeeded,
+        Some(job) if *job == OLD => Verdict::Rejected,
+        Some(_) => Verdict::RolledBack,
+        None => Verdict::Failed,
+    };
+    let [_, _, added] = history.entries.as_slice() else { panic!("{history:#?}") };
+    assert_eq!((added.verdict, added.error.as_deref()), (verdict, error));
+
+    let run = stored.current.as_ref().unwrap();
+    let current = history.entry(history.current.unwrap()).unwrap();
+    assert_eq!((&current.version, current.jobs.last()), (&run.version, Some(&run.job)));
 }
 
 fn scenarios() -> impl Iterator<Item = (Verb, Code)> {
-    VERBS.into_iter().flat_map(|verb| CODES[..4].iter().map(move |code| (verb, *code)))
+    let with_code = VERBS.into_iter().flat_map(|verb| CODES[..4].iter().map(move |code| (verb, *code)));
+    with_code.chain(PLAIN_VERBS.map(|verb| (verb, Code::Good)))
 }
 
 #[test]
@@ -268,6 +376,8 @@ fn good_code_replaces_a_job_and_other_code_leaves_the_old_running() {
         let expected = match code {
             Code::Good => None,
             Code::Unfit => Some("was not changed"),
+            // An upgrade by the job's id ends at its barrier.
+            _ if verb == Verb::UpgradeAtBarrier => None,
             _ => Some("rolling back"),
         };
         let (error, _) = replace(verb, code, usize::MAX, |_| None);

@@ -8,7 +8,13 @@ const DEVELOPER: Option<Role> = Some(Role::Developer);
 const ADMIN: Option<Role> = Some(Role::Admin);
 
 /// Method, path and lowest role; `None`: everybody.
-pub(crate) const ROUTES: [(&str, &str, Option<Role>); 34] = [
+pub(crate) const ROUTES: [(&str, &str, Option<Role>); 40] = [
+    ("GET", "/deployments/{deployment}/versions", VIEWER),
+    ("POST", "/deployments/{deployment}", DEVELOPER),
+    ("DELETE", "/deployments/{deployment}", DEVELOPER),
+    ("POST", "/deployments/{deployment}/rollback", DEVELOPER),
+    ("POST", "/deployments/{deployment}/pause", OPERATOR),
+    ("POST", "/deployments/{deployment}/resume", OPERATOR),
     ("GET", "/streams", VIEWER),
     ("GET", "/streams/{stream}", VIEWER),
     ("POST", "/streams/{stream}", OPERATOR),
