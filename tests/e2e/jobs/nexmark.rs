@@ -133,6 +133,17 @@ async fn q5() -> Result<()> {
     gives_the_expected_rows("q5", EVENTS).await
 }
 
+/// Each batch spans many slides, so a watermark makes timers due both in the host and in the guest.
+#[tokio::test]
+async fn sliding_windows_fire_in_order_on_sparse_input() -> Result<()> {
+    let sparse = Input { records: "20000", per_second: "100" };
+    let folder = tempfile::tempdir()?;
+    let cluster = Cluster::start(folder.path(), &["-D", "restart-strategy.type=none"])?;
+
+    assert_eq!(runs(&cluster, "q5", sparse, 1, folder.path()).await?, expected("q5", sparse)?);
+    Ok(())
+}
+
 #[tokio::test]
 async fn q7() -> Result<()> {
     gives_the_expected_rows("q7", EVENTS).await
