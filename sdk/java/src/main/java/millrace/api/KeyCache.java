@@ -18,7 +18,7 @@ final class KeyCache {
     private static final long CHEAP_BYTES = 4 << 20;
 
     /** The excess counts this many more times, so that the core soon stops adding keys. */
-    private static final int EXCESS_FACTOR = 7;
+    private static final int EXCESS_FACTOR = 15;
 
     final ArrayList<KeyEntry> entries = new ArrayList<>();
 

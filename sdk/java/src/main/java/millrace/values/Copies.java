@@ -115,6 +115,8 @@ public final class Copies {
 
         if (type.shape != null) {
             return object(type.shape, value, depth + 1);
+        } else if (type.isArrayList) {
+            return list((ArrayList<?>) value, depth + 1);
         }
         return type.isContainer ? container(type, value, depth + 1) : other(value, depth + 1);
     }
@@ -142,11 +144,16 @@ public final class Copies {
             return unusual();
         }
         Object[] fields = shape.read(value);
-        Object[] copies = new Object[fields.length];
+        // Only the check of a constructor needs the original fields afterwards.
+        Object[] copies = shape.checksConstructor ? fields.clone() : fields;
         boolean isSame = shape.isPlainRecord;
         for (int i = 0; i < fields.length; i++) {
-            copies[i] = shape.scalars[i] != null ? fields[i] : copy(fields[i], depth);
-            isSame &= copies[i] == fields[i];
+            if (shape.scalars[i] == null) {
+                Object field = fields[i];
+                Object copy = copy(field, depth);
+                copies[i] = copy;
+                isSame &= copy == field;
+            }
         }
         if (isSame || needsText) {
             return value;
@@ -154,6 +161,15 @@ public final class Copies {
 
         shape.checkConstructor(fields);
         return shape.create(copies);
+    }
+
+    private Object list(ArrayList<?> items, int depth) {
+        int count = items.size();
+        ArrayList<Object> copies = new ArrayList<>(count);
+        for (int i = 0; i < count; i++) {
+            copies.add(copy(items.get(i), depth));
+        }
+        return copies;
     }
 
     private Object container(ValueClass type, Object value, int depth) {

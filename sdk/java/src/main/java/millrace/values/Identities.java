@@ -9,14 +9,27 @@ import java.util.Map;
 
 /** Finds the parts of one value that change together: an object that it has twice, and views. */
 final class Identities {
-    /** How often each object that can change occurs. */
-    private final Map<Object, Integer> counts = new IdentityHashMap<>(4);
+    /** Most states have a single part, so the collections are created only for a second one. */
+    private Object firstPart;
 
-    private final List<Object> views = new ArrayList<>();
+    /** How often each object that can change occurs. */
+    private Map<Object, Integer> counts;
+
+    private List<Object> views;
     private Map<Object, Integer> numbers;
 
     /** Notes a part that can change, while the value is written for the first time. */
     void note(Object part, ValueClass type) {
+        if (firstPart == null) {
+            firstPart = part;
+            return;
+        }
+        if (counts == null) {
+            counts = new IdentityHashMap<>(4);
+            views = new ArrayList<>();
+            note(firstPart, ValueClass.of(firstPart));
+        }
+
         if (type.isView) {
             views.add(part);
         } else {
@@ -60,7 +73,7 @@ final class Identities {
 
     /** A view comes back as a copy, which would no longer follow the collection behind it. */
     void refuseViewsOfParts() {
-        if (views.isEmpty()) {
+        if (views == null || views.isEmpty()) {
             return;
         }
         int[] sizes = new int[views.size()];

@@ -49,7 +49,8 @@ public abstract class Shape {
     /** The class of each field that holds a scalar, boxed if it is primitive; otherwise null. */
     final Class<?>[] scalars;
 
-    private final boolean checksConstructor;
+    final boolean checksConstructor;
+
     private final Map<String, Integer> indexes = new HashMap<>();
     private volatile Map<String, Object> constants;
 

@@ -1,5 +1,6 @@
 package millrace.values;
 
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -22,6 +23,8 @@ final class ValueClass {
     final Shape shape;
 
     final boolean isContainer;
+
+    final boolean isArrayList;
 
     /** Whether the class is a collection or a map that comes back as another class. */
     final boolean isView;
@@ -47,6 +50,7 @@ final class ValueClass {
         boolean isTuple = value instanceof Tuple2 || value instanceof Tuple3;
 
         isContainer = value instanceof Collection || value instanceof Map;
+        isArrayList = type == ArrayList.class;
         isView = isContainer && Containers.isView(value);
         canChange = isContainer || !(isOfJava || value instanceof Record || value instanceof Enum);
         scalar = Scalar.ofClass(name);

@@ -1,5 +1,6 @@
 package millrace.values;
 
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.Collection;
@@ -155,6 +156,8 @@ public final class ValueWriter {
         ValueClass type = ValueClass.of(value);
         if (type.shape != null) {
             object(type.shape, value, depth);
+        } else if (type.isArrayList) {
+            list((ArrayList<?>) value, depth);
         } else if (type.scalar != null) {
             scalar(type.scalar, value);
         } else if (value instanceof Tuple2<?, ?> pair) {

@@ -11,7 +11,7 @@ final class Memory {
     private static final int PAGE_BYTES = 1 << 16;
 
     /** The least room for new objects between two collections of garbage. */
-    private static final int ROOM_BYTES_MIN = 2 << 20;
+    private static final int ROOM_BYTES_MIN = 4 << 20;
 
     /** The most room that cached states can ask for. */
     private static final int ROOM_BYTES_MAX = 8 << 20;
