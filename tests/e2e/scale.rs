@@ -5,4 +5,6 @@ mod business;
 mod customers;
 mod size;
 mod storage_requests;
+mod task_managers;
 mod tenants;
+mod watermarks;
