@@ -9,7 +9,6 @@ use millrace_graph::{
 use millrace_types::NodeId;
 
 use crate::rng::Rng;
-use crate::rows::MAX_PARALLELISM;
 use crate::scenario::{Scenario, Shape};
 
 /// Operator names. The name determines an operator's behaviour; a source's name ends with its number.
@@ -22,7 +21,6 @@ fn node(name: &str, parallelism: u64, kind: NodeKind) -> StreamNode {
     StreamNode {
         generates_watermarks: kind.is_source(),
         parallelism: Some(parallelism as u32),
-        max_parallelism: Some(MAX_PARALLELISM),
         ..StreamNode::new(name, kind)
     }
 }
@@ -45,7 +43,7 @@ fn sink(name: &str, parallelism: u64) -> StreamNode {
 /// Returns a graph of the scenario's shape. Each call chooses new parallelisms.
 pub(crate) fn job_graph(scenario: &Scenario, rng: &mut Rng) -> JobGraph {
     let slots = u64::from(scenario.task_managers * scenario.slots).min(3);
-    let mut any = || rng.between(1, slots);
+    let mut any = || scenario.width.map_or_else(|| rng.between(1, slots), u64::from);
     let reads = any();
     let counts = any();
     let writes = any();
@@ -89,6 +87,10 @@ pub(crate) fn job_graph(scenario: &Scenario, rng: &mut Rng) -> JobGraph {
         nodes.push(sink("sink-beside", parallelism));
         connect(at, at + 1, 0, Partitioning::Forward);
     }
+    for node in &mut nodes {
+        node.max_parallelism = Some(scenario.max_parallelism);
+    }
+
     let components: BTreeSet<String> = ["main".to_owned()].into();
     let context = GraphContext {
         limits: GraphLimits::default(),

@@ -25,6 +25,7 @@ mod store;
 mod task;
 mod task_manager;
 mod trace;
+mod traffic;
 mod work;
 mod world;
 
@@ -37,6 +38,7 @@ use rng::Rng;
 pub use scenario::Protocol;
 use scenario::Scenario;
 use trace::Trace;
+pub use traffic::Traffic;
 use world::World;
 
 /// A seed that violated an invariant.
@@ -58,6 +60,8 @@ pub struct Ran {
     pub milestones: std::collections::BTreeSet<Milestone>,
     /// Names of the leaders' steps, if requested.
     pub steps: Vec<String>,
+    /// The traffic of each checkpoint, for [`run_wide`].
+    pub traffic: Vec<Traffic>,
 }
 
 /// Runs a seed, with or without a trace.
@@ -78,6 +82,14 @@ pub fn run_protocol(protocol: Protocol, seed: u64, crashes: &[Crash], traced: bo
         world.plan(crashes);
         world
     })
+}
+
+/// Runs a job of this parallelism without faults, and measures its checkpoints.
+///
+/// # Errors
+/// As [`run`].
+pub fn run_wide(parallelism: u16) -> Result<Ran, Failed> {
+    attempt(0, false, |rng, trace| World::new(Scenario::wide(parallelism, rng), rng.clone(), trace))
 }
 
 fn attempt(seed: u64, traced: bool, world: impl FnOnce(&mut Rng, Trace) -> World) -> Result<Ran, Failed> {

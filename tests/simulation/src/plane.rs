@@ -44,13 +44,19 @@ pub(crate) enum End {
 
 #[derive(Debug, Default)]
 pub(crate) struct Plane {
-    channels: BTreeMap<ChannelId, Channel>,
+    /// The channels of each gate, by their producing subtask. A task looks at all its channels in each step.
+    gates: BTreeMap<ChannelId, Vec<Channel>>,
+}
+
+/// Returns the key of a channel's gate.
+fn gate_of(id: &ChannelId) -> ChannelId {
+    ChannelId { source_subtask: 0, ..*id }
 }
 
 impl Plane {
     /// Opens one end.
     pub(crate) fn open(&mut self, id: ChannelId, end: End) {
-        let channel = self.channels.entry(id).or_default();
+        let channel = self.get(&id);
         let there = match end {
             End::Producer => &mut channel.has_producer,
             End::Consumer => &mut channel.has_consumer,
@@ -60,11 +66,29 @@ impl Plane {
 
     /// Returns whether both ends were opened, even if the channel is broken now. Tasks notice a break on use.
     pub(crate) fn is_connected(&self, id: &ChannelId) -> bool {
-        self.channels.get(id).is_some_and(|channel| channel.has_producer && channel.has_consumer)
+        let channel = self.gates.get(&gate_of(id)).and_then(|gate| gate.get(id.source_subtask as usize));
+        channel.is_some_and(|channel| channel.has_producer && channel.has_consumer)
     }
 
     pub(crate) fn get(&mut self, id: &ChannelId) -> &mut Channel {
-        self.channels.entry(*id).or_default()
+        let gate = self.gates.entry(gate_of(id)).or_default();
+        let index = id.source_subtask as usize;
+        if gate.len() <= index {
+            gate.resize_with(index + 1, Channel::default);
+        }
+        &mut gate[index]
+    }
+
+    /// Visits the opened input channels of one task with their positions, and looks each gate up only once.
+    pub(crate) fn visit_inputs(&mut self, ids: &[ChannelId], mut visit: impl FnMut(usize, &mut Channel)) {
+        let mut position = 0;
+        for of_gate in ids.chunk_by(|one, next| one.edge == next.edge && one.source_attempt == next.source_attempt) {
+            let gate = self.gates.entry(gate_of(&of_gate[0])).or_default();
+            for id in of_gate {
+                visit(position, &mut gate[id.source_subtask as usize]);
+                position += 1;
+            }
+        }
     }
 
     /// Adds an item, if there is a consumer for it. Returns whether the channel is intact.

@@ -5,9 +5,6 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use millrace_types::{EventTime, KeyGroup, KeyGroupRange, key_group_for_key};
 
-/// Number of key groups of every operator.
-pub(crate) const MAX_PARALLELISM: u32 = 16;
-
 /// Length of an event-time window.
 pub(crate) const WINDOW_MS: EventTime = 16;
 
@@ -115,8 +112,12 @@ pub(crate) struct Sealed {
 }
 
 /// Returns the entries of a range of key groups.
-pub(crate) fn within(entries: &Entries, key_groups: KeyGroupRange) -> impl Iterator<Item = (StateKey, Option<u32>)> {
-    let inside = move |key: &StateKey| key_groups.contains(key_group(key.key(), MAX_PARALLELISM));
+pub(crate) fn within(
+    entries: &Entries,
+    key_groups: KeyGroupRange,
+    max_parallelism: u32,
+) -> impl Iterator<Item = (StateKey, Option<u32>)> {
+    let inside = move |key: &StateKey| key_groups.contains(key_group(key.key(), max_parallelism));
     entries.iter().filter(move |(key, _)| inside(key)).map(|(key, value)| (key.clone(), *value))
 }
 

@@ -105,6 +105,10 @@ pub(crate) enum UserAction {
 #[derive(Debug, Clone)]
 pub(crate) struct Scenario {
     pub(crate) shape: Shape,
+    /// The parallelism of all operators; `None`: each has a small random one.
+    pub(crate) width: Option<u32>,
+    /// Number of key groups of every operator.
+    pub(crate) max_parallelism: u32,
     /// A second pipeline, whose tasks are source and sink at once.
     pub(crate) second_region: bool,
     pub(crate) exactly_once: bool,
@@ -165,6 +169,8 @@ impl Scenario {
         let task_managers = rng.between(2, 3) as u32;
         let mut scenario = Self {
             shape,
+            width: None,
+            max_parallelism: 16,
             second_region: rng.chance(200),
             exactly_once,
             ordered: exactly_once && shape != Shape::Relayed,
@@ -334,6 +340,35 @@ impl Scenario {
             quiet: false,
             calm_at: 0,
             ..any
+        };
+        scenario.windows = scenario.sizes();
+        scenario
+    }
+
+    /// Returns a job with one shuffle, whose input stays open for a few checkpoints.
+    pub(crate) fn wide(parallelism: u16, rng: &mut Rng) -> Self {
+        const SLOTS: u32 = 5;
+
+        let small = Self::of(Protocol::Checkpoints, rng);
+        let width = u32::from(parallelism);
+        let mut scenario = Self {
+            width: Some(width),
+            max_parallelism: 4 * width,
+            task_managers: width.div_ceil(SLOTS),
+            slots: SLOTS,
+            keys: 5 * parallelism,
+            splits: parallelism,
+            split_rows: 2,
+            endless: true,
+            idles: false,
+            open_until: 140,
+            checkpoints: CheckpointOptions { interval_ms: Some(40), ..CheckpointOptions::default() },
+            // Work takes no time, so a checkpoint ends before the next one is due, however wide the job is.
+            delay_ms: 0,
+            write_ms: 1,
+            pace_ms: 1,
+            credit: 8,
+            ..small
         };
         scenario.windows = scenario.sizes();
         scenario

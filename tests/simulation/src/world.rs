@@ -35,13 +35,14 @@ use crate::store::Store;
 use crate::task::Env;
 use crate::task_manager::TaskManager;
 use crate::trace::Trace;
+use crate::traffic::TrafficMeter;
 pub(crate) use connections::number_of;
 use job_manager::JobManager;
 use maintenance::Chore;
 use metadata::Proposal;
 use releases::Releases;
 
-/// Maximum number of events per seed. A job that needs more counts as stuck.
+/// Maximum number of events per seed, or per subtask of a wide job. A job that needs more counts as stuck.
 const EVENTS_MAX: u64 = 400_000;
 
 /// Time for the job to end after the last fault, in milliseconds.
@@ -181,6 +182,7 @@ pub(crate) struct World {
     /// Savepoint for the next job, once the current one has ended.
     next: Option<StartFrom>,
     done: bool,
+    traffic: TrafficMeter,
     trace: Trace,
 }
 
@@ -223,6 +225,7 @@ impl World {
             drained: false,
             next: None,
             done: false,
+            traffic: TrafficMeter::default(),
             trace,
         };
         let begun = world.now;
@@ -258,12 +261,13 @@ impl World {
 
     /// Runs until the job has ended.
     pub(crate) fn run(mut self) -> Ran {
+        let events_max = EVENTS_MAX * u64::from(self.scenario.width.unwrap_or(1));
         let mut count = 0;
         while !self.done {
             let Some(((at, _), event)) = self.events.pop_first() else { panic!("nothing happens any more") };
             self.now = at;
             count += 1;
-            assert!(count < EVENTS_MAX, "after {count} events the job is {}", self.status());
+            assert!(count < events_max, "after {count} events the job is {}", self.status());
             assert!(
                 self.now < self.scenario.calm_at + CALM_MS_MAX,
                 "{CALM_MS_MAX} ms after the last fault the job is {}",
@@ -271,7 +275,13 @@ impl World {
             );
             self.happen(*event);
         }
-        Ran { events: count, takeovers: self.oracle.takeovers, milestones: self.milestones, steps: self.crashes.steps }
+        Ran {
+            events: count,
+            takeovers: self.oracle.takeovers,
+            milestones: self.milestones,
+            steps: self.crashes.steps,
+            traffic: self.traffic.by_checkpoint(),
+        }
     }
 
     fn happen(&mut self, event: Event) {

@@ -114,11 +114,11 @@ impl Inputs {
             return Ok(true);
         }
         let mut announced = Vec::new();
-        for (channel, id) in task.intake.channels.iter().enumerate() {
-            let barriers = task.operators.env.plane.get(id).announced.drain(..);
-            announced
-                .extend(barriers.map(|(barrier, overtaking)| (channel, Signal::Announced { barrier, overtaking })));
-        }
+        task.operators.env.plane.visit_inputs(&task.intake.channels, |position, channel| {
+            while let Some((barrier, overtaking)) = channel.announced.pop_front() {
+                announced.push((position, Signal::Announced { barrier, overtaking }));
+            }
+        });
         if !announced.is_empty() {
             for (channel, signal) in announced {
                 at_once(self.gates.take(channel, signal, now, protocol, &mut task))?;
@@ -160,11 +160,18 @@ impl InputTask<'_, '_> {
             return Ok(None);
         }
         let Intake { channels, blocked, ended, .. } = &self.intake;
-        let waiting: Vec<usize> = (0..channels.len()).filter(|at| !blocked[*at] && !ended[*at]).collect();
-        let full: Vec<usize> =
-            waiting.iter().copied().filter(|at| !env.plane.get(&channels[*at]).items.is_empty()).collect();
+        let mut full = Vec::new();
+        let mut broken = false;
+        env.plane.visit_inputs(channels, |position, channel| {
+            if blocked[position] || ended[position] {
+                return;
+            }
+            broken |= channel.broken;
+            if !channel.items.is_empty() {
+                full.push(position);
+            }
+        });
         if full.is_empty() {
-            let broken = waiting.iter().any(|at| env.plane.get(&channels[*at]).broken);
             return if broken { Err(TaskError::PeerGone) } else { Ok(None) };
         }
         let channel = env.rng.one_of(&full);

@@ -48,7 +48,11 @@ impl Restorer<'_> {
             let mut entries = Entries::new();
             let mut segments = Vec::new();
             for segment in subtask {
-                entries.extend(within(self.read(&segment.blob, env)?.state(), segment.key_groups));
+                entries.extend(within(
+                    self.read(&segment.blob, env)?.state(),
+                    segment.key_groups,
+                    self.task.vertex.max_parallelism,
+                ));
                 let folder = self.restore.folder.as_deref().map(Arc::from);
                 let handle = SegmentHandle { blob: segment.blob.clone(), folder };
                 segments.push(ChainSegment { handle, key_groups: segment.key_groups, bytes: segment.blob.byte_len() });

@@ -175,7 +175,7 @@ impl Writer {
         for ChainSegment { handle, key_groups, .. } in &merge.segments {
             let content = env.store.read(handle.folder.as_deref().unwrap_or(&self.job_folder), &handle.blob);
             let content = content.map_err(|why| Failure::new(FailureKind::Checkpoint, why))?;
-            merged.extend(within(content.state(), *key_groups));
+            merged.extend(within(content.state(), *key_groups, env.scenario.max_parallelism));
         }
         merged.retain(|_, value| value.is_some() || !merge.base);
         Ok(Content::State(merged))
@@ -189,7 +189,7 @@ impl Writer {
         for segment in ack.snapshot.operators.get(COUNT).iter().flat_map(|operator| &operator.keyed) {
             // The JobMaster deletes the files of a task that it has replaced.
             let Some(content) = env.store.find(&segment.blob) else { return };
-            state.extend(within(content.state(), segment.key_groups));
+            state.extend(within(content.state(), segment.key_groups, env.scenario.max_parallelism));
         }
         state.retain(|_, value| value.is_some());
         assert_eq!(state, expected, "the segments of checkpoint {} are not the state at its barrier", ack.checkpoint);

@@ -42,6 +42,10 @@ impl World {
             return;
         };
         let message = self.as_read(task_manager.release, message);
+        if self.scenario.width.is_some() {
+            self.traffic.note_received(&message);
+        }
+
         let link = Link::FromTaskManager(from);
         match message {
             ToJobManager::CheckpointAcknowledged(_) | ToJobManager::CheckpointDeclined(_) => {
@@ -67,6 +71,10 @@ impl World {
             return true;
         }
         let message = self.as_read(self.leaders_release(), message);
+        if self.scenario.width.is_some() {
+            self.traffic.note_sent(&message);
+        }
+
         let link = Link::ToTaskManager(to);
         match message {
             // Tasks would wait for this order for ever. A real connection loses it only by breaking.
