@@ -4,5 +4,6 @@ mod build_cache;
 mod check;
 mod install;
 mod layers;
+mod limits;
 mod setup;
 mod style;

@@ -3,6 +3,7 @@
 
 mod business;
 mod customers;
+mod limits;
 mod size;
 mod storage_requests;
 mod task_managers;
