@@ -1,6 +1,6 @@
 //! Counts the requests of a cluster whose storage is on S3.
 //!
-//! The counts cover two minutes, so they miss the daily sweep and the rare reservations of checkpoint ids. Decision 108
+//! The counts cover two minutes, so they miss the daily sweep and an idle job's hourly writes. Decision 108
 //! has the arithmetic for those.
 
 use std::sync::{Arc, Mutex, PoisonError};

@@ -5,7 +5,7 @@ use millrace_types::{CheckpointId, Timestamp};
 use crate::event::WriteId;
 
 /// Number of ids recorded at a time. An idle job uses ids too, and should rarely have to write for them.
-pub(super) const BLOCK: u64 = 2_048;
+pub(super) const BLOCK: u64 = 8_192;
 
 /// The next id, the highest recorded id, and the write that records more.
 #[derive(Debug)]

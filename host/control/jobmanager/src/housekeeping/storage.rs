@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use millrace_graph::NodeKind;
 use millrace_job_core::JobView;
-use millrace_metadata_core::{JobRecord, MetadataState};
+use millrace_metadata_core::{CheckpointPointer, JobRecord, MetadataState};
 use millrace_types::TenantId;
 use tokio::time::sleep;
 
@@ -41,7 +41,7 @@ pub(super) async fn maintain(services: Arc<Services>) {
     loop {
         let state = records.state();
         let mut changed = state.changed_tenants(&seen);
-        changed.retain(|tenant| affects_storage(&seen, &state, tenant));
+        changed.retain(|tenant| affects_storage(&services.jobs.options, &seen, &state, tenant));
         changed.extend(records.take_touched());
         seen = state;
 
@@ -65,16 +65,30 @@ fn first_pass(state: &MetadataState) -> Vec<TenantId> {
     tenants
 }
 
-/// Other changes do not count. In particular, an idle job keeps reserving checkpoint ids without storing anything.
-fn affects_storage(earlier: &MetadataState, state: &MetadataState, tenant: &TenantId) -> bool {
+fn affects_storage(
+    options: &JobManagerOptions,
+    earlier: &MetadataState,
+    state: &MetadataState,
+    tenant: &TenantId,
+) -> bool {
+    let has_files = !folders::file_folders(options, tenant).is_empty();
     let is_unchanged = |job: &Arc<JobRecord>| {
-        let before = earlier.job(tenant, job.submission.id);
-        before.is_some_and(|before| before.status_times == job.status_times && before.checkpoints == job.checkpoints)
+        let Some(before) = earlier.job(tenant, job.submission.id) else { return false };
+        // A running job's checkpoints are not measured here, but they may commit files.
+        let is_routine = !has_files && runs_on_own_checkpoints(before) && runs_on_own_checkpoints(job);
+        before.status_times == job.status_times && (is_routine || before.checkpoints == job.checkpoints)
     };
 
     earlier.is_suspended(tenant) != state.is_suspended(tenant)
         || earlier.jobs(tenant).count() != state.jobs(tenant).count()
         || !state.jobs(tenant).all(is_unchanged)
+}
+
+/// Returns whether a job is unfinished, and no longer holds on to any state that it started from.
+fn runs_on_own_checkpoints(job: &JobRecord) -> bool {
+    let id = job.submission.id.to_string();
+    let is_own = |pointer: &CheckpointPointer| !pointer.kind.is_savepoint() && pointer.folder.contains(&id);
+    !job.status.is_terminal() && !job.checkpoints.is_empty() && job.checkpoints.iter().all(is_own)
 }
 
 async fn visit(services: &Services, tenant: TenantId) -> NextVisit {
