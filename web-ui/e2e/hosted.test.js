@@ -8,7 +8,7 @@ import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { drop, launch, open, screenshot } from "./support/browser.js";
-import { COPY_PROGRAM, nativeBundle } from "./support/bundle.js";
+import { COPY_PROGRAM, ECHO_PROGRAM, FAILING_PROGRAM, nativeBundle } from "./support/bundle.js";
 import { ADMIN, Cluster, until } from "./support/cluster.js";
 import { startProxy } from "./support/proxy.js";
 import { closeMessages, confirm, download, entries, follow, go, inspect, picture, press, record, row, send, signIn, upload } from "./support/user.js";
@@ -78,7 +78,7 @@ async function post(page, lines) {
 
 test("a customer runs the example, posts to it, and goes on from a savepoint that was away", async () => {
   await signedIn(await customer("acme"), async (page) => {
-    assert.deepEqual(await entries(page), ["Overview", "SQL", "Submit", "Tables", "Streams", "Files", "Savepoints", "Account"]);
+    assert.deepEqual(await entries(page), ["Overview", "Deployments", "SQL", "Submit", "Tables", "Streams", "Files", "Savepoints", "Account"]);
     await press(page, "Run the example");
     await page.locator('[data-testid="example-state"][data-state="RUNNING"]').waitFor();
     await press(page, "Post");
@@ -138,7 +138,7 @@ test("a customer runs the example, posts to it, and goes on from a savepoint tha
     await go(page, "Account", "Usage");
     await row(page, "Usage by job", "first-steps").first().waitFor();
     assert.equal(await page.locator(".stat").filter({ hasText: "Records read" }).locator("dd").evaluate((value) => value.firstChild.textContent), "11");
-    assert.match(`${await download(page, page.getByRole("link", { name: "Download CSV" }))}`, /slot-seconds.*\r?\n.*acme/);
+    assert.match(`${await download(page, page.getByRole("link", { name: "Download CSV" }).first())}`, /slot-seconds.*\r?\n.*acme/);
     await picture(page, "usage");
     await inspect(page, "usage");
   });
@@ -311,6 +311,86 @@ test("a customer uploads a WASI program and connects it to two streams", async (
   });
 });
 
+const WIRING = "--from stream:in --to stream:out";
+
+async function chooseProgram(page, field, name, buffer) {
+  const [chooser] = await Promise.all([page.waitForEvent("filechooser"), page.getByRole("dialog").getByLabel(field, { exact: true }).click()]);
+  await chooser.setFiles({ name, mimeType: "application/wasm", buffer });
+}
+
+test("a customer repairs a failing deployment, previews a change, and rolls it back", async () => {
+  await signedIn(await customer("shop"), async (page) => {
+    const append = (body) => cluster.as("shop").answer("/streams/in", { method: "POST", body });
+
+    await go(page, "Deployments");
+    await press(page, "New deployment");
+    await chooseProgram(page, "Code", "broken.wasm", FAILING_PROGRAM);
+    await confirm(page, "Deploy", { Name: "orders", Arguments: WIRING });
+    await append("tea");
+    await page.getByTestId("last-failure").getByText("exited with status 2").waitFor();
+    await closeMessages(page);
+    await inspect(page, "deployment-failing");
+
+    await press(page, "Deploy a fix");
+    await chooseProgram(page, "Code", "copy.wasm", COPY_PROGRAM);
+    await confirm(page, "Deploy");
+    await record(page, "tea").waitFor();
+
+    await closeMessages(page);
+    await press(page, "Preview");
+    await chooseProgram(page, "Code", "echo.wasm", ECHO_PROGRAM);
+    await send(page, "Preview", { Arguments: `${WIRING} -- hidden` });
+    await page.getByText("+ hidden").waitFor();
+    await screenshot(page, "deployment-preview");
+    await confirm(page, "Deploy");
+    await append("jam");
+    await record(page, "hidden").waitFor();
+
+    await row(page, "Versions", "CURRENT", "hidden").waitFor();
+    await press(page, "Roll back");
+    await confirm(page, "Roll back");
+    await row(page, "Versions", "CURRENT", "Rollback to version 2").waitFor();
+    await append("oat");
+    await record(page, "oat").waitFor();
+    assert.deepEqual(await page.getByTestId("record").allTextContents(), ["tea", "hidden", "oat"]);
+    await page.getByTestId("stat-lag").getByText(/^0/).waitFor();
+    await closeMessages(page);
+    await screenshot(page, "deployment");
+
+    await press(page, "Remove");
+    await confirm(page, "Remove");
+    await page.getByText("No deployments yet").waitFor();
+  });
+});
+
+test("the operator finds a tenant's failing job on the first page, and repairs it", async () => {
+  await customer("kiosk");
+  const tenant = cluster.as("kiosk");
+  const options = { "pipeline.name": "till" };
+  const job = await tenant.run(await tenant.upload(FAILING_PROGRAM, "broken.wasm"), { args: WIRING.split(" "), options });
+  await tenant.waitForCheckpoint(job);
+  await tenant.answer("/streams/in", { method: "POST", body: "tea" });
+
+  await signedIn(ADMIN, async (page) => {
+    const failure = page.getByRole("link", { name: "kiosk / till" }).first();
+    await failure.waitFor();
+    await screenshot(page, "overview-operator");
+    await failure.click();
+    await stateIs(page, "RESTARTING");
+    await screenshot(page, "job-restarting");
+
+    await press(page, "Repair");
+    await chooseProgram(page, "Or upload a file", "copy.wasm", COPY_PROGRAM);
+    await confirm(page, "Repair");
+    await until("the page shows the new job", () => !page.url().includes(job));
+    await go(page, "Streams");
+    await follow(page, "out");
+    await record(page, "tea").waitFor();
+  });
+  const { jobs } = await tenant.get("/jobs");
+  await tenant.cancel(jobs.find(({ id }) => id !== job).id);
+});
+
 test("markup, dots and a leading = stay text, and results are taken only on request", async () => {
   const token = await customer("initech");
   const odd = cluster.as("initech");
@@ -373,7 +453,7 @@ test("markup, dots and a leading = stay text, and results are taken only on requ
     await until("the job has usage", async () => (await odd.get("/tenants/initech/usage")).jobs.some(({ jid }) => jid === job));
     await go(page, "Account", "Usage");
     await row(page, "Usage by job", name).waitFor();
-    assert.doesNotMatch(`${await download(page, page.getByRole("link", { name: "Download CSV" }))}`, /(^|,)"?=/m);
+    assert.doesNotMatch(`${await download(page, page.getByRole("link", { name: "Download CSV" }).first())}`, /(^|,)"?=/m);
     await go(page, "Streams");
     await follow(page, "a..b");
     await record(page, MARKUP).waitFor();
@@ -389,10 +469,10 @@ test("markup, dots and a leading = stay text, and results are taken only on requ
 test("a viewer is offered nothing that the cluster refuses", async () => {
   await signedIn(await customer("umbrella", "viewer"), async (page) => {
     page.on("response", (response) => response.status() === 403 && page.faults.push(`refused: ${response.url()}`));
-    assert.deepEqual(await entries(page), ["Overview", "Tables", "Streams", "Files", "Savepoints", "Account"]);
+    assert.deepEqual(await entries(page), ["Overview", "Deployments", "Tables", "Streams", "Files", "Savepoints", "Account"]);
     assert.equal(await page.getByTestId("first-steps").count(), 0);
-    const places = [["Streams", "No streams yet"], ["Files", "No files here"], ["Savepoints", "No savepoints yet"], ["Account", "Ask an admin", "Quotas"],
-      ["Account", "No secrets yet", "Secrets"], ["Account", "No alerts", "Alerts"]];
+    const places = [["Deployments", "No deployments yet"], ["Streams", "No streams yet"], ["Files", "No files here"], ["Savepoints", "No savepoints yet"],
+      ["Account", "Ask an admin", "Quotas"], ["Account", "No secrets yet", "Secrets"], ["Account", "No alerts", "Alerts"]];
     for (const [name, words, tab] of places) {
       await go(page, name, tab);
       await page.getByText(words).first().waitFor();
@@ -472,5 +552,22 @@ test("the operator adds a tenant, limits it, sees its job, suspends it and purge
     await press(page, "Delete usage globex");
     await confirm(page, "Delete usage");
     await page.getByText("Removed tenants").waitFor({ state: "detached" });
+  });
+});
+
+// This test comes last, because its tenants replace the header's menu of tenants.
+test("the operator pages through many tenants, and searches them", async () => {
+  await Promise.all(Array.from({ length: 101 }, (_, index) => cluster.request("POST", "/tenants", { name: `zoo-${100 + index}` })));
+
+  await signedIn(ADMIN, async (page) => {
+    await go(page, "Tenants");
+    await page.getByText(/^1 to 100 of/).waitFor();
+    await press(page, "Next");
+    await row(page, "Tenants", "zoo-200").waitFor();
+    await screenshot(page, "tenants-paged");
+
+    await page.getByLabel("Search: Tenants").fill("Zoo-15");
+    await page.getByText("1 to 10 of 10", { exact: true }).waitFor();
+    await row(page, "Tenants", "zoo-150").waitFor();
   });
 });

@@ -335,3 +335,19 @@ withPage("a skipped record leads to its capture and to the state of its key", as
   await page.getByRole("link", { name: '"<b>a?&b</b>"' }).click();
   await page.getByText("9007199254740994").waitFor();
 });
+
+withPage("a failing deployment skips its bad record at the press of a button", async (page) => {
+  // The first version has to start without an earlier test's bad record.
+  await fetch(new URL("/streams/in", cluster.url), { method: "DELETE" });
+  const form = new FormData();
+  form.append("jar-id", await cluster.example("poison"));
+  await cluster.answer("/deployments/poison", { method: "POST", body: form });
+  await cluster.answer("/streams/in", { method: "POST", body: "3,c,1,99,total!trap" });
+
+  await page.goto(`${cluster.url}#/deployment/poison`);
+  await page.getByRole("link", { name: "Inspect the record" }).waitFor();
+  await page.getByRole("button", { name: "Skip bad records" }).click();
+  await page.getByRole("button", { name: "Skip them" }).click();
+  await page.getByRole("row").filter({ hasText: "CURRENT" }).getByText("execution.failed-records=skip").waitFor();
+  await page.getByTestId("deployment-status").getByText("RUNNING").waitFor();
+});

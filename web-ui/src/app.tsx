@@ -11,6 +11,8 @@ import { SignIn } from "./shell/SignIn";
 import { Loading, Notice } from "./ui/states";
 
 const JobPage = lazy(() => import("./pages/job/JobPage"));
+const DeploymentsPage = lazy(() => import("./pages/deployments/DeploymentsPage"));
+const DeploymentPage = lazy(() => import("./pages/deployments/DeploymentPage"));
 const SubmitPage = lazy(() => import("./pages/submit/SubmitPage"));
 const SqlPage = lazy(() => import("./pages/sql/SqlPage"));
 const TablesPage = lazy(() => import("./pages/tables/TablesPage"));
@@ -80,6 +82,10 @@ function pageOf(route: Route) {
       return <Overview />;
     case "job":
       return id === undefined ? <Overview /> : <JobPage key={id} id={id} route={route} />;
+    case "deployments":
+      return <DeploymentsPage />;
+    case "deployment":
+      return id === undefined ? <DeploymentsPage /> : <DeploymentPage key={id} name={id} owner={route.query.get("owner")} />;
     case "submit":
       return <SubmitPage route={route} />;
     case "sql":

@@ -10,9 +10,9 @@ function findBundle(files: File[]): File {
   return bundle;
 }
 
-export function bundleForm(files: File[]): FormData {
+export function bundleForm(files: File[], bundleField = "jarfile"): FormData {
   const bundle = findBundle(files);
   const form = new FormData();
-  for (const file of files) form.append(file === bundle ? "jarfile" : "file", file, file.name);
+  for (const file of files) form.append(file === bundle ? bundleField : "file", file, file.name);
   return form;
 }

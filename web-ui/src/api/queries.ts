@@ -13,7 +13,7 @@ import type {
 } from "./types";
 
 /** Poll interval of details that no stream delivers, in milliseconds. */
-const DETAILS_POLL_MS = 3_000;
+export const DETAILS_POLL_MS = 3_000;
 
 /** Retries server errors, at most twice. Retrying does not help if something is missing or refused. */
 export function shouldRetry(failures: number, error: Error): boolean {

@@ -5,14 +5,17 @@ import { signOut } from "../api/session";
 import type { SessionInfo, TenantList } from "../api/types";
 import { href, navigate, useRoute } from "../router";
 import { runOperation } from "../ui/operation";
+import { PAGE_ROWS } from "../ui/paged";
 import { listOf } from "./pages";
 
 export function Account({ session }: { session: SessionInfo }) {
   const isAdmin = session.role === "admin";
-  const tenants = usePath<TenantList>("/tenants", { pollMs: false, enabled: isAdmin }).data?.tenants ?? [];
+  const listed = usePath<TenantList>(`/tenants?limit=${PAGE_ROWS}`, { pollMs: false, enabled: isAdmin }).data;
+  const tenants = listed?.tenants ?? [];
   const route = useRoute();
-  const switches = tenants.length > 1;
-  if (!switches && !session.authentication) return null;
+  // With more tenants than a menu can hold, an admin switches through the search on the Tenants page.
+  const switches = tenants.length > 1 && tenants.length < PAGE_ROWS;
+  if (tenants.length <= 1 && !session.authentication) return null;
   return (
     <span className="connection account" data-testid="account">
       {switches

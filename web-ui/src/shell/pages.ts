@@ -15,6 +15,7 @@ const runsCluster = ({ role, tenant }: SessionInfo) => role === "admin" || tenan
 
 export const PAGES: Page[] = [
   { path: "overview", label: "Overview", icon: "overview" },
+  { path: "deployments", label: "Deployments", icon: "layers" },
   { path: "sql", label: "SQL", icon: "prompt", isFor: (session) => whyNot(session, "developer") === null },
   { path: "submit", label: "Submit", icon: "submit", isFor: (session) => whyNot(session, "developer") === null },
   { path: "tables", label: "Tables", icon: "table" },
@@ -28,7 +29,9 @@ export const PAGES: Page[] = [
 ];
 
 /** The pages of single objects, each with the page that lists them. */
-export const PARENTS: Readonly<Record<string, string>> = { job: "overview", sql: "sql", table: "tables", stream: "streams", files: "files", taskmanager: "taskmanagers" };
+export const PARENTS: Readonly<Record<string, string>> = {
+  job: "overview", deployment: "deployments", sql: "sql", table: "tables", stream: "streams", files: "files", taskmanager: "taskmanagers",
+};
 
 /** Returns the path that another tenant has in place of this one: no job, stream or folder is theirs too. */
 export function listOf(path: string[]): string[] {

@@ -13,6 +13,9 @@ interface FormDialogProps<T> {
   /** The safe button has the focus. */
   danger?: boolean;
   disabled?: boolean;
+  size?: "md" | "lg";
+  /** Further buttons, before the one that confirms. */
+  buttons?: ReactNode;
   /** If it succeeds, the page's data is loaded again. */
   send: () => Promise<T>;
   /** Follows a success, in place of `onClose`. */
@@ -21,12 +24,12 @@ interface FormDialogProps<T> {
   children: ReactNode;
 }
 
-export function FormDialog<T>({ title, confirm, danger = false, disabled = false, send, onSent, onClose, children }: FormDialogProps<T>) {
+export function FormDialog<T>({ title, confirm, danger = false, disabled = false, size = "md", buttons, send, onSent, onClose, children }: FormDialogProps<T>) {
   const refresh = useRefresh();
   const sending = useMutation({ mutationFn: send, onSuccess: () => void refresh(), gcTime: 0 });
   useFocusReturn();
   return (
-    <Modal opened onClose={onClose} title={title} size="md">
+    <Modal opened onClose={onClose} title={title} size={size}>
       <form className="stack" onSubmit={(event) => {
         event.preventDefault();
         if (!disabled && !sending.isPending) sending.mutate(undefined, { onSuccess: onSent ?? onClose });
@@ -35,6 +38,7 @@ export function FormDialog<T>({ title, confirm, danger = false, disabled = false
         {sending.error !== null && <p className="banner tone-bad wrap-anywhere" role="alert">{sending.error.message}</p>}
         <div className="row" style={{ justifyContent: "flex-end" }}>
           <Button variant="default" onClick={onClose} data-autofocus={danger || undefined}>Go back</Button>
+          {buttons}
           <Button type="submit" color={danger ? "danger" : "mill"} disabled={disabled} loading={sending.isPending}>{confirm}</Button>
         </div>
       </form>

@@ -1,6 +1,7 @@
 /** Icons, drawn as strokes. They are decorative: each is used with a label. */
 const PATHS = {
   overview: "M3 3h8v10H3zM13 3h8v6h-8zM13 11h8v10h-8zM3 15h8v6H3z",
+  layers: "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5",
   submit: "M12 16V4M7 9l5-5 5 5M4 15v5h16v-5",
   prompt: "M4 6l6 6-6 6M13 18h7",
   table: "M3 4h18v16H3zM3 10h18M3 15h18M10 4v16",

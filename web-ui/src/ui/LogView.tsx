@@ -21,11 +21,11 @@ export function LogView({ path, what, empty, plain = false }: LogViewProps) {
   const json = usePath<JobLog>(path, { pollMs: 2_000, enabled: !plain });
   const text = useText(path, { pollMs: 2_000, enabled: plain });
   return plain
-    ? <Shown of={text} what={what}>{(log) => <Lines log={log} empty={empty} />}</Shown>
-    : <Shown of={json} what={what}>{({ log }) => <Lines log={log} empty={empty} />}</Shown>;
+    ? <Shown of={text} what={what}>{(log) => <LogLines log={log} empty={empty} />}</Shown>
+    : <Shown of={json} what={what}>{({ log }) => <LogLines log={log} empty={empty} />}</Shown>;
 }
 
-function Lines({ log, empty }: { log: string; empty: string }) {
+export function LogLines({ log, empty }: { log: string; empty: string }) {
   const [filter, setFilter] = useState("");
   const [follow, setFollow] = useState(true);
   const wanted = useDeferredValue(filter.trim().toLowerCase());

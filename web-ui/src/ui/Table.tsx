@@ -1,6 +1,7 @@
 /** A paged table that scrolls sideways in a narrow window. Its first column names the row. */
 import type { ReactNode } from "react";
 import { usePaged } from "./paged";
+import { useSearch } from "./search";
 
 export interface TableColumn<Row> {
   label: string;
@@ -13,17 +14,21 @@ interface TableProps<Row> {
   columns: readonly TableColumn<Row>[];
   rows: readonly Row[];
   rowKey: (row: Row) => string;
+  /** Gives a long table a search box that matches this text. */
+  searchText?: (row: Row) => string;
   /** Buttons at the end of each row. */
   actions?: ((row: Row) => ReactNode) | undefined;
   /** Shown instead of a table without rows. */
   empty?: ReactNode;
 }
 
-export function Table<Row>({ label, columns, rows, rowKey, actions, empty }: TableProps<Row>) {
-  const [shown, more] = usePaged(rows, "rows");
+export function Table<Row>({ label, columns, rows, rowKey, searchText, actions, empty }: TableProps<Row>) {
+  const [found, search] = useSearch(rows, label, searchText);
+  const [shown, more] = usePaged(found, "rows");
   if (rows.length === 0) return empty;
   return (
     <>
+      {search}
       <div className="scroll-x" tabIndex={0} role="group" aria-label={`${label}: scrolls`}>
         <table className="table list" aria-label={label}>
           <thead>

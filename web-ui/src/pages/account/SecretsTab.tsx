@@ -38,7 +38,8 @@ export function SecretsTab() {
   return (
     <Panel title="Secrets" flush aside={<ActionButton label="New secret" least="developer" look="primary" refusal={refusal} onClick={() => setSetting("")} />}>
       <Shown of={found} what="Secrets">
-        {({ secrets }) => <Table label="Secrets" columns={COLUMNS} rows={secrets} rowKey={({ name }) => name} actions={mayChange ? actions : undefined} empty={empty} />}
+        {({ secrets }) => <Table label="Secrets" columns={COLUMNS} rows={secrets} rowKey={({ name }) => name}
+          searchText={({ name }) => name} actions={mayChange ? actions : undefined} empty={empty} />}
       </Shown>
       {setting !== null && <SetDialog given={setting} secrets={found.data?.secrets ?? []} onClose={() => setSetting(null)} />}
       {doomed !== null && (

@@ -37,7 +37,8 @@ export function TokensTab() {
   return (
     <Panel title="Tokens" flush aside={<ActionButton label="New token" least="developer" look="primary" onClick={() => setCreating(true)} />}>
       <Shown of={found} what="Tokens">
-        {({ tokens }) => <Table label="Tokens" columns={columnsOf(tokens)} rows={tokens} rowKey={({ id }) => id} actions={revoke}
+        {({ tokens }) => <Table label="Tokens" columns={columnsOf(tokens)} rows={tokens} rowKey={({ id }) => id}
+          searchText={({ id, name }) => `${id} ${name}`} actions={revoke}
           empty={<Notice title="No tokens yet">A token lets a person or a program act for this tenant.</Notice>} />}
       </Shown>
       {creating && <NewTokenDialog onClose={() => setCreating(false)} />}

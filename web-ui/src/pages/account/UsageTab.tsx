@@ -1,6 +1,6 @@
-/** What the tenant has used, by month and by job. */
+/** What the tenant has used, by month, by day and by job. */
 import { usePath } from "../../api/queries";
-import type { JobUsage, MonthUsage, TenantUsage, UsedAmounts } from "../../api/types";
+import type { DailyUsage, JobUsage, MonthUsage, NameUsage, TenantUsage, UsedAmounts } from "../../api/types";
 import { pathOf } from "../../api/urls";
 import { formatMetered } from "../../format/amounts";
 import { formatBytes, formatCount } from "../../format/numbers";
@@ -11,7 +11,12 @@ import { Table, type TableColumn } from "../../ui/Table";
 import { CsvButton, meterColumns, USAGE_POLL_MS } from "./meters";
 
 const MONTHS: TableColumn<MonthUsage>[] = [{ label: "Month, UTC", cell: ({ month }) => month }, ...meterColumns("tenant")];
-const JOBS: TableColumn<JobUsage>[] = [{ label: "Job", cell: ({ jid, name }) => <Link to={["job", jid]}>{name}</Link> }, ...meterColumns("job")];
+const JOBS: TableColumn<JobUsage>[] = [{ label: "Job", cell: ({ jid, name }) => (jid === "" ? name : <Link to={["job", jid]}>{name}</Link>) }, ...meterColumns("job")];
+const DAYS: TableColumn<NameUsage & { day: string }>[] = [
+  { label: "Day, UTC", cell: ({ day }) => <span className="nowrap">{day}</span> },
+  { label: "Name", cell: ({ name }) => name || "(other)" },
+  ...meterColumns("tenant"),
+];
 
 export function UsageTab({ tenant }: { tenant: string }) {
   const path = pathOf("tenants", tenant, "usage");
@@ -27,11 +32,29 @@ export function UsageTab({ tenant }: { tenant: string }) {
           </Panel>
           <Panel title="By job" flush>
             <Table label="Usage by job" columns={JOBS} rows={jobs} rowKey={({ jid }) => jid}
+              searchText={({ name }) => name}
               empty={<Notice title="No job has usage">A job is listed here until it leaves the history.</Notice>} />
           </Panel>
+          <ByDay tenant={tenant} />
         </div>
       )}
     </Shown>
+  );
+}
+
+function ByDay({ tenant }: { tenant: string }) {
+  const path = pathOf("tenants", tenant, "usage", "days");
+  const found = usePath<DailyUsage>(path, { pollMs: USAGE_POLL_MS });
+  const newestFirst = [...(found.data?.days ?? [])].reverse();
+  const rows = newestFirst.flatMap(({ day, names }) => names.map((named) => ({ day, ...named })));
+  const textOf = ({ day, name }: { day: string; name: string }) => `${day} ${name}`;
+
+  return (
+    <Panel title="By day and name" flush aside={<CsvButton path={`${path}.csv`} name={`daily-usage-${tenant}.csv`} />}>
+      <Shown of={found} what="Daily usage">
+        {() => <Table label="Usage by day" columns={DAYS} rows={rows} rowKey={textOf} searchText={textOf} empty={<Notice title="No recent usage" />} />}
+      </Shown>
+    </Panel>
   );
 }
 

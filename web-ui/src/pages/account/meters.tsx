@@ -22,6 +22,7 @@ const METERS: Record<keyof UsedAmounts, Meter> = {
   "processor-seconds": { label: "Code CPU", unit: "s" },
   "host-processor-seconds": { label: "Host CPU", unit: "s" },
   "compile-seconds": { label: "Compiler", unit: "s", ofTenant: true },
+  "compile-processor-seconds": { label: "Compiler CPU", unit: "s", ofTenant: true },
   records: { label: "Records read", format: formatCount },
   bytes: { label: "Bytes read", format: formatBytes },
   "memory-gib-hours": { label: "Memory", unit: "GiB·h" },

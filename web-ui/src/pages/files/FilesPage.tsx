@@ -62,7 +62,8 @@ export default function FilesPage({ folder }: { folder: string[] }) {
       <div className="pagehead"><Trail folder={folder} /></div>
       <Panel title="In this directory" aside={aside} flush>
         <Shown of={found} what="The directory">
-          {(entries) => <Table label="Files" columns={COLUMNS} rows={entries} rowKey={({ path }) => path} empty={empty}
+          {(entries) => <Table label="Files" columns={COLUMNS} rows={entries} rowKey={({ path }) => path}
+            searchText={({ path }) => path} empty={empty}
             actions={mayChange ? (entry) => <RowButton label="Delete" of={nameOf(entry)} onClick={() => setDoomed(entry)} /> : undefined} />}
         </Shown>
         {found.hasNextPage && (

@@ -21,6 +21,7 @@ export function ConfigTab({ job }: { job: JobDetails }) {
           <div className="grid" style={{ "--column": "380px" } as React.CSSProperties}>
             <Panel title="Execution">
               <KeyValues entries={[
+                ["Upload", <code key="upload" className="wrap-anywhere">{job["jar-id"] ?? "–"}</code>],
                 ["Restart strategy", execution["restart-strategy"]],
                 ["Parallelism", String(execution["job-parallelism"])],
                 ["Scheduler", job.schedulerType.toLowerCase()],

@@ -5,6 +5,7 @@ import type { ExceptionEntry, JobAccumulators, JobDetails } from "../../api/type
 import { formatBytes, formatCount, plural, toNumber } from "../../format/numbers";
 import { elapsed, formatDateTime, formatDuration } from "../../format/times";
 import { isTerminal } from "../../live/jobs";
+import { Link } from "../../router";
 import { StateBadge } from "../../ui/parts";
 import { useNow } from "../../ui/useNow";
 import { Actions } from "./actions/Actions";
@@ -13,11 +14,12 @@ import { MirroredTables } from "./MirroredTables";
 
 interface JobHeaderProps {
   job: JobDetails;
-  /** Newest first; the header shows the newest. Empty on the tab that lists them all. */
+  /** Newest first; the header shows the newest. */
   failures: readonly ExceptionEntry[];
+  isFailureListed: boolean;
 }
 
-export function JobHeader({ job, failures }: JobHeaderProps) {
+export function JobHeader({ job, failures, isFailureListed }: JobHeaderProps) {
   const now = useNow();
   const tasks = job.vertices.reduce((sum, vertex) => sum + vertex.parallelism, 0);
   const running = job.vertices.reduce((sum, vertex) => sum + (vertex.tasks.RUNNING ?? 0), 0);
@@ -37,6 +39,7 @@ export function JobHeader({ job, failures }: JobHeaderProps) {
             )}
           </CopyButton>
         </Fact>
+        {job.deployment != null && <Fact label="Deployment"><Link to={["deployment", job.deployment.name]} query={{ owner: job.deployment.owner }}>{job.deployment.name}</Link></Fact>}
         <Fact label="Started">{formatDateTime(job["start-time"])}</Fact>
         {job["end-time"] > 0 && <Fact label="Ended">{formatDateTime(job["end-time"])}</Fact>}
         <Fact label="Duration">{formatDuration(elapsed(job["start-time"], job["end-time"], now))}</Fact>
@@ -46,7 +49,7 @@ export function JobHeader({ job, failures }: JobHeaderProps) {
       </dl>
       {job["waiting-for"] !== undefined && <p className="banner tone-warn" role="status">Waiting: {job["waiting-for"]}</p>}
       <DataWarnings job={job.jid} />
-      <LastFailure job={job} failures={failures} />
+      <LastFailure job={job} failures={failures} isListed={isFailureListed} />
       {job.state === "RUNNING" && <MirroredTables job={job.jid} />}
     </div>
   );

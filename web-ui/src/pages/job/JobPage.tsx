@@ -67,7 +67,7 @@ function Found({ job, route, pollMs }: FoundProps) {
   const tab = tabOf(tabs, route.path[2]);
   return (
     <>
-      <JobHeader job={job} failures={tab === "exceptions" ? [] : failures} />
+      <JobHeader job={job} failures={failures} isFailureListed={tab === "exceptions"} />
       <RouteTabs label="Job sections" tabs={tabs} value={tab} onChange={(value) => navigate(href(["job", job.jid, value]))}>
         {tab === "graph" && <GraphTab job={job} history={history} route={route} />}
         {tab === "results" && <ResultsTab job={job} />}

@@ -4,18 +4,29 @@ import { plural } from "../../format/numbers";
 import { formatAgo } from "../../format/times";
 import { Link } from "../../router";
 import { FailureText } from "../../ui/FailureText";
+import { Remedies } from "../../ui/Remedies";
 import { useNow } from "../../ui/useNow";
+import { repair, RepairButton } from "./actions/Repair";
 import { lastFailure } from "./failures";
 
 interface LastFailureProps {
   job: JobDetails;
   failures: readonly ExceptionEntry[];
+  /** Whether the open tab shows the failure, so that only its remedies are needed here. */
+  isListed: boolean;
 }
 
-export function LastFailure({ job, failures }: LastFailureProps) {
+export function LastFailure({ job, failures, isListed }: LastFailureProps) {
   const now = useNow();
   const found = lastFailure(job.state, failures, now);
   if (found === null) return null;
+
+  // A named job changes through its deployment, which records each version.
+  const jarId = job.deployment == null ? job["jar-id"] : null;
+  const setOptions = jarId == null ? undefined : (flinkConfiguration: Record<string, string>) => repair(job, { jarId, flinkConfiguration });
+  const remedies = <Remedies job={job.jid} failure={found.newest.stacktrace} setOptions={setOptions}><RepairButton job={job} /></Remedies>;
+  if (isListed) return remedies;
+
   return (
     <div className="banner tone-bad lastfailure" role="status" data-testid="last-failure">
       <p>
@@ -23,6 +34,7 @@ export function LastFailure({ job, failures }: LastFailureProps) {
         {found.times > 1 && <>, {plural(found.times, "time")} with this error</>}
       </p>
       <FailureText text={found.newest.stacktrace} />
+      {remedies}
       <Link to={["job", job.jid, "exceptions"]}>All failures</Link>
     </div>
   );

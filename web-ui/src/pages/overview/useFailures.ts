@@ -1,18 +1,14 @@
 /** Finds recent failures: the newest exceptions of the jobs that changed last. */
 import { useQueries } from "@tanstack/react-query";
 import { getJson } from "../../api/client";
-import type { ExceptionEntry, JobExceptions, ListedJob } from "../../api/types";
+import type { JobExceptions, ListedJob } from "../../api/types";
+import type { ListedFailure } from "../../ui/FailureList";
 
 /** Maximum number of jobs whose exceptions are loaded. */
 const JOBS_MAX = 12;
 
 /** Maximum number of failures shown. */
-const FAILURES_MAX = 8;
-
-export interface Failure {
-  job: ListedJob;
-  exception: ExceptionEntry;
-}
+export const FAILURES_MAX = 8;
 
 /** Returns jobs that may have failed recently: failed and restarting ones, then running ones, latest change first. */
 export function suspects(jobs: readonly ListedJob[]): ListedJob[] {
@@ -21,7 +17,7 @@ export function suspects(jobs: readonly ListedJob[]): ListedJob[] {
   return [...failed, ...newest(jobs.filter((job) => job.state === "RUNNING"))];
 }
 
-export function useFailures(jobs: readonly ListedJob[]): { failures: Failure[]; loading: boolean; unknown: boolean } {
+export function useFailures(jobs: readonly ListedJob[]): { failures: ListedFailure[]; loading: boolean; unknown: boolean } {
   const looked = suspects(jobs);
   const found = useQueries({
     queries: looked.map((job) => ({
@@ -31,8 +27,10 @@ export function useFailures(jobs: readonly ListedJob[]): { failures: Failure[]; 
       staleTime: Number.POSITIVE_INFINITY,
     })),
   });
-  const failures = looked.flatMap((job, index) =>
-    (found[index]?.data?.exceptionHistory.entries ?? []).map((exception) => ({ job, exception })));
-  failures.sort((a, b) => b.exception.timestamp - a.exception.timestamp);
+  const failures = looked.flatMap(({ jid, name }, index) => {
+    const entries = found[index]?.data?.exceptionHistory.entries ?? [];
+    return entries.map(({ exceptionName, stacktrace, timestamp }) => ({ jid, "job-name": name, code: exceptionName, message: stacktrace, timestamp }));
+  });
+  failures.sort((a, b) => b.timestamp - a.timestamp);
   return { failures: failures.slice(0, FAILURES_MAX), loading: found.some((look) => look.isPending), unknown: found.some((look) => look.isError) };
 }

@@ -51,7 +51,8 @@ export default function SavepointsPage() {
       <div className="pagehead"><h1>Savepoints</h1></div>
       <Panel title="Savepoints and retained checkpoints" aside={aside} flush>
         <Shown of={found} what="Savepoints">
-          {({ savepoints }) => <Table label="Savepoints" columns={COLUMNS} rows={savepoints} rowKey={({ id }) => id} actions={mayChange ? actions : undefined} empty={empty} />}
+          {({ savepoints }) => <Table label="Savepoints" columns={COLUMNS} rows={savepoints} rowKey={({ id }) => id}
+            searchText={(savepoint) => `${savepoint.id} ${savepoint["job-name"] ?? ""}`} actions={mayChange ? actions : undefined} empty={empty} />}
         </Shown>
       </Panel>
       {doomed !== null && (

@@ -33,7 +33,8 @@ export default function StreamsPage() {
       <div className="pagehead"><h1>Streams</h1></div>
       <Panel title="All streams" flush aside={<ActionButton label="New stream" least="operator" look="primary" onClick={() => setNaming(true)} />}>
         <Shown of={found} what="Streams">
-          {({ streams }) => <Table label="Streams" columns={COLUMNS} rows={streams} rowKey={({ name }) => name} empty={empty} />}
+          {({ streams }) => <Table label="Streams" columns={COLUMNS} rows={streams} rowKey={({ name }) => name}
+            searchText={({ name }) => name} empty={empty} />}
         </Shown>
       </Panel>
       {naming && <NameDialog onClose={() => setNaming(false)} />}

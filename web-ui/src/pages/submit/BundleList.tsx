@@ -5,11 +5,13 @@ import { useState } from "react";
 import { keys } from "../../api/keys";
 import { deleteBundle } from "../../api/operations";
 import type { BundleFile } from "../../api/types";
+import { plural } from "../../format/numbers";
 import { formatDateTime } from "../../format/times";
 import { ConfirmDialog } from "../../ui/ConfirmDialog";
 import { Icon } from "../../ui/Icon";
 import { runOperation } from "../../ui/operation";
 import { usePaged } from "../../ui/paged";
+import { useSearch } from "../../ui/search";
 
 interface BundleListProps {
   bundles: readonly BundleFile[];
@@ -19,7 +21,8 @@ interface BundleListProps {
 
 export function BundleList({ bundles, chosen, onChoose }: BundleListProps) {
   const client = useQueryClient();
-  const [shown, more] = usePaged(bundles, "bundles");
+  const [found, search] = useSearch(bundles, "Bundles", ({ id }) => id);
+  const [shown, more] = usePaged(found, "bundles");
   const [doomed, setDoomed] = useState<BundleFile | null>(null);
   const remove = async (bundle: BundleFile) => {
     await runOperation(
@@ -31,12 +34,14 @@ export function BundleList({ bundles, chosen, onChoose }: BundleListProps) {
   };
   return (
     <>
+      {search}
       <ul className="bundles" aria-label="Bundles">
         {shown.map((bundle) => (
           <li key={bundle.id} data-testid={`bundle-${bundle.id}`} className={bundle.id === chosen ? "chosen" : ""}>
             <button type="button" className="bundle" aria-pressed={bundle.id === chosen} onClick={() => onChoose(bundle.id)}>
               <strong className="wrap-anywhere">{bundle.name}</strong>
               <span className="dim small">{[bundle.entry[0]?.description ?? bundle.entry[0]?.name, formatDateTime(bundle.uploaded)].filter(Boolean).join(" · ")}</span>
+              {bundle.jobs !== undefined && <span className="small">Used by {plural(bundle.jobs.length, "job")}</span>}
             </button>
             <ActionIcon variant="subtle" color="gray" aria-label={`Delete ${bundle.name}, uploaded ${formatDateTime(bundle.uploaded)}`} onClick={() => setDoomed(bundle)}><Icon name="close" size={14} /></ActionIcon>
           </li>

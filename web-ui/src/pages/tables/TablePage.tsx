@@ -1,10 +1,8 @@
 /** One object of the catalog: its statement, what depends on it, and the rows of a stored table. */
-import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { keys } from "../../api/keys";
 import type { TableInfo } from "../../api/types";
 import { pathOf, publicUrl } from "../../api/urls";
-import { formatBytes, formatCount } from "../../format/numbers";
+import { formatBytes } from "../../format/numbers";
 import { formatDuration } from "../../format/times";
 import { href, Link, navigate } from "../../router";
 import { ActionButton } from "../../ui/ActionButton";
@@ -13,15 +11,11 @@ import { FormDialog } from "../../ui/FormDialog";
 import { KeyValues, Panel, Stat } from "../../ui/parts";
 import { Notice, Shown } from "../../ui/states";
 import { usePageTitle } from "../../ui/usePageTitle";
-import { Rows } from "../sql/Rows";
 import { quotedName } from "../sql/scripts";
-import { cellOf } from "../sql/table";
 import { type Item, kindOf, runInCatalog, useCatalog } from "./catalog";
 import { FillingJob, Names, Status } from "./parts";
-import { readSample } from "./sample";
+import { SampleRows, useSample } from "./SampleRows";
 import { Trouble } from "./Trouble";
-
-const ROWS_POLL_MS = 3000;
 
 const EFFECTS = {
   Suspend: "Stops the job that refreshes the table. The table keeps its rows and can still be queried.",
@@ -90,9 +84,9 @@ function Details({ item }: { item: Item }) {
   );
 }
 
-function Stored({ table: { name, columns, key, job, change, status, "lag-ms": lagMs } }: { table: TableInfo }) {
-  const hasRows = typeof job.checkpoint === "number";
-  const sample = useQuery({ queryKey: keys.path(pathOf("tables", name)), queryFn: () => readSample(name), refetchInterval: ROWS_POLL_MS, enabled: hasRows });
+function Stored({ table }: { table: TableInfo }) {
+  const { key, job, change, status, "lag-ms": lagMs } = table;
+  const sample = useSample(table);
   return (
     <>
       <dl className="stats">
@@ -103,18 +97,7 @@ function Stored({ table: { name, columns, key, job, change, status, "lag-ms": la
         <Stat label="Size">{formatBytes(sample.data?.bytes)}</Stat>
         <Stat label="Key">{key.join(", ") || "None"}</Stat>
       </dl>
-      <Panel title="Rows" flush>
-        {!hasRows ? <Notice title="No rows yet">Rows appear after the job's first checkpoint.</Notice> : (
-          <Shown of={sample} what="Rows">
-            {({ rows, isWhole }) => (
-              <>
-                <Rows columns={columns} rows={rows.map((row, id) => ({ id, cells: columns.map((column) => cellOf(row[column.name] ?? null)) }))} />
-                <p className="partline dim small">{isWhole ? "All" : "Only"} {formatCount(rows.length)} of its rows, unordered.</p>
-              </>
-            )}
-          </Shown>
-        )}
-      </Panel>
+      <Panel title="Rows" flush><SampleRows table={table} /></Panel>
     </>
   );
 }

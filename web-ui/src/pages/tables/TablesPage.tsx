@@ -34,7 +34,8 @@ export default function TablesPage() {
       <div className="pagehead"><h1>Tables</h1></div>
       <Panel title="Catalog" flush aside={create}>
         <Shown of={useCatalog()} what="The catalog">
-          {(items) => <Table label="Catalog" columns={COLUMNS} rows={items} rowKey={({ name }) => name} empty={empty} />}
+          {(items) => <Table label="Catalog" columns={COLUMNS} rows={items} rowKey={({ name }) => name}
+            searchText={({ name }) => name} empty={empty} />}
         </Shown>
       </Panel>
     </>

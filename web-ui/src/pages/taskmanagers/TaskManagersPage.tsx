@@ -5,6 +5,7 @@ import { formatBytes, formatCount, formatShare } from "../../format/numbers";
 import { formatAgo } from "../../format/times";
 import { Link } from "../../router";
 import { Panel, Stat } from "../../ui/parts";
+import { useSearch } from "../../ui/search";
 import { Notice, Shown } from "../../ui/states";
 import { useNow } from "../../ui/useNow";
 import { usePageTitle } from "../../ui/usePageTitle";
@@ -33,6 +34,7 @@ function sum(taskManagers: readonly TaskManagerInfo[], of: (one: TaskManagerInfo
 
 function All({ taskManagers }: { taskManagers: readonly TaskManagerInfo[] }) {
   const now = useNow();
+  const [found, search] = useSearch(taskManagers, "TaskManagers", ({ id, path }) => `${id} ${path}`);
   const slots = sum(taskManagers, (one) => one.slotsNumber);
   const free = sum(taskManagers, (one) => one.freeSlots);
   const memory = sum(taskManagers, (one) => one.hardware.physicalMemory);
@@ -56,7 +58,8 @@ function All({ taskManagers }: { taskManagers: readonly TaskManagerInfo[] }) {
       </dl>
       <SlotMap taskManagers={taskManagers} />
       <Panel title="All TaskManagers" flush>
-        <VirtualTable label="TaskManagers" className="taskmanagers" columns={columns} rows={taskManagers} rowKey={(one) => one.id} rowHeight={38} rowsMax={16} />
+        {search}
+        <VirtualTable label="TaskManagers" className="taskmanagers" columns={columns} rows={found} rowKey={(one) => one.id} rowHeight={38} rowsMax={16} />
       </Panel>
     </div>
   );

@@ -1,9 +1,9 @@
 /** The usage of all tenants by month, for invoices. */
-import { usePath } from "../../api/queries";
 import type { ClusterUsage, MonthUsage } from "../../api/types";
 import { formatDateTime } from "../../format/times";
 import { Link } from "../../router";
 import { Panel } from "../../ui/parts";
+import { useServerSearch } from "../../ui/search";
 import { Notice, Shown } from "../../ui/states";
 import { Table, type TableColumn } from "../../ui/Table";
 import { CsvButton, meterColumns, USAGE_POLL_MS } from "../account/meters";
@@ -28,12 +28,13 @@ function rowsOf({ tenants }: ClusterUsage): Row[] {
 }
 
 export function AllUsage() {
-  const found = usePath<ClusterUsage>("/cluster/usage", { pollMs: USAGE_POLL_MS });
+  const [found, search] = useServerSearch<ClusterUsage>("/cluster/usage", "Tenants", USAGE_POLL_MS);
   return (
     <Panel title="Usage of all tenants" flush aside={<CsvButton path="/cluster/usage.csv" name="usage.csv" />}>
+      {search}
       <Shown of={found} what="Usage">
         {(usage) => <Table label="Usage of all tenants" columns={COLUMNS} rows={rowsOf(usage)} rowKey={({ tenant, removedAt, month }) => `${tenant} ${removedAt} ${month}`}
-          empty={<Notice title="No usage recorded yet" />} />}
+          empty={<Notice title="No usage recorded for these tenants" />} />}
       </Shown>
     </Panel>
   );

@@ -1,5 +1,5 @@
 /** Dialogs that add, suspend, resume, remove and purge a tenant, and delete a removed one's usage. */
-import { TextInput } from "@mantine/core";
+import { Checkbox, TextInput } from "@mantine/core";
 import { useState } from "react";
 import { sendJson } from "../../api/client";
 import { CHOSEN_TENANT } from "../../api/tenant";
@@ -14,12 +14,12 @@ export function AddDialog({ onClose }: { onClose: () => void }) {
     <FormDialog title="New tenant" confirm="Add the tenant" disabled={name === ""} send={() => sendJson("POST", "/tenants", { name } satisfies NewTenant)} onClose={onClose}>
       <TextInput label="Name" description="Up to 40 lower-case letters, digits and hyphens, beginning with a letter" value={name} data-autofocus
         onChange={(event) => setName(event.currentTarget.value.trim())} />
-      <p className="dim">A new tenant has no limits, grants or tokens. Add them through the links in the tenant list.</p>
+      <p className="dim">A new tenant has the cluster's default quotas, and no grants or tokens. Change them through the links in the tenant list.</p>
     </FormDialog>
   );
 }
 
-const suspend = (name: string, suspended: boolean) => sendJson("PATCH", pathOf("tenants", name), { suspended } satisfies TenantChange);
+const patch = (name: string, change: TenantChange) => sendJson("PATCH", pathOf("tenants", name), change);
 
 async function remove(name: string, purge: boolean): Promise<void> {
   const { warnings } = await sendJson<TenantRemoval>("DELETE", `${pathOf("tenants", name)}?purge=${purge}`);
@@ -33,12 +33,12 @@ const CHANGES = {
   Suspend: {
     verb: "Suspend",
     effect: "Its tokens are refused, and its jobs are stopped with savepoints. All its data stays.",
-    send: (name: string) => suspend(name, true),
+    send: (name: string) => patch(name, { suspended: true }),
   },
   Resume: {
     verb: "Resume",
-    effect: "Its tokens are accepted again. The customer starts the jobs again from their savepoints.",
-    send: (name: string) => suspend(name, false),
+    effect: "Its tokens are accepted again. The customer can start stopped jobs again from their savepoints.",
+    send: (name: string, resumesJobs: boolean) => patch(name, { suspended: false, "resume-jobs": resumesJobs }),
   },
   Remove: {
     verb: "Remove",
@@ -62,10 +62,12 @@ export type Change = keyof typeof CHANGES;
 export function ChangeDialog({ change, name, onClose }: { change: Change; name: string; onClose: () => void }) {
   const { verb, effect, send } = CHANGES[change];
   const [typed, setTyped] = useState("");
+  const [resumesJobs, setResumesJobs] = useState(true);
   const asksName = change === "Purge";
   return (
-    <FormDialog title={`${verb} ${name}?`} confirm={change} danger={change !== "Resume"} disabled={asksName && typed !== name} send={() => send(name)} onClose={onClose}>
+    <FormDialog title={`${verb} ${name}?`} confirm={change} danger={change !== "Resume"} disabled={asksName && typed !== name} send={() => send(name, resumesJobs)} onClose={onClose}>
       <p>{effect}</p>
+      {change === "Resume" && <Checkbox label="Also resume the named jobs that the suspension stopped" checked={resumesJobs} onChange={(event) => setResumesJobs(event.currentTarget.checked)} />}
       {asksName && <TextInput label="Type the tenant's name to confirm" autoComplete="off" value={typed} onChange={(event) => setTyped(event.currentTarget.value)} />}
     </FormDialog>
   );

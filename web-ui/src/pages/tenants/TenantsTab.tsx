@@ -1,13 +1,14 @@
 /** The tenants, and the removed ones that have left data or usage. */
 import { useState } from "react";
-import { usePath } from "../../api/queries";
+import { DETAILS_POLL_MS } from "../../api/queries";
 import type { RemovedTenant, TenantInfo, TenantList } from "../../api/types";
 import { formatCount, plural } from "../../format/numbers";
 import { formatDateTime } from "../../format/times";
 import { Link } from "../../router";
 import { ActionButton, RowButton } from "../../ui/ActionButton";
 import { Panel } from "../../ui/parts";
-import { Shown } from "../../ui/states";
+import { useServerSearch } from "../../ui/search";
+import { Notice, Shown } from "../../ui/states";
 import { Table, type TableColumn } from "../../ui/Table";
 import { AddDialog, type Change, ChangeDialog } from "./TenantDialogs";
 
@@ -30,7 +31,7 @@ const REMOVED: TableColumn<RemovedTenant>[] = [
 ];
 
 export function TenantsTab() {
-  const found = usePath<TenantList>("/tenants");
+  const [found, search] = useServerSearch<TenantList>("/tenants", "Tenants", DETAILS_POLL_MS);
   const [adding, setAdding] = useState(false);
   const [open, setOpen] = useState<{ change: Change; name: string } | null>(null);
   const buttons = (name: string, ...changes: Change[]) => changes.map((change) => <RowButton key={change} label={change} of={name} onClick={() => setOpen({ change, name })} />);
@@ -39,7 +40,8 @@ export function TenantsTab() {
       {({ tenants, removed = [] }) => (
         <div className="stack">
           <Panel title="Tenants of this cluster" flush aside={<ActionButton label="New tenant" least="admin" look="primary" onClick={() => setAdding(true)} />}>
-            <Table label="Tenants" columns={TENANTS} rows={tenants} rowKey={({ name }) => name}
+            {search}
+            <Table label="Tenants" columns={TENANTS} rows={tenants} rowKey={({ name }) => name} empty={<Notice title="No tenants found" />}
               actions={({ name, suspended }) => name !== DEFAULT && buttons(name, suspended ? "Resume" : "Suspend", "Remove", "Purge")} />
           </Panel>
           {removed.length > 0 && (

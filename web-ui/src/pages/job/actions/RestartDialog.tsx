@@ -60,7 +60,7 @@ export function RestartDialog({ job, restart, onClose }: RestartDialogProps) {
 }
 
 /** Opens the new job's page, unless the user has left the old job's page. */
-function follow(old: string, { jobId }: UpgradeOutcome): void {
+export function follow(old: string, { jobId }: UpgradeOutcome): void {
   const [page, id] = parseHash(window.location.hash).path;
   if (jobId != null && page === "job" && id === old) navigate(href(["job", jobId]));
 }

@@ -1,0 +1,34 @@
+/** What the pages of named jobs share. */
+import { notifications } from "@mantine/notifications";
+import type { ReactElement } from "react";
+import type { DeploymentChange, DeploymentStatus, VersionOutcome } from "../../api/types";
+import { showWarnings } from "../../ui/operation";
+
+const TONES: Record<DeploymentStatus | VersionOutcome, string> = {
+  running: "ok",
+  succeeded: "ok",
+  finished: "info",
+  changing: "warn",
+  pending: "warn",
+  restarting: "warn",
+  paused: "mute",
+  stopped: "mute",
+  removed: "mute",
+  failed: "bad",
+  rejected: "bad",
+  "rolled-back": "bad",
+};
+
+export function Status({ status, testid }: { status: DeploymentStatus | VersionOutcome; testid?: string }): ReactElement {
+  return <span className={`badge tone-${TONES[status]}`} data-testid={testid}>{status.toUpperCase()}</span>;
+}
+
+/** Reports the response to a change, which may still be under way. */
+export function announce({ name, status, action, version, savepoint, warnings, unverified }: DeploymentChange): void {
+  let message = savepoint == null ? `Version ${version ?? "–"}` : `Its state is in ${savepoint}`;
+  if (action === "keep" && status !== "removed") message = "Nothing had to change.";
+  if (status === "changing") message = "The outcome will appear on its page.";
+
+  notifications.show({ color: "mill", title: `${name}: ${status}`, message, closeButtonProps: { "aria-label": "Close the message" } });
+  showWarnings(`${name} has warnings`, [...warnings, ...unverified]);
+}
