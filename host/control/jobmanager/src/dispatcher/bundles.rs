@@ -21,8 +21,8 @@ use crate::planning::offers;
 use crate::planning::planner::{Plan, PlanInput};
 use crate::planning::uploads::BundleUpload;
 
-/// The option with which the jobs of WASI programs checkpoint by default.
-const PROGRAM_CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
+/// The option with which deployments and the jobs of WASI programs checkpoint by default.
+pub(super) const DEFAULT_CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
 
 pub(super) struct CheckedUpload<'a> {
     id: BundleId,
@@ -144,7 +144,7 @@ impl TenantDispatcher {
         id: &BundleId,
         request: &mut RunRequest,
     ) -> Result<(), DispatcherError> {
-        let (option, interval) = PROGRAM_CHECKPOINTS;
+        let (option, interval) = DEFAULT_CHECKPOINTS;
         let is_set = request.options.contains_key(option) || self.services.options.checkpoints.interval_ms.is_some();
 
         if !is_set && self.runs_program(id).await? {

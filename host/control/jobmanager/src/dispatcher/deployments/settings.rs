@@ -6,11 +6,9 @@ use millrace_job_core::declared::{DEFAULT_TIMEOUT_MS, Declaration, Version};
 use millrace_types::BundleId;
 
 use crate::dispatcher::TenantDispatcher;
+use crate::dispatcher::bundles::DEFAULT_CHECKPOINTS;
 use crate::job::run_settings::portable_options;
 use crate::planning::binding::Binding;
-
-/// The option with which deployments checkpoint by default.
-const DEFAULT_CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
 
 /// Nothing is inherited from the previous version. [`Version`] explains most fields.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
