@@ -124,6 +124,7 @@ export type components = {
         BundleFile: {
             entry: components["schemas"]["EntryPoint"][];
             id: string;
+            jobs?: string[];
             name: string;
             uploaded: number;
         };
@@ -253,6 +254,9 @@ export type components = {
             "timezone-name": string;
             "timezone-offset": number;
         };
+        ClusterFailures: {
+            failures: components["schemas"]["JobFailure"][];
+        };
         ClusterJobs: {
             jobs: components["schemas"]["TenantJob"][];
         };
@@ -269,6 +273,7 @@ export type components = {
         };
         ClusterUsage: {
             tenants: components["schemas"]["TenantUsage"][];
+            total?: number;
         };
         CollectedResults: {
             end: boolean;
@@ -288,6 +293,10 @@ export type components = {
         CreatorQuery: {
             "created-by": string;
         };
+        DailyUsage: {
+            days: components["schemas"]["DayUsage"][];
+            tenant: string;
+        };
         DataSets: {
             dataSets: unknown[];
         };
@@ -296,6 +305,11 @@ export type components = {
             counter: string;
             reason: string;
             remedy: string;
+        };
+        DayUsage: {
+            day: string;
+            names: components["schemas"]["NameUsage"][];
+            used: components["schemas"]["UsedAmounts"];
         };
         DeclarationPlan: {
             action: string;
@@ -336,6 +350,70 @@ export type components = {
             rebind?: boolean;
             startFrom?: string | null;
             timeoutMs: number;
+        };
+        DeploymentChange: {
+            action: string;
+            differences: string[];
+            jobId?: string | null;
+            name: string;
+            savepoint?: string | null;
+            status: components["schemas"]["DeploymentStatus"];
+            unverified: string[];
+            url: string;
+            version?: number | null;
+            warnings: string[];
+        };
+        DeploymentInfo: {
+            cleanup: boolean;
+            error?: string | null;
+            failure?: string | null;
+            jarId?: string | null;
+            jobId?: string | null;
+            jobStatus?: components["schemas"]["JobStatus"] | null;
+            name: string;
+            owner?: string | null;
+            pendingVersion?: number | null;
+            savepoint?: string | null;
+            status: components["schemas"]["DeploymentStatus"];
+            version?: number | null;
+        };
+        DeploymentList: {
+            deployments: components["schemas"]["DeploymentInfo"][];
+        };
+        DeploymentLog: {
+            failures: components["schemas"]["JobFailure"][];
+            log: string;
+        };
+        DeploymentName: {
+            name: string;
+            owner?: string | null;
+        };
+        /** @enum {string} */
+        DeploymentStatus: "changing" | "running" | "restarting" | "paused" | "stopped" | "finished" | "failed" | "removed";
+        DeploymentVersion: {
+            args: string[];
+            current: boolean;
+            deployedAt?: number | null;
+            deployedBy?: string | null;
+            env: {
+                [key: string]: string;
+            };
+            error?: string | null;
+            generation: number;
+            jarDeleted: boolean;
+            jarId: string;
+            jobIds: string[];
+            options: {
+                [key: string]: string;
+            };
+            outcome: components["schemas"]["VersionOutcome"];
+            parallelism?: number | null;
+            rollbackTo?: number | null;
+            unverified: string[];
+            version: number;
+        };
+        DeploymentVersions: {
+            versions: components["schemas"]["DeploymentVersion"][];
         };
         DisposalOutcome: {
             "failure-cause"?: components["schemas"]["FailureCause"] | null;
@@ -393,6 +471,7 @@ export type components = {
             "job-execution-result"?: components["schemas"]["JobResult"] | null;
             status: components["schemas"]["OperationState"];
         };
+        /** @enum {string} */
         ExecutionState: "CREATED" | "SCHEDULED" | "DEPLOYING" | "INITIALIZING" | "RUNNING" | "FINISHED" | "CANCELING" | "CANCELED" | "FAILED" | "RECONCILING";
         ExportQuery: {
             operator?: string;
@@ -513,9 +592,11 @@ export type components = {
         };
         JobDetails: {
             "application-id": string;
+            deployment?: components["schemas"]["DeploymentName"] | null;
             duration: number;
             "end-time": number;
             isStoppable: boolean;
+            "jar-id"?: string | null;
             jid: string;
             "job-type": string;
             maxParallelism: number;
@@ -537,6 +618,14 @@ export type components = {
         };
         JobExceptions: {
             exceptionHistory: components["schemas"]["ExceptionHistory"];
+        };
+        JobFailure: {
+            code: string;
+            jid: string;
+            "job-name": string;
+            message: string;
+            tenant: string;
+            timestamp: number;
         };
         JobIdWithStatus: {
             id: string;
@@ -573,6 +662,7 @@ export type components = {
         JobsOverview: {
             jobs: components["schemas"]["JobSummary"][];
         };
+        /** @enum {string} */
         JobStatus: "INITIALIZING" | "CREATED" | "RUNNING" | "FAILING" | "FAILED" | "CANCELLING" | "CANCELED" | "FINISHED" | "RESTARTING" | "SUSPENDED" | "RECONCILING";
         JobStatusInfo: {
             status: components["schemas"]["JobStatus"];
@@ -686,6 +776,10 @@ export type components = {
             month: string;
             used: components["schemas"]["UsedAmounts"];
         };
+        NameUsage: {
+            name: string;
+            used: components["schemas"]["UsedAmounts"];
+        };
         NewAddresses: {
             rest: string;
             rpc: string;
@@ -697,6 +791,9 @@ export type components = {
         };
         NewTenant: {
             name: string;
+            quotas?: {
+                [key: string]: number | null;
+            };
         };
         NewToken: {
             "expires-in-seconds"?: number | null;
@@ -726,6 +823,7 @@ export type components = {
             operation?: components["schemas"]["UpgradeOutcome"] | null;
             status: components["schemas"]["OperationState"];
         };
+        /** @enum {string} */
         OperatorKind: "native" | "wasm";
         OptionDescription: {
             choices: components["schemas"]["ChoiceDescription"][];
@@ -734,6 +832,20 @@ export type components = {
             kind: string;
             name: string;
             required: boolean;
+        };
+        OutputDifference: {
+            added: string[];
+            removed: string[];
+            sink: string;
+            unchanged: number;
+        };
+        OwnerQuery: {
+            owner?: string | null;
+        };
+        PageQuery: {
+            limit?: number | null;
+            offset?: number;
+            search?: string;
         };
         ParallelismRange: {
             lowerBound: number;
@@ -779,6 +891,7 @@ export type components = {
         };
         PlanOperator: {
             component?: string | null;
+            destination?: string | null;
             kind: components["schemas"]["OperatorKind"];
             name: string;
             segment: number;
@@ -800,6 +913,8 @@ export type components = {
         PlanResponse: {
             plan: components["schemas"]["JobPlan"];
         };
+        /** @enum {string} */
+        PreviewVerdict: "same" | "different" | "fails" | "unchecked";
         ProfileList: {
             profilingList: unknown[];
         };
@@ -829,7 +944,7 @@ export type components = {
             "is-bytes": boolean;
             limit?: number | null;
             /** @enum {string} */
-            quota: "jobs" | "bundles" | "parallelism" | "weight" | "slots" | "instances" | "instance-memory" | "memory" | "bundle-bytes" | "checkpoint-bytes" | "log-lines" | "uploads" | "processor-percent" | "state-bytes" | "savepoint-bytes" | "file-bytes" | "streams" | "stream-bytes";
+            quota: "jobs" | "bundles" | "parallelism" | "weight" | "slots" | "instances" | "instance-memory" | "memory" | "bundle-bytes" | "checkpoint-bytes" | "log-lines" | "uploads" | "processor-percent" | "state-bytes" | "savepoint-bytes" | "file-bytes" | "streams" | "stream-bytes" | "requests";
             used?: number | null;
         };
         ReadQuery: {
@@ -950,6 +1065,10 @@ export type components = {
         RevokeQuery: {
             cascade?: boolean;
         };
+        RollbackRequest: {
+            allowNonRestoredState?: boolean | null;
+            version?: number | null;
+        };
         RunQuery: {
             allowNonRestoredState?: boolean | null;
             "entry-class"?: string | null;
@@ -1040,6 +1159,16 @@ export type components = {
         SignIn: {
             token: string;
         };
+        SinkOutput: {
+            count: number;
+            records: string[];
+            sink: string;
+        };
+        SourceSample: {
+            count: number;
+            records: string[];
+            source: string;
+        };
         Spread: {
             avg: number;
             max: number;
@@ -1091,6 +1220,7 @@ export type components = {
             descending: boolean;
             "nulls-first": boolean;
         };
+        /** @enum {string} */
         SqlOutcome: "error" | "declared" | "catalog" | "answer" | "query" | "insert";
         SqlRequest: {
             declarations?: string | null;
@@ -1273,6 +1403,7 @@ export type components = {
         TableList: {
             tables: components["schemas"]["TableInfo"][];
         };
+        /** @enum {string} */
         TableStatus: "current" | "backfilling" | "stale" | "waiting" | "failed" | "suspended" | "finished";
         TaskCounts: {
             canceled: number;
@@ -1345,7 +1476,11 @@ export type components = {
             taskmanagers: components["schemas"]["TaskManagerInfo"][];
         };
         TenantChange: {
+            "resume-jobs"?: boolean;
             suspended: boolean;
+        };
+        TenantChanged: {
+            resumed?: string[];
         };
         TenantGrants: {
             env?: string[];
@@ -1370,6 +1505,7 @@ export type components = {
         TenantList: {
             removed?: components["schemas"]["RemovedTenant"][];
             tenants: components["schemas"]["TenantInfo"][];
+            total?: number;
         };
         TenantRemoval: {
             warnings?: string[];
@@ -1379,6 +1515,14 @@ export type components = {
             months: components["schemas"]["MonthUsage"][];
             "removed-at"?: number | null;
             tenant: string;
+        };
+        TestResult: {
+            cpuMs: number;
+            errors: string[];
+            log: string[];
+            notes: string[];
+            output: components["schemas"]["SinkOutput"][];
+            passed: boolean;
         };
         ThreadDump: {
             threadInfos: components["schemas"]["ThreadInfo"][];
@@ -1452,6 +1596,7 @@ export type components = {
         };
         UsedAmounts: {
             bytes: number;
+            "compile-processor-seconds"?: number;
             "compile-seconds"?: number;
             "file-gib-hours"?: number;
             "host-processor-seconds"?: number;
@@ -1468,6 +1613,16 @@ export type components = {
             name: string;
             type: string;
             value: string;
+        };
+        /** @enum {string} */
+        VersionOutcome: "pending" | "succeeded" | "rejected" | "rolled-back" | "failed";
+        VersionPreview: {
+            differences: components["schemas"]["OutputDifference"][];
+            new: components["schemas"]["TestResult"];
+            notes: string[];
+            running: components["schemas"]["TestResult"];
+            sample: components["schemas"]["SourceSample"][];
+            verdict: components["schemas"]["PreviewVerdict"];
         };
         VertexAccumulators: {
             id: string;
@@ -1569,6 +1724,9 @@ export type components = {
             now: number;
             taskmanagers: components["schemas"]["VertexTaskManager"][];
         };
+        WaitQuery: {
+            wait?: boolean | null;
+        };
         Webhook: {
             secret: string;
             url: string;
@@ -1617,6 +1775,7 @@ export type CheckpointTriggerRequest = components['schemas']['CheckpointTriggerR
 export type ChoiceDescription = components['schemas']['ChoiceDescription'];
 export type ClientHeartbeat = components['schemas']['ClientHeartbeat'];
 export type ClusterConfig = components['schemas']['ClusterConfig'];
+export type ClusterFailures = components['schemas']['ClusterFailures'];
 export type ClusterJobs = components['schemas']['ClusterJobs'];
 export type ClusterOverview = components['schemas']['ClusterOverview'];
 export type ClusterUsage = components['schemas']['ClusterUsage'];
@@ -1624,13 +1783,23 @@ export type CollectedResults = components['schemas']['CollectedResults'];
 export type ConfigEntry = components['schemas']['ConfigEntry'];
 export type ConnectorDescription = components['schemas']['ConnectorDescription'];
 export type CreatorQuery = components['schemas']['CreatorQuery'];
+export type DailyUsage = components['schemas']['DailyUsage'];
 export type DataSets = components['schemas']['DataSets'];
 export type DataWarning = components['schemas']['DataWarning'];
+export type DayUsage = components['schemas']['DayUsage'];
 export type DeclarationPlan = components['schemas']['DeclarationPlan'];
 export type DeclarationRequest = components['schemas']['DeclarationRequest'];
 export type DeclaredJob = components['schemas']['DeclaredJob'];
 export type DeclaredJobs = components['schemas']['DeclaredJobs'];
 export type DeclaredVersion = components['schemas']['DeclaredVersion'];
+export type DeploymentChange = components['schemas']['DeploymentChange'];
+export type DeploymentInfo = components['schemas']['DeploymentInfo'];
+export type DeploymentList = components['schemas']['DeploymentList'];
+export type DeploymentLog = components['schemas']['DeploymentLog'];
+export type DeploymentName = components['schemas']['DeploymentName'];
+export type DeploymentStatus = components['schemas']['DeploymentStatus'];
+export type DeploymentVersion = components['schemas']['DeploymentVersion'];
+export type DeploymentVersions = components['schemas']['DeploymentVersions'];
 export type DisposalOutcome = components['schemas']['DisposalOutcome'];
 export type DisposalRequest = components['schemas']['DisposalRequest'];
 export type DurationSpread = components['schemas']['DurationSpread'];
@@ -1663,6 +1832,7 @@ export type JobAccumulators = components['schemas']['JobAccumulators'];
 export type JobConfig = components['schemas']['JobConfig'];
 export type JobDetails = components['schemas']['JobDetails'];
 export type JobExceptions = components['schemas']['JobExceptions'];
+export type JobFailure = components['schemas']['JobFailure'];
 export type JobIdWithStatus = components['schemas']['JobIdWithStatus'];
 export type JobList = components['schemas']['JobList'];
 export type JobLog = components['schemas']['JobLog'];
@@ -1693,6 +1863,7 @@ export type MetricsQuery = components['schemas']['MetricsQuery'];
 export type MirroredState = components['schemas']['MirroredState'];
 export type MirroredTable = components['schemas']['MirroredTable'];
 export type MonthUsage = components['schemas']['MonthUsage'];
+export type NameUsage = components['schemas']['NameUsage'];
 export type NewAddresses = components['schemas']['NewAddresses'];
 export type NewMember = components['schemas']['NewMember'];
 export type NewTenant = components['schemas']['NewTenant'];
@@ -1705,6 +1876,9 @@ export type OperationStatus_for_SavepointOutcome = components['schemas']['Operat
 export type OperationStatus_for_UpgradeOutcome = components['schemas']['OperationStatus_for_UpgradeOutcome'];
 export type OperatorKind = components['schemas']['OperatorKind'];
 export type OptionDescription = components['schemas']['OptionDescription'];
+export type OutputDifference = components['schemas']['OutputDifference'];
+export type OwnerQuery = components['schemas']['OwnerQuery'];
+export type PageQuery = components['schemas']['PageQuery'];
 export type ParallelismRange = components['schemas']['ParallelismRange'];
 export type PeekedRecord = components['schemas']['PeekedRecord'];
 export type PeekedRecords = components['schemas']['PeekedRecords'];
@@ -1715,6 +1889,7 @@ export type PlanNode = components['schemas']['PlanNode'];
 export type PlanOperator = components['schemas']['PlanOperator'];
 export type PlanRequest = components['schemas']['PlanRequest'];
 export type PlanResponse = components['schemas']['PlanResponse'];
+export type PreviewVerdict = components['schemas']['PreviewVerdict'];
 export type ProfileList = components['schemas']['ProfileList'];
 export type ProviderCode = components['schemas']['ProviderCode'];
 export type ProviderInfo = components['schemas']['ProviderInfo'];
@@ -1741,6 +1916,7 @@ export type Resource = components['schemas']['Resource'];
 export type RestoredCheckpoint = components['schemas']['RestoredCheckpoint'];
 export type ResultsQuery = components['schemas']['ResultsQuery'];
 export type RevokeQuery = components['schemas']['RevokeQuery'];
+export type RollbackRequest = components['schemas']['RollbackRequest'];
 export type RunQuery = components['schemas']['RunQuery'];
 export type RunRequest = components['schemas']['RunRequest'];
 export type RunResponse = components['schemas']['RunResponse'];
@@ -1755,6 +1931,8 @@ export type SecretInfo = components['schemas']['SecretInfo'];
 export type SecretList = components['schemas']['SecretList'];
 export type SessionInfo = components['schemas']['SessionInfo'];
 export type SignIn = components['schemas']['SignIn'];
+export type SinkOutput = components['schemas']['SinkOutput'];
+export type SourceSample = components['schemas']['SourceSample'];
 export type Spread = components['schemas']['Spread'];
 export type SqlChanges = components['schemas']['SqlChanges'];
 export type SqlColumn = components['schemas']['SqlColumn'];
@@ -1793,12 +1971,14 @@ export type TaskManagerFigures = components['schemas']['TaskManagerFigures'];
 export type TaskManagerInfo = components['schemas']['TaskManagerInfo'];
 export type TaskManagerList = components['schemas']['TaskManagerList'];
 export type TenantChange = components['schemas']['TenantChange'];
+export type TenantChanged = components['schemas']['TenantChanged'];
 export type TenantGrants = components['schemas']['TenantGrants'];
 export type TenantInfo = components['schemas']['TenantInfo'];
 export type TenantJob = components['schemas']['TenantJob'];
 export type TenantList = components['schemas']['TenantList'];
 export type TenantRemoval = components['schemas']['TenantRemoval'];
 export type TenantUsage = components['schemas']['TenantUsage'];
+export type TestResult = components['schemas']['TestResult'];
 export type ThreadDump = components['schemas']['ThreadDump'];
 export type ThreadInfo = components['schemas']['ThreadInfo'];
 export type TokenCreated = components['schemas']['TokenCreated'];
@@ -1811,6 +1991,8 @@ export type UpgradeRequest = components['schemas']['UpgradeRequest'];
 export type UploadQuery = components['schemas']['UploadQuery'];
 export type UsedAmounts = components['schemas']['UsedAmounts'];
 export type UserAccumulator = components['schemas']['UserAccumulator'];
+export type VersionOutcome = components['schemas']['VersionOutcome'];
+export type VersionPreview = components['schemas']['VersionPreview'];
 export type VertexAccumulators = components['schemas']['VertexAccumulators'];
 export type VertexBackpressure = components['schemas']['VertexBackpressure'];
 export type VertexCheckpoint = components['schemas']['VertexCheckpoint'];
@@ -1822,6 +2004,7 @@ export type VertexSubtaskTimes = components['schemas']['VertexSubtaskTimes'];
 export type VertexSummary = components['schemas']['VertexSummary'];
 export type VertexTaskManager = components['schemas']['VertexTaskManager'];
 export type VertexTaskManagers = components['schemas']['VertexTaskManagers'];
+export type WaitQuery = components['schemas']['WaitQuery'];
 export type Webhook = components['schemas']['Webhook'];
 export type $defs = Record<string, never>;
 export type operations = Record<string, never>;
