@@ -104,6 +104,12 @@ fn a_preview_compares_programs_on_recent_records() -> Result<()> {
     assert_eq!(changed.differences[0].removed, ["bad"]);
     assert_eq!(changed.differences[0].added, ["BAD"]);
     assert_eq!(shell.run("curl -sf $URL/streams/out")?, "1\nbad\n");
+
+    // A rollback from a misspelt stream would read the right one from its beginning.
+    let misspelt = probe("-- copy").replace("stream:in", "stream:inn");
+    assert_eq!(preview(&shell, &misspelt)?.verdict, PreviewVerdict::Unchecked);
+    shell.fails(&format!("{CURL} {misspelt} >&2"), "no longer reads the stream")?;
+    assert!(shell.run(&format!("{CURL} {misspelt} -F allow-non-restored-state=true"))?.contains("a second time"));
     Ok(())
 }
 

@@ -5,6 +5,7 @@ pub(crate) mod autoscaling;
 pub(crate) mod change_markers;
 pub(crate) mod changes;
 pub(crate) mod declaration_store;
+pub(crate) mod dropped_inputs;
 pub(crate) mod failed_record_options;
 pub(crate) mod failed_record_store;
 pub(crate) mod interface;

@@ -27,6 +27,7 @@ use crate::dispatcher::Dispatcher;
 use crate::dispatcher::jobs::RunRequest;
 use crate::dispatcher::previewing::LoadedCode;
 use crate::error::{DispatcherError, blocking};
+use crate::job::dropped_inputs::dropped_inputs;
 use crate::planning::binding::Binding;
 use crate::planning::uploads::BundleUpload;
 use crate::scoped::Scoped;
@@ -98,8 +99,12 @@ impl TenantPreviews {
         let new_records =
             records::readdress(&old_records, &old_sources, &endpoints::sources(&new.code.graph), &mut notes);
 
+        let dropped = dropped_inputs(&old.code.graph, &new.code.graph);
+        notes.extend(dropped.iter().map(|why| format!("In the new version, {why}.")));
+
         let old = run(tester.clone(), old, old_records, RUNNING_FAILED_RECORDS_MAX).await?;
-        let new = run(tester, new, new_records, old.failed.len() + FAILED_RECORDS_MAX).await?;
+        let mut new = run(tester, new, new_records, old.failed.len() + FAILED_RECORDS_MAX).await?;
+        new.is_partial |= !dropped.is_empty();
         blocking(move || Ok(comparing::compare(old, new, sample, notes))).await
     }
 

@@ -19,6 +19,7 @@ use crate::dispatcher::dry_run;
 use crate::dispatcher::jobs::{JobInfo, RunRequest};
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
+use crate::job::dropped_inputs::dropped_inputs;
 use crate::job::operations::Kind;
 use crate::job::run_settings::{RunSettings, with_overrides};
 use crate::job_master::inbox::PendingUpgrade;
@@ -144,6 +145,7 @@ impl TenantDispatcher {
         };
         let old: JobGraph = postcard::from_bytes(&record.submission.job_graph)
             .map_err(|error| DispatcherError::Internal(format!("the stored graph cannot be read: {error}")))?;
+        unverified.extend(dropped_inputs(&old, &plan.job_graph));
         let restart_because = match old.with_code_of(&plan.job_graph, false) {
             Err(what) => Some(what),
             Ok(_) => self.other_splits(record, &old, &plan, &recorded).await?,

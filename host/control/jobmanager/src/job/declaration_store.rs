@@ -89,6 +89,10 @@ impl DeclaredName {
         Self { owner: TABLES.to_owned(), name: table.to_owned() }
     }
 
+    pub(crate) fn is_deployment(&self) -> bool {
+        self.owner == DEPLOYMENTS
+    }
+
     pub(crate) fn is_upgrade(&self) -> bool {
         self.owner == UPGRADES
     }

@@ -30,7 +30,7 @@ pub(super) struct Tested {
     pub failed: BTreeSet<usize>,
     /// Whether it has processed the other records to their end.
     pub is_finished: bool,
-    /// Whether the code got no records, or some of them ended at a lookup.
+    /// Whether the code got no records or those of another input, or some of them ended at a lookup.
     pub is_partial: bool,
     /// Everything but the output.
     pub result: TestResult,

@@ -12,6 +12,7 @@ use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::jobs::RunRequest;
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
+use crate::job::dropped_inputs::dropped_inputs;
 use crate::job::job_spec::repeats_output;
 use crate::job::run_settings::{DECLARATION, RECOVERY_PATH, RunSettings};
 
@@ -45,6 +46,15 @@ impl TenantDispatcher {
             if let Some(run) = declaration.current.as_ref().filter(|_| plan.action == Action::Resume) {
                 self.check_repeats_nothing(run, &graph)?;
             }
+            // `apply` has always accepted other inputs, and only warns of them.
+            let keeps_state = plan.action != Action::Reset && (replaces.is_some() || state.is_some());
+            if let Some(run) = &declaration.current
+                && keeps_state
+                && name.is_deployment()
+                && !to.allow_non_restored_state
+            {
+                Box::pin(self.check_keeps_inputs(name, run, &graph)).await?;
+            }
             if let Some(state) = &state {
                 fit_graph(&graph, state, to.allow_non_restored_state)?;
             }
@@ -61,6 +71,34 @@ impl TenantDispatcher {
         let plan = self.plan(bundle, request).await?;
         self.environment_of(&plan, &request.env).await?;
         Ok(plan.job_graph)
+    }
+
+    /// Refuses to drop a source's position in one of its inputs, which a misspelt name would do.
+    async fn check_keeps_inputs(
+        &self,
+        name: &DeclaredName,
+        run: &Run,
+        graph: &JobGraph,
+    ) -> Result<(), DispatcherError> {
+        let dropped = match self.job(run.job) {
+            Ok(job) => {
+                let old: JobGraph = postcard::from_bytes(&job.record.submission.job_graph)
+                    .map_err(|error| DispatcherError::Internal(format!("the stored graph cannot be read: {error}")))?;
+                dropped_inputs(&old, graph)
+            }
+            // The job of a paused name may have left the history.
+            Err(_) => match self.plan(&run.version.bundle, &self.request_of(name, &run.version, None)?).await {
+                Ok(old) => dropped_inputs(&old.job_graph, graph),
+                Err(error) if error.is_retryable() => return Err(error),
+                // There is no rollback to a version that cannot be planned.
+                Err(_) => Vec::new(),
+            },
+        };
+
+        let Some(why) = dropped.first() else { return Ok(()) };
+        Err(DispatcherError::Conflict(format!(
+            "{why}: check the name. To drop the position in that input, set allow-non-restored-state"
+        )))
     }
 
     /// Refuses to resume a job that has failed after it wrote output which no checkpoint covers.
