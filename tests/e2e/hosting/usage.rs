@@ -28,7 +28,13 @@ const STORED: [&str; 3] = ["file-gib-hours", "savepoint-gib-hours", "stream-gib-
 #[tokio::test]
 async fn the_operator_can_bill_for_what_tenants_use() -> Result<()> {
     let hosted = Hosted::start(&[])?;
-    side_by_side!(&hosted, every_meter_moves, records_are_billed_once, names_stay_text_in_a_spreadsheet)
+    side_by_side!(
+        &hosted,
+        every_meter_moves,
+        records_are_billed_once,
+        a_purge_loses_no_usage,
+        names_stay_text_in_a_spreadsheet
+    )
 }
 
 async fn every_meter_moves(hosted: &Hosted) -> Result<()> {
@@ -80,6 +86,19 @@ async fn records_are_billed_once(hosted: &Hosted) -> Result<()> {
     });
     let used = used.await?;
     ensure!(used.records == 10_000 && (1_000_000..1_300_000).contains(&used.bytes), "{used:?}");
+    Ok(())
+}
+
+async fn a_purge_loses_no_usage(hosted: &Hosted) -> Result<()> {
+    let user = hosted.tenant("leaving").await?;
+    let job = user.start(Pipe::new(("stream", "name = \"in\""), ("print", "")), Run::default()).await?;
+    user.append("in", "one\ntwo\nthe-last").await?;
+    let has_read_all = async || Ok(user.client.log(&job, None, None).await?.log.contains("the-last").then_some(()));
+    wait::until("the records", has_read_all).await?;
+
+    hosted.admin.delete("/tenants/leaving?purge=true").await?.ok()?;
+    let usage = hosted.admin.client.usage("leaving").await?;
+    ensure!(usage.months.iter().map(|month| month.used.records).sum::<u64>() == 3, "{usage:?}");
     Ok(())
 }
 

@@ -351,7 +351,11 @@ impl TaskManager {
 
     fn task_ended(&mut self, ended: EndedTask) {
         let EndedTask { end, allocation, stats, accumulators, used } = ended;
+
+        // The leader needs a job's usage before its end, since its tenant may be removed right after that.
+        self.charge_slots();
         self.usage.add(end.attempt.job, used);
+        self.outbox.extend(self.usage.report_job(end.attempt.job));
 
         // Once its tasks have ended, this TaskManager may be stopped before its next regular heartbeat.
         let logs = self.gauges.logs.recent().take_unsent_of(end.attempt.job, Instant::now().into_std());

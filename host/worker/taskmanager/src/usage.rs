@@ -39,6 +39,12 @@ impl UsageMeter {
         self.reported_at.elapsed() >= REPORT_INTERVAL
     }
 
+    /// Returns a report of one job ahead of time, if it has used anything.
+    pub(crate) fn report_job(&mut self, job: JobId) -> Option<ToJobManager> {
+        let used = self.used.remove(&job).filter(|used| *used != Usage::default())?;
+        Some(ToJobManager::Used(vec![(job, used)]))
+    }
+
     /// Returns the next report, if anything was used.
     pub(crate) fn report(&mut self) -> Option<ToJobManager> {
         self.reported_at = Instant::now();

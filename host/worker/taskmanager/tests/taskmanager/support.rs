@@ -110,12 +110,12 @@ impl Cluster {
         tokio::time::timeout(TEST_TIMEOUT, self.messages.recv()).await.expect("a message in time").expect("a message")
     }
 
-    /// Returns the next message that is neither a registration nor a heartbeat.
+    /// Returns the next message that is not a registration, a heartbeat or a usage report.
     pub async fn next(&mut self) -> ToJobManager {
         let next = async {
             loop {
                 match self.next_of_any_kind().await {
-                    ToJobManager::Register(_) | ToJobManager::Heartbeat(_) => {}
+                    ToJobManager::Register(_) | ToJobManager::Heartbeat(_) | ToJobManager::Used(_) => {}
                     message => return message,
                 }
             }
@@ -206,7 +206,6 @@ impl Cluster {
                     outcome.rows.extend(collected.rows);
                     self.send(ToTaskManager::CollectAcknowledged { epoch: EPOCH, attempt, node, received }).await;
                 }
-                ToJobManager::Used(_) => {}
                 other => panic!("unexpected: {other:?}"),
             }
         }
