@@ -1,6 +1,6 @@
 //! Lost disks, as the cores see them. The metadata store is one `MetadataState` here: Raft is not simulated.
 
-use millrace_metadata_core::{CatchUp, Command};
+use millrace_metadata_core::{CatchUp, Command, MetadataState};
 use millrace_types::LeaderEpoch;
 
 use super::releases::through_codec;
@@ -34,7 +34,7 @@ impl World {
     /// Ends the leader. The next one had lost its disk, and has only the state that another member has sent it.
     pub(crate) fn wipe_job_manager(&mut self) {
         self.crash_job_manager(true);
-        self.metadata = through_codec(self.leaders_release(), &self.metadata);
+        self.metadata = through_codec(self.leaders_release(), &self.metadata, MetadataState::migrated);
         self.reach(Milestone::MetadataCopied);
     }
 
@@ -49,7 +49,7 @@ impl World {
         record.attempts = vec![record.highest_attempt; self.job.graph.vertices.len()];
         record.highest_checkpoint += SKIPPED_CHECKPOINTS;
         let epoch = LeaderEpoch(self.metadata.epoch().0 + SKIPPED_EPOCHS);
-        self.metadata = through_codec(self.leaders_release(), &backup);
+        self.metadata = through_codec(self.leaders_release(), &backup, MetadataState::migrated);
         for step in [CatchUp::Job { tenant: tenant(), record }, CatchUp::Epoch(epoch)] {
             let applied = self.metadata.apply(Command::CatchUp(step));
             assert!(applied.is_ok(), "the restored metadata does not catch up: {applied:?}");

@@ -85,17 +85,17 @@ impl World {
     where
         T: Serialize + DeserializeOwned + PartialEq + Debug,
     {
-        if self.scenario.plan.mixes_releases() { through_codec(writer, &value) } else { value }
+        if self.scenario.plan.mixes_releases() { through_codec(writer, &value, |read| read) } else { value }
     }
 }
 
-/// Encodes a value as a process of this release does, and decodes it.
-pub(crate) fn through_codec<T>(writer: VersionRange, value: &T) -> T
+/// Encodes a value as a process of this release does, and decodes it. `complete` rebuilds what is not encoded.
+pub(crate) fn through_codec<T>(writer: VersionRange, value: &T, complete: fn(T) -> T) -> T
 where
     T: Serialize + DeserializeOwned + PartialEq + Debug,
 {
     let bytes = if writer == OLD { named::encode(value) } else { named::encode(&NextRelease(value)) };
-    let read = bytes.and_then(|bytes| named::decode(&bytes));
+    let read = bytes.and_then(|bytes| named::decode(&bytes)).map(complete);
     let read = read.unwrap_or_else(|error| panic!("{error}, when {writer} wrote {value:?}"));
     assert_eq!(read, *value, "{writer} wrote something else than was read");
     read
