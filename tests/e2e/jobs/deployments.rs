@@ -196,6 +196,8 @@ async fn a_paused_job_stays_paused_after_a_suspension_and_a_full_tenant_can_stil
         deploy(&user, name, pipe("pipe.mrb")?).await?;
     }
     post(&user, "paused/pause").await?;
+    let only_state = user.savepoints().await?.remove(0).id;
+    user.delete(&format!("/savepoints/{only_state}")).await?.refused(409, "only state")?;
     assert_eq!(user.client.declared_jobs("team").await?.jobs.len(), 1);
 
     hosted.admin.json(Method::PATCH, "/tenants/acme", json!({ "suspended": true })).await?.ok()?;
@@ -213,6 +215,24 @@ async fn a_paused_job_stays_paused_after_a_suspension_and_a_full_tenant_can_stil
         user.delete(&format!("/deployments/{name}")).await?.ok()?;
     }
     assert_eq!(user.get("/deployments").await?.ok()?["deployments"], json!([]));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_name_that_waits_for_slots_says_so_and_can_be_removed() -> Result<()> {
+    let hosted = Hosted::start(&[])?;
+    let user = hosted.limited("acme", json!({ "jobs": 2, "slots": 1 })).await?;
+    deploy(&user, "first", pipe("pipe.mrb")?).await?;
+    deploy(&user, "second?wait=false", pipe("pipe.mrb")?).await?;
+    wait::until("the reason", async || {
+        let second = user.get("/deployments/second").await?.ok()?;
+        Ok(second["failure"].to_string().contains("quota").then_some(()))
+    })
+    .await?;
+
+    send(&user, "third", pipe("pipe.mrb")?).await?.refused(429, "stop another job")?;
+    user.delete("/deployments/second").await?.ok()?;
+    assert_eq!(user.unfinished().await?.len(), 1);
     Ok(())
 }
 

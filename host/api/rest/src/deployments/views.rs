@@ -1,10 +1,13 @@
 //! Describes named jobs and their versions to clients.
 
-use millrace_job_core::declared::{Declaration, End, Entry, History, Verdict};
+use millrace_job_core::declared::{Declaration, End, Entry, History, Stage, Verdict};
 use millrace_job_core::replacing::Jobs;
-use millrace_jobmanager::{DeclaredName, TenantDispatcher, visible_arguments};
+use millrace_jobmanager::{DeclaredName, TenantDispatcher, now, visible_arguments};
 use millrace_rest_api::{DeploymentInfo, DeploymentStatus, DeploymentVersion, VersionOutcome};
-use millrace_types::{JobStatus, Role};
+use millrace_types::{JobId, JobStatus, Role};
+
+/// A job that has run this long since a failure counts as recovered, even without a checkpoint.
+const RECOVERED_AFTER_MS: u64 = 60_000;
 
 pub(super) fn deployment(tenant: &TenantDispatcher, name: &DeclaredName, declaration: &Declaration) -> DeploymentInfo {
     let run = declaration.current.as_ref();
@@ -15,9 +18,17 @@ pub(super) fn deployment(tenant: &TenantDispatcher, name: &DeclaredName, declara
         Some(End::Unknown) => None,
     });
 
-    let status = status_of(declaration, job_status);
-    let is_in_trouble = matches!(status, DeploymentStatus::Restarting | DeploymentStatus::Failed);
-    let failure = if is_in_trouble { run.and_then(|run| Jobs::job(tenant, run.job)?.trouble) } else { None };
+    let mut status = status_of(declaration, job_status);
+    if status == DeploymentStatus::Running && run.is_some_and(|run| has_just_failed(tenant, run.job)) {
+        status = DeploymentStatus::Restarting;
+    }
+
+    let troubled = match declaration.change.as_ref().map(|change| &change.stage) {
+        Some(Stage::Trying(trial)) if run.is_none_or(|run| run.job != trial.job) => Some(trial),
+        _ if matches!(status, DeploymentStatus::Restarting | DeploymentStatus::Failed) => run,
+        _ => None,
+    };
+    let failure = troubled.and_then(|run| Jobs::job(tenant, run.job)?.trouble);
 
     DeploymentInfo {
         name: name.name.clone(),
@@ -35,6 +46,15 @@ pub(super) fn deployment(tenant: &TenantDispatcher, name: &DeclaredName, declara
     }
 }
 
+/// A job that fails on some record runs for a moment after each restart, but completes no checkpoint.
+fn has_just_failed(tenant: &TenantDispatcher, job: JobId) -> bool {
+    let Ok(job) = tenant.job(job) else { return false };
+    let Some(failure) = job.view.exceptions.entries.first() else { return false };
+
+    let has_checkpointed = job.record.checkpoints.last().is_some_and(|newest| newest.completed_at >= failure.at);
+    !has_checkpointed && now().since_ms(failure.at) < RECOVERED_AFTER_MS
+}
+
 fn status_of(declaration: &Declaration, job_status: Option<JobStatus>) -> DeploymentStatus {
     if declaration.change.is_some() {
         return DeploymentStatus::Changing;
@@ -43,6 +63,7 @@ fn status_of(declaration: &Declaration, job_status: Option<JobStatus>) -> Deploy
     let Some(run) = &declaration.current else { return DeploymentStatus::Failed };
     match &run.end {
         None if job_status == Some(JobStatus::Running) => DeploymentStatus::Running,
+        None if job_status == Some(JobStatus::Finished) => DeploymentStatus::Finished,
         None => DeploymentStatus::Restarting,
         Some(End::Completed) => DeploymentStatus::Finished,
         Some(End::Interrupted { .. }) if declaration.history.is_paused => DeploymentStatus::Paused,

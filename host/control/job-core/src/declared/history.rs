@@ -37,6 +37,9 @@ pub struct History {
     pub is_paused: bool,
     /// Whether the artifacts of expired entries are deleted.
     pub cleans_up: bool,
+    /// Whether the change that is under way turns the cleanup on if it succeeds.
+    #[serde(default)]
+    is_cleanup_pending: bool,
     /// The artifacts of expired entries, until nothing needs them and they are deleted.
     pub leftovers: Vec<Artifact>,
 }
@@ -127,6 +130,12 @@ impl History {
         }
     }
 
+    /// Notes what a new change says about the cleanup. One that fails must not cause anything to be deleted.
+    pub fn request_cleanup(&mut self, is_wanted: bool) {
+        self.cleans_up &= is_wanted;
+        self.is_cleanup_pending = is_wanted;
+    }
+
     /// Adds the version of the current run, if no change has recorded it.
     pub fn adopt(&mut self, job: JobId, version: &Version, now: Timestamp) {
         let known = self.current.and_then(|number| self.entry(number));
@@ -173,6 +182,10 @@ impl History {
     }
 
     pub(super) fn conclude(&mut self, verdict: Verdict, error: Option<&str>, unverified: &[String]) {
+        if std::mem::take(&mut self.is_cleanup_pending) && verdict == Verdict::Succeeded {
+            self.cleans_up = true;
+        }
+
         if let Some(entry) = self.pending_mut() {
             entry.verdict = verdict;
             entry.error = error.map(|error| shortened(error, ERROR_BYTES_MAX));

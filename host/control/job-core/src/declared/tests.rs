@@ -138,6 +138,19 @@ fn large_versions_expire_early_and_leave_their_uploads_for_the_cleanup() {
 }
 
 #[test]
+fn only_a_version_that_succeeds_turns_the_cleanup_on() {
+    let mut declaration = Declaration::default();
+    declaration.history.request_cleanup(true);
+    deploy(&mut declaration, version(1, 1), Some("unfit"));
+    deploy(&mut declaration, version(2, 2), None);
+    assert!(!declaration.history.cleans_up);
+
+    declaration.history.request_cleanup(true);
+    deploy(&mut declaration, version(3, 3), None);
+    assert!(declaration.history.cleans_up);
+}
+
+#[test]
 fn a_declaration_of_release_0_5_is_rewritten_unchanged_and_becomes_version_1() {
     let stored = serde_json::json!({
         "current": {

@@ -182,7 +182,9 @@ impl TenantDispatcher {
         let [id, spare] = [rand::random(), rand::random()].map(JobId::from_bytes);
         let was_running = declaration.running().is_some();
         let change = Change { id, spare, to, was_running, removes, stage: Stage::Accepted };
-        declaration.history.cleans_up = request.cleans_up.unwrap_or(declaration.history.cleans_up);
+        if let Some(is_wanted) = request.cleans_up {
+            declaration.history.request_cleanup(is_wanted);
+        }
         declaration.begin(change, self.has_history(name).then_some(origin));
 
         self.start_change(name, revision, &declaration, None).await?;

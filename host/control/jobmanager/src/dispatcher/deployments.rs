@@ -10,9 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use millrace_job_core::declared::{Artifact, Declaration, Goal};
-use millrace_types::{BundleId, ProtocolVersion};
-use tokio::time::timeout;
+use millrace_job_core::declared::{Artifact, Declaration, Goal, Stage};
+use millrace_types::{BundleId, JobId, JobStatus, ProtocolVersion};
+use tokio::sync::broadcast::Receiver;
+use tokio::time::{Instant, timeout_at};
 
 use self::settings::VersionSettings;
 use crate::dispatcher::TenantDispatcher;
@@ -32,19 +33,21 @@ impl AcceptedChange {
     /// Waits until the change has ended, and updates the declaration. After a time limit, leaves it as it was accepted.
     pub async fn wait(&mut self) {
         let Some(id) = self.id else { return };
-        let ended = async {
-            while let Ok(declaration) = self.ends.recv().await {
-                if declaration.concluded.as_ref().is_some_and(|(change, _)| *change == id) {
-                    return Some(declaration);
-                }
-            }
-            None
-        };
-
-        if let Ok(Some(declaration)) = timeout(WAIT_MAX, ended).await {
+        if let Some(declaration) = end_of(id, &mut self.ends).await {
             self.declaration = Arc::unwrap_or_clone(declaration);
         }
     }
+}
+
+/// Returns the declaration with which a change has ended; `None` if that takes too long.
+async fn end_of(change: JobId, ends: &mut Receiver<Arc<Declaration>>) -> Option<Arc<Declaration>> {
+    let deadline = Instant::now() + WAIT_MAX;
+    while let Ok(Ok(declaration)) = timeout_at(deadline, ends.recv()).await {
+        if declaration.concluded.as_ref().is_some_and(|(ended, _)| *ended == change) {
+            return Some(declaration);
+        }
+    }
+    None
 }
 
 impl TenantDispatcher {
@@ -120,7 +123,19 @@ impl TenantDispatcher {
         by: &Principal,
     ) -> Result<AcceptedChange, DispatcherError> {
         self.check_deployments_supported()?;
-        self.deployment(name).await?;
+        let mut ends = self.services.changes.subscribe();
+        let declaration = self.deployment(name).await?;
+
+        // A version that waits for slots or for a restart would keep the job from being stopped until its timeout.
+        if matches!(goal, Goal::Pause | Goal::Remove)
+            && let Some(change) = &declaration.change
+            && let Stage::Trying(trial) = &change.stage
+            && self.job(trial.job).is_ok_and(|job| job.view.status != JobStatus::Running)
+        {
+            self.abandon(trial.job).await?;
+            end_of(change.id, &mut ends).await;
+        }
+
         self.request_change(name, &ChangeRequest { by: self.author(by), ..ChangeRequest::new(goal) }).await
     }
 

@@ -78,7 +78,7 @@ impl TenantDispatcher {
         self.services.operations.begin(key.clone(), Kind::Disposal)?;
         let dispatcher = self.clone();
         tokio::spawn(async move {
-            let deleted = dispatcher.delete_savepoint(&path).await;
+            let deleted = dispatcher.delete_savepoint_on_request(&path).await;
             dispatcher.services.operations.end(&key, |_| match deleted {
                 Ok(()) => Outcome::Disposed,
                 Err(error) => Outcome::Failed(Box::new(Failure::new(FailureKind::Checkpoint, error.to_string()))),
@@ -90,6 +90,12 @@ impl TenantDispatcher {
     /// Returns the outcome of a disposal; `None` while it is under way.
     pub fn disposal_outcome(&self, trigger: TriggerId) -> Result<Option<Outcome>, DispatcherError> {
         self.outcome(None, trigger, Kind::Disposal)
+    }
+
+    /// Also refuses the only state of a deployment that is not running.
+    pub(super) async fn delete_savepoint_on_request(&self, path: &str) -> Result<(), DispatcherError> {
+        Box::pin(self.check_no_deployment_needs(path)).await?;
+        self.delete_savepoint(path).await
     }
 
     pub(crate) async fn delete_savepoint(&self, path: &str) -> Result<(), DispatcherError> {

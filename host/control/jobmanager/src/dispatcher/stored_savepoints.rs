@@ -65,7 +65,7 @@ impl TenantDispatcher {
                 self.services.records.touch_storage(&self.tenant);
                 Ok(())
             }
-            _ => self.delete_savepoint(&location.to_string()).await,
+            _ => self.delete_savepoint_on_request(&location.to_string()).await,
         }
     }
 

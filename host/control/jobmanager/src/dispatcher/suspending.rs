@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use crate::dispatcher::savepoints::SavepointRequest;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
+use crate::job::declaration_store::DeclaredName;
 use crate::tenancy::visits::Visits;
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -54,7 +55,16 @@ impl Dispatcher {
                 let (tenant, job) = (self.as_tenant(tenant.clone()), record.submission.id);
                 let attempts =
                     attempts.entry(job).or_insert(Attempts { left: ATTEMPTS_MAX, newest: None, at: Instant::now() });
-                tenant.try_to_stop(job, tenant.job_of(record).view.status, attempts).await;
+
+                let view = tenant.job_of(record).view;
+                let lacks_slots = view.waiting.as_ref().is_some_and(|it| it.slots_have < it.slots_needed);
+                let is_named = DeclaredName::of_job(&record.submission).is_some_and(|name| name.is_named_job());
+                if is_named && lacks_slots && view.status == JobStatus::Created && record.checkpoints.is_empty() {
+                    // It would start in the slot of a job that stops, and compete with that job after the suspension.
+                    tenant.ask_to_abandon(job, "the tenant was suspended while the job waited for slots").await;
+                } else {
+                    tenant.try_to_stop(job, view.status, attempts).await;
+                }
             }
         }
     }

@@ -184,7 +184,12 @@ impl TenantQuotas {
     pub(crate) fn check_free_place(&self, job: Option<JobId>) -> Result<(), DispatcherError> {
         let is_repeated = job.is_some_and(|job| self.service.records.state().job(&self.tenant, job).is_some());
         let is_contested = !is_repeated && !self.service.registry.places(&self.tenant).is_empty();
-        match self.quota(Quota::Jobs).filter(|limit| is_contested && self.places_taken() >= *limit) {
+        if is_contested { self.check_room_for_job() } else { Ok(()) }
+    }
+
+    /// Fails if one more job would exceed the quota.
+    pub(crate) fn check_room_for_job(&self) -> Result<(), DispatcherError> {
+        match self.quota(Quota::Jobs).filter(|limit| self.places_taken() >= *limit) {
             Some(limit) => Err(DispatcherError::over_quota(Quota::Jobs, limit, "stop another job first")),
             None => Ok(()),
         }

@@ -34,6 +34,9 @@ impl TenantDispatcher {
         self.quotas().check_state_beside(plan.from.as_deref()).await?;
         if replaces.is_some() {
             self.quotas().check_place()?;
+        } else if name.is_deployment() {
+            // `apply` checks all its jobs before it stops those that make room.
+            self.quotas().check_room_for_job()?;
         }
         self.check_savepoint_dir(&request.options).await?;
         let state = match (&plan.from, plan.action) {

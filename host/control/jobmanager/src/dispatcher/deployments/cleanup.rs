@@ -19,6 +19,27 @@ impl TenantDispatcher {
         }
     }
 
+    /// Fails if a deployment would resume from this savepoint or checkpoint.
+    pub(in crate::dispatcher) async fn check_no_deployment_needs(&self, path: &str) -> Result<(), DispatcherError> {
+        let Some(wanted) = self.locate(&Artifact::State(path.to_owned())).await? else { return Ok(()) };
+
+        for name in self.declaration_store().all().await? {
+            if !name.is_deployment() {
+                continue;
+            }
+
+            let (_, declaration) = self.read_declaration(&name).await?;
+            let Some(state) = declaration.current.and_then(|run| run.saved_state().cloned()) else { continue };
+            if self.locate(&Artifact::State(state)).await?.as_ref() == Some(&wanted) {
+                return Err(DispatcherError::Conflict(format!(
+                    "{path} is the only state of the deployment {}: resume or remove the deployment first",
+                    name.name
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the artifacts that are gone now. `newer` takes the place of a stored declaration.
     pub(super) async fn delete_unneeded(
         &self,

@@ -7,6 +7,7 @@ use millrace_job_core::declared::Goal;
 use millrace_types::{JobId, SnapshotKind, Timestamp};
 use tokio::time::{Instant, timeout_at};
 
+use crate::clock;
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::declarations::ChangeRequest;
 use crate::error::DispatcherError;
@@ -14,9 +15,6 @@ use crate::job::declaration_store::DeclaredName;
 
 /// How long a request waits for jobs that are still stopping.
 const STOPPING_WAIT_MAX: Duration = Duration::from_secs(30);
-
-/// A job that ends this long after a suspension may still have been stopped by it, because its savepoint takes time.
-const LATE_STOP_MS_MAX: u64 = 600_000;
 
 impl TenantDispatcher {
     /// Accepts a change for each named job that the latest suspension has stopped, and returns whether it could. Paused
@@ -50,22 +48,27 @@ impl TenantDispatcher {
             return Ok(false);
         }
 
-        if let Some(job) = declaration.running().map(|run| run.job).filter(|job| self.is_stopping(*job)) {
+        // A savepoint that the suspension asked for may complete after it.
+        let mut until = ended;
+        if let Some(job) = declaration.current.as_ref().map(|run| run.job)
+            && self.was_asked_to_stop_by(job, ended)
+        {
             let late = |_| DispatcherError::Unavailable(format!("job {job} is still stopping: try again"));
             timeout_at(deadline, self.wait_until_ended(job)).await.map_err(late)??;
             self.update(name, &mut declaration);
+            until = clock::now();
         }
 
-        if !declaration.was_interrupted_between(began, ended.plus_ms(LATE_STOP_MS_MAX)) {
+        if !declaration.was_interrupted_between(began, until) {
             return Ok(false);
         }
         self.request_change(name, &ChangeRequest::new(Goal::Resume)).await?;
         Ok(true)
     }
 
-    fn is_stopping(&self, job: JobId) -> bool {
+    fn was_asked_to_stop_by(&self, job: JobId, time: Timestamp) -> bool {
         let Ok(info) = self.job(job) else { return false };
-        let mut snapshots = info.view.checkpoints.history.iter();
+        let mut snapshots = info.view.checkpoints.history.iter().filter(|snapshot| snapshot.triggered_at <= time);
         snapshots.any(|snapshot| {
             snapshot.kind == (SnapshotKind::Savepoint { stop: true }) && snapshot.status != CheckpointStatus::Failed
         })

@@ -28,7 +28,11 @@ impl Jobs for TenantDispatcher {
         let JobInfo { record, view } = Self::job(self, job).ok()?;
         let mut tasks = view.vertices.iter().flat_map(|vertex| &vertex.subtasks);
         let required = view.graph.vertices.iter().zip(&record.requirements);
-        let waiting = || view.waiting.as_ref().map(|waiting| format!("it {waiting}"));
+        let waiting = || {
+            let waiting = view.waiting.as_ref()?;
+            let quota = self.quotas().waits_for_quota(&view).map(|quota| format!("; {quota}")).unwrap_or_default();
+            Some(format!("it {waiting}{quota}"))
+        };
         let checkpoint = || Some(view.checkpoints.latest_failed.as_ref()?.failure.as_deref()?.to_owned());
         let interface = Interface::of(&record.submission);
         Some(JobFacts {
