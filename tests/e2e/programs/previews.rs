@@ -76,6 +76,9 @@ fn a_test_names_failed_records_and_checks_batches_and_stores_nothing() -> Result
         assert!(errors.contains("depends on how its input is divided"), "{options}: {errors}");
     }
 
+    shell.write("in", "a\n\nb\n")?;
+    assert_eq!(run("-- copy")?.output[0].records, ["a", "", "b"]);
+
     shell.run("echo pepper | millrace secret set salt")?;
     let isolated = test(&shell, &format!("{} -F input=x -F env=A=b -F 'env=S=${{secret:salt}}'", probe("-- system")))?;
     let variables = &isolated.output[0].records[0];
@@ -98,6 +101,8 @@ fn a_preview_compares_programs_on_recent_records() -> Result<()> {
     post(&shell, "1\nbad", "bad")?;
     assert_eq!(preview(&shell, &probe("-- copy"))?.verdict, PreviewVerdict::Same);
     assert_eq!(preview(&shell, &probe("-- copy-exit"))?.verdict, PreviewVerdict::Fails);
+
+    assert_eq!(preview(&shell, &probe("-- copy ${secret:a}"))?.verdict, PreviewVerdict::Unchecked);
 
     let changed = preview(&shell, &probe("-- upper"))?;
     assert_eq!(changed.sample[0].records, ["1", "bad"]);

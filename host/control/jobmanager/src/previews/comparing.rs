@@ -27,7 +27,8 @@ pub(super) fn compare(old: Tested, new: Tested, sample: Vec<SourceSample>, mut n
 }
 
 fn verdict(old: &Tested, new: &Tested, has_differences: bool) -> PreviewVerdict {
-    if old.is_finished && (!new.is_finished || !new.failed.is_subset(&old.failed)) {
+    let has_new_error = !new.failed.is_subset(&old.failed) || (new.depends_on_batches && !old.depends_on_batches);
+    if old.is_finished && (!new.is_finished || has_new_error) {
         return PreviewVerdict::Fails;
     }
     if !new.is_finished {
@@ -37,7 +38,8 @@ fn verdict(old: &Tested, new: &Tested, has_differences: bool) -> PreviewVerdict 
         return PreviewVerdict::Different;
     }
 
-    let is_conclusive = old.is_finished && !old.is_partial && !new.is_partial && !new.output.is_empty();
+    let is_representative = |tested: &Tested| tested.is_finished && !tested.is_partial && !tested.depends_on_batches;
+    let is_conclusive = is_representative(old) && is_representative(new) && !new.output.is_empty();
     if is_conclusive { PreviewVerdict::Same } else { PreviewVerdict::Unchecked }
 }
 
@@ -126,6 +128,14 @@ mod tests {
         assert_eq!(verdict(&finished("a", &[1]), &finished("a b", &[]), true), PreviewVerdict::Different);
         assert_eq!(verdict(&finished("a", &[1]), &finished("a", &[2]), false), PreviewVerdict::Fails);
         assert_eq!(verdict(&finished("a", &[]), &Tested::default(), true), PreviewVerdict::Fails);
+    }
+
+    #[test]
+    fn output_that_depends_on_batches_is_never_the_same() {
+        let dependent = Tested { depends_on_batches: true, ..finished("a", &[]) };
+
+        assert_eq!(verdict(&finished("a", &[]), &dependent, false), PreviewVerdict::Fails);
+        assert_eq!(verdict(&dependent, &dependent, false), PreviewVerdict::Unchecked);
     }
 
     #[test]

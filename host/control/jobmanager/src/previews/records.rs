@@ -27,7 +27,7 @@ pub(super) struct Record {
     pub payload: Bytes,
 }
 
-/// Reads a record from each line that is not blank.
+/// Reads a record from each line. As in a stream, a blank line is a record only for a source of text.
 pub(super) fn parse(
     sources: &[Endpoint],
     inputs: &[(Option<String>, Bytes)],
@@ -44,7 +44,12 @@ pub(super) fn parse(
     let mut records = Vec::new();
     for (name, text) in inputs {
         let source = find_source(sources, name.as_deref())?;
-        for line in text.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty()) {
+        for line in text.split_inclusive(|byte| *byte == b'\n') {
+            let line = line.strip_suffix(b"\n").unwrap_or(line);
+            if source.format != Format::Raw && line.trim_ascii().is_empty() {
+                continue;
+            }
+
             let number = records.len() + 1;
             if number > INPUT_RECORDS_MAX {
                 return Err(too_large());

@@ -30,7 +30,8 @@ pub(super) struct Tested {
     pub failed: BTreeSet<usize>,
     /// Whether it has processed the other records to their end.
     pub is_finished: bool,
-    /// Whether the code got no records or those of another input, or some of them ended at a lookup.
+    pub depends_on_batches: bool,
+    /// Whether a job could behave differently, because the test lacked its input, a secret, a grant or a lookup.
     pub is_partial: bool,
     /// Everything but the output.
     pub result: TestResult,
@@ -42,7 +43,8 @@ pub(super) async fn test(
     mut records: Vec<Record>,
     failures_max: usize,
 ) -> Result<Tested, DispatcherError> {
-    let mut tested = Tested { is_partial: records.is_empty(), ..Tested::default() };
+    let is_partial = records.is_empty() || uses_secrets(loaded) || uses_grants(loaded);
+    let mut tested = Tested { is_partial, ..Tested::default() };
     tested.result.notes = notes_on_code(loaded, &records);
 
     let deadline = Instant::now() + DURATION_MAX;
@@ -73,26 +75,35 @@ pub(super) async fn test(
 
     tested.conclude(attempt);
     if tested.is_finished {
+        let earlier_errors = tested.result.errors.len();
         batch_check::check(tester, loaded, &records, &mut tested.result).await?;
+        tested.depends_on_batches = tested.result.errors.len() > earlier_errors;
     }
     Ok(tested)
 }
 
+fn uses_secrets(loaded: &LoadedCode) -> bool {
+    !secret_names(&loaded.code.env).is_empty()
+}
+
+fn uses_grants(loaded: &LoadedCode) -> bool {
+    loaded.code.components.values().any(|component| component.limits.grants != Grants::default())
+}
+
 fn notes_on_code(loaded: &LoadedCode, records: &[Record]) -> Vec<String> {
-    let code = &loaded.code;
     let mut notes = loaded.warnings.clone();
 
-    for (_, id, source) in code.graph.sources() {
+    for (_, id, source) in loaded.code.graph.sources() {
         if !records.iter().any(|record| record.source == id) {
             notes.push(format!("The source \"{}\" had no records.", source.name));
         }
     }
-    if !secret_names(&code.env).is_empty() {
+    if uses_secrets(loaded) {
         notes.push(
             "A test has no secrets: variables that use one were not set, and in arguments they were empty.".to_owned(),
         );
     }
-    if code.components.values().any(|component| component.limits.grants != Grants::default()) {
+    if uses_grants(loaded) {
         notes.push("A test has no grants: the code could not use the network or the host's variables.".to_owned());
     }
     notes
