@@ -58,8 +58,17 @@ fn sleep(processes: &[u32]) -> bool {
         family.extend(parents.iter().filter(|(_, of)| *of == parent).map(|(id, _)| *id));
         next += 1;
     }
+    if family.iter().copied().any(waits_for_shared_compiler) {
+        return false;
+    }
+
     let threads = family.iter().flat_map(|process| numbered(&format!("/proc/{process}/task")));
     threads.filter_map(|(_, folder)| stat(&folder)).all(|(state, _)| !matches!(state, 'R' | 'D'))
+}
+
+/// `tests/support/compile-once` waits in `flock` while another test's cluster compiles the same component.
+fn waits_for_shared_compiler(process: u32) -> bool {
+    fs::read_to_string(format!("/proc/{process}/comm")).is_ok_and(|name| name.trim_end() == "flock")
 }
 
 /// Returns the entries of a folder whose names are numbers.
