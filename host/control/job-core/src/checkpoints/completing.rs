@@ -65,6 +65,16 @@ impl Coordinator {
         });
         let Some(stored) = stored else { return };
         let id = stored.checkpoint.id;
+
+        // A checkpoint cannot subsume an earlier savepoint that stops the job, whose pointer would then come too late.
+        let is_storing_stop = |pending: &Pending| {
+            pending.barrier.kind == (SnapshotKind::Savepoint { stop: true })
+                && matches!(pending.stage, Stage::Storing(_))
+        };
+        if self.pending.range(..id).any(|(_, earlier)| is_storing_stop(earlier)) {
+            return;
+        }
+
         let write = job.next_write();
         let mut retained = self.retained_with(job, id);
         retained.push(id);
