@@ -57,12 +57,17 @@ async fn a_restarted_server_has_the_same_bundles_and_runs_unfinished_jobs_again(
     let unbounded = Run { args: vec!["unbounded"], ..Run::default() };
     let running = cluster.run(&repository::bundle("faulty")?, unbounded).await?;
     cluster.wait_for(&running, |details| details.state == JobStatus::Running).await?;
-    let bundles = cluster.client.bundles().await?.files;
+    let mut bundles = cluster.client.bundles().await?.files;
     let interrupted = cluster.run(&wordcount, run()).await?;
 
     cluster.kill_and_restart()?;
 
-    assert_eq!(cluster.client.bundles().await?.files, bundles);
+    // Whether the interrupted job still uses its bundle depends on timing.
+    let mut restored = cluster.client.bundles().await?.files;
+    for bundle in bundles.iter_mut().chain(&mut restored) {
+        bundle.jobs.clear();
+    }
+    assert_eq!(restored, bundles);
     assert_eq!(cluster.client.status(&finished).await?.status, JobStatus::Finished);
     let again = cluster.wait_for(&running, |details| details.state == JobStatus::Running).await?;
     let vertex = cluster.client.vertex(&running, &again.vertices[0].id).await?;

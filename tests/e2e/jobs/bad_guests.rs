@@ -37,7 +37,7 @@ const OPERATOR_FAULTS: [(&str, &[&str]); 13] = [
 #[tokio::test]
 async fn an_operator_that_misbehaves_fails_its_job_and_nothing_else() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut cluster = Cluster::start(folder.path(), &["--slots", "2", "-D", "taskmanager.sandbox.call-deadline=5 s"])?;
+    let mut cluster = Cluster::start(folder.path(), &["--slots", "2", "-D", "taskmanager.sandbox.call-deadline=2 s"])?;
     let bundle = repository::bundle("faulty")?;
     let other = neighbour_on(&cluster).await?;
     let neighbour = other.run(&bundle, run("passes")).await?;
