@@ -102,7 +102,7 @@ impl Customer {
         Answer::to(self.request(via, Method::POST, "/streams/in").body(format!("{record}\n"))).await?.ok().map(drop)
     }
 
-    /// Waits until the job has written at least so many records, and returns all of them.
+    /// Waits until the job has written at least `count` records, and returns all of them.
     pub async fn output(&self, via: &User, count: usize) -> Result<Vec<String>> {
         let deadline = Instant::now() + PATIENCE;
         loop {

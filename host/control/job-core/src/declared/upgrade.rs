@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct Upgrade {
     /// The id with which its client asks for the outcome.
     pub trigger: TriggerId,
-    /// The upgraded job, and those that this upgrade and its earlier ones may have started. Only one may go on.
+    /// The upgraded job, and those that this upgrade and its earlier ones may have started. Only one may continue.
     pub jobs: BTreeSet<JobId>,
     /// Why the code is not replaced at a barrier; empty if it is.
     pub reason: String,

@@ -70,7 +70,7 @@ pub(super) async fn check(
     Ok(())
 }
 
-/// Returns the same code, but its programs start anew for each record.
+/// Returns the same code, but its programs restart for each record.
 fn with_single_records(loaded: &LoadedCode) -> LoadedCode {
     let mut changed = loaded.clone();
     let graph = Arc::make_mut(&mut changed.code.graph);

@@ -55,7 +55,7 @@ fn version_of(current: &Run, request: &UpgradeRequest, run: RunRequest) -> Versi
 }
 
 impl TenantDispatcher {
-    /// Stores an upgrade, and begins to carry it out. Without a reason, it goes on from the job's last checkpoint.
+    /// Stores an upgrade, and begins to carry it out. Without a reason, it resumes from the job's last checkpoint.
     pub(super) async fn accept_upgrade(
         &self,
         info: &JobInfo,
