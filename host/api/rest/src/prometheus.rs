@@ -13,7 +13,7 @@ use std::fmt::Write as _;
 use aide::axum::ApiRouter;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use millrace_jobmanager::{ClusterStats, JobInfo, TenantAccounting, TenantAlerts, TenantDispatcher};
+use millrace_jobmanager::{ClusterStats, JobInfo, TenantAccounting, TenantAlerts, TenantDispatcher, TenantQuotas};
 use millrace_types::{JobStatus, Quota, Role, TaskManagerId, TenantId};
 
 use crate::answer::Text;
@@ -28,6 +28,9 @@ use millrace_jobmanager::now;
 
 /// Maximum number of series in a response.
 const SERIES_MAX: usize = 200_000;
+
+/// Above this number of tenants, a response omits each tenant's unused meters and quotas.
+const TENANTS_IN_FULL_MAX: usize = 1_000;
 
 /// The version of the text format.
 const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -147,7 +150,8 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
         hosts.insert(found.registration.id, labels);
     }
     let gets_all = principal.role == Role::Admin && !headers.contains_key(TENANT);
-    let tenants = if gets_all { state.services.tenants.all().into_keys().collect() } else { vec![principal.tenant] };
+    let tenants: Vec<TenantId> =
+        if gets_all { state.services.tenants.all().into_keys().collect() } else { vec![principal.tenant] };
     let mut running = Vec::new();
     for tenant in tenants.iter().cloned().map(|tenant| state.services.dispatcher.as_tenant(tenant)) {
         let alerts = TenantAlerts::new(&state.services.alerting, tenant.tenant());
@@ -157,9 +161,18 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
         }
     }
     // Thousands of idle tenants must not displace the series of jobs.
+    let omits_unused = tenants.len() > TENANTS_IN_FULL_MAX;
     for tenant in tenants {
+        // Checkpoints and heartbeats need this thread too.
+        tokio::task::consume_budget().await;
+
+        let labels = here.with("tenant", tenant.as_str());
         let accounting = TenantAccounting::new(&state.services.accounting, &tenant);
-        add_tenant(&mut exposition, &here, &state.services.dispatcher.as_tenant(tenant), &accounting, &stats);
+        add_usage(&mut exposition, &labels, usage::metrics(&accounting.usage()), omits_unused);
+
+        let quotas = TenantQuotas::new(&state.services.quotas, &tenant);
+        let used = accounting.quota_use_of(&stats);
+        add_quotas(&mut exposition, &labels, |quota| quotas.quota(quota), &used, omits_unused);
     }
     // Tasks come first, so that operator series are the first to be dropped at the limit.
     for of_operators in [false, true] {
@@ -173,18 +186,27 @@ async fn exposition(State(state): State<RestState>, Caller(principal): Caller, h
     Text(CONTENT_TYPE, exposition.write() + &crate::group::certificate_metrics(&state))
 }
 
-fn add_tenant(
+fn add_usage(exposition: &mut Exposition, labels: &Labels, mut meters: Metrics, omits_unused: bool) {
+    if omits_unused {
+        meters.retain(|_, value| value.number().is_some_and(|amount| amount > 0.0));
+    }
+    exposition.add("jobmanager_tenant", labels, &meters);
+}
+
+fn add_quotas(
     exposition: &mut Exposition,
-    here: &Labels,
-    tenant: &TenantDispatcher,
-    accounting: &TenantAccounting,
-    stats: &ClusterStats,
+    labels: &Labels,
+    limit_of: impl Fn(Quota) -> Option<u64>,
+    used: &BTreeMap<Quota, u64>,
+    omits_unused: bool,
 ) {
-    let labels = here.with("tenant", tenant.tenant().as_str());
-    exposition.add("jobmanager_tenant", &labels, &usage::metrics(&accounting.usage()));
-    let used = accounting.quota_use_of(stats);
     for quota in Quota::ALL {
-        let amounts = [("limit", tenant.quotas().quota(quota)), ("used", used.get(&quota).copied())];
+        let in_use = used.get(&quota).copied();
+        if omits_unused && in_use.unwrap_or(0) == 0 {
+            continue;
+        }
+
+        let amounts = [("limit", limit_of(quota)), ("used", in_use)];
         let metrics = amounts.into_iter().filter_map(|(name, amount)| Some((name.to_owned(), Value::count(amount?))));
         exposition.add("jobmanager_tenant_quota", &labels.with("quota", quota.name()), &metrics.collect());
     }
@@ -296,5 +318,23 @@ millrace_series_left_out 1
         let text = exposition.write();
         assert!(text.starts_with("# HELP flink_x_late___TYPE late\\n# TYPE (scope: x)\n"), "{text}");
         assert_eq!(text.matches("\nflink_x_late___TYPE{").count(), 1, "{text}");
+    }
+
+    #[test]
+    fn among_many_tenants_only_used_meters_and_quotas_have_series() {
+        let series = |omits_unused: bool| {
+            let mut exposition = Exposition::new(SERIES_MAX);
+            let labels = Labels::default().with("tenant", "acme");
+            let meters = [("bytes".to_owned(), Value::Real(0.0)), ("records".to_owned(), Value::Real(5.0))];
+            add_usage(&mut exposition, &labels, Metrics::from(meters), omits_unused);
+
+            let used = BTreeMap::from([(Quota::Jobs, 0), (Quota::Bundles, 1)]);
+            add_quotas(&mut exposition, &labels, |_| Some(10), &used, omits_unused);
+            SERIES_MAX - exposition.room
+        };
+
+        // The records, and the use and the limit of bundles.
+        assert_eq!(series(true), 3);
+        assert_eq!(series(false), 4 + Quota::ALL.len());
     }
 }
