@@ -144,11 +144,15 @@ impl AuditLog {
 }
 
 impl Entry {
+    /// Appends and a dashboard's queries would soon push everything else out of the log, even if a quota rejects them.
+    fn is_routine(&self, status: StatusCode) -> bool {
+        let is_frequent = self.method == Method::POST && (self.path.starts_with("/streams/") || is_query(&self.path));
+        is_frequent && (status.is_success() || status == StatusCode::TOO_MANY_REQUESTS)
+    }
+
     /// Writes who made the request, and its result.
     pub(crate) async fn write(self, by: Option<Principal>, status: StatusCode, at: Timestamp) {
-        // Appends and a dashboard's queries would soon push everything else out of the log.
-        let is_frequent = self.path.starts_with("/streams/") || is_query(&self.path);
-        if status.is_success() && self.method == Method::POST && is_frequent {
+        if self.is_routine(status) {
             return;
         }
         let written = tokio::task::spawn_blocking(move || {
@@ -170,5 +174,20 @@ impl Entry {
         if let Err(error) = written.await.unwrap_or_else(|error| Err(io::Error::other(error))) {
             tracing::error!(%error, "an audit log entry could not be written");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn appends_that_a_quota_rejects_are_not_logged() {
+        let log = AuditLog::new(PathBuf::new(), 0, 0);
+        let append = log.entry(Method::POST, "/streams/orders");
+
+        assert!(append.is_routine(StatusCode::TOO_MANY_REQUESTS));
+        assert!(!append.is_routine(StatusCode::FORBIDDEN));
+        assert!(!log.entry(Method::POST, "/tokens").is_routine(StatusCode::TOO_MANY_REQUESTS));
     }
 }

@@ -20,7 +20,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use millrace_jobmanager::{AccessControl, Principal, Scoped, Services, TenantDispatcher, now};
 use millrace_metadata_core::TokenScope;
-use millrace_types::{Role, TenantId};
+use millrace_types::{Quota, Role, TenantId};
 
 use crate::audit::is_query;
 use crate::error::{OverQuota, RestError};
@@ -118,11 +118,20 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
     }
     let Some(by) = by else { return answer };
     if let Some(OverQuota(reason)) = answer.extensions().get() {
-        let resource = uri.path().split('/').nth(1).unwrap_or_default();
-        Scoped::new(&state.services.alerting, &by.tenant).report_refusal(resource, reason.clone()).await;
+        let subject = alert_subject(uri.path(), answer.headers());
+        Scoped::new(&state.services.alerting, &by.tenant).report_refusal(subject, reason.clone()).await;
     }
     let lasts = is_open_ended(&answer) || answer.headers().contains_key(header::CONTENT_DISPOSITION);
     if lasts { open_ended::until(answer, loses_access(state, by, token)) } else { answer }
+}
+
+/// Returns the subject of the alert for a request that a quota has rejected. A subject raises one alert an hour, so the
+/// request rate has its own: it must not hide that a stream is full, for example.
+fn alert_subject<'a>(path: &'a str, response_headers: &HeaderMap) -> &'a str {
+    if response_headers.contains_key(header::RETRY_AFTER) {
+        return Quota::Requests.name();
+    }
+    path.split('/').nth(1).unwrap_or_default()
 }
 
 /// Returns the caller if it may use a [`VIEWER`] route of its own tenant.
@@ -342,5 +351,16 @@ mod tests {
             assert_eq!(shown("authorization", other), None, "{other}");
         }
         assert_eq!(shown("cookie", "xmillrace-token=mrt_2"), None);
+    }
+
+    #[test]
+    fn the_request_rate_hides_no_alert_about_another_quota() {
+        let over_quota = || RestError::new(StatusCode::TOO_MANY_REQUESTS, "over quota");
+        let too_fast = over_quota().retryable().into_response();
+        let full = over_quota().into_response();
+
+        assert_eq!(alert_subject("/jobs", too_fast.headers()), "requests");
+        assert_eq!(alert_subject("/streams/orders", too_fast.headers()), "requests");
+        assert_eq!(alert_subject("/streams/orders", full.headers()), "streams");
     }
 }
