@@ -37,10 +37,10 @@ impl TenantDispatcher {
             Some(master) => {
                 let request = RequestId(u128::from_be_bytes(*trigger.as_bytes()));
                 if !master.deliver(input(request)).await {
-                    self.services.operations.job_ended(job);
+                    self.services.operations.job_ended(&self.tenant, job);
                 }
             }
-            None => self.services.operations.job_ended(job),
+            None => self.services.operations.job_ended(&self.tenant, job),
         }
         Ok(trigger)
     }

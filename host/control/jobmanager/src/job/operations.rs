@@ -1,7 +1,7 @@
 //! Operations whose outcome clients query later: savepoints, checkpoints on request, upgrades, disposals.
 //!
 //! Invariants: an operation is found only under its tenant and job; a request with a known id starts nothing; outcomes
-//! are kept for a while, and at most [`OPERATIONS_MAX`] operations in total.
+//! are kept for a while, and at most [`OPERATIONS_MAX`] operations for each tenant.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -13,11 +13,14 @@ use tokio::sync::Notify;
 use crate::clock;
 use crate::error::DispatcherError;
 
-/// Maximum number of operations kept; further ones are refused until some have ended and expired.
+/// Maximum number of operations kept for a tenant; further ones are refused until some have ended and expired.
 const OPERATIONS_MAX: usize = 10_000;
 
 /// How long an outcome is kept: Flink's `rest.async.store-duration`.
 const OUTCOME_KEPT_MS: u64 = 300_000;
+
+/// Minimum time between two searches for expired outcomes, which cover all tenants.
+const EXPIRY_INTERVAL_MS: u64 = 10_000;
 
 /// The outcome of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -98,7 +101,27 @@ struct Operation {
     outcome: Option<(Timestamp, Outcome)>,
 }
 
-type State = BTreeMap<OperationKey, Operation>;
+#[derive(Debug, Default)]
+struct State {
+    by_tenant: BTreeMap<TenantId, BTreeMap<OperationKey, Operation>>,
+    expired_at: Timestamp,
+}
+
+impl State {
+    /// Drops old outcomes, unless that was done a moment ago.
+    fn expire(&mut self, now: Timestamp) {
+        if now.since_ms(self.expired_at) < EXPIRY_INTERVAL_MS {
+            return;
+        }
+        self.expired_at = now;
+
+        let is_recent = |at: Timestamp| now.since_ms(at) < OUTCOME_KEPT_MS;
+        self.by_tenant.retain(|_, operations| {
+            operations.retain(|_, known| known.outcome.as_ref().is_none_or(|(at, _)| is_recent(*at)));
+            !operations.is_empty()
+        });
+    }
+}
 
 /// The operations of this process; cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -115,13 +138,13 @@ impl Operations {
 
     /// Starts an operation; returns `false` if it exists already.
     pub(crate) fn begin(&self, key: OperationKey, kind: Kind) -> Result<bool, DispatcherError> {
-        let mut operations = self.lock();
+        let mut state = self.lock();
+        state.expire(clock::now());
+
+        let operations = state.by_tenant.entry(key.tenant.clone()).or_default();
         if operations.contains_key(&key) {
             return Ok(false);
         }
-        let now = clock::now();
-        let old = |at: &Timestamp| now.since_ms(*at) >= OUTCOME_KEPT_MS;
-        operations.retain(|_, known| !known.outcome.as_ref().is_some_and(|(at, _)| old(at)));
         if operations.len() >= OPERATIONS_MAX {
             return Err(DispatcherError::Unavailable(format!(
                 "{OPERATIONS_MAX} savepoints and similar operations are in progress or have just ended: try again in \
@@ -135,7 +158,7 @@ impl Operations {
     /// Ends an operation. Only its first outcome counts.
     pub(crate) fn end(&self, key: &OperationKey, outcome: impl FnOnce(Kind) -> Outcome) {
         let now = clock::now();
-        if let Some(operation) = self.lock().get_mut(key) {
+        if let Some(operation) = self.lock().by_tenant.get_mut(&key.tenant).and_then(|own| own.get_mut(key)) {
             let kind = operation.kind;
             operation.outcome.get_or_insert_with(|| (now, outcome(kind)));
         }
@@ -143,12 +166,16 @@ impl Operations {
     }
 
     /// Fails all operations of an ended job that have no outcome yet.
-    pub(crate) fn job_ended(&self, job: JobId) {
+    pub(crate) fn job_ended(&self, tenant: &TenantId, job: JobId) {
         let now = clock::now();
-        for (_, operation) in self.lock().iter_mut().filter(|(key, _)| key.job == Some(job)) {
+        let mut state = self.lock();
+        let Some(operations) = state.by_tenant.get_mut(tenant) else { return };
+        for (_, operation) in operations.iter_mut().filter(|(key, _)| key.job == Some(job)) {
             let ended = || Failure::new(FailureKind::Checkpoint, format!("job {job} ended during the operation"));
             operation.outcome.get_or_insert_with(|| (now, Outcome::Failed(Box::new(ended()))));
         }
+
+        drop(state);
         self.changed.notify_waiters();
     }
 
@@ -166,8 +193,9 @@ impl Operations {
 
     /// Returns an operation's outcome; `None` while it is under way.
     pub(crate) fn outcome(&self, key: &OperationKey, kind: Kind) -> Result<Option<Outcome>, DispatcherError> {
-        let operations = self.lock();
-        let operation = operations.get(key).filter(|operation| operation.kind == kind).ok_or_else(|| {
+        let state = self.lock();
+        let known = state.by_tenant.get(&key.tenant).and_then(|own| own.get(key));
+        let operation = known.filter(|operation| operation.kind == kind).ok_or_else(|| {
             let job = key.job.map_or_else(String::new, |job| format!(" for job {job}"));
             let name = kind.name();
             let trigger = key.trigger;
@@ -194,7 +222,7 @@ mod tests {
         assert!(!operations.begin(key(1), Kind::Savepoint).unwrap());
         assert_eq!(operations.outcome(&key(1), Kind::Savepoint).unwrap(), None);
         operations.end(&key(1), |_| Outcome::Disposed);
-        operations.job_ended(JobId::from_bytes([1; 16]));
+        operations.job_ended(&TenantId::default_tenant(), JobId::from_bytes([1; 16]));
         assert_eq!(operations.outcome(&key(1), Kind::Savepoint).unwrap(), Some(Outcome::Disposed));
     }
 
@@ -218,7 +246,7 @@ mod tests {
     fn the_end_of_a_job_ends_what_was_asked_of_it() {
         let operations = Operations::default();
         operations.begin(key(1), Kind::Savepoint).unwrap();
-        operations.job_ended(JobId::from_bytes([1; 16]));
+        operations.job_ended(&TenantId::default_tenant(), JobId::from_bytes([1; 16]));
         let outcome = operations.outcome(&key(1), Kind::Savepoint).unwrap();
         assert!(matches!(outcome, Some(Outcome::Failed(failure)) if failure.message.contains("ended during")));
     }
@@ -234,5 +262,22 @@ mod tests {
         tokio::task::yield_now().await;
         operations.end(&self::key(1), |_| Outcome::Disposed);
         assert_eq!(waiting.await.unwrap().unwrap(), Outcome::Disposed);
+    }
+
+    #[test]
+    fn a_tenant_with_too_many_operations_blocks_only_itself_until_some_expire() {
+        let operations = Operations::default();
+        for number in (0_u128..).take(OPERATIONS_MAX) {
+            let trigger = TriggerId::from_bytes(number.to_be_bytes());
+            operations.begin(OperationKey { trigger, ..key(0) }, Kind::Checkpoint).unwrap();
+        }
+        operations.begin(key(1), Kind::Savepoint).unwrap_err();
+
+        let of_other = OperationKey { tenant: TenantId::new("other").unwrap(), ..key(1) };
+        assert!(operations.begin(of_other, Kind::Savepoint).unwrap());
+
+        operations.end(&key(0), |_| Outcome::Disposed);
+        operations.lock().expire(clock::now().plus_ms(OUTCOME_KEPT_MS));
+        assert!(operations.begin(key(1), Kind::Savepoint).unwrap());
     }
 }

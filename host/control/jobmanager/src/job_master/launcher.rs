@@ -123,7 +123,7 @@ impl Launcher {
         {
             self.fail_job(&spec, &fault.to_string()).await;
         }
-        self.operations.job_ended(spec.job);
+        self.operations.job_ended(&spec.tenant, spec.job);
         self.registry.ended(spec.job);
     }
 
