@@ -6,7 +6,7 @@
 mod queue;
 mod storage;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -101,15 +101,19 @@ async fn sweep(services: Arc<Services>) {
 
     let mut queue = VisitQueue::default();
     loop {
-        // Random times give each tenant its turn even if no leader lasts a whole period.
-        for tenant in services.jobs.records.state().all_tenants() {
-            queue.add(&tenant, ORPHAN_AGE + (SWEEP_PERIOD - ORPHAN_AGE).mul_f64(rand::random()));
-        }
+        schedule_sweep(&mut queue, &services.jobs.records.state().all_tenants());
 
         let began = Instant::now();
         while began.elapsed() < SWEEP_PERIOD {
             queue.run_round(|tenant| sweep_tenant(&services, tenant)).await;
         }
+    }
+}
+
+/// Random times give each tenant its turn even if no leader lasts a whole period.
+fn schedule_sweep(queue: &mut VisitQueue<'_>, tenants: &BTreeSet<TenantId>) {
+    for tenant in tenants {
+        queue.add(tenant, ORPHAN_AGE + (SWEEP_PERIOD - ORPHAN_AGE).mul_f64(rand::random()));
     }
 }
 
@@ -184,5 +188,35 @@ pub(crate) async fn forget_code(metadata: &MetadataHandle, sandbox: &Sandbox) {
         sleep(EXPIRY_INTERVAL).await;
         let state = metadata.state();
         sandbox.forget_tenants(|tenant| !state.knows_tenant(tenant));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_sweep_visits_each_tenant_once_and_spreads_the_visits_over_its_period() {
+        let tenants: BTreeSet<_> = (0..240).map(|number| TenantId::new(&format!("t{number}")).unwrap()).collect();
+        let mut queue = VisitQueue::default();
+        schedule_sweep(&mut queue, &tenants);
+
+        let mut visited = Vec::new();
+        for _ in 0..24 {
+            tokio::time::advance(SWEEP_PERIOD / 24).await;
+            let before = visited.len();
+            let noting = |tenant: TenantId| {
+                visited.push(tenant);
+                std::future::ready::<NextVisit>(None)
+            };
+            queue.run_round(noting).await;
+
+            // The mean is about ten.
+            assert!(visited.len() - before < 60);
+        }
+
+        visited.sort();
+        assert_eq!(visited, Vec::from_iter(tenants));
     }
 }
