@@ -90,7 +90,9 @@ pub(crate) async fn overview(State(state): State<RestState>, Tenant(tenant): Ten
 
 /// `GET /taskmanagers`.
 pub(crate) async fn task_managers(State(state): State<RestState>, Tenant(_): Tenant) -> Json<TaskManagerList> {
-    let taskmanagers = state.services.dispatcher.task_managers().iter().map(|found| info_of(found, &state)).collect();
+    let task_counts = state.services.dispatcher.task_counts();
+    let taskmanagers =
+        state.services.dispatcher.task_managers().iter().map(|found| info_of(found, &task_counts)).collect();
     Json(TaskManagerList { taskmanagers })
 }
 
@@ -113,7 +115,7 @@ async fn task_manager(
     let allocated_slots = tenant.slots_in_use(&found).into_iter().map(slot).collect();
     let used_slots = u32::try_from(found.slots.iter().flatten().count()).unwrap_or(u32::MAX);
     Ok(Json(TaskManagerDetails {
-        info: info_of(&found, &state),
+        info: info_of(&found, &state.services.dispatcher.task_counts()),
         allocated_slots,
         used_slots,
         metrics: stats_of(&found.metrics),
@@ -152,7 +154,7 @@ fn data_port(address: Option<&str>) -> u16 {
     port.and_then(|port| port.parse().ok()).unwrap_or(0)
 }
 
-fn info_of(found: &TaskManagerView, state: &RestState) -> TaskManagerInfo {
+fn info_of(found: &TaskManagerView, task_counts: &BTreeMap<TaskManagerId, u32>) -> TaskManagerInfo {
     let registration = &found.registration;
     let total_resource = total_resource(found);
     let slots = found.general_slots.max(1);
@@ -171,7 +173,7 @@ fn info_of(found: &TaskManagerView, state: &RestState) -> TaskManagerInfo {
         slots_number: found.general_slots,
         free_slots: found.slots_free,
         draining: found.is_draining,
-        assigned_tasks: state.services.dispatcher.tasks_on(&registration.id),
+        assigned_tasks: task_counts.get(&registration.id).copied().unwrap_or(0),
         total_resource,
         free_resource,
         hardware: Hardware {

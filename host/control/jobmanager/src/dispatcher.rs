@@ -115,11 +115,13 @@ impl Dispatcher {
         log.map_err(|error| DispatcherError::Unavailable(error.to_string()))
     }
 
-    /// Returns how many tasks of all tenants run on a TaskManager.
-    pub fn tasks_on(&self, id: &TaskManagerId) -> u32 {
-        let on_it = |view: &JobView| live_tasks(view).iter().filter(|(_, task_manager)| task_manager == id).count();
-        let jobs = self.services.registry.views();
-        u32::try_from(jobs.iter().map(on_it).sum::<usize>()).unwrap_or(u32::MAX)
+    /// Returns how many tasks of all tenants run on each TaskManager that has any.
+    pub fn task_counts(&self) -> BTreeMap<TaskManagerId, u32> {
+        let mut counts = BTreeMap::<TaskManagerId, u32>::new();
+        for (_, task_manager) in self.services.registry.views().iter().flat_map(live_tasks) {
+            *counts.entry(task_manager).or_default() += 1;
+        }
+        counts
     }
 }
 
