@@ -6,7 +6,6 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use millrace_test_servers::free_port;
-use millrace_tests::kafka_broker::KafkaBroker;
 use millrace_tests::repository;
 
 /// Ends a tutorial that waits for a result in vain. It may compile CPython or a Rust project's dependencies.
@@ -39,15 +38,12 @@ fn script(page: &str, language: &str) -> Result<(String, Vec<String>)> {
 }
 
 async fn follow(language: &str) -> Result<()> {
-    let broker = KafkaBroker::shared().await?;
-    let (orders, revenue) = (broker.topic("orders"), broker.topic("revenue"));
-    broker.python(&format!("create({orders:?}); create({revenue:?})"))?;
     let (script, promised) = script("start/tutorial.md", language)?;
     let script = script
-        .replace("localhost:9092 IN=orders OUT=revenue", &format!("{} IN={orders} OUT={revenue}", broker.address()))
+        .replace("localhost:8081", "$MILLRACE_JOBMANAGER")
         // With the examples' versions, the dependencies are on this machine and compiled once.
         .replace("cargo add", &format!("cp '{}/guest-examples/Cargo.lock' .\ncargo add", repository::root().display()));
-    assert_eq!(promised.len(), 3);
+    assert_eq!(promised.len(), 4);
     run(script, &promised, language).await
 }
 
@@ -151,13 +147,11 @@ async fn the_readme_works_from_top_to_bottom() -> Result<()> {
             _ => {}
         }
     }
-    assert_eq!(promised.len(), 6);
+    assert_eq!(promised.len(), 4);
 
-    // Use free ports, the test's directory and pinned crates, and wait for a condition instead of a fixed time.
+    // Use the test's port and directory, and pinned crates.
     let script = script
-        .replace("sleep 3", "until curl -s localhost:8081/tables/sales | grep -q :5; do sleep 0.2; done")
         .replace("localhost:8081", "$MILLRACE_JOBMANAGER")
-        .replace(":5433", &format!(":{}", free_port()?))
         .replace("$(mktemp -d)", ".")
         .replace("cd words-rs", &format!("cd words-rs && cp '{}/guest-examples/Cargo.lock' .", root.display()));
     run(script, &promised, "readme").await
