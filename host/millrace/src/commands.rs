@@ -66,6 +66,9 @@ const POLL: Duration = Duration::from_millis(50);
 
 /// Runs a client command on a new runtime.
 pub(crate) fn block_on(command: impl Future<Output = Result<()>>) -> Result<()> {
+    // Reading a checkpoint can keep more files open than macOS allows by default.
+    millrace_os::process::raise_open_file_limit();
+
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     runtime.context("cannot start")?.block_on(command)
 }

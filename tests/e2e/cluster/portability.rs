@@ -1,6 +1,7 @@
-//! Imitates other systems on Linux: a small address space, and the portable code that macOS uses.
+//! Imitates other systems on Linux: a small address space, few open files, and the portable code that macOS uses.
 
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::Result;
 use millrace_tests::jobs::{Jobs, Run};
@@ -87,5 +88,24 @@ fn the_portable_code_rejects_native_mode() -> Result<()> {
 
     let error = start(folder.path(), &format!("{PORTABLE}; exec {native}")).err().unwrap().to_string();
     assert!(error.contains("requires Linux"), "{error}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_client_command_raises_a_low_limit_on_open_files() -> Result<()> {
+    // The command keeps running, because this listener never answers.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
+    listener.set_nonblocking(true)?;
+    let script = format!(r#"ulimit -Sn 256; exec "$0" list -m {}"#, listener.local_addr()?);
+    let binary = repository::programs()?.join("millrace");
+    let mut client = Command::new("bash").arg("-c").arg(script).arg(binary).spawn()?;
+
+    let _connection = wait::until("the command's request", async || Ok(listener.accept().ok())).await?;
+    let limits = std::fs::read_to_string(format!("/proc/{}/limits", client.id()))?;
+    client.kill()?;
+    client.wait()?;
+
+    let open_files = limits.lines().find_map(|line| line.strip_prefix("Max open files")).unwrap();
+    assert_ne!(open_files.split_whitespace().next(), Some("256"));
     Ok(())
 }
