@@ -256,6 +256,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_full_disk_is_named_and_its_file_removed() {
+        // macOS has no `/dev/full`.
+        if !millrace_os::is_linux() {
+            return;
+        }
+
         let folder = tempfile::tempdir().unwrap();
         let hidden = folder.path().join(".part");
         let mut upload = Local::new(&AccessPolicy::unrestricted()).upload("part", hidden.to_str().unwrap());
