@@ -7,7 +7,7 @@ set -euo pipefail
 
 readonly X86=$1 EMULATOR=$2 ARM=$3
 readonly SENTENCES_PER_SECOND=10 WAIT_SECONDS_MAX=600
-readonly WORK=$PWD/target/acceptance/arm
+readonly WORK=$PWD/target/acceptance/arm BUNDLE=target/bundles/nexmark.mrb
 
 # Emulation is over ten times slower. The Arm processes share a cache, so that they compile the bundle only once.
 readonly SERVER_OPTIONS=(
@@ -17,6 +17,8 @@ readonly SERVER_OPTIONS=(
     -D taskmanager.sandbox.compile.prepare-runtimes=false
     -D taskmanager.sandbox.compile.cpu=20min
     -D taskmanager.sandbox.compile.timeout=20min
+    -D taskmanager.sandbox.call-deadline=5min
+    -D heartbeat.timeout=1min
 )
 readonly EMULATED_COMPILER=(-D "taskmanager.sandbox.compile.wrapper=$EMULATOR")
 
@@ -58,7 +60,7 @@ committed_rows() { find "$WORK/files" -name 'part-*' -exec cat {} +; }
 
 has_more_rows_than() { (($(committed_rows | wc -l) > $1)); }
 
-readonly WORD_COUNT=(-p 2 -D execution.checkpointing.interval=2s target/bundles/nexmark.mrb -- --query wc --output "$WORK/files/rows")
+readonly WORD_COUNT=(-p 2 -D execution.checkpointing.interval=2s "$BUNDLE" -- --query wc --output "$WORK/files/rows")
 
 # count_then_stop NAME OPTION...: runs the job on a server until it has committed rows, stops it, and sets $savepoint.
 count_then_stop() {
@@ -72,6 +74,11 @@ count_then_stop() {
     savepoint=$("$X86" stop --json -m "$address" "$job" -p "$WORK/files/savepoints" | json_field location)
     echo "$name: $(committed_rows | wc -l) rows after $SECONDS s"
 }
+
+# QEMU prints nothing if its program is missing.
+for file in "$X86" "$ARM" $BUNDLE; do
+    [[ -f $file ]] || { echo "$file is missing: run \`just acceptance arm\`, which builds it" >&2; exit 1; }
+done
 
 rm -rf "$WORK"
 mkdir -p "$WORK/files"
