@@ -129,7 +129,16 @@ async fn a_deployment_keeps_its_state_through_upgrades_a_kill_a_rollback_and_a_p
     let removed: DeploymentChange = user.delete("/deployments/sum").await?.parsed()?;
     user.get("/deployments/sum").await?.refused(404, "no deployment")?;
     deploy(&user, "renamed", counter("kg", "a").text("start-from", removed.savepoint.context("no savepoint")?)).await?;
-    expect_row(&user, 6, "kg a").await
+    expect_row(&user, 6, "kg a").await?;
+
+    // A restore warns about a recreated input, but a later upgrade does not repeat the warning.
+    post(&user, "renamed/pause").await?;
+    user.delete("/streams/in").await?.ok()?;
+    let warnings = post(&user, "renamed/resume").await?.warnings;
+    assert!(warnings.iter().any(|warning| warning.contains("is not the one in the restored state")), "{warnings:?}");
+    expect_row(&user, 7, "kg a").await?;
+    assert_eq!(deploy(&user, "renamed", counter("kg", "b")).await?.warnings, [""; 0]);
+    Ok(())
 }
 
 #[tokio::test]

@@ -52,7 +52,7 @@ impl Changed {
 
         let mut warnings = Vec::new();
         if has_ended && let Some(run) = declaration.running() {
-            warnings = tenant.graph_warnings(run.job).unwrap_or_default();
+            warnings = tenant.warnings_after_change(run.job, id).unwrap_or_default();
         }
         Ok(Self(DeploymentChange {
             name: info.name,

@@ -84,7 +84,8 @@ async fn one(Tenant(tenant): Tenant, Path((owner, name)): Named) -> Answer<Decla
     }
 
     let running = declaration.running().map(|run| run.job);
-    let warnings = running.and_then(|job| tenant.graph_warnings(job).ok()).unwrap_or_default();
+    let last_change = declaration.concluded.as_ref().map(|(id, _)| *id);
+    let warnings = running.and_then(|job| tenant.warnings_after_change(job, last_change).ok()).unwrap_or_default();
     Ok(Json(DeclaredJob { warnings, ..described(&tenant, name, declaration) }))
 }
 

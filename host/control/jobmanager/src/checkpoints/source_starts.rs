@@ -41,7 +41,7 @@ enum Start {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) struct SourceStarts {
     by_uid: BTreeMap<String, Start>,
-    /// What the sources have changed in the saved state, for whoever has submitted the job.
+    /// Warnings about the restored state, such as what the sources have changed in it, for whoever submitted the job.
     #[serde(skip)]
     pub(crate) notes: Vec<String>,
 }

@@ -128,7 +128,7 @@ impl TenantDispatcher {
         if is_new && request.job.is_some() && !goes_on {
             kept::check_unused(&services.options.storage, &folder).await?;
         }
-        let starts = match is_new {
+        let mut starts = match is_new {
             true => {
                 let run = (request.args.as_slice(), &env, parallelism);
                 self.decide_starts(job, (&plan, run), from, &folder, checkpoints.interval_ms.is_some()).await?
@@ -136,9 +136,10 @@ impl TenantDispatcher {
             false => SourceStarts::read(&services.options.storage, &folder).await?.unwrap_or_default(),
         };
         let foreign = from.filter(|_| saved_by.is_some_and(|job| self.job(job).is_err()));
+        starts.notes.extend(foreign.and_then(warnings::of_foreign));
+        starts.notes.extend(saved_by.and_then(|job| warnings::of_continued(from?, &self.job(job).ok()?.record)));
+        // A named job gets only the notes above, because the trial of its new version reports on the state's types.
         let mut notes = starts.notes.clone();
-        notes.extend(foreign.and_then(warnings::of_foreign));
-        notes.extend(saved_by.and_then(|job| warnings::of_continued(from?, &self.job(job).ok()?.record)));
         notes.extend(from.and_then(|saved| warnings::of_other_code(saved, &plan, &request.args)));
 
         let name = settings.name().unwrap_or(&plan.stream_graph.name).to_owned();

@@ -26,10 +26,17 @@ impl TenantDispatcher {
         self.warnings_about(job, false).await
     }
 
-    /// Returns those that follow from the job's graph. Unlike the others, they need no read of its bundle.
-    pub fn graph_warnings(&self, job: JobId) -> Result<Vec<String>, DispatcherError> {
+    /// Returns the warnings about a named job after a change. It omits those that need a read of the bundle.
+    pub fn warnings_after_change(&self, job: JobId, change: Option<JobId>) -> Result<Vec<String>, DispatcherError> {
         let info = self.job(job)?;
-        self.warnings_of_record(&info.record, &info.view.graph, false)
+        let mut warnings = self.warnings_of_record(&info.record, &info.view.graph, false)?;
+
+        // A change gives its id to the job that it starts. One that only replaces code restores nothing.
+        let has_started_job = change == Some(job);
+        if has_started_job && let Some(entry) = self.services.registry.get(job) {
+            warnings.extend_from_slice(&entry.restore_warnings);
+        }
+        Ok(warnings)
     }
 
     fn warnings_of_record(

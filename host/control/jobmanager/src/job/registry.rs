@@ -28,6 +28,8 @@ pub(crate) struct JobEntry {
     pub(crate) autoscaling: watch::Sender<AutoscalingReport>,
     /// The secrets that all of its tasks may read.
     pub(crate) environment_secrets: watch::Receiver<BTreeSet<SecretName>>,
+    /// The warnings about the state that it was submitted with. Only the leader that accepted the job has them.
+    pub(crate) restore_warnings: Arc<[String]>,
 }
 
 #[derive(Default)]

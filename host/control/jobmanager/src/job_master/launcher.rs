@@ -64,6 +64,7 @@ impl Launcher {
             results: results.clone(),
             autoscaling,
             environment_secrets: environment_secrets.subscribe(),
+            restore_warnings: starts.notes.as_slice().into(),
         };
         if !self.registry.insert_new(spec.job, entry) {
             // Two requests submitted the same job at once, and the other request has started it.
