@@ -340,7 +340,8 @@ async fn an_empty_cluster_on_the_storage_of_another_acknowledges_nothing() -> Re
         user.post("/streams/in", "b").await?.refused(503, "cluster restore")?;
         user.put("/secrets/key", "b").await?.refused(503, "cluster restore")?;
     }
-    ensure!(run_to_end(&["cluster", "restore", &path("backup"), "--data-dir", &path("data")])?.0);
+    let (is_restored, printed) = run_to_end(&["cluster", "restore", &path("backup"), "--data-dir", &path("data")])?;
+    ensure!(is_restored && printed.contains("revoke them again"), "{printed}");
     ensure!(start(&[]).map(async |(user, _cluster)| user.get("/streams/in").await?.lines())?.await? == ["a"]);
     std::fs::remove_dir_all(path("data"))?;
     let (user, _cluster) = start(&["-D", "high-availability.start-anew=true"])?;

@@ -62,7 +62,13 @@ fn write_private(file: &Path, bytes: &[u8]) -> Result<()> {
 pub(super) fn restore(file: &Path, data_dir: &Path, id: MemberId) -> Result<()> {
     let created = DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
     created.with_context(|| format!("cannot create the data directory {}", data_dir.display()))?;
-    begin_group(&Backup::read(file, data_dir)?, data_dir, id)
+    begin_group(&Backup::read(file, data_dir)?, data_dir, id)?;
+
+    println_stdout(
+        "Tokens, secrets, grants and quotas are now those of the backup. If you have revoked any since then, revoke \
+         them again.",
+    );
+    Ok(())
 }
 
 pub(super) fn recover(data_dir: &Path) -> Result<()> {
