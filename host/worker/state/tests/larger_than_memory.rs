@@ -1,5 +1,7 @@
 //! Ten times more state than memory: put, sealed, merged, restored and read, within the budget. Runs in a process of
 //! its own, since it measures the memory of the process.
+// The measurement reads `/proc`.
+#![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "tests")]
 
 use std::collections::BTreeMap;
