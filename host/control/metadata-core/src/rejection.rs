@@ -36,7 +36,10 @@ pub enum Rejection {
     NoSuchTenant(TenantId),
     #[error("there is already a tenant {0}")]
     TenantExists(TenantId),
-    #[error("the tenant {0} has running jobs or bundles: cancel the jobs and delete the bundles first")]
+    #[error(
+        "the tenant {0} has running jobs or bundles: cancel the jobs and delete the bundles first, or delete all its \
+         data with `millrace tenant purge {0}`"
+    )]
     TenantInUse(TenantId),
     #[error(
         "data from a removed tenant named {0} still exists, and a new tenant would inherit it: choose another name, \

@@ -156,8 +156,11 @@ impl TenantDispatcher {
         if let Some(change) = &declaration.change {
             self.settle(name.clone());
             if change.to != to || change.removes != removes {
-                let text = format!("another change of the job {} is under way: try again when it has ended", name.name);
-                return Err(DispatcherError::Conflict(text));
+                return Err(DispatcherError::Conflict(format!(
+                    "another change of the job {} is under way: try again when it has ended. If the job is waiting \
+                     for slots, you can pause or remove it to end the wait",
+                    name.name
+                )));
             }
             let plan = declaration.plan(to.as_ref()).map_err(DispatcherError::Conflict)?;
             return Ok(AcceptedChange { id: Some(change.id), plan, declaration, ends });

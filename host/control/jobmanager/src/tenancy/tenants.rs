@@ -128,6 +128,11 @@ impl Tenants {
         if self.request_rates.admit(tenant, limit, Instant::now()) {
             return Ok(());
         }
+
+        if limit == 0 {
+            let text = format!("{}: ask an admin of the cluster to raise the quota", Quota::Requests.reached(limit));
+            return Err(DispatcherError::OverQuota(text));
+        }
         Err(DispatcherError::over_quota(Quota::Requests, limit, "send fewer requests per second"))
     }
 
