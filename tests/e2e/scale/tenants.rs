@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use futures::{StreamExt, TryStreamExt, stream};
 use millrace_tests::access::{ADMIN, Access};
 use millrace_tests::answer::Answer;
 use millrace_tests::hosted::Hosted;
@@ -20,7 +21,14 @@ use super::size::{is_full_size, sized};
 /// The leader's background work repeats within this time, so each measurement lasts a multiple of it.
 const PERIOD: Duration = Duration::from_secs(10);
 
+/// A deployment waits for its first checkpoint. During a long wait, the leader's background work would drown its cost.
+const QUICK_CHECKPOINTS: &str = "execution.checkpointing.interval=200 ms";
+
+/// Number of tenants whose deployments wait for their first checkpoint at the same time.
+const DEPLOYMENTS_AT_ONCE: usize = 48;
+
 const OPERATIONS: [&str; 3] = ["a metadata command", "a deployment and its removal", "a tenant's request"];
+const OPERATIONS_AT_ONCE: usize = 4;
 const COST_RATIO_MAX: f64 = 2.0;
 
 struct Job<'a> {
@@ -44,14 +52,14 @@ impl Job<'_> {
 }
 
 async fn start_jobs<'a>(admin: &User, customers: &'a [Customer]) -> Result<Vec<Job<'a>>> {
-    let jobs = for_each(customers.iter().step_by(10), async |owner| {
+    let starts = stream::iter(customers.iter().step_by(10)).map(async |owner| {
         let is_python = owner.number.is_multiple_of(100);
         let form = if is_python { python_job() } else { copying_job()? };
         let id = owner.deploy(admin, "main", form).await?;
         owner.append(admin, 1).await?;
-        Ok(Job { owner, id, is_python })
-    })
-    .await?;
+        anyhow::Ok(Job { owner, id, is_python })
+    });
+    let jobs: Vec<_> = starts.buffered(DEPLOYMENTS_AT_ONCE).try_collect().await?;
 
     for_each(&jobs, async |job| job.owner.output(admin, 1).await).await?;
     Ok(jobs)
@@ -67,9 +75,10 @@ struct Measurement {
 async fn measure(leader: &Process, count: u32, operation: impl AsyncFn(usize) -> Result<()>) -> Result<Measurement> {
     let before = leader.cpu_time()?;
     let began = Instant::now();
-    for round in 0..count as usize {
-        operation(round).await?;
-    }
+    stream::iter(0..count as usize)
+        .map(Ok)
+        .try_for_each_concurrent(OPERATIONS_AT_ONCE, |round| operation(round))
+        .await?;
 
     let periods = u32::try_from(began.elapsed().as_secs() / PERIOD.as_secs())? + 1;
     tokio::time::sleep_until((began + PERIOD * periods).into()).await;
@@ -85,7 +94,7 @@ async fn costs(leader: &Process, admin: &User, customer: &Customer) -> Result<[D
     let deployment = async |round: usize| {
         let name = format!("extra-{round}");
         let form = Form::new().part("code", copying_program()?).text("args", "--from stream:in --to stream:extra");
-        customer.deploy(admin, &name, form).await?;
+        customer.deploy(admin, &name, form.text("option", QUICK_CHECKPOINTS)).await?;
         Answer::to(customer.request(admin, Method::DELETE, &format!("/deployments/{name}"))).await?.ok().map(drop)
     };
     let usage = format!("/tenants/{}/usage", customer.name);
@@ -93,9 +102,9 @@ async fn costs(leader: &Process, admin: &User, customer: &Customer) -> Result<[D
     let request = async |round: usize| customer.get(admin, paths[round % paths.len()]).await?.bytes().map(drop);
 
     let idle_before = measure(leader, 0, async |_| Ok(())).await?;
-    let requests = measure(leader, sized(60, 6_000), request).await?;
-    let commands = measure(leader, sized(20, 1_500), command).await?;
-    let deployments = measure(leader, sized(2, 40), deployment).await?;
+    let requests = measure(leader, sized(60, 9_000), request).await?;
+    let commands = measure(leader, sized(20, 3_000), command).await?;
+    let deployments = measure(leader, sized(2, 80), deployment).await?;
     let idle_after = measure(leader, 0, async |_| Ok(())).await?;
 
     println!(
