@@ -206,11 +206,12 @@ impl ResourceCore {
 
     /// Returns the requests that lack slots, in the order of their arrival, and marks the others as satisfied.
     fn unmet_demands(&mut self) -> Vec<Demand> {
-        let held = self.registry.held_by_job();
+        let held = self.registry.held_slots();
         let mut demands = Vec::new();
         for (job, request) in &mut self.requests {
-            let slots: u32 = held.get(job).map_or(0, |counts| counts.values().sum());
-            if slots < request.count {
+            let first = held.partition_point(|slot| slot.job < *job);
+            let slots = held[first..].iter().take_while(|slot| slot.job == *job).count();
+            if slots < request.count as usize {
                 demands.push(Demand { job: *job, slots: request.count, partly: request.partly });
             } else {
                 request.notified_shortage = None;

@@ -103,15 +103,16 @@ impl ResourceCore {
                 self.unplaced_changes = true;
             }
             Input::SlotQuotaChanged { tenant, slots } => {
-                match slots {
+                let previous = match slots {
                     Some(slots) => self.quotas.insert(tenant, slots),
                     None => self.quotas.remove(&tenant),
                 };
-                self.unplaced_changes = true;
+                // Placement looks at every job, which a change to one of the tenant's other quotas must not cause.
+                self.unplaced_changes |= previous != slots;
             }
             Input::SparedJobs(spared) => {
+                self.unplaced_changes |= !spared.is_empty();
                 self.spared.extend(spared);
-                self.unplaced_changes = true;
             }
             Input::ReplaceSlots { job, task_manager } => self.replace_slots(job, &task_manager, out),
             Input::JobGone { job } => {

@@ -14,6 +14,12 @@ const LOST_REMEMBERED_MAX: usize = 1_024;
 /// A number of slots, at least one, on each of several TaskManagers.
 pub(crate) type SlotCounts<'a> = BTreeMap<&'a TaskManagerId, u32>;
 
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct HeldSlot<'a> {
+    pub job: JobId,
+    pub task_manager: &'a TaskManagerId,
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct TaskManager {
     pub registration: TaskManagerRegistration,
@@ -84,14 +90,18 @@ impl Registry {
         self.slots().filter(|(slot, _)| !self.known[&slot.task_manager].is_draining())
     }
 
-    /// Counts the slots that each job holds on TaskManagers that do not drain.
-    pub fn held_by_job(&self) -> BTreeMap<JobId, SlotCounts<'_>> {
-        let mut held = BTreeMap::<JobId, SlotCounts<'_>>::new();
+    /// Lists the slots that jobs hold on TaskManagers that do not drain, ordered by job and then by TaskManager.
+    ///
+    /// Every placement needs this list, so it is flat: a map for each of a thousand jobs would take milliseconds.
+    pub fn held_slots(&self) -> Vec<HeldSlot<'_>> {
+        let mut held = Vec::new();
         for (id, task_manager) in self.known.iter().filter(|(_, known)| !known.is_draining()) {
             for job in task_manager.slots.iter().filter_map(SlotState::holder) {
-                *held.entry(job).or_default().entry(id).or_default() += 1;
+                held.push(HeldSlot { job, task_manager: id });
             }
         }
+
+        held.sort_by_key(|slot| slot.job);
         held
     }
 

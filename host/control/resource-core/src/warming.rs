@@ -11,7 +11,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use millrace_types::{JobId, TaskManagerId, Timestamp};
 
 use crate::event::{Code, Command};
-use crate::registry::{Registry, SlotCounts};
+use crate::registry::{HeldSlot, Registry, SlotCounts};
 
 /// Number of spares of a job. It gets more only if these have too few free slots to replace one of its TaskManagers.
 const SPARES: usize = 2;
@@ -96,14 +96,14 @@ impl Warming {
         }
 
         let free = registry.free_by_task_manager();
-        for (id, held) in registry.held_by_job() {
-            let Some(job) = self.jobs.get_mut(&id).filter(|job| job.is_running) else { continue };
+        for held in registry.held_slots().chunk_by(|first, second| first.job == second.job) {
+            let Some(job) = self.jobs.get_mut(&held[0].job).filter(|job| job.is_running) else { continue };
 
             // A TaskManager's present tasks may need only some of the components, and its next ones others.
-            for task_manager in held.keys() {
-                job.ask(task_manager, out);
+            for slot in held {
+                job.ask(slot.task_manager, out);
             }
-            while let Some(spare) = job.next_spare(&held, &free) {
+            while let Some(spare) = job.next_spare(held, &free) {
                 job.ask(spare, out);
             }
         }
@@ -119,16 +119,19 @@ impl Job {
     }
 
     /// Returns the best further spare, unless the job has enough.
-    fn next_spare<'a>(&self, held: &SlotCounts<'_>, free: &SlotCounts<'a>) -> Option<&'a TaskManagerId> {
+    fn next_spare<'a>(&self, held: &[HeldSlot<'_>], free: &SlotCounts<'a>) -> Option<&'a TaskManagerId> {
+        let runs_on = |id: &TaskManagerId| held.binary_search_by_key(&id, |slot| slot.task_manager).is_ok();
         let mut spares = 0;
-        let mut spare_slots = 0;
-        for task_manager in self.asked.iter().filter(|id| !held.contains_key(id)) {
+        let mut spare_slots: u32 = 0;
+        for task_manager in self.asked.iter().filter(|id| !runs_on(id)) {
             if let Some(slots) = free.get(task_manager) {
                 spares += 1;
                 spare_slots += slots;
             }
         }
-        if spares >= SPARES && held.values().all(|slots| *slots <= spare_slots) {
+
+        let mut by_task_manager = held.chunk_by(HeldSlot::eq);
+        if spares >= SPARES && by_task_manager.all(|slots| slots.len() <= spare_slots as usize) {
             return None;
         }
 
