@@ -130,6 +130,12 @@ pub struct DataWarning {
     pub remedy: String,
 }
 
+impl std::fmt::Display for DataWarning {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}. {}", self.reason, self.remedy)
+    }
+}
+
 /// `GET /jobs/:jobid/vertices/:vertexid/accumulators`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]

@@ -4,14 +4,13 @@
 //! the same name are merged over all subtasks and operators. If two kinds share a name, both are shown.
 
 mod java;
-mod warnings;
 
 use std::collections::BTreeMap;
 
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
-use millrace_jobmanager::{ClusterStats, JobInfo, TenantDispatcher};
+use millrace_jobmanager::{ClusterStats, JobInfo, TenantDispatcher, data_warnings};
 use millrace_protocol::{DataCounts, TableState, TableStatus};
 use millrace_rest_api::{
     AttemptAccumulators, JobAccumulators, MirroredState, MirroredTable, SubtaskAccumulators, SubtasksAccumulators,
@@ -144,7 +143,7 @@ async fn job(
         }
     }
     Ok(Json(JobAccumulators {
-        data_warnings: warnings::warnings(counts.into_values()),
+        data_warnings: data_warnings(counts.into_values()),
         mirrored_tables: stats.tables(&job.view).into_iter().map(mirrored_table).collect(),
         job_accumulators: Vec::new(),
         user_task_accumulators: merged.shown(),

@@ -30,17 +30,33 @@ pub enum DataCounter {
     FutureWatermarks,
     /// The tasks whose timestamps seem to have another unit than milliseconds. That unit is the detail.
     WrongTimeUnits,
-    /// The files or records in which a source has looked for its columns.
+    /// How often an operator has reported the columns that its input lacks.
     ColumnChecks,
-    /// Those of them that lacked a column, whose name is the detail.
+    /// How many of those reports named a column. The detail is its name, or the path of a nested field.
     ColumnMisses,
+    PaddedRecords,
+    TruncatedRecords,
+    HeadersAsData,
+    /// The detail is the likely delimiter.
+    WrongDelimiters,
+    /// The detail of this and the next four is a column.
+    HeaderMismatches,
+    FilesLackingColumn,
+    AmbiguousValues,
+    RoundedValues,
+    TextNumbers,
+    /// The detail is a table.
+    UnenforcedKeys,
+    /// The detail of these two names the input.
+    LostInput,
+    RepeatedInput,
     /// Notices about speed, which reach the user in the same way. Each attempt of a task counts at most once.
     ReducedBatches,
     SlowStarts,
 }
 
 impl DataCounter {
-    const ALL: &[Self] = &[
+    pub const ALL: &[Self] = &[
         Self::LateRecords,
         Self::DroppedDeletes,
         Self::NullRows,
@@ -59,6 +75,18 @@ impl DataCounter {
         Self::WrongTimeUnits,
         Self::ColumnChecks,
         Self::ColumnMisses,
+        Self::PaddedRecords,
+        Self::TruncatedRecords,
+        Self::HeadersAsData,
+        Self::WrongDelimiters,
+        Self::HeaderMismatches,
+        Self::FilesLackingColumn,
+        Self::AmbiguousValues,
+        Self::RoundedValues,
+        Self::TextNumbers,
+        Self::UnenforcedKeys,
+        Self::LostInput,
+        Self::RepeatedInput,
         Self::ReducedBatches,
         Self::SlowStarts,
     ];
@@ -83,9 +111,36 @@ impl DataCounter {
             Self::WrongTimeUnits => "numTasksWithWrongTimeUnit",
             Self::ColumnChecks => "numColumnChecks",
             Self::ColumnMisses => "numColumnMisses",
+            Self::PaddedRecords => "numRecordsPadded",
+            Self::TruncatedRecords => "numRecordsTruncated",
+            Self::HeadersAsData => "numHeadersReadAsData",
+            Self::WrongDelimiters => "numFilesWithOtherDelimiter",
+            Self::HeaderMismatches => "numHeaderMismatches",
+            Self::FilesLackingColumn => "numFilesLackingColumn",
+            Self::AmbiguousValues => "numAmbiguousValues",
+            Self::RoundedValues => "numValuesRounded",
+            Self::TextNumbers => "numTasksUsingNumbersAsText",
+            Self::UnenforcedKeys => "numTasksIgnoringPrimaryKey",
+            Self::LostInput => "numInputGaps",
+            Self::RepeatedInput => "numInputRepeats",
             Self::ReducedBatches => "numTasksWithReducedBatches",
             Self::SlowStarts => "numTasksWithSlowStarts",
         }
+    }
+
+    /// Returns the name of the accumulator for a detail, which may be empty.
+    pub fn about(self, detail: &str) -> String {
+        if detail.is_empty() { self.name().to_owned() } else { format!("{}.{detail}", self.name()) }
+    }
+
+    /// Returns whether a restored operator starts without the count, because it raises it again if it still applies.
+    pub fn is_raised_again(self) -> bool {
+        matches!(self, Self::FutureWatermarks | Self::WrongTimeUnits | Self::TextNumbers | Self::UnenforcedKeys)
+    }
+
+    /// Returns whether the counter says something about a job's result, rather than about its speed.
+    pub fn affects_rows(self) -> bool {
+        !matches!(self, Self::ReducedBatches | Self::SlowStarts)
     }
 
     /// Returns the counter that an accumulator's name stands for, and its detail.

@@ -52,7 +52,7 @@ pub use entry::{Connectors, Entry};
 pub use error::ConnectorError;
 pub use event_check::EventCheck;
 pub use leader::{Leader, LeaderLink, unexpected_answer};
-pub use millrace_protocol::{TableState, TableStatus};
+pub use millrace_protocol::{DataCounter, TableState, TableStatus};
 pub use origins::Origin;
 pub use pending::Pending;
 pub use reserved::{Contents, Reserved};

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use millrace_types::{CheckpointId, CrashPoints, Failure, JobId, NodeId, SnapshotKind, Timestamp};
 use millrace_wire::BatchView;
 
-use crate::{AccessPolicy, BadRecords, ConnectorError, TableStatus};
+use crate::{AccessPolicy, BadRecords, ConnectorError, DataCounter, TableStatus};
 
 /// The log of a task.
 pub trait TaskLog: Send + Sync {
@@ -31,6 +31,9 @@ pub trait TaskLog: Send + Sync {
     fn warn(&self, text: &str) {
         self.line(text);
     }
+
+    /// Adds to a counter, for which the job's users and the readers of its tables get a warning. `detail` may be empty.
+    fn count(&self, _counter: DataCounter, _detail: &str, _count: u64) {}
 
     /// Reports the state of a replicated table, by its `SCHEMA.TABLE` in the source. `None` withdraws the report.
     fn table_status(&self, _table: &str, _status: Option<TableStatus>) {}

@@ -77,6 +77,7 @@ pub use millrace_resource_core::{
     SLOTS_PER_TASK_MANAGER_MAX, WORKER_OPTIONS, WorkerId, WorkerOption, WorkerOptionError, WorkerOptions,
 };
 pub use millrace_streams::{Appended, Stream, StreamError};
+pub use monitoring::data_warnings::data_warnings;
 pub use monitoring::flame_graphs::{FlameGraph, FlameOptions, FlameSample, SubtaskSamples};
 pub use monitoring::stats::ClusterStats;
 pub use monitoring::traces::TraceOptions;

@@ -12,6 +12,7 @@
 
 mod allowance;
 mod components;
+mod detailed_counts;
 mod drain;
 mod error;
 mod flame;

@@ -19,6 +19,7 @@ use millrace_types::{
 };
 use millrace_wire::BatchView;
 
+use crate::detailed_counts::DetailedCounts;
 use crate::peek::Peeks;
 use crate::rates::Rates;
 use crate::recent_input::RecentInput;
@@ -49,6 +50,7 @@ pub(crate) struct OperatorMetrics {
     is_idle: AtomicBool,
     slowest_split: Mutex<Option<String>>,
     accumulators: Mutex<Accumulators>,
+    detailed_counts: Mutex<DetailedCounts>,
     backlog: OnceLock<Arc<dyn Backlog>>,
     pub tables: TableReports,
 }
@@ -65,6 +67,7 @@ impl OperatorMetrics {
             is_idle: AtomicBool::new(false),
             slowest_split: Mutex::default(),
             accumulators: Mutex::default(),
+            detailed_counts: Mutex::default(),
             backlog: OnceLock::new(),
             tables: TableReports::default(),
         }
@@ -110,6 +113,17 @@ impl OperatorMetrics {
 
     /// Adds to an accumulator that the operator maintains.
     pub(crate) fn accumulate(&self, name: &str, added: Accumulated) -> Result<(), AccumulatorError> {
+        if let Accumulated::LongCounter(count @ 0..) = added
+            && let Some((counter, detail)) = DataCounter::parse(name)
+            && !detail.is_empty()
+        {
+            self.detailed_counts.lock().unwrap_or_else(PoisonError::into_inner).add(
+                counter,
+                name,
+                count.unsigned_abs(),
+            );
+            return Ok(());
+        }
         self.accumulators.lock().unwrap_or_else(PoisonError::into_inner).add(name, added)
     }
 
@@ -119,6 +133,7 @@ impl OperatorMetrics {
             // A native source has no accumulators of its own, so there is room.
             let _ = accumulators.add(name, Accumulated::LongCounter(value));
         }
+        self.detailed_counts.lock().unwrap_or_else(PoisonError::into_inner).report(&mut accumulators);
         accumulators
     }
 
@@ -281,11 +296,7 @@ impl TaskMetrics {
             let mut counts = DataCounts::default();
             counts.add_notes(&operator.fingerprints);
             for (name, count) in counts.iter() {
-                // The restored operator gives these warnings again if its timestamps are still wrong.
-                if !matches!(
-                    DataCounter::parse(name),
-                    Some((DataCounter::FutureWatermarks | DataCounter::WrongTimeUnits, _))
-                ) {
+                if !DataCounter::parse(name).is_some_and(|(counter, _)| counter.is_raised_again()) {
                     self.add_count(*id, name, count);
                 }
             }

@@ -4,25 +4,20 @@ use std::collections::BTreeMap;
 
 use millrace_protocol::DataCounter;
 
-/// An operator has a limited number of counters, and missing columns must leave room for the others.
-const COLUMNS_MAX: usize = 20;
-
 /// The increments that the task has not taken yet.
 #[derive(Debug, Default)]
 pub struct Counts {
     increments: BTreeMap<String, u64>,
-    /// The columns that have a counter.
-    columns: Vec<String>,
 }
 
 impl Counts {
     pub fn add(&mut self, counter: DataCounter, count: u64) {
-        self.add_named(counter.name(), count);
+        self.add_about(counter, "", count);
     }
 
-    fn add_named(&mut self, name: &str, count: u64) {
+    pub fn add_about(&mut self, counter: DataCounter, detail: &str, count: u64) {
         if count > 0 {
-            *self.increments.entry(name.to_owned()).or_default() += count;
+            *self.increments.entry(counter.about(detail)).or_default() += count;
         }
     }
 
@@ -31,13 +26,7 @@ impl Counts {
         self.add(DataCounter::ColumnChecks, 1);
 
         for name in missing {
-            if !self.columns.contains(name) {
-                if self.columns.len() == COLUMNS_MAX {
-                    continue;
-                }
-                self.columns.push(name.clone());
-            }
-            self.add_named(&format!("{}.{name}", DataCounter::ColumnMisses.name()), 1);
+            self.add_about(DataCounter::ColumnMisses, name, 1);
         }
     }
 

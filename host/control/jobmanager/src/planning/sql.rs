@@ -13,6 +13,7 @@ use serde::Deserialize;
 
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
+use crate::monitoring::data_warnings::data_warning;
 
 /// Maximum size of a script with its declarations. It leaves room for the other arguments of a run.
 pub const SCRIPT_BYTES_MAX: usize = 200 * 1024;
@@ -61,6 +62,9 @@ pub(crate) struct HostWork {
     /// Whether its answer lists materialized tables, whose status the host adds.
     #[serde(default)]
     pub lists_materialized: bool,
+    /// The data counters that the plan alone raises, for which the host has the words.
+    #[serde(default)]
+    pub data_warnings: Vec<String>,
 }
 
 /// Returns the argument that gives the runtime these entries of the catalog.
@@ -138,6 +142,9 @@ pub(crate) async fn plan_script(
             break;
         }
     }
+
+    let warnings = work.data_warnings.iter().filter_map(|accumulator| data_warning(accumulator, 1));
+    description.warnings.extend(warnings.map(|warning| warning.to_string()));
     Ok(PlannedScript { description, work })
 }
 

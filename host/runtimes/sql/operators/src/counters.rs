@@ -25,12 +25,18 @@ impl Dropped {
             ("numRecordsSkipped", records),
             ("numRecordsSkipped.repeats", assumed_repeats),
             ("millrace.sql.numRowsWithheld", withheld_rows),
-            ("numValuesReadAsNull", sql_tables::take_nulled_values()),
-            ("numNullRowsDropped", sql_scalar::take_rejected()),
         ] {
             if count != 0 {
-                host.accumulate(&[Addition { node, name, added: Accumulated::LongCounter(count) }]);
+                add_count(host, node, name, count);
             }
         }
+
+        for (name, count) in sql_scalar::take_counts() {
+            add_count(host, node, &name, count);
+        }
     }
+}
+
+pub fn add_count(host: &dyn Host, node: u32, name: &str, count: i64) {
+    host.accumulate(&[Addition { node, name, added: Accumulated::LongCounter(count) }]);
 }

@@ -27,6 +27,7 @@ pub mod steps;
 pub mod temporal_filter;
 pub mod time;
 
+pub use counters::add_count;
 pub use row_key::RowKey;
 pub use sort_key::SortKey;
 

@@ -69,6 +69,8 @@ pub struct Script {
     /// Statements that recreate this script's tables, views, functions and options in a later script.
     pub declarations: String,
     pub warnings: Vec<String>,
+    /// The accumulators of the data warnings that the plans of its job and its materialized tables raise.
+    pub data_warnings: Vec<String>,
     /// Set if the script says `USE CATALOG millrace`.
     pub catalog: Option<CatalogUse>,
     /// Whether it is a query on stored tables.
@@ -240,6 +242,7 @@ impl<'a> ScriptPlanner<'a> {
             paths: graph.paths.clone(),
             declarations: self.declarations,
             warnings: [self.persistent.warnings, graph.warnings.clone()].concat(),
+            data_warnings: self.persistent.data_warnings.union(&graph.data_warnings).cloned().collect(),
             catalog: self.persistent.usage,
             reads_stored: graph.stored_input.is_some(),
             table_plan,

@@ -21,6 +21,7 @@ pub(crate) fn json(input: &Input, planned: Result<Script, SqlError>) -> String {
     let mut table_plan = Value::Null;
     let mut reads_stored = false;
     let mut lists_materialized = false;
+    let mut data_warnings = Vec::new();
     let mut unknown_schema = Value::Null;
     match planned {
         Err(error) => {
@@ -37,6 +38,7 @@ pub(crate) fn json(input: &Input, planned: Result<Script, SqlError>) -> String {
             }
             usage = json!(script.catalog);
             table_plan = json!(script.table_plan);
+            data_warnings = script.data_warnings;
             reads_stored = script.reads_stored;
             lists_materialized = script.lists_materialized;
             description["plan"] = json!(script.plan);
@@ -53,6 +55,7 @@ pub(crate) fn json(input: &Input, planned: Result<Script, SqlError>) -> String {
         "catalog": usage, "reads_stored": reads_stored, "lists_materialized": lists_materialized,
         "unknown_schema": unknown_schema,
     });
+    work["data_warnings"] = json!(data_warnings);
     work["table_plan"] = table_plan;
     format!(r#"{{"description":{description},"places":{places},"work":{work}}}"#)
 }

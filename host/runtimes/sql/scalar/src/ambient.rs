@@ -8,7 +8,6 @@ pub const COUNTED: &str = "$COUNTED";
 thread_local! {
     static NOW_MS: Cell<i64> = const { Cell::new(0) };
     static WATERMARK: Cell<i64> = const { Cell::new(i64::MIN) };
-    static REJECTED: Cell<i64> = const { Cell::new(0) };
     /// Seeded at the first draw, so after the builder, whose random numbers are the same in every instance.
     static RANDOM: Cell<[u64; 2]> = Cell::new([entropy(), entropy()]);
 }
@@ -35,15 +34,6 @@ pub fn set_watermark(watermark: i64) {
 
 pub(crate) fn watermark() -> i64 {
     WATERMARK.get()
-}
-
-/// Returns how many rows the conditions in [`COUNTED`] have rejected since the last call.
-pub fn take_rejected() -> i64 {
-    REJECTED.take()
-}
-
-pub(crate) fn count_rejected() {
-    REJECTED.set(REJECTED.get() + 1);
 }
 
 #[cfg(target_arch = "wasm32")]

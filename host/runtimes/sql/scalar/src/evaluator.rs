@@ -2,9 +2,10 @@
 
 use millrace::{Error, Result};
 
-use crate::ambient::{COUNTED, count_rejected};
+use crate::ambient::COUNTED;
 use crate::chunk::Chunk;
 use crate::column::Column;
+use crate::counts::{self, Counter};
 use crate::expr::{Expr, ExprKind};
 use crate::function::keyword;
 use crate::functions::{self, is_volatile};
@@ -117,7 +118,7 @@ fn compile(expr: &Expr, settings: &Settings, shared: &SharedCalls) -> Outcome<No
     if let (COUNTED, [condition]) = (&**name, arguments.as_slice()) {
         return Ok(Node::unary(compile(condition, settings, shared)?, |truth| {
             if !truth.is_true() {
-                count_rejected();
+                counts::count(Counter::NullRows, "");
             }
             Ok(truth.clone())
         }));

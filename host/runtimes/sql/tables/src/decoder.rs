@@ -14,7 +14,6 @@ use crate::json::{self, Dialect, ReadValues, Reader};
 use crate::kafka_record::{part_names, read_headers};
 use crate::layout::{Envelope, Layout};
 use crate::metadata::{Metadata, Origin};
-use crate::nulled;
 use crate::payload::{Codec, Debezium, Payload, names_at};
 use crate::rows::Rows;
 use crate::stamp::{Stamp, Stamper};
@@ -81,7 +80,7 @@ impl Decoder for RecordDecoder {
             let columns = chunk.columns(rows.needed.len());
             let whole = Span::new(record.payload_onwards(), record.payload.len());
             let value = if is_plain { Some(whole) } else { plan.unwrap(&record, &rows.needed, key, columns, row) };
-            if value.and_then(|value| nulled::attempt(|| fast.read(value, columns, row))).is_none() {
+            if value.and_then(|value| sql_scalar::count_if_successful(|| fast.read(value, columns, row))).is_none() {
                 return chunk.abandon_row();
             }
             chunk.rows += 1;

@@ -41,7 +41,6 @@ mod units;
 
 pub use connectors::{STORED, check, lookup, sink, source};
 pub use functions::{check_function_type, function};
-pub use nulled::take_nulled_values;
 pub use ownership::give_own_position;
 pub use results::results;
 pub use row_options::RowOptions;

@@ -13,7 +13,7 @@ use millrace_connector_registry::{JobComponents, operator, sink_with_code, sourc
 use millrace_graph::{Format, NativeConnector, NodeKind, Segment as SegmentPlan, StreamNode};
 use millrace_network::{ChannelSender, DataPlane, EdgeOptions, Exchange, OutputEdgeWriter};
 use millrace_protocol::{
-    OperatorCounter, OutputChannel, OutputEdge, Rerouting, TableStatus, TaskDeployment, ToJobManager,
+    DataCounter, OperatorCounter, OutputChannel, OutputEdge, Rerouting, TableStatus, TaskDeployment, ToJobManager,
 };
 use millrace_sandbox::Sandbox;
 use millrace_state::{DiskOptions, StateLimits};
@@ -93,6 +93,11 @@ impl TaskLog for ConnectorLog {
 
     fn warn(&self, text: &str) {
         self.shared.line(Level::Warn, &self.name, text);
+    }
+
+    fn count(&self, counter: DataCounter, detail: &str, count: u64) {
+        let name = counter.about(&self.shared.secrets.hide(detail));
+        self.shared.metrics.add_count(self.node, &name, count);
     }
 
     fn table_status(&self, table: &str, mut status: Option<TableStatus>) {

@@ -10,7 +10,7 @@ use sql_operators::keyed::{self, Head};
 use sql_operators::remote::Messages;
 use sql_operators::stateless::{self, Input};
 use sql_operators::steps::{Step, StepTree};
-use sql_scalar::{Expr, Settings};
+use sql_scalar::{Counter, Expr, Settings};
 use sql_syntax::{Position, Result};
 use sql_tables::{DecoderFactory, Projection, RemoteCodec, Sharing};
 
@@ -121,6 +121,8 @@ pub(crate) struct Graph {
     /// The paths of the tables that the job reads or writes.
     pub paths: Vec<String>,
     pub warnings: Vec<String>,
+    /// The accumulators that [`Self::warn`] has raised.
+    pub data_warnings: BTreeSet<String>,
 }
 
 /// Returns the kind of a node that runs in the SQL component itself.
@@ -177,6 +179,11 @@ impl Graph {
 
         let duplicates = self.nodes.iter().filter(|known| known.node.uid.starts_with(&uid)).count();
         if duplicates == 0 { uid } else { format!("{uid}-{duplicates}") }
+    }
+
+    /// Warns about the rows of the result. Unlike `warnings`, this also reaches those who read the result later.
+    pub fn warn(&mut self, counter: Counter, detail: &str) {
+        self.data_warnings.insert(counter.about(detail));
     }
 
     /// Fails if the job has too many operators or steps.
@@ -443,8 +450,12 @@ impl Graph {
 
     /// Adds all nodes and edges to the SDK's environment.
     pub fn build(&self, env: &Environment) {
+        // The first operator of this component reports them all.
+        let mut warnings = self.data_warnings.clone();
         for planned in &self.nodes {
-            raw::add_node(env, planned.node.clone(), factory(planned.code.clone(), planned.steps.clone()));
+            let open = factory(planned.code.clone(), planned.steps.clone());
+            let open = open.map(|open| with_warnings(open, std::mem::take(&mut warnings)));
+            raw::add_node(env, planned.node.clone(), open);
         }
         for edge in &self.edges {
             raw::add_edge(env, *edge);
@@ -459,6 +470,15 @@ fn explain_steps(node: &Planned, parent: Option<usize>, level: usize, text: &mut
             explain_steps(node, Some(step), level + 1, text);
         }
     }
+}
+
+fn with_warnings(open: RawFactory, accumulators: BTreeSet<String>) -> RawFactory {
+    Box::new(move |context| {
+        for name in accumulators {
+            sql_operators::add_count(&*context.host, context.node, &name, 1);
+        }
+        open(context)
+    })
 }
 
 /// Returns the function that opens a node at run time, unless the node runs outside this component.

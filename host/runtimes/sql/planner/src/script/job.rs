@@ -15,7 +15,7 @@ use crate::session::Session;
 /// A job under construction.
 #[derive(Default)]
 pub(super) struct Job {
-    graph: Graph,
+    pub graph: Graph,
     /// The tables that the `INSERT`s so far write to.
     targets: Vec<Target>,
     /// The queries of the `INSERT`s into stored tables.

@@ -68,7 +68,12 @@ fn derive_primary_key(table: &MaterializedTable, catalog: &Catalog, session: &Se
 }
 
 /// Plans the job and discards it, so that errors point into the user's statement. Returns the table's columns.
-fn dry_run(table: &MaterializedTable, catalog: &mut Catalog, session: &Session) -> Result<StoredColumns> {
+fn dry_run(
+    table: &MaterializedTable,
+    persistent: &mut Persistent,
+    catalog: &mut Catalog,
+    session: &Session,
+) -> Result<StoredColumns> {
     let MaterializedTable { name, primary_key, query, .. } = table;
     let mut definition = TableDefinition::empty(name.clone());
     definition.options.push((Name { text: "connector".to_owned(), at: name.at }, sql_tables::STORED.to_owned()));
@@ -93,7 +98,9 @@ fn dry_run(table: &MaterializedTable, catalog: &mut Catalog, session: &Session) 
             .fail("the column name '@kind' is reserved for the change kind in changelogs; rename the column");
     }
 
-    Job::default().add(name.at, &Statement::Inserts(Vec::from_iter(inserts)), catalog, session)?;
+    let mut job = Job::default();
+    job.add(name.at, &Statement::Inserts(Vec::from_iter(inserts)), catalog, session)?;
+    persistent.data_warnings.extend(job.graph.data_warnings);
     catalog.forget(ObjectKind::Table, &name.text);
     Ok(StoredColumns { schema: sql_tables::schema(&fields), key })
 }
@@ -109,7 +116,7 @@ pub(super) fn define(
     let name = &table.name;
     check_name(name)?;
     let (session, filters_statement) = &session.with_temporal_filters(table.has_temporal_filters);
-    let columns = dry_run(table, catalog, session)?;
+    let columns = dry_run(table, persistent, catalog, session)?;
     persistent.record_lookups(catalog);
 
     // The job will not see this script's own objects, so the query has to bind without them.

@@ -28,6 +28,8 @@ pub(super) struct Persistent {
     pub usage: Option<CatalogUse>,
     /// Warnings about the entries that the script defines.
     pub warnings: Vec<String>,
+    /// The accumulators of the data warnings about its materialized tables.
+    pub data_warnings: BTreeSet<String>,
 }
 
 /// Returns the declaration through which a script reads a stored table.
@@ -58,6 +60,7 @@ impl Persistent {
             has_diverged: false,
             usage: None,
             warnings: Vec::new(),
+            data_warnings: BTreeSet::new(),
         };
         for entry in entries.unwrap_or_default() {
             persistent.insert(entry.clone());
