@@ -12,6 +12,7 @@ mod counts;
 mod date_parser;
 mod date_pattern;
 mod decimal;
+mod division;
 mod evaluator;
 mod expr;
 mod function;

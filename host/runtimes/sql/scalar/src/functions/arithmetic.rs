@@ -6,6 +6,7 @@ use crate::coercion::{coerce, require_common, unify};
 use crate::column::Tag;
 use crate::convert::{from_exact, from_float};
 use crate::decimal::{self, Operation};
+use crate::division;
 use crate::expr::Expr;
 use crate::function::{FIRST, Function, compiled, strict};
 use crate::kernels::{INTS, float, float_word, on_all_rows, on_selected_rows};
@@ -130,6 +131,8 @@ fn on_integers(operation: Operation, site: Site) -> Node {
         Add => on_all_rows(inputs, chunk, INTS, |a, b| result(Add, a, b).unwrap_or(0)),
         Subtract => on_all_rows(inputs, chunk, INTS, |a, b| result(Subtract, a, b).unwrap_or(0)),
         Multiply => on_all_rows(inputs, chunk, INTS, |a, b| result(Multiply, a, b).unwrap_or(0)),
+        Divide if division::suits(inputs, chunk) => division::quotients(inputs, chunk, spare_bits),
+        Remainder if division::suits(inputs, chunk) => division::remainders(inputs, chunk),
         Divide => on_selected_rows(inputs, chunk, INTS, |a, b| result(Divide, a, b)),
         Remainder => on_selected_rows(inputs, chunk, INTS, |a, b| result(Remainder, a, b)),
     })

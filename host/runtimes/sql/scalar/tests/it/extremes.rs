@@ -148,3 +148,19 @@ fn kernels_of_text_equal_their_functions_at_every_length() {
         }
     }
 }
+
+/// The kernels divide all but the largest integers as doubles.
+#[test]
+fn kernels_of_division_are_exact_at_every_magnitude() {
+    for (ty, range) in [(Type::Int, i64::from(i32::MIN)..=i64::from(i32::MAX)), (Type::BigInt, i64::MIN..=i64::MAX)] {
+        let powers = [0, 2, 10, 25, 31, 49, 50, 51, 52, 53, 62].map(|bits| 1i64 << bits);
+        let near = powers.into_iter().flat_map(|power| [power - 1, power, power + 1, power / 3]);
+        let numbers = near.flat_map(|number| [number, -number]).filter(|number| range.contains(number));
+        let sample: Sample = (Expr::column(0, ty.clone()), numbers.map(Value::Int).chain([Value::Null]).collect());
+
+        for name in ["/", "MOD"] {
+            let expr = call(name, vec![Expr::column(0, ty.clone()), Expr::column(1, ty.clone())]).unwrap();
+            assert!(check(&expr, &[&sample, &sample], &Settings::default()) > 1000);
+        }
+    }
+}
