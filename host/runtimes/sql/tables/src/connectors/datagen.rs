@@ -72,9 +72,7 @@ pub fn open(options: &Options<'_>, settings: &Settings) -> Result<Access, TableE
         native.set("rows", rows);
     }
     let columns: Rc<[_]> = columns.into();
-    let decoder = move |needed: &[bool]| -> Box<dyn Decoder> {
-        Box::new(Rows { columns: columns.clone(), needed: needed.to_vec(), row: vec![Value::Null; columns.len()] })
-    };
+    let decoder = move |needed: &[bool]| -> Box<dyn Decoder> { Box::new(Rows::new(Rc::clone(&columns), needed)) };
     let endpoint = native.endpoint(Format::Raw, ChangelogMode::Append, &table.name);
     let source = Source {
         endpoint,
@@ -243,41 +241,98 @@ fn collection(values: Vec<Value>, ty: &Type) -> Value {
 struct Rows {
     /// The seed and the generator of each column.
     columns: Rc<[(u64, Generator)]>,
-    needed: Vec<bool>,
+    /// The position and the start of each needed column that is a sequence of integers without nulls.
+    sequences: Vec<(usize, i64)>,
+    /// The positions of the other needed columns.
+    others: Vec<usize>,
     row: Vec<Value>,
+}
+
+impl Rows {
+    fn new(columns: Rc<[(u64, Generator)]>, needed: &[bool]) -> Self {
+        let mut sequences = Vec::new();
+        let mut others = Vec::new();
+        for (at, (_, generator)) in columns.iter().enumerate() {
+            match generator.shape {
+                _ if needed.get(at) == Some(&false) => {}
+                Shape::Sequence { start } if generator.null_rate == 0.0 && generator.ty.is_integer() => {
+                    sequences.push((at, start));
+                }
+                _ => others.push(at),
+            }
+        }
+        Self { row: vec![Value::Null; columns.len()], columns, sequences, others }
+    }
+
+    fn value(&self, column: usize, number: u64) -> millrace::Result<Value> {
+        let (seed, generator) = &self.columns[column];
+        generator.value(number, &mut Random::new(number, *seed))
+    }
+
+    /// Adds rows without their sequences. Stops early if large values have filled the chunk, or if a value fails.
+    fn add_rows(&self, numbers: &[u64], chunk: &mut ChunkBuilder) {
+        chunk.columns(self.columns.len());
+        if self.others.is_empty() {
+            chunk.rows += numbers.len();
+            return;
+        }
+
+        for &number in numbers {
+            let row = chunk.rows;
+            for &at in &self.others {
+                match self.value(at, number) {
+                    Ok(value) => chunk.column(at).set(row, &value),
+                    Err(_) => return chunk.abandon_row(),
+                }
+            }
+            chunk.rows += 1;
+            if chunk.room() == 0 {
+                return;
+            }
+        }
+    }
+}
+
+/// Reads up to `count` records, and stops after one that is not a number.
+#[inline(never)]
+fn read_numbers(records: &mut batch::Rows<'_>, count: usize) -> Vec<u64> {
+    let mut numbers = Vec::with_capacity(count);
+    while numbers.len() < count
+        && let Some(record) = records.next()
+        && let Some(number) = sequence_number(&record)
+    {
+        numbers.push(number);
+    }
+    numbers
 }
 
 impl Decoder for Rows {
     fn fill(&mut self, records: &mut batch::Rows<'_>, chunk: &mut ChunkBuilder) {
         let mut rest = records.clone();
-        while chunk.room() > 0
-            && let Some(number) = rest.next().as_ref().and_then(sequence_number)
-        {
-            let row = chunk.rows;
-            let columns = chunk.columns(self.columns.len()).iter_mut().zip(&*self.columns);
-            for (at, (column, (seed, generator))) in columns.enumerate() {
-                match generator.shape {
-                    _ if self.needed.get(at) == Some(&false) => {}
-                    Shape::Sequence { start } if generator.null_rate == 0.0 && generator.ty.is_integer() => {
-                        column.set_int(row, start.wrapping_add_unsigned(number));
-                    }
-                    _ => match generator.value(number, &mut Random::new(number, *seed)) {
-                        Ok(value) => column.set(row, &value),
-                        Err(_) => return chunk.abandon_row(),
-                    },
-                }
+        let numbers = read_numbers(&mut rest, chunk.room());
+
+        let first_row = chunk.rows;
+        self.add_rows(&numbers, chunk);
+        let added = first_row..chunk.rows;
+        for &(at, start) in &self.sequences {
+            let column = chunk.column(at);
+            for (row, number) in added.clone().zip(&numbers) {
+                column.set_int(row, start.wrapping_add_unsigned(*number));
             }
-            chunk.rows += 1;
-            records.clone_from(&rest);
+        }
+
+        // Records that were read but have not become rows stay for the caller.
+        if added.len() == records.len() - rest.len() {
+            *records = rest;
+        } else if !added.is_empty() {
+            records.nth(added.len() - 1);
         }
     }
 
     fn decode(&mut self, _: i64, payload: &[u8]) -> millrace::Result<Change<'_>> {
         let number = std::str::from_utf8(payload)?.parse()?;
-        for (at, (seed, generator)) in self.columns.iter().enumerate() {
-            if self.needed.get(at) != Some(&false) {
-                self.row[at] = generator.value(number, &mut Random::new(number, *seed))?;
-            }
+        for &at in self.sequences.iter().map(|(at, _)| at).chain(&self.others) {
+            self.row[at] = self.value(at, number)?;
         }
         Ok(Change::insert(&self.row))
     }
