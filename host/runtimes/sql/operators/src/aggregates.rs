@@ -10,6 +10,7 @@ mod generations;
 mod group;
 mod lists;
 mod members;
+mod results;
 mod slices;
 mod spans;
 mod spilled;

@@ -1,5 +1,6 @@
 //! The bytes of rows and changes, in keys, in state and between nodes. Equal rows have equal bytes.
 
+use millrace::batch::BatchWriter;
 use millrace::{Error, Result};
 use millrace_inspect::sql_tags::{
     BYTES, FALSE, FLOAT, INT_32, INT_64, LIST, LONG, MILLIS, NANOS, NULL, STR, TRUE, WIDE,
@@ -259,6 +260,7 @@ impl PartialDecoder {
         self.0.len()
     }
 
+    #[inline(always)]
     pub fn read(&self, mut bytes: &[u8], row: &mut [Value]) -> Result<()> {
         for (is_needed, value) in self.0.iter().zip(row) {
             take_value(&mut bytes, *is_needed, value).ok_or_else(damaged)?;
@@ -285,6 +287,36 @@ pub(crate) fn encode_change(columns: &[Column], [before, after]: [Option<usize>;
         out.push(if after.is_some() { INSERT } else { DELETE });
     }
     encode_row(columns, after.or(before).unwrap_or_default(), out);
+}
+
+/// Writes rows as inserts with keys, until the batch has `bytes_max` bytes. Returns the remaining rows.
+#[inline(never)]
+pub(crate) fn encode_keyed_inserts<'a>(
+    key: &[Column],
+    columns: &[Column],
+    mut rows: &'a [usize],
+    batch: &mut BatchWriter,
+    bytes_max: usize,
+) -> &'a [usize] {
+    while let Some(&row) = rows.split_off_first() {
+        batch.key(|out| {
+            for column in key {
+                encode_cell(column, row, out);
+            }
+        });
+
+        let payload = batch.payload();
+        payload.push(INSERT);
+        for column in columns {
+            encode_cell(column, row, payload);
+        }
+        batch.end_row();
+
+        if batch.size_bytes() >= bytes_max {
+            break;
+        }
+    }
+    rows
 }
 
 /// A change whose rows are still encoded, with its key.
@@ -320,6 +352,7 @@ impl<'a> Record<'a> {
     }
 
     /// Returns the row of an insert, for operators that the planner gives nothing else.
+    #[inline(always)]
     pub(crate) fn inserted(&self) -> Result<&'a [u8]> {
         let row = self.after.filter(|_| self.before.is_none());
         row.ok_or_else(|| Error::msg("a bug in the SQL planner, please report it: this operator takes only inserts"))

@@ -263,6 +263,23 @@ impl Aggregator {
         Ok(())
     }
 
+    /// Adds a row if [`Self::can_merge`], which means that a group has no other states.
+    #[inline(always)]
+    pub(super) fn insert(&self, state: &mut [Value], row: &[Value]) -> Result<()> {
+        increase(&mut state[0], 1);
+        for Running { call, accumulator, offset, .. } in &self.calls.plain {
+            let passes = call.filter.is_none_or(|column| row[column].is_true());
+            if call.function == Function::Count {
+                let has_value = call.argument.is_none_or(|column| !row[column].is_null());
+                increase(&mut state[*offset], i64::from(passes & has_value));
+            } else if passes {
+                let value = call.argument.map_or(&Value::Bool(true), |column| &row[column]);
+                accumulator.add(&mut state[*offset..], value, 1)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Adds a later state of the calls that are not `DISTINCT`.
     pub fn merge(&self, state: &mut [Value], other: &[Value]) -> Result<()> {
         increase(&mut state[0], int(&other[0]));
@@ -283,7 +300,7 @@ impl Aggregator {
 
     /// Calls `take` with the result of each call.
     #[inline(always)]
-    pub fn for_each_result(&self, state: &[Value], mut take: impl FnMut(Value)) {
+    fn for_each_result(&self, state: &[Value], mut take: impl FnMut(Value)) {
         self.calls.results.iter().for_each(|(accumulator, offset)| take(accumulator.result(&state[*offset..])));
     }
 

@@ -67,6 +67,8 @@ pub(crate) struct Accumulator {
     pub keeps_values: bool,
     /// Whether the state is a count, an exact sum, and for a deviation that of the squares.
     is_exact: bool,
+    /// The upper bits of an `i64` that the type of the result lacks.
+    spare_bits: u32,
 }
 
 #[inline(always)]
@@ -95,7 +97,8 @@ impl Accumulator {
         };
         let is_exact = takes_deletes
             && matches!((function, ty), (Function::Sum | Function::Deviation(_), Type::Float | Type::Double));
-        Self { function, ty: ty.clone(), keeps_values, is_exact }
+        let spare_bits = if ty.is_integer() { ty.spare_bits() } else { 0 };
+        Self { function, ty: ty.clone(), keeps_values, is_exact, spare_bits }
     }
 
     /// Returns the number of values in the state.
@@ -299,26 +302,30 @@ impl Accumulator {
 
     #[inline(always)]
     fn wrapped(&self, sum: i64) -> i64 {
-        match self.ty {
-            Type::TinyInt => (sum as i8).into(),
-            Type::SmallInt => (sum as i16).into(),
-            Type::Int => (sum as i32).into(),
-            _ => sum,
-        }
+        (sum << self.spare_bits) >> self.spare_bits
     }
 
     #[inline(always)]
     pub fn result(&self, state: &[Value]) -> Value {
-        match (self.function, state, &self.ty) {
-            (Function::Count, [count, ..], _) => Value::Int(int(count)),
-            (Function::Sum, [Value::Int(1..), Value::Int(sum), ..], Type::BigInt | Type::Decimal(..)) => {
-                Value::Int(*sum)
-            }
-            _ => self.any_result(state),
+        match self.integer_result(state) {
+            Some(number) => Value::Int(number),
+            None => self.any_result(state),
         }
     }
 
-    fn any_result(&self, state: &[Value]) -> Value {
+    /// Returns the most common results. Unlike a value, a number stays in a register.
+    #[inline(always)]
+    pub(super) fn integer_result(&self, state: &[Value]) -> Option<i64> {
+        match (self.function, state) {
+            (Function::Count, [count, ..]) => Some(int(count)),
+            (Function::Sum, [Value::Int(1..), Value::Int(sum), ..]) if !self.is_exact => Some(self.wrapped(*sum)),
+            (Function::Min | Function::Max, [Value::Int(number), ..]) if !self.keeps_values => Some(*number),
+            _ => None,
+        }
+    }
+
+    /// Returns a result for which [`Self::integer_result`] has returned `None`.
+    pub(super) fn any_result(&self, state: &[Value]) -> Value {
         match (self.function, &self.ty) {
             (Function::Distribution, _) if self.has_tree(state) => state[0].clone(),
             (Function::Multiset, _) if self.has_tree(state) => {

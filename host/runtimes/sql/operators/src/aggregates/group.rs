@@ -1,13 +1,14 @@
 //! `GROUP BY` without windows. Its rows are the key and the results. A batch changes each group's row at most once.
 
 use millrace::Result;
-use sql_scalar::{Buffer, Change, Value};
+use sql_scalar::{Buffer, Value};
 
 use super::aggregator::Aggregator;
 use super::backlog::{Backlog, Collecting};
 use super::calls::{Call, Input};
 use super::generations::Generations;
 use super::members::{Changing, Members};
+use super::results::{Changed, Results};
 use super::sum_overflow::Withheld;
 use crate::codec::{self, PartialDecoder, Record, bytes};
 use crate::keyed::{Context, Operator};
@@ -20,11 +21,10 @@ pub struct GroupAggregate {
     withheld: Withheld,
     /// Whether a group's first row is all that counts. Later ones do not prolong its life, since they are not passed on.
     is_distinct: bool,
-    calls: usize,
     decoder: PartialDecoder,
-    /// The values of a batch's rows, and those of the results that it replaces.
+    /// The values of a batch's rows.
     rows: Buffer,
-    earlier: Buffer,
+    results: Results,
 }
 
 impl GroupAggregate {
@@ -33,13 +33,12 @@ impl GroupAggregate {
         let operator = Box::new(Self {
             groups: ValueState::new(states, "groups"),
             decoder: PartialDecoder::new(aggregator.columns()),
+            results: Results::new(&aggregator),
             aggregator,
             members: input.map(|input| Members::new(states, input)),
             withheld: Withheld::new(states),
             is_distinct: calls.is_empty() && input.is_none(),
             rows: Buffer::default(),
-            calls: calls.len(),
-            earlier: Buffer::default(),
         });
         if operator.aggregator.collects() { Box::new(Backlog::new(states, operator)) } else { operator }
     }
@@ -110,66 +109,97 @@ impl GroupAggregate {
 
     fn update(&mut self, records: &[Record<'_>], context: &mut Context) -> Result<()> {
         let groups = self.groups.slots(records)?;
-        let (distinct, ends) = self.decode(records, &groups, context)?;
-        let mut ends = ends.into_iter();
-        let mut starts = [0; 2];
-        let mut touched = Vec::with_capacity(records.len());
-        for (record, slot) in records.iter().zip(groups) {
-            let had_rows = Aggregator::has_rows(self.groups.get(slot));
-            if self.is_distinct && had_rows {
-                starts = ends.next().unwrap_or_default();
+        let mut changed = self.changed_groups(records, &groups);
+        self.results.remember(&changed, &self.groups);
+        if self.groups.expires() {
+            for group in &changed {
+                self.generations().watch(group.key, group.slot, context)?;
+            }
+        }
+
+        if self.aggregator.can_merge() {
+            self.add_inserts(records, &groups)?;
+        } else {
+            self.add_changes(records, &groups, context)?;
+        }
+        if self.members.is_some() && self.aggregator.collects() {
+            changed.iter().for_each(|group| self.aggregator.apply_removals(self.groups.get_mut(group.slot)));
+        }
+
+        self.note_outcomes(&mut changed);
+        self.results.emit(&changed, &self.groups, &mut self.withheld, context)?;
+        for group in changed.iter().filter(|group| !group.has_rows) {
+            *self.groups.get_mut(group.slot) = Vec::new();
+        }
+        Ok(())
+    }
+
+    /// Returns the groups that a batch is about to change, in the order of their first records.
+    #[inline(never)]
+    fn changed_groups<'a>(&mut self, records: &[Record<'a>], groups: &[Slot]) -> Vec<Changed<'a>> {
+        let mut changed = Vec::with_capacity(records.len());
+        for (record, &slot) in records.iter().zip(groups) {
+            if !self.groups.is_first_visit(slot) {
                 continue;
             }
-            if self.groups.is_first_visit(slot) {
-                if had_rows {
-                    let start = touched.len() * self.calls;
-                    let mut earlier = part(&mut self.earlier, start, start + self.calls).iter_mut();
-                    self.aggregator
-                        .for_each_result(self.groups.get(slot), |result| _ = earlier.next().map(|it| it.set(result)));
-                }
-                self.generations().watch(record.key, slot, context)?;
-                let did_fit = !had_rows || self.aggregator.sums_fit(self.groups.get(slot));
-                touched.push((slot, record.key, had_rows, did_fit));
+
+            let state = self.groups.get(slot);
+            let had_rows = Aggregator::has_rows(state);
+            if !(self.is_distinct && had_rows) {
+                let did_fit = !had_rows || self.aggregator.sums_fit(state);
+                changed.push(Changed { slot, key: record.key, had_rows, did_fit, has_rows: true, fits: true });
             }
+        }
+        changed
+    }
+
+    #[inline(never)]
+    fn note_outcomes(&self, changed: &mut [Changed<'_>]) {
+        for group in changed {
+            let state = self.groups.get(group.slot);
+            group.has_rows = Aggregator::has_rows(state);
+            group.fits = !group.has_rows || self.aggregator.sums_fit(state);
+        }
+    }
+
+    /// Adds records to groups that have no other states. Nothing has to be loaded, so each is added as soon as it is decoded.
+    #[inline(never)]
+    fn add_inserts(&mut self, records: &[Record<'_>], groups: &[Slot]) -> Result<()> {
+        let width = self.aggregator.width();
+        let values = part(&mut self.rows, 0, width.max(self.decoder.width()));
+        for (record, &slot) in records.iter().zip(groups) {
+            if self.is_distinct && Aggregator::has_rows(self.groups.get(slot)) {
+                continue;
+            }
+
+            let row = record.inserted()?;
+            let state = self.groups.get_or_nulls(slot, width);
+            if record.is_partial {
+                codec::overwrite(row, &mut values[..width])?;
+                self.aggregator.merge(state, values)?;
+            } else {
+                self.decoder.read(row, values)?;
+                self.aggregator.insert(state, values)?;
+            }
+        }
+        Ok(())
+    }
+
+    #[inline(never)]
+    fn add_changes(&mut self, records: &[Record<'_>], groups: &[Slot], context: &mut Context) -> Result<()> {
+        let (distinct, ends) = self.decode(records, groups, context)?;
+        let mut ends = ends.into_iter();
+        let mut starts = [0; 2];
+        for (record, &slot) in records.iter().zip(groups) {
             let scope = Scope { key: record.key, prefix: &self.aggregator.generation(&mut self.groups, slot, context) };
             let state = self.groups.get_or_nulls(slot, self.aggregator.width());
-            self.aggregator.is_prolonging = had_rows && record.before.is_some() && record.before == record.after;
+            self.aggregator.is_prolonging =
+                Aggregator::has_rows(state) && record.before.is_some() && record.before == record.after;
+
             for ((_, weight), ends) in record.weighted().zip(&mut ends) {
                 let input = input(record, &self.rows.values[starts[0]..ends[0]]);
                 self.aggregator.add_loaded(scope, state, input, weight, &distinct[starts[1]..ends[1]])?;
                 starts = ends;
-            }
-        }
-        if self.members.is_some() && self.aggregator.collects() {
-            touched.iter().for_each(|(slot, ..)| self.aggregator.apply_removals(self.groups.get_mut(*slot)));
-        }
-        for (position, (slot, key, had_rows, did_fit)) in touched.into_iter().enumerate() {
-            let state = self.groups.get(slot);
-            let has_rows = Aggregator::has_rows(state);
-            let earlier = if had_rows { &self.earlier.values[position * self.calls..][..self.calls] } else { &[] };
-            let fits = !has_rows || self.aggregator.sums_fit(state);
-            if did_fit && fits {
-                context.output.push_with(
-                    [had_rows.then_some(true), has_rows.then_some(false)],
-                    |is_earlier, row| {
-                        row.encoded(key)?;
-                        if is_earlier {
-                            row.values(earlier);
-                        } else {
-                            self.aggregator.write_results(state, row);
-                        }
-                        Ok(())
-                    },
-                )?;
-            } else {
-                let mut after = codec::to_row(key)?;
-                let before = [&after[..], earlier].concat();
-                self.aggregator.append_results(state, &mut after);
-                let change = Change { before: had_rows.then_some(&before), after: has_rows.then_some(&after) };
-                self.withheld.push(key, change, [did_fit, fits], context)?;
-            }
-            if !has_rows {
-                *self.groups.get_mut(slot) = Vec::new();
             }
         }
         Ok(())
@@ -210,7 +240,6 @@ impl Operator for GroupAggregate {
             self.update(records, context)?;
         }
         self.rows.release();
-        self.earlier.release();
         Ok(())
     }
 

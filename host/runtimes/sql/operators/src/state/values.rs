@@ -105,14 +105,21 @@ impl ValueState {
         slots.iter_mut().for_each(|slot| *slot = self.slot_of(*slot));
         self.load()?;
         if self.decoded.len() > WARM_VALUES_MAX {
-            // The processor waits for all this memory at the same time.
-            let lists: Vec<_> = slots.iter().map(|slot| &self.get(*slot)[..]).collect();
-            let touch = |list: &&[Value]| {
-                list.iter().step_by(VALUES_PER_LINE).take(4).fold(false, |any, it| any | it.is_null())
-            };
-            std::hint::black_box(lists.iter().fold(false, |any, list| any | touch(list)));
+            self.warm(&slots);
         }
         Ok(slots)
+    }
+
+    /// Reads the first four cache lines of each value, so that the processor waits for all this memory at the same time.
+    #[inline(never)]
+    fn warm(&self, slots: &[Slot]) {
+        let lists: Vec<_> = slots.iter().map(|slot| &self.get(*slot)[..]).collect();
+        let mut has_null = false;
+        for list in lists {
+            let touch = |line: usize| list.get(line * VALUES_PER_LINE).is_some_and(Value::is_null);
+            has_null |= touch(0) | touch(1) | touch(2) | touch(3);
+        }
+        std::hint::black_box(has_null);
     }
 
     /// Returns `true` once for each slot and batch.
@@ -126,7 +133,7 @@ impl ValueState {
         &self.decoded[slot.0 as usize].values
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn get_mut(&mut self, slot: Slot) -> &mut Vec<Value> {
         let decoded = &mut self.decoded[slot.0 as usize];
         if !std::mem::replace(&mut decoded.has_changed, true) {
@@ -137,12 +144,11 @@ impl ValueState {
     }
 
     /// Like [`Self::get_mut`], but a missing value becomes `width` nulls.
-    #[inline]
+    #[inline(always)]
     pub fn get_or_nulls(&mut self, slot: Slot, width: usize) -> &mut Vec<Value> {
         let value = self.get_mut(slot);
         if value.is_empty() {
-            value.reserve_exact(width);
-            value.resize_with(width, Value::default);
+            fill_with_nulls(value, width);
         }
         value
     }
@@ -175,6 +181,13 @@ impl ValueState {
     fn follow_moves(&mut self) {
         self.table.moved.drain(..).for_each(|(tag, entry)| self.decoded[tag - 1].entry = entry);
     }
+}
+
+#[cold]
+#[inline(never)]
+fn fill_with_nulls(value: &mut Vec<Value>, width: usize) {
+    value.reserve_exact(width);
+    value.resize_with(width, Value::default);
 }
 
 impl Cache for ValueState {

@@ -82,6 +82,11 @@ impl<'a> Changes<'a> {
         next.receive(Changes { kinds: &vec![Kind::Delete; self.kinds.len()], ..self })
     }
 
+    /// Also looks at the rows that are not selected, so that the loop is vectorised.
+    pub fn has_only_inserts(self) -> bool {
+        !self.kinds.iter().fold(false, |any, kind| any | (*kind != Kind::Insert))
+    }
+
     pub fn has_several(self) -> bool {
         self.iter().nth(1).is_some()
     }

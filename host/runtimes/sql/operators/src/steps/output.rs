@@ -140,6 +140,34 @@ impl Output {
         if self.chunk.room() == 0 { self.send() } else { Ok(()) }
     }
 
+    /// Returns how many changes [`Self::push_by_column`] takes now. A chunk always has room for one more update.
+    pub fn room_for_changes(&self) -> usize {
+        self.chunk.room().div_ceil(2).max(1)
+    }
+
+    /// Passes on several changes, each of which says whether it has a row before and after. `write` sets those rows in that
+    /// order, beginning at the chunk's next row.
+    #[inline(always)]
+    pub fn push_by_column(
+        &mut self,
+        changes: impl Iterator<Item = [bool; 2]>,
+        write: impl FnOnce(&mut ChunkBuilder) -> Result<()>,
+    ) -> Result<()> {
+        self.chunk.columns(0);
+        write(&mut self.chunk)?;
+
+        for change in changes {
+            match change {
+                [true, true] => self.kinds.extend_from_slice(&[Kind::Replaced, Kind::Insert]),
+                [true, false] => self.kinds.push(Kind::Delete),
+                [false, true] => self.kinds.push(Kind::Insert),
+                [false, false] => {}
+            }
+        }
+        self.chunk.rows = self.kinds.len();
+        if self.chunk.room() == 0 { self.send() } else { Ok(()) }
+    }
+
     /// Lets a decoder take as many records as it can.
     pub fn fill(&mut self, decoder: &mut dyn Decoder, records: &mut Rows<'_>) -> Result<()> {
         loop {

@@ -10,7 +10,7 @@ use sql_tables::Encoder;
 
 use super::changes::{Changes, End, Receiver, Rows, are_equal};
 use crate::aggregates::Combiner;
-use crate::codec::{encode_change, encode_row};
+use crate::codec::{encode_change, encode_keyed_inserts, encode_row};
 use crate::remote::Messages;
 use crate::skipping::Skipper;
 
@@ -116,6 +116,17 @@ impl Receiver for Port {
             return Ok(());
         }
         self.send_partials();
+
+        if matches!(self.encoding, Encoding::Keyed(_)) && changes.has_only_inserts() {
+            let mut rows = changes.chunk.rows;
+            while !rows.is_empty() {
+                rows = encode_keyed_inserts(&key, columns, rows, &mut self.writer, self.batch_bytes);
+                if self.writer.size_bytes() >= self.batch_bytes {
+                    self.emit();
+                }
+            }
+            return Ok(());
+        }
 
         // The host skips a whole request on which a function fails, so each row of an update needs its own.
         let splits_updates =

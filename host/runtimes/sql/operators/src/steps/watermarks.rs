@@ -26,7 +26,7 @@ pub(super) struct Watermarks {
 impl Receiver for Watermarks {
     fn receive(&mut self, changes: Changes<'_>) -> Result<()> {
         let mut rows = Cow::from(changes.chunk.rows);
-        if changes.kinds.iter().fold(false, |any, kind| any | (*kind != Kind::Insert)) {
+        if !changes.has_only_inserts() {
             rows.to_mut().retain(|row| changes.kinds[*row] == Kind::Insert);
         }
         let watermarks = match self.watermark.eval_chunk(Chunk { rows: &rows, ..changes.chunk }) {

@@ -147,3 +147,23 @@ fn a_variance_of_integers_fails_exactly_if_its_final_value_does_not_fit() {
         }
     }
 }
+
+#[test]
+fn a_batch_that_inserts_updates_and_withholds_many_groups_gives_each_its_own_row() {
+    const GROUPS: i64 = 701;
+
+    // In every seventh group, the second value makes the sum overflow, and the third brings it back.
+    let values_of = |group: i64| if group % 7 == 0 { [127, 1, -2] } else { [group % 100, 1, -2] };
+    let values: Vec<i64> = (0..3).flat_map(|round| (0..GROUPS).map(move |group| values_of(group)[round])).collect();
+    let query = format!(
+        "SELECT k, name, COUNT(*) FILTER (WHERE v < 0), SUM(v), MAX(i), MIN(name)
+         FROM (SELECT i, v, i % {GROUPS} AS k, CAST(i % {GROUPS} AS STRING) AS name FROM t) GROUP BY k, name"
+    );
+
+    let row = |k: i64| json!([k, k.to_string(), 1, values_of(k)[0] - 1, k + 2 * GROUPS, k.to_string()]).to_string();
+    let mut expected: Vec<String> = (0..GROUPS).map(row).collect();
+    expected.sort();
+    for seed in [3, 4] {
+        assert_eq!(on_values("TINYINT", &values, &query, Some(seed)).unwrap(), expected.join(" "));
+    }
+}
