@@ -3,6 +3,7 @@
 package millrace
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -15,6 +16,9 @@ import (
 
 // sqlDepthMax is the maximum depth of a result.
 const sqlDepthMax = 100
+
+// stringType excludes named strings, of which json.Number is not written as a string.
+var stringType = reflect.TypeFor[string]()
 
 func allItems(list []byte) (all [][]byte) {
 	rest := itemsOf(list)
@@ -38,7 +42,16 @@ func readSQL(text []byte, v reflect.Value) error {
 		return readSQL(text, v.Elem())
 	case t == timeType:
 		return readSQLTime(strings.Trim(string(text), `"`), v)
+	case t == stringType && text[0] == '"' && bytes.IndexByte(text, '\\') < 0:
+		v.SetString(string(text[1 : len(text)-1]))
+		return nil
 	case shapeOf(t).unmarshals:
+	case v.CanInt():
+		// encoding/json is much slower, so it only explains what does not fit.
+		if number, err := strconv.ParseInt(string(text), 10, t.Bits()); err == nil {
+			v.SetInt(number)
+			return nil
+		}
 	case v.CanFloat():
 		number, err := strconv.ParseFloat(strings.Trim(string(text), `"`), t.Bits())
 		v.SetFloat(number)
@@ -138,7 +151,15 @@ func writeSQL(out []byte, v reflect.Value, depth int) (_ []byte, err error) {
 		return append(out, null...), nil
 	case isReference:
 		return writeSQL(out, v.Elem(), depth+1)
+	case v.Type() == stringType:
+		if quoted := appendString(out, v.String()); quoted != nil {
+			return quoted, nil
+		}
 	case shapeOf(v.Type()).writesItself(v.CanAddr()):
+	case v.CanInt():
+		return writeInt64(out, v.Int()), nil
+	case kind == reflect.Bool:
+		return strconv.AppendBool(out, v.Bool()), nil
 	case v.CanFloat() && (math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0)):
 		return strconv.AppendQuote(out, strings.NewReplacer("+", "", "Inf", "Infinity").Replace(fmt.Sprint(v.Float()))), nil
 	case v.CanFloat():

@@ -1,14 +1,28 @@
-// Answers the calls of SQL: see `docs/sql/user-functions.md`. The SQL runtime checks the results against the declared type.
+// Answers the calls of SQL: see `sdk/core/PROTOCOL.md`. The SQL runtime checks the results against the declared type.
 
+import { Verbatim } from "./checks.js";
 import { Failure, described, shown } from "./failures.js";
 import { checkGeneratorResult, reporter } from "./results.js";
 
 /** Maximum depth of a result. */
 const DEPTH_MAX = 100;
 
+/** Returns whether parsing may have rounded an integer in these values. @param {any[]} values @returns {boolean} */
+function hasUnsafeNumber(values) {
+  const safeMax = Number.MAX_SAFE_INTEGER;
+  for (let at = 0; at < values.length; at++) {
+    const value = values[at];
+    if (typeof value === "number") {
+      if (value > safeMax || value < -safeMax) return true;
+    } else if (typeof value === "object" && value !== null && hasUnsafeNumber(Object.values(value))) {
+      return true;
+    }
+  }
+  return false;
+}
+
 /** Parses JSON. Integers that a number may not hold become strings. @param {string} json */
 function parsed(json) {
-  if (!/[[,:]-?\d{16}/.test(json)) return JSON.parse(json);
   let isInString = false;
   const quoted = json.replace(/\\.|"|-?\d[\d.eE+-]{15,}/g, (token) => {
     if (token === '"') isInString = !isInString;
@@ -17,28 +31,43 @@ function parsed(json) {
   return JSON.parse(quoted);
 }
 
-/** Converts an argument, or the text of a map's key. @param {any} value @param {any} type @returns {unknown} */
-function read(value, type) {
-  if (value === null) return null;
+/** @typedef {(value: any) => unknown} Reader */
+
+/** Returns the conversion of an argument that is not null, or of the text of a map's key. @param {any} type @returns {Reader} */
+function readerOf(type) {
   switch (typeof type === "string" ? type : type[0]) {
     case "BOOLEAN":
-      return value === true || value === "true";
+      return (value) => value === true || value === "true";
     case "INT":
     case "DOUBLE":
-      return Number(value);
+      return Number;
     case "BIGINT":
-      return BigInt(value);
+      return BigInt;
     case "BYTES":
-      return new Uint8Array(value);
-    case "ARRAY":
-      return value.map((/** @type {unknown} */ item) => read(item, type[1]));
-    case "MAP":
-      return new Map(Object.entries(value).map(([key, item]) => [read(key, type[1]), read(item, type[2])]));
-    case "ROW":
-      return Object.fromEntries(type[1].map((/** @type {any[]} */ [name, field]) => [name, read(value[name], field)]));
+      return (value) => new Uint8Array(value);
+    case "ARRAY": {
+      const readItem = nullableReaderOf(type[1]);
+      return (value) => value.map(readItem);
+    }
+    case "MAP": {
+      const readKey = readerOf(type[1]);
+      const readItem = nullableReaderOf(type[2]);
+      return (value) => new Map(Object.entries(value).map(([key, item]) => [readKey(key), readItem(item)]));
+    }
+    case "ROW": {
+      /** @type {[string, Reader][]} */
+      const fields = type[1].map((/** @type {any[]} */ [name, field]) => [name, nullableReaderOf(field)]);
+      return (value) => Object.fromEntries(fields.map(([name, read]) => [name, read(value[name])]));
+    }
     default:
-      return value;
+      return (value) => value;
   }
+}
+
+/** @param {any} type @returns {Reader} */
+function nullableReaderOf(type) {
+  const read = readerOf(type);
+  return (value) => (value === null ? null : read(value));
 }
 
 /** @param {number} value */
@@ -82,23 +111,39 @@ function* checkedRows(rows, report) {
 }
 
 /**
- * Returns the function that maps a request to its response. A table is written as any other iterable.
+ * Returns the function that maps the arguments of many calls to a line for each result. A table is written as any other iterable.
  * @param {string} name @param {(...values: any[]) => any} function_
+ * @returns {import("./calls.js").Wrapped}
  */
 export function answering(name, function_, edition = 2026) {
   if (typeof function_ !== "function") throw new TypeError(`the SQL function ${name} is ${shown(function_)}, not a function`);
   const report = reporter(edition, `the SQL function ${name}`);
-  return (/** @type {string} */ request) => {
-    const [context, calls, types] = parsed(request);
-    const results = calls.map((/** @type {unknown[]} */ call) => {
+
+  return (batch, { text }) => {
+    const { count, types } = batch;
+    const mayBeRounded = types.flat(Infinity).includes("BIGINT") && hasUnsafeNumber(batch.arguments);
+    const values = mayBeRounded ? parsed(text()).arguments : batch.arguments;
+    const readers = types.map(readerOf);
+    const width = readers.length;
+
+    const given = [];
+    const lines = [];
+    for (let call = 0; call < count; call++) {
+      const first = call * width;
       try {
-        const result = function_(...call.map((value, at) => read(value, types[at])));
-        const isGenerator = result?.[Symbol.toStringTag] === "Generator";
-        return written(isGenerator ? checkedRows(result, report) : result, 0);
+        for (let at = 0; at < width; at++) {
+          const value = values[first + at];
+          given[at] = value === null ? null : readers[at](value);
+        }
+
+        const result = function_.apply(undefined, given);
+        const isGenerator = typeof result === "object" && result?.[Symbol.toStringTag] === "Generator";
+        lines[call] = written(isGenerator ? checkedRows(result, report) : result, 0);
       } catch (error) {
-        throw new Failure(`${described(error)}\nIn the SQL function ${name}, with the arguments ${shown(call)}`);
+        const failed = shown(values.slice(first, first + width));
+        throw new Failure(`${described(error)}\nIn the SQL function ${name}, with the arguments ${failed}`);
       }
-    });
-    return `["${context}",[${results}]]`;
+    }
+    return new Verbatim(lines.join("\n"));
   };
 }

@@ -461,7 +461,7 @@ export class Environment {
   /** @param {string} name @param {User} function_ */
   scalarFunction(name, function_) {
     const answer = answering(name, function_, this.plan.values.edition);
-    this.operator(name, (requests) => requests.map(answer, { name }), { records: "text" });
+    this.operators.push({ name, sqlFunction: this.plan.register(answer) });
   }
 
   /** @param {string} name @param {User} function_ */

@@ -18,7 +18,7 @@ use crate::functions::chain::{Head, Runner};
 use crate::functions::keep::Shape;
 use crate::functions::states::Declared;
 use crate::functions::windows::COUNT_WINDOW;
-use crate::functions::{connected, fold, keyed, plain};
+use crate::functions::{connected, fold, keyed, plain, sql};
 use crate::json::{self, Json};
 use crate::layer::{Function, Layer};
 use crate::plan::{Described, Does, Keyed, Operator, Partitioning, Plan, Records, Step, Windows};
@@ -112,7 +112,12 @@ pub fn build(layer: &Rc<dyn Layer>, env: &Environment, args: &Args) -> Result<()
         env.name(name);
     }
     builder(Vec::new()).steps(plan.steps)?;
-    for Operator { name, records, steps, output } in plan.operators {
+    for Operator { name, records, steps, output, sql_function } in plan.operators {
+        if let Some(function) = sql_function {
+            sql::offer(env, &name, builder(Vec::new()).function(function))?;
+            continue;
+        }
+
         let build = |records: &Stream<Json>| {
             let mut builder = builder(vec![Built::Stream(records.clone())]);
             builder.steps(steps)?;

@@ -32,6 +32,7 @@ pub(crate) mod keep;
 pub(crate) mod keyed;
 mod own_triggers;
 pub(crate) mod plain;
+pub(crate) mod sql;
 pub(crate) mod states;
 mod triggers;
 pub(crate) mod watermarks;

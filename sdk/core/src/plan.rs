@@ -44,9 +44,14 @@ pub struct Operator {
     #[serde(default = "json")]
     pub records: Records,
     /// Step 0 stands for the incoming records, and is not in the list.
+    #[serde(default)]
     pub steps: Vec<Step>,
     /// The step whose records are sent back.
+    #[serde(default)]
     pub output: usize,
+    /// Instead of a format and steps: the function that answers SQL's calls (`PROTOCOL.md`).
+    #[serde(default)]
+    pub sql_function: Option<u32>,
 }
 
 const fn json() -> Records {

@@ -1,9 +1,10 @@
-// Sends the requests of SQL to functions, as the core does.
+// Sends the calls of SQL to functions, as the core does.
 
 package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/big"
 	"strconv"
@@ -23,12 +24,21 @@ func askSQL(offer func(*millrace.Environment, string, any), f any, calls string)
 	if err != nil {
 		return "", err
 	}
-	text, err := callStep(app, chainOf(plan), "map", string(must(json.Marshal([]string{`["AQ==",` + calls + `,[]]`}))), "records")
-	var responses [1]string
-	if err == nil {
-		err = json.Unmarshal(text, &responses)
+	var described struct{ Operators []struct{ SQLFunction int } }
+	var lists [][]json.RawMessage
+	if err := errors.Join(json.Unmarshal(plan, &described), json.Unmarshal([]byte(calls), &lists)); err != nil {
+		return "", err
 	}
-	return responses[0], err
+
+	arguments := []json.RawMessage{}
+	for _, list := range lists {
+		arguments = append(arguments, list...)
+	}
+	// Go uses only the number of types.
+	batch := map[string]any{"arguments": arguments, "count": len(lists), "types": make([]string, len(lists[0]))}
+
+	reply, err := app.Call(described.Operators[0].SQLFunction, must(json.Marshal(batch)))
+	return "[" + strings.ReplaceAll(string(reply), "\n", ",") + "]", err
 }
 
 func unchanged[T any](value T) T { return value }
@@ -43,7 +53,8 @@ func TestValuesOfSQLArriveAndReturnExactly(t *testing.T) {
 		f              any
 		calls, results string
 	}{
-		{unchanged[int], `[]`, `[]`},
+		{func() bool { return true }, `[[],[]]`, `[true,true]`},
+		{strings.Repeat, `[["a\n",2],["é",1],["",3]]`, `["a\na\n","é",""]`},
 		{unchanged[*int64], `[[9007199254740993],[null]]`, `[9007199254740993,null]`},
 		{unchanged[[]float64], `[[["NaN","Infinity","-Infinity",-0.0]],[[]]]`, `[["NaN","Infinity","-Infinity",-0],[]]`},
 		{unchanged[map[int64][]byte], `[[{"7":[0,255]}],[{"8":null}]]`, `[{"7":[0,255]},{"8":null}]`},
@@ -51,7 +62,7 @@ func TestValuesOfSQLArriveAndReturnExactly(t *testing.T) {
 		{unchanged[[]sqlRow], `[[[{"word":"a","position":null}]]]`, `[[{"Word":"a","position":null}]]`},
 		{(*big.Rat).FloatString, `[["12345678901234567890.1",2]]`, `["12345678901234567890.10"]`},
 	} {
-		if got, err := askSQL(millrace.ScalarFunction, c.f, c.calls); got != `["AQ==",`+c.results+`]` {
+		if got, err := askSQL(millrace.ScalarFunction, c.f, c.calls); got != c.results {
 			t.Errorf("%s gave %s, %v", c.calls, got, err)
 		}
 	}
@@ -63,6 +74,7 @@ func TestAFailureNamesTheSQLFunction(t *testing.T) {
 		calls, reason string
 	}{
 		{strconv.Atoi, `[["x"]]`, "invalid syntax"},
+		{unchanged[int8], `[[1],[128],[2]]`, "The arguments: [128]"},
 		{strconv.Atoi, `[["1",2]]`, "is 1 in Go, but 2"},
 		{unchanged[[]int], `[[[null]]]`, "use *int"},
 		{unchanged[sqlRow], `[[{"word":"a"}]]`, "no field position"},

@@ -1,4 +1,4 @@
-// Sends the requests of SQL to functions, as the core does.
+// Sends the calls of SQL to functions, as the core does.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,9 +7,9 @@ import { application } from "../index.js";
 
 function ask(function_, calls, types = [], offer = "scalarFunction") {
   const app = application((env) => env[offer]("mine", function_));
-  const { chain } = JSON.parse(app.build('{"args": {}, "parallelism": 1, "edition": 2027, "takesLines": true}'));
-  const records = [`["AQ==",${calls},${JSON.stringify(types)}]`];
-  return JSON.parse(app.call(chain, JSON.stringify({ steps: [["map", 0]], records })).split("\n")[1]);
+  const { operators } = JSON.parse(app.build('{"args": {}, "parallelism": 1, "edition": 2027, "takesLines": true}'));
+  const batch = `{"arguments":[${calls.flat()}],"count":${calls.length},"types":${JSON.stringify(types)}}`;
+  return app.call(operators[0].sqlFunction, batch).split("\n");
 }
 
 test("values of SQL arrive and return exactly", () => {
@@ -25,7 +25,7 @@ test("values of SQL arrive and return exactly", () => {
   ]) {
     const seen = [];
     const same = (got) => seen.push(got) && got;
-    assert.equal(ask(same, `[[${sent}],[null]]`, [type]), `["AQ==",[${sent},null]]`);
+    assert.deepEqual(ask(same, [[sent], ["null"]], [type]), [sent, "null"]);
     assert.deepEqual(seen, [value, null]);
   }
 });
@@ -34,8 +34,15 @@ test("a table has each row as it was yielded", () => {
   function* rows(count) {
     for (const row = { n: 0 }; row.n < count; row.n++) yield row;
   }
-  assert.equal(ask(rows, "[[0],[2]]", ["INT"], "tableFunction"), '["AQ==",[[],[{"n":0},{"n":1}]]]');
-  assert.equal(ask(rows, "[]", ["INT"], "tableFunction"), '["AQ==",[]]');
+  assert.deepEqual(ask(rows, [[0], [2]], ["INT"], "tableFunction"), ["[]", '[{"n":0},{"n":1}]']);
+});
+
+test("each call of a batch has its own arguments and result", () => {
+  const calls = [[String.raw`"a\n"`, 2], ['"b"', 1]];
+  const repeat = (text, times) => text.repeat(times);
+  assert.deepEqual(ask(repeat, calls, ["STRING", "INT"]), [String.raw`"a\na\n"`, '"b"']);
+  assert.throws(() => ask(repeat, [...calls, ['"c"', -1]], ["STRING", "INT"]), /the arguments \["c",-1\]/);
+  assert.deepEqual(ask(() => 7, [[], []]), ["7", "7"]);
 });
 
 test("a failure names the SQL function", () => {
@@ -45,6 +52,6 @@ test("a failure names the SQL function", () => {
     [() => new Date(NaN), "Invalid time"],
     [() => new Map([[null, 1]]), "cannot be null"],
   ]) {
-    assert.throws(() => ask(function_, "[[]]"), new RegExp(`${reason}.*SQL function mine`, "s"));
+    assert.throws(() => ask(function_, [[]]), new RegExp(`${reason}.*SQL function mine`, "s"));
   }
 });

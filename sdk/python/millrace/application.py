@@ -18,6 +18,7 @@ from millrace.entries import Cache
 from millrace.environment import Environment
 from millrace.hints import Unreadable
 from millrace.plan import Plan
+from millrace.sql import SqlFunction
 from millrace.values import JSON, Values
 from millrace.watcher import Watcher
 
@@ -84,8 +85,8 @@ class Application:
         return guarded(lambda: self._call(self._functions[function], input))
 
     def _call(self, function: Function, text: str) -> str:
-        # The check reads its input itself, since that is what may fail.
-        if isinstance(function, Check):
+        # The check reads its input itself, since that is what may fail. SQL's values have no tags.
+        if isinstance(function, (Check, SqlFunction)):
             return function(text)
 
         values = self._values

@@ -44,11 +44,11 @@ class Environment:
 
         It must be deterministic. ``NULL`` is ``None``, a decimal a ``Decimal``, a timestamp a ``datetime``, a row a ``dict``.
         """
-        self._sql_function(name, sql.answering(name, function, self._plan.values, is_table=False))
+        self._sql_function(name, sql.SqlFunction(name, function, self._plan.values, is_table=False))
 
     def table_function(self, name: str, function: Callable[..., Iterable[object] | None]) -> None:
         """Like ``scalar_function``, for ``RETURNS TABLE(…)``. Each row is a tuple, a ``dict`` or a dataclass."""
-        self._sql_function(name, sql.answering(name, function, self._plan.values, is_table=True))
+        self._sql_function(name, sql.SqlFunction(name, function, self._plan.values, is_table=True))
 
-    def _sql_function(self, name: str, answer: Callable[[str], str]) -> None:
-        self.operator(name, lambda requests: requests.map(answer, name=name), records="text")
+    def _sql_function(self, name: str, function: sql.SqlFunction) -> None:
+        self._operators.append({"name": name, "sqlFunction": self._plan.register(function)})

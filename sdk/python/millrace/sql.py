@@ -1,4 +1,4 @@
-"""Answers the calls of SQL: see ``docs/sql/user-functions.md``. The SQL runtime checks the results against the declared type."""
+"""Answers the calls of SQL: see ``sdk/core/PROTOCOL.md``. The SQL runtime checks the results against the declared type."""
 
 import dataclasses
 import json
@@ -7,8 +7,10 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import date, datetime, time
 from decimal import Decimal
 from functools import partial
+from itertools import repeat
 from typing import Any
 
+from millrace.calls import blame
 from millrace.results import Results
 from millrace.tags import MARKER
 from millrace.values import JSON, Values
@@ -27,6 +29,9 @@ _READERS: dict[str, Reader] = {
     "TIME": time.fromisoformat,
     "TIMESTAMP": datetime.fromisoformat,
 }
+
+_PARSED_KINDS = ("BOOLEAN", "INT", "BIGINT", "STRING", "TIMESTAMP_NANOS")
+"""The types whose arguments need no conversion after parsing."""
 
 _UNCONVERTED = frozenset({str, int, bool, type(None)})
 
@@ -52,8 +57,19 @@ def _read(value: Any, kind: Any) -> Any:
     return _READERS[kind](value) if kind in _READERS else value
 
 
+def _read_column(column: list[Any], kind: Any) -> Iterable[Any]:
+    """Converts the values of one parameter. It does so lazily, so that an error occurs in the call that has the value."""
+    if kind in _PARSED_KINDS:
+        return column
+    if isinstance(kind, str) and kind in _READERS:
+        convert = _READERS[kind]
+        return (None if value is None else convert(value) for value in column)
+    return map(_read, column, repeat(kind))
+
+
 def _written(value: Any) -> Any:
-    if type(value) in _UNCONVERTED:
+    kind = type(value)
+    if kind in _UNCONVERTED or (kind is float and math.isfinite(value)):
         return value
 
     match value:
@@ -85,16 +101,29 @@ def _rows(results: Results, rows: Iterable[object] | None) -> list[Any]:
     return [] if rows is None else [_written(row) for row in results.records(rows)]
 
 
-def answering(name: str, function: Callable[..., Any], values: Values, *, is_table: bool) -> Callable[[str], str]:
-    """Returns the function that maps a request to its response."""
-    write = partial(_rows, Results(function, values, may_be_none=False)) if is_table else _written
+class SqlFunction:
+    """Maps the arguments of many calls to a line of JSON for each result."""
 
-    def answer(request: str) -> str:
-        context, calls, kinds = _parse(request)
+    def __init__(self, name: str, function: Callable[..., Any], values: Values, *, is_table: bool) -> None:
+        self._name = name
+        self._function = function
+        self._write = partial(_rows, Results(function, values, may_be_none=False)) if is_table else _written
+        self._unconverted = frozenset() if is_table else _UNCONVERTED
+
+    def __call__(self, text: str) -> str:
+        batch = _parse(text)
+        kinds = batch["types"]
+        columns = [batch["arguments"][first :: len(kinds)] for first in range(len(kinds))]
+        calls = zip(*map(_read_column, columns, kinds), strict=True) if kinds else repeat((), batch["count"])
+
+        function, write, unconverted = self._function, self._write, self._unconverted
+        results = []
         try:
-            return JSON.write([context, [write(function(*map(_read, call, kinds))) for call in calls]])
+            for arguments in calls:
+                result = function(*arguments)
+                results.append(result if type(result) in unconverted else write(result))
         except Exception as error:
-            error.add_note(f"In the SQL function {name}")
+            error.add_note(f"In the SQL function {self._name}")
+            blame(error, function, "arguments", [column[len(results)] for column in columns])
             raise
-
-    return answer
+        return JSON.write_lines(results)

@@ -1,4 +1,4 @@
-"""Sends the requests of SQL to functions, as the core does."""
+"""Sends the calls of SQL to functions, as the core does."""
 
 import json
 from collections import namedtuple
@@ -14,12 +14,10 @@ from millrace.application import Failed
 
 def ask(function, calls, types, offer=Environment.scalar_function):
     app = application(lambda env, _: offer(env, "mine", function))
-    chain = json.loads(app.build('{"args": {}, "parallelism": 1, "edition": 2027}'))["chain"]
-    given = {"steps": [["map", 0]], "checks": False, "records": [json.dumps(["AQ==", calls, types])]}
-    [response] = json.loads(app.call(chain, json.dumps(given)))["records"]
-    context, results = json.loads(response)
-    assert context == "AQ=="
-    return results
+    [operator] = json.loads(app.build('{"args": {}, "parallelism": 1, "edition": 2027}'))["operators"]
+    batch = {"arguments": [value for call in calls for value in call], "count": len(calls), "types": types}
+    reply = app.call(operator["sqlFunction"], json.dumps(batch))
+    return [json.loads(line) for line in reply.split("\n")]
 
 
 @pytest.mark.parametrize(
@@ -50,7 +48,27 @@ def test_a_table_has_each_row_as_it_was_yielded():
         yield from (row, namedtuple("Row", "n")(3), make_dataclass("Row", ["n"])(4))
 
     assert ask(rows, [[]], [], Environment.table_function) == [[[1], [2], {"n": 3}, {"n": 4}]]
-    assert ask(rows, [], [], Environment.table_function) == []
+
+
+def test_each_call_of_a_batch_has_its_own_arguments_and_result():
+    reused = []
+
+    def pair(text, number):
+        reused[:] = text, number
+        return reused
+
+    calls = [["a\nb", 1.5], [None, 2.5], ["c", None]]
+    assert ask(pair, calls, ["STRING", "DOUBLE"]) == calls
+    assert ask(lambda: 7, [[], []], []) == [7, 7]
+
+
+@pytest.mark.parametrize(
+    ("function", "kind", "good", "bad"),
+    [(lambda n: next(iter(range(n))), "INT", 1, -7), (str, "DATE", "2026-01-31", "0000-01-31")],
+)
+def test_a_failure_shows_the_arguments_of_its_call(function, kind, good, bad):
+    with pytest.raises(Failed, match=f"arguments.*{bad}"):
+        ask(function, [[good], [bad], [good]], [kind])
 
 
 @pytest.mark.parametrize(

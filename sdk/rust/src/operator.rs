@@ -8,6 +8,7 @@ pub(crate) mod connected;
 pub(crate) mod interval_join;
 pub(crate) mod keyed;
 pub(crate) mod map_bytes;
+pub(crate) mod map_rows;
 pub(crate) mod passed;
 pub(crate) mod process;
 pub(crate) mod source;

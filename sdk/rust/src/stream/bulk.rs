@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::Stream;
 use super::keyed::KeyedStream;
+use crate::batch::{BatchWriter, Row};
 use crate::chunk::Chunk;
 use crate::data::Data;
 use crate::definition::NodeDef;
@@ -16,6 +17,7 @@ use crate::operator::bulk::{BulkFunction, Ending, Gathering, ProcessBulk, Record
 use crate::operator::chain::{Linked, RunChain};
 use crate::operator::keyed::KeyedOperator;
 use crate::operator::keyed::bulk::{BulkControl, BulkInput, KeyedBulkFunction, on_end, on_timer};
+use crate::operator::map_rows::MapRows;
 use crate::operator::process::ProcessContext;
 use crate::operator::watermarks::{WatermarkStrategy, Watermarks};
 use crate::runtime::assembly::{Assembly, Control};
@@ -28,6 +30,19 @@ fn process_context<U: Data>(assembly: &mut Assembly<'_>) -> Result<ProcessContex
     let output = assembly.collector::<U>()?;
     let sides = assembly.side_outputs()?;
     Ok(ProcessContext { output, sides, host: assembly.host(), accumulators: assembly.accumulators() })
+}
+
+impl Stream<Vec<u8>> {
+    /// Like [`map_bytes`](Self::map_bytes), with a function that gets several rows at once. It writes a row with the
+    /// same timestamp for each.
+    #[doc(hidden)]
+    pub fn map_rows(&self, function: impl Fn(&[Row<'_>], &mut BatchWriter) -> Result<()> + 'static) -> Self {
+        let assemble = |assembly: &mut Assembly<'_>| {
+            let output = assembly.collector()?;
+            assembly.accept::<Vec<u8>>(0, Box::new(MapRows::new(function, output)))
+        };
+        self.operator(NodeDef::operator("map", "Map", Box::new(assemble)))
+    }
 }
 
 impl<T: Data> Stream<T> {

@@ -3,12 +3,11 @@ package millrace.api;
 import millrace.values.ValueWriter;
 
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 
-/** Answers SQL's requests for one function ({@code docs/sql/user-functions.md}). */
-final class SqlCalls implements Link<String> {
+/** Answers SQL's calls of one function ({@code sdk/core/PROTOCOL.md}). */
+final class SqlCalls implements Batch.Step<Batch> {
     private final String name;
     private final UserDefinedFunction function;
     private final MapFunction<Row, Object> eval;
@@ -24,21 +23,18 @@ final class SqlCalls implements Link<String> {
     static void offer(
             Plan plan, String name, UserDefinedFunction function, MapFunction<Row, Object> eval) {
         plan.checkIncomplete();
-        int number = plan.link(new SqlCalls(name, function, eval));
-        Map<String, Object> map = Plan.fields("map", Plan.fields("of", 0, "function", number));
-        Map<String, Object> step = Plan.fields("does", map, "name", "SQL function " + name);
-        plan.operators.add(
-                Plan.fields("name", name, "records", "text", "steps", List.of(step), "output", 1));
+        int number = plan.register(new SqlCalls(name, function, eval));
+        plan.operators.add(Plan.fields("name", name, "sqlFunction", number));
     }
 
     @Override
-    public Object apply(String request, Chain.Stage stage) throws Exception {
+    public void accept(Batch batch) {
         try {
             if (!isOpen) {
                 function.open(new FunctionContext() {});
                 isOpen = true;
             }
-            return answer((List<?>) Untagged.read(request));
+            answer(batch);
         } catch (ClassCastException error) {
             throw new IllegalArgumentException(
                     "the SQL function "
@@ -51,16 +47,31 @@ final class SqlCalls implements Link<String> {
         }
     }
 
-    private String answer(List<?> request) throws Exception {
-        List<?> types = Batch.item(request, 2);
-        List<Object> results = new ArrayList<>();
-        for (Object call : (List<?>) request.get(1)) {
-            Object[] arguments = new Object[types.size()];
-            for (int i = 0; i < arguments.length; i++) {
-                arguments[i] = SqlValues.read(Batch.item(call, i), types.get(i));
+    /** Writes a line for each call. */
+    private void answer(Batch batch) throws Exception {
+        Map<?, ?> input = (Map<?, ?>) Untagged.read(batch.input());
+        List<?> values = (List<?>) input.get("arguments");
+        List<?> types = (List<?>) input.get("types");
+        int count = ((Long) input.get("count")).intValue();
+        int width = types.size();
+
+        ValueWriter results = new ValueWriter(batch.out, ValueWriter.Mode.PLAIN);
+        for (int call = 0; call < count; call++) {
+            List<Object> given = new ArrayList<>(width);
+            for (int i = 0; i < width; i++) {
+                given.add(values.get(call * width + i));
             }
-            results.add(eval.map(new Row(arguments, null)));
+            batch.record = given;
+
+            Object[] arguments = new Object[width];
+            for (int i = 0; i < width; i++) {
+                arguments[i] = SqlValues.read(given.get(i), types.get(i));
+            }
+
+            if (call > 0) {
+                batch.out.append('\n');
+            }
+            results.write(eval.map(new Row(arguments, null)));
         }
-        return ValueWriter.text(Arrays.asList(request.get(0), results), ValueWriter.Mode.PLAIN);
     }
 }

@@ -35,6 +35,12 @@ final class SqlValues {
                 default -> row((Map<?, ?>) json, (List<?>) nested.get(1));
             };
         }
+        if (json instanceof Long && type.equals("BIGINT")) {
+            return json;
+        }
+        if (json instanceof Long number && type.equals("INT")) {
+            return Math.toIntExact(number);
+        }
         if (type.equals("BYTES")) {
             List<?> numbers = (List<?>) json;
             byte[] bytes = new byte[numbers.size()];
@@ -103,7 +109,12 @@ final class SqlValues {
 
     /** Returns a copy of a result that SQL can read when it is written without tags. */
     static Object written(Object value) {
-        if (value == null || value instanceof String) {
+        if (value == null
+                || value instanceof String
+                || value instanceof Long
+                || value instanceof Integer
+                || value instanceof Double
+                || value instanceof Boolean) {
             return value;
         } else if (value instanceof BigDecimal number) {
             return number.toPlainString();

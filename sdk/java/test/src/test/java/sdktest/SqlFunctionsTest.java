@@ -10,13 +10,12 @@ import millrace.api.Row;
 import millrace.api.ScalarFunction;
 import millrace.api.TableFunction;
 import millrace.values.ValueReader;
-import millrace.values.ValueWriter;
 
 import org.junit.jupiter.api.Test;
 
 import java.util.List;
 
-/** Sends functions for SQL the requests of {@code docs/sql/user-functions.md}. */
+/** Sends functions for SQL the calls of {@code sdk/core/PROTOCOL.md}. */
 class SqlFunctionsTest {
     record Word(String word, int place) {}
 
@@ -52,17 +51,12 @@ class SqlFunctionsTest {
 
     private static String answer(Described job, int function, String calls, String types)
             throws Application.Failure {
-        String request =
-                ValueWriter.text(
-                        List.of("[\"AQID\"," + calls + "," + types + "]"), ValueWriter.Mode.PLAIN);
-        Object number =
-                Described.at(
-                        job.plan, "operators", function, "steps", 0, "does", "map", "function");
-        String call = "{\"steps\":[[\"map\",%s]],\"times\":[],\"records\":%s}";
-        String reply = job.call(call.formatted(number, request), "chain");
-        String response = (String) ValueReader.read(reply.split("\n")[1]);
-        assertTrue(response.startsWith("[\"AQID\","), response);
-        return response.substring("[\"AQID\",".length(), response.length() - 1);
+        int count = ((List<?>) ValueReader.read(calls)).size();
+        // No argument in these tests contains the text that separates two calls.
+        String arguments = calls.substring(1, calls.length() - 1).replace("],[", ",");
+        String batch =
+                "{\"arguments\":%s,\"count\":%d,\"types\":%s}".formatted(arguments, count, types);
+        return "[" + job.call(batch, "operators", function, "sqlFunction").replace('\n', ',') + "]";
     }
 
     private static Described job() throws Application.Failure {
@@ -84,12 +78,11 @@ class SqlFunctionsTest {
     }
 
     @Test
-    void eachCallOfARequestGetsItsResult() throws Exception {
+    void eachCallOfABatchGetsItsResult() throws Exception {
         Described job = job();
         assertEquals(
                 "[\"a-a-\",null]", answer(job, 0, "[[\"a\",2],[null,1]]", "[\"STRING\",\"INT\"]"));
         assertEquals("[\"b-\"]", answer(job, 0, "[[\"b\",1]]", "[\"STRING\",\"INT\"]"));
-        assertEquals("[]", answer(job, 0, "[]", "[\"STRING\",\"INT\"]"));
         assertEquals(
                 "[[[\"to\",0],[\"be\",1],{\"word\":\"or\",\"place\":2}],[]]",
                 answer(job, 1, "[[[\"to\",\"be\",\"or\"]],[[]]]", "[[\"ARRAY\",\"STRING\"]]"));
@@ -150,6 +143,7 @@ class SqlFunctionsTest {
                     error.contains("the SQL function repeat")
                             && error.contains("with CREATE FUNCTION"),
                     error);
+            assertTrue(error.contains("The record: [\"a\""), error);
         }
     }
 }
