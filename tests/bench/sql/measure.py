@@ -10,6 +10,7 @@ The parts:
   shapes    queries whose cost per row must not depend on the size of a group, at one size and at ten times that size
   growth    the same for every aggregate function, in every kind of aggregation
   subtasks  the jobs on files with one subtask and with two, by the clock
+  calls     a user-defined function that adds one, in Python and in JavaScript
   delay     the time to a query's first row, and from a single row to its result
   nexmark   the suite's q0 to q22
   large     its queries with state, with ten times the events; only if it is named
@@ -30,6 +31,7 @@ from statistics import geometric_mean, median
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "oracles/sql"))
 
+import calls
 import delay
 from aggregates import FUNCTIONS
 from check import check
@@ -46,7 +48,7 @@ RATE = 10_000
 DIFFERENCE_S_MIN = 0.1
 # On a shared machine, one round can be off by half.
 ROUNDS = 3
-PARTS = ["files", "untidy", "topics", "state", "shapes", "growth", "subtasks", "delay", "nexmark"]
+PARTS = ["files", "untidy", "topics", "state", "shapes", "growth", "subtasks", "calls", "delay", "nexmark"]
 STATELESS = {"q0", "q1", "q2", "q10", "q13", "q14", "q21", "q22"}
 
 
@@ -157,7 +159,9 @@ def main() -> None:
             sys.exit(not check(flink, millrace, queries, folder, options.events))
         if millrace and "delay" in options.part:
             delay.measure(millrace.cluster)
-        if millrace and set(options.part) - {"delay", "nexmark", "large"}:
+        if millrace and "calls" in options.part:
+            calls.measure(millrace, folder, options.rounds)
+        if millrace and set(options.part) - {"calls", "delay", "nexmark", "large"}:
             measure_jobs(Jobs(millrace, flink, folder, options.rounds), options.part, options.function)
         queries = [replace(query, events=options.events or query.events) for query in queries]
         if "nexmark" in options.part:
