@@ -222,8 +222,11 @@ impl Table {
         let taken = if self.is_logging {
             self.end_merge();
             let batches = self.log.seal();
+            // A guest seldom writes a key twice between two seals without reading it, so merging a log's first changes
+            // would free nothing.
+            let has_earlier_changes = self.log.cost() > batches.cost();
             // A merge travels with a segment, and only changes make one.
-            if !batches.is_empty() {
+            if has_earlier_changes && !batches.is_empty() {
                 merges.extend(self.log.begin_merge(self.space));
             }
             Entries::Logged(self.space, batches)

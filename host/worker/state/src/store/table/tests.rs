@@ -30,3 +30,17 @@ fn compaction_frees_memory_without_building_trees() {
     assert!(matches!(table.take_changes(&mut merges), Entries::Logged(_, batches) if batches.cost() == 8 * entry));
     assert!(keys.iter().all(|key| table.get(space.slot_of(key).expect("the key is ours"), key) == Some(&[2])));
 }
+
+#[test]
+fn a_log_is_first_merged_at_its_second_seal() {
+    let mut table = Table::new(Space::Keyed { range: KeyGroupRange { start: 0, end: 7 }, max_parallelism: 8 });
+    let mut merges = Vec::new();
+    for expected_merges in [0, 1] {
+        let mut batch = BatchBuilder::new(BatchFlags { timestamped: false, keyed: true });
+        batch.push_change(&state_key(b"key", &[]), Change::Set(b"value"));
+        table.log(&batch.finish_view(), &StateLimits::default()).expect("the entry is short");
+
+        table.take_changes(&mut merges);
+        assert_eq!(merges.len(), expected_merges);
+    }
+}
