@@ -128,24 +128,22 @@ impl RegularJoin {
         Ok(())
     }
 
-    /// Applies the inserts of a plain join. It looks each key up once, and reads a small map where it is.
-    fn insert_all(&mut self, own: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
-        let found = self.sides[1 - own].rows.find_all(records)?;
-        let slots = self.sides[own].rows.slots(records)?;
-        for ((record, found), slot) in records.iter().zip(found).zip(slots) {
+    /// Emits the pairs of a plain join's inserts. It looks each key up once, and reads a small map where it is.
+    #[inline(never)]
+    fn probe_all(&mut self, own: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
+        for (record, slot) in records.iter().zip(self.sides[1 - own].rows.find_all(records)?) {
+            let Some(slot) = slot else { continue };
             let row = record.inserted()?;
             let other = &self.sides[1 - own];
-            let emitted = other.rows.small(found).map(|mut entries| {
-                entries.try_for_each(|(key, value)| {
-                    push_joined(own, [None, Some(row)], other.parse_parts(key, value)?.row, &mut context.output)
-                })
-            });
-            if emitted.transpose()?.is_some() {
-                let stored = Stored { copies: 1, matches: 0, row };
-                self.sides[own].append(Scope::of(record.key), Some(slot), &stored, context)?;
-            } else {
-                self.apply(own, record, context)?;
+            if let Some(entries) = other.rows.small(slot) {
+                for (key, value) in entries {
+                    push_joined(own, [None, Some(row)], other.parse_parts(key, value)?.row, &mut context.output)?;
+                }
+                continue;
             }
+
+            let others = self.candidates(own, record, context)?;
+            self.emit_pairs(own, others, record, context)?;
         }
         Ok(())
     }
@@ -260,7 +258,9 @@ impl Operator for RegularJoin {
 
     fn process(&mut self, own: usize, records: &[Record<'_>], context: &mut Context) -> Result<()> {
         if self.is_plain {
-            return self.insert_all(own, records, context);
+            // Rows of one side never match each other, so the whole batch can be probed before it is stored.
+            self.probe_all(own, records, context)?;
+            return self.sides[own].append_all(records, context);
         }
         for record in records {
             if let Some(displaced) = self.sides[own].index.apply(record)? {

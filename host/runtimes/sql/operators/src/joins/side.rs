@@ -10,7 +10,7 @@ use millrace::Result;
 use super::pair::Pair;
 use super::range_index::RangeIndex;
 use super::ranges::{Range, Ranges};
-use crate::codec::{damaged, take};
+use crate::codec::{Record, damaged, take};
 use crate::keyed::Context;
 use crate::row_key::RowIndex;
 use crate::state::{Cursor, Entry, Scope, Slot, SortedState};
@@ -134,18 +134,22 @@ impl Side {
     }
 
     /// Adds a row to a side without deletes.
-    #[inline]
-    pub fn append(
-        &mut self,
-        scope: Scope<'_>,
-        slot: Option<Slot>,
-        stored: &Stored<'_>,
-        context: &Context,
-    ) -> Result<()> {
+    #[inline(always)]
+    fn append(&mut self, scope: Scope<'_>, slot: Option<Slot>, stored: &Stored<'_>, context: &Context) -> Result<()> {
         let key = context.next_sequence().to_be_bytes();
         self.rows.append(scope, slot, &key, &[&stored.counts(), stored.row])?;
         // Even a small map can have an index, which has outlived its expired rows.
-        self.update_range(scope, &key, stored)
+        if self.by_range.is_some() { self.update_range(scope, &key, stored) } else { Ok(()) }
+    }
+
+    /// Adds the rows of inserts to a side that has no deletes and counts no matches.
+    #[inline(never)]
+    pub fn append_all(&mut self, records: &[Record<'_>], context: &Context) -> Result<()> {
+        for (record, slot) in records.iter().zip(self.rows.slots(records)?) {
+            let stored = Stored { copies: 1, matches: 0, row: record.inserted()? };
+            self.append(Scope::of(record.key), Some(slot), &stored, context)?;
+        }
+        Ok(())
     }
 
     /// Returns the number of the row's earlier copies, and the matches that they had.

@@ -94,6 +94,18 @@ impl Arena {
         self.blocks[split(address).0].changed.push(address);
     }
 
+    /// Like [`Self::get_mut`], and notes the change if it is the entry's first since it was written back.
+    #[inline(always)]
+    pub fn change(&mut self, address: u32, is_first: bool) -> &mut [u8] {
+        let (block, offset) = split(address);
+        let Block { bytes, changed, .. } = &mut self.blocks[block];
+        let entry = &mut bytes[offset..];
+        if is_first {
+            changed.push(address);
+        }
+        entry
+    }
+
     /// Takes the changes of the block with this position in the order of age.
     pub fn take_changes(&mut self, position: usize) -> Option<Vec<u32>> {
         Some(std::mem::take(&mut self.blocks[*self.order.get(position)?].changed))
@@ -124,20 +136,23 @@ impl Arena {
         number
     }
 
-    /// Adds an entry of at least this size. Its other words are 0.
+    /// Adds an entry of at least this size, and returns its address and its bytes. Its other words are 0.
     #[inline(always)]
-    pub fn add(&mut self, size: usize) -> u32 {
+    pub fn add(&mut self, size: usize) -> (u32, &mut [u8]) {
         let size = size.next_multiple_of(ALIGNMENT);
         let number = self.room_for(size);
         let Block { bytes, used, .. } = &mut self.blocks[number];
-        write(&mut bytes[*used..], Word::Size, size as u32);
+        let offset = *used;
         *used += size;
-        address(number, *used - size)
+
+        let entry = &mut bytes[offset..];
+        write(entry, Word::Size, size as u32);
+        (address(number, offset), entry)
     }
 
     /// Adds an entry that begins with the first bytes of another.
     pub fn add_copy(&mut self, of: u32, copied: usize, size: usize) -> u32 {
-        let copy = self.add(size);
+        let (copy, _) = self.add(size);
         let [(from, source), (to, target)] = [of, copy].map(split);
         let (old, new) = match self.blocks.get_disjoint_mut([from, to]) {
             Ok([from, to]) => (&mut from.bytes[..], &mut to.bytes[target..]),

@@ -28,6 +28,7 @@ impl Place {
     }
 }
 
+#[inline(always)]
 pub(super) fn length_of(value: &[&[u8]]) -> usize {
     value.iter().map(|part| part.len()).sum()
 }

@@ -1,6 +1,10 @@
 //! Finds the entries of an arena by their hash, with open addressing.
 
+use std::hint::select_unpredictable;
+
 const WORDS_MIN: usize = 16;
+/// About 19 of 20 words are this close to the place where their search begins.
+const NEARBY_WORDS: usize = 3;
 
 /// Each word is 0, or a hash in its upper half and an address in its lower one. The upper bits of the hash choose the place.
 #[derive(Default)]
@@ -47,6 +51,14 @@ impl Index {
     #[inline(always)]
     pub fn touch(&self, hash: u32) -> u64 {
         self.words.get(self.home(word(hash, 0))).copied().unwrap_or(0)
+    }
+
+    /// Returns the likely address of a hash, or 0. It does not branch on the words, so the cache misses of many calls overlap.
+    #[inline(always)]
+    pub fn guess(&self, hash: u32) -> u32 {
+        let wanted = word(hash, 0);
+        let Some(nearby) = self.words[self.home(wanted)..].first_chunk::<NEARBY_WORDS>() else { return 0 };
+        nearby.iter().fold(0, |guess, found| select_unpredictable(found >> 32 == wanted >> 32, *found as u32, guess))
     }
 
     /// Returns the place of a word, or the free one where it belongs.
@@ -102,9 +114,39 @@ impl Index {
 
     #[inline(never)]
     fn resize(&mut self, size: usize) {
-        for word in std::mem::replace(&mut self.words, vec![0; size]).into_iter().filter(|word| *word != 0) {
+        let mut old = std::mem::replace(&mut self.words, vec![0; size]);
+
+        // Half of the places are free, so the processor would mispredict a branch that skips them.
+        let mut count = 0;
+        for place in 0..old.len() {
+            let word = old[place];
+            old[count] = word;
+            count += usize::from(word != 0);
+        }
+
+        for &word in &old[..count] {
             let place = self.place_of(word);
             self.words[place] = word;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::keys::hash;
+
+    #[test]
+    fn a_grown_index_finds_all_addresses_and_guesses_most() {
+        let hash_of = |address: u32| hash(0, &address.to_le_bytes()) as u32;
+        let mut index = Index::default();
+        assert_eq!(index.guess(hash_of(1)), 0);
+
+        for address in 1..=1000 {
+            index.insert(hash_of(address), address);
+        }
+        assert!((1..=1000).all(|address| index.find(hash_of(address), |found| found == address).is_some()));
+        assert!((1..=1000).filter(|address| index.guess(hash_of(*address)) == *address).count() > 900);
+        assert!((1001..2000).all(|address| index.guess(hash_of(address)) == 0));
     }
 }

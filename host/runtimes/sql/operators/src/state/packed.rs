@@ -27,7 +27,8 @@ pub(super) fn place_at(bytes: &[u8], start: usize) -> Option<Place> {
 
 #[inline(always)]
 pub(super) fn places(bytes: &[u8]) -> impl Iterator<Item = Place> {
-    std::iter::successors(place_at(bytes, 0), |place| place_at(bytes, place.end))
+    let mut start = 0;
+    std::iter::from_fn(move || place_at(bytes, start).inspect(|place| start = place.end))
 }
 
 /// Returns all bytes of an entry.

@@ -13,7 +13,7 @@ use super::backend::{Cache, Scope, States};
 use super::entry::Entry;
 use super::packed::{self, extent, place_at, places};
 use super::paged::{PageCursor, PagedState};
-use super::table::{Slot, Table};
+use super::table::{Slot, Table, fill};
 use crate::codec::Record;
 
 /// The value that stands for a large map. A packed map is longer.
@@ -22,6 +22,12 @@ const LARGE: &[u8] = &[0];
 #[inline(always)]
 fn is_large(map: &[u8]) -> bool {
     map.len() == LARGE.len()
+}
+
+#[inline(always)]
+fn two_parts<'a>(value: &[&'a [u8]]) -> [&'a [u8]; 2] {
+    debug_assert!(value.len() <= 2);
+    [value.first().copied().unwrap_or_default(), value.get(1).copied().unwrap_or_default()]
 }
 
 /// A position in a scope. Entries that it has passed may be changed while it is in use.
@@ -94,8 +100,14 @@ impl SortedState {
         }
         let map = self.maps.get(slot);
         let old = packed::find(map, key);
-        let has_room = !old.is_empty() || !packed::is_full(map);
-        self.replace(scope, slot, has_room.then_some(old), key, value);
+        let has_room = !is_large(map) && (!old.is_empty() || !packed::is_full(map));
+        if has_room && let Some(header) = packed::header(map.len() - old.len(), key, value, self.maps.backend.expiry())
+        {
+            let [first, second] = two_parts(value);
+            self.maps.splice(slot, old, &[&header, key, first, second]);
+        } else {
+            self.put_large(scope, slot, key, value);
+        }
         Ok(())
     }
 
@@ -111,21 +123,34 @@ impl SortedState {
 
     /// Returns the keys and values of a map, unless it is large.
     #[inline(always)]
-    pub fn small(&self, slot: Option<Slot>) -> Option<impl Iterator<Item = (&[u8], &[u8])>> {
-        let map = Some(slot.map_or(&[][..], |slot| self.maps.get(slot))).filter(|map| !is_large(map))?;
+    pub fn small(&self, slot: Slot) -> Option<impl Iterator<Item = (&[u8], &[u8])>> {
+        let map = Some(self.maps.get(slot)).filter(|map| !is_large(map))?;
         let live = places(map).filter(|place| self.maps.backend.is_live(place.expiry));
         Some(live.map(|place| (&map[place.key.clone()], &map[place.key.end..place.end])))
     }
 
     /// Like [`Self::put`] for a key that is greater than all others of its scope. It does not read them.
-    #[inline]
+    #[inline(always)]
     pub fn append(&mut self, scope: Scope<'_>, slot: Option<Slot>, key: &[u8], value: &[&[u8]]) -> Result<()> {
+        let [first, second] = two_parts(value);
         if self.expires() {
-            return self.put(scope, key, value);
+            return self.put(scope, key, &[first, second]);
         }
+
         let slot = slot.map_or_else(|| self.maps.slot(scope, &[]), Ok)?;
-        let end = self.maps.get(slot).len();
-        self.replace(scope, slot, Some(end..end), key, value);
+        let map = self.maps.get(slot);
+        let end = map.len();
+        let Some(header) = packed::header(end, key, &[first, second], i64::MAX).filter(|_| !is_large(map)) else {
+            self.put_large(scope, slot, key, &[first, second]);
+            return Ok(());
+        };
+
+        // Without a loop over the parts, those of a constant length take one store each.
+        let map = self.maps.change(slot, end, end + header.len() + key.len() + first.len() + second.len());
+        let out = fill(&mut map[end..], &header);
+        let out = fill(out, key);
+        let out = fill(out, first);
+        fill(out, second);
         Ok(())
     }
 
@@ -140,18 +165,9 @@ impl SortedState {
         }
     }
 
-    /// Puts an entry in the place of these bytes of a small map if it fits, and otherwise into a large one.
-    #[inline(always)]
-    fn replace(&mut self, scope: Scope<'_>, slot: Slot, old: Option<Range<usize>>, key: &[u8], value: &[&[u8]]) {
-        let map = self.maps.get(slot);
-        if !is_large(map) {
-            if let Some(old) = old
-                && let Some(header) = packed::header(map.len() - old.len(), key, value, self.maps.backend.expiry())
-            {
-                debug_assert!(value.len() <= 2);
-                let part = |at: usize| value.get(at).copied().unwrap_or_default();
-                return self.maps.splice(slot, old, &[&header, key, part(0), part(1)]);
-            }
+    /// Puts an entry into a large map. A small map becomes large first.
+    fn put_large(&mut self, scope: Scope<'_>, slot: Slot, key: &[u8], value: &[&[u8]]) {
+        if !is_large(self.maps.get(slot)) {
             self.enlarge(scope, slot);
         } else if self.expires() {
             self.maps.set(slot, &[LARGE]);

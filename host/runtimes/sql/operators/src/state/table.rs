@@ -63,14 +63,12 @@ pub(crate) struct Table {
     pub(super) moved: Vec<(usize, Slot)>,
 }
 
-/// Overwrites the beginning of `out` with the concatenation of `parts`.
+/// Overwrites the beginning of `out`, and returns the rest.
 #[inline(always)]
-fn fill(mut out: &mut [u8], parts: &[&[u8]]) {
-    for part in parts {
-        let (front, rest) = out.split_at_mut(part.len());
-        overwrite(front, part);
-        out = rest;
-    }
+pub(super) fn fill<'a>(out: &'a mut [u8], part: &[u8]) -> &'a mut [u8] {
+    let (front, rest) = out.split_at_mut(part.len());
+    overwrite(front, part);
+    rest
 }
 
 impl Table {
@@ -111,7 +109,13 @@ impl Table {
 
     /// A value that outgrows its room moves, and leaves its new address behind.
     #[inline(always)]
-    fn address(&self, Slot(mut address): Slot) -> u32 {
+    fn address(&self, Slot(address): Slot) -> u32 {
+        if read(self.arena.get(address), Word::Flags) & MOVED == 0 { address } else { self.follow(address) }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn follow(&self, mut address: u32) -> u32 {
         while read(self.arena.get(address), Word::Flags) & MOVED != 0 {
             address = read(self.arena.get(address), Word::ValueLen);
         }
@@ -168,14 +172,17 @@ impl Table {
     #[inline(never)]
     fn insert(&mut self, scope: Scope<'_>, rest: &[u8], hash: u32) -> Slot {
         let key_len = 4 + scope.key.len() + scope.prefix.len() + rest.len();
-        let address = self.arena.add(self.key_offset + key_len + self.first_room);
-        self.set_expiry(address, i64::MAX);
-        let entry = self.arena.get_mut(address);
+        let (address, entry) = self.arena.add(self.key_offset + key_len + self.first_room);
         write(entry, Word::Hash, hash);
         write(entry, Word::KeyLen, key_len as u32);
-        let (length, key) = entry[self.key_offset..].split_at_mut(4);
-        length.copy_from_slice(&(scope.key.len() as u32).to_le_bytes());
-        fill(key, &[scope.key, scope.prefix, rest]);
+
+        let out = fill(&mut entry[self.key_offset..], &(scope.key.len() as u32).to_le_bytes());
+        let out = fill(out, scope.key);
+        if !scope.prefix.is_empty() || !rest.is_empty() {
+            fill(fill(out, scope.prefix), rest);
+        }
+
+        self.set_expiry(address, i64::MAX);
         self.index.insert(hash, address);
         if self.may_be_stored(hash) {
             self.missing.push(address);
@@ -188,16 +195,22 @@ impl Table {
         if self.missing.is_empty() { Ok(()) } else { self.load_missing() }
     }
 
-    fn load_missing(&mut self) -> Result<()> {
-        let missing = std::mem::take(&mut self.missing);
+    /// Asks the host whether the state is empty, unless that is known.
+    fn check_if_new(&mut self) -> Result<()> {
         if self.is_new.is_none() {
             self.is_new = Some(true);
             self.backend.scan(&[], None, &mut |_, _| self.is_new = Some(false))?;
             // The host writes faster to a state that is never read.
             if self.is_new == Some(true) {
-                return Ok(());
+                self.missing.clear();
             }
         }
+        Ok(())
+    }
+
+    fn load_missing(&mut self) -> Result<()> {
+        self.check_if_new()?;
+        let missing = std::mem::take(&mut self.missing);
         let mut next = 0;
         while next < missing.len() {
             let Self { backend, arena, key_offset, .. } = self;
@@ -263,7 +276,7 @@ impl Table {
     }
 
     /// Sets the length of a value, keeps its first bytes, and returns the entry's address.
-    #[inline(always)]
+    #[inline(never)]
     fn resize(&mut self, mut address: u32, kept: usize, len: usize) -> u32 {
         let entry = self.arena.get(address);
         let offset = self.value_offset(entry);
@@ -302,11 +315,22 @@ impl Table {
     /// Gives a value a new length and keeps its first bytes. Returns it, for the caller to set the others.
     #[inline(always)]
     pub(super) fn change(&mut self, slot: Slot, kept: usize, len: usize) -> &mut [u8] {
-        let address = self.resize(self.address(slot), kept, len);
-        if self.change_flags(address, CHANGED, 0) & CHANGED == 0 {
-            self.arena.note_change(address);
+        let mut address = self.address(slot);
+        let entry = self.arena.get(address);
+        let offset = self.value_offset(entry);
+        let flags = read(entry, Word::Flags);
+
+        // Most changes neither move the entry nor affect the count of garbage.
+        if len == 0 || flags & EMPTIED != 0 || offset + len > read(entry, Word::Size) as usize {
+            address = self.resize(address, kept, len);
+        } else if read(entry, Word::ValueLen) == 0 {
+            self.first_room = len.min(FIRST_ROOM_MAX);
         }
-        self.value_mut(address)
+
+        let entry = self.arena.change(address, flags & CHANGED == 0);
+        write(entry, Word::Flags, read(entry, Word::Flags) | CHANGED);
+        write(entry, Word::ValueLen, len as u32);
+        &mut entry[offset..][..len]
     }
 
     /// Replaces a part of a value with the concatenation of `parts`, and starts its time to live again.
@@ -322,7 +346,10 @@ impl Table {
         if old.end < len && added > old.len() {
             value.copy_within(old.end..len, old.start + added);
         }
-        fill(&mut value[old.start..], parts);
+        let mut out = &mut value[old.start..];
+        for part in parts {
+            out = fill(out, part);
+        }
     }
 
     /// Sets a value to the concatenation of `parts`.

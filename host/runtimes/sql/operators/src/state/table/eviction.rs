@@ -4,7 +4,7 @@
 use millrace::raw::append;
 
 use super::{CHANGED, EMPTIED, MOVED, SMALL_BYTES, STORED, Slot, TAG_SHIFT, Table, USED};
-use crate::state::arena::{Word, read};
+use crate::state::arena::{Word, read, write};
 use crate::state::backend::{Cache, Scope};
 
 /// The number of blocks whose garbage is collected between two batches.
@@ -25,21 +25,26 @@ impl Table {
     /// Sends an entry to the host if it has changed, and returns its flags.
     #[inline]
     fn write_back(&mut self, address: u32) -> u32 {
-        let flags = self.change_flags(address, 0, CHANGED);
+        let flags = read(self.arena.get(address), Word::Flags);
         if flags & CHANGED == 0 {
             return flags;
         }
-        let expiry = self.expiry(Slot(address));
-        let entry = self.arena.get(address);
-        let (key, rest) = entry[self.key_offset..].split_at(read(entry, Word::KeyLen) as usize);
-        let value = &rest[..read(entry, Word::ValueLen) as usize];
-        if !value.is_empty() {
-            self.backend.set(key, expiry, |out| append(out, value));
+
+        let expiry = if self.expires() { self.expiry(Slot(address)) } else { i64::MAX };
+        let entry = self.arena.get_mut(address);
+        let key_len = read(entry, Word::KeyLen) as usize;
+        let value_len = read(entry, Word::ValueLen) as usize;
+        let stored = if value_len == 0 { 0 } else { STORED };
+        let new_flags = flags & !(CHANGED | STORED) | stored;
+        write(entry, Word::Flags, new_flags);
+
+        let (key, rest) = entry[self.key_offset..].split_at(key_len);
+        if value_len > 0 {
+            self.backend.set(key, expiry, |out| append(out, &rest[..value_len]));
         } else if flags & STORED != 0 {
             self.backend.delete(key);
         }
-        let stored = if value.is_empty() { 0 } else { STORED };
-        self.change_flags(address, stored, STORED) & !STORED | stored
+        new_flags
     }
 
     /// Frees the oldest block. Unless it `evicts`, it keeps all entries that have a value.
@@ -78,7 +83,9 @@ impl Cache for Table {
     fn flush(&mut self) {
         let mut position = 0;
         while let Some(changed) = self.arena.take_changes(position) {
-            changed.into_iter().for_each(|address| _ = self.write_back(address));
+            for address in changed {
+                self.write_back(address);
+            }
             position += 1;
         }
         self.retired.drain(..).for_each(|prefix| self.backend.delete_all(&prefix));

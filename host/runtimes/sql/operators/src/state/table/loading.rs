@@ -46,12 +46,11 @@ fn parts<'a>(bytes: &'a [u8], ends: &'a [[usize; 3]]) -> impl Iterator<Item = (S
 
 impl Table {
     /// Reads the places of many keys in steps, so that the processor waits for their memory at the same time.
+    #[inline(never)]
     fn warm(&self, hashes: &[u32]) {
         if hashes.len() > 1 && self.arena.bytes > SMALL_BYTES {
-            std::hint::black_box(hashes.iter().fold(0, |all, hash| all ^ self.index.touch(*hash)));
-            let found = hashes.iter().filter_map(|hash| self.index.find(*hash, |_| true));
-            let found: Vec<u32> = found.collect();
-            let entries = found.iter().map(|address| self.arena.get(*address));
+            let addresses: Vec<u32> = hashes.iter().map(|hash| self.index.guess(*hash)).collect();
+            let entries = addresses.iter().filter(|address| **address != 0).map(|address| self.arena.get(*address));
             std::hint::black_box(entries.fold(0, |all, entry| all ^ entry[0] ^ entry.get(LINE_BYTES).unwrap_or(&0)));
         }
     }
@@ -93,8 +92,13 @@ impl Table {
     /// Like [`Self::slot`], but takes no room for a value that is known to be absent.
     #[inline]
     pub fn find(&mut self, scope: Scope<'_>) -> Result<Option<Slot>> {
-        let is_empty = self.arena.bytes == 0 && self.is_new == Some(true) && self.evicted.is_empty();
-        if is_empty { Ok(None) } else { self.find_any(scope) }
+        if self.is_known_empty() { Ok(None) } else { self.find_any(scope) }
+    }
+
+    /// Returns whether neither the cache nor the host can have a value.
+    #[inline]
+    fn is_known_empty(&self) -> bool {
+        self.arena.bytes == 0 && self.is_new == Some(true) && self.evicted.is_empty()
     }
 
     fn find_any(&mut self, scope: Scope<'_>) -> Result<Option<Slot>> {
@@ -139,7 +143,13 @@ impl Table {
     }
 
     /// Like [`Self::slots`], but takes no room for the values that are known to be absent.
+    #[inline(never)]
     pub fn find_all(&mut self, records: &[Record<'_>]) -> Result<Vec<Option<Slot>>> {
+        self.check_if_new()?;
+        if self.is_known_empty() {
+            return Ok(vec![None; records.len()]);
+        }
+
         self.load_keys(
             records,
             #[inline(always)]
