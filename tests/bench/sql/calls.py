@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
 
-from engines import Millrace
+from engines import Millrace, call
 
 ROWS = 2_000_000
 
@@ -63,6 +63,8 @@ def nanoseconds_per_row(millrace: Millrace, folder: Path, function: Function | N
 
 
 def measure(millrace: Millrace, folder: Path, rounds: int) -> None:
+    call(millrace.cluster.binary, "runtimes", "build")
+
     print("\n| adding one | ns a row |\n| --- | ---: |")
     for language, function in FUNCTIONS.items():
         # The first run compiles the language's runtime.

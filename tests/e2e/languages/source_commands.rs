@@ -84,3 +84,33 @@ fn apply_upgrades_source_only_if_it_has_changed() -> Result<()> {
     assert_eq!(apply(here, &address, &[])?, "upgrade");
     Ok(())
 }
+
+const DIVIDING: &str = r#"import { application } from "millrace";
+
+export const functions = application((env) => env.scalarFunction("divide", (a, b) => a / b));
+"#;
+
+/// The function fails for 600, and is not called for 1.
+const QUOTIENTS: &str = "
+    CREATE FUNCTION quotient(a BIGINT, b BIGINT) RETURNS BIGINT AS 'dividing.divide';
+    CREATE TABLE numbers (i BIGINT) WITH (
+        'connector' = 'datagen', 'fields.i.kind' = 'sequence', 'fields.i.start' = '1', 'fields.i.end' = '1000');
+    SELECT COUNT(*), SUM(i) FROM numbers WHERE CASE WHEN i = 1 THEN 1 ELSE quotient(i * (i - 600), i - 600) END = i;";
+
+#[test]
+fn only_the_row_on_which_a_sql_function_fails_is_skipped() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let here = folder.path();
+    let cluster = Cluster::start(here, &[])?;
+    let address = cluster.address();
+    succeeds(here, &["runtimes", "build", "javascript"])?;
+
+    fs::write(here.join("dividing.js"), DIVIDING)?;
+    fs::write(here.join("query.sql"), QUOTIENTS)?;
+    let skip = "-Dexecution.failed-records=skip";
+    let query = ["sql", "-m", &address, "-f", "query.sql", "--functions", "dividing.js", "--json", skip];
+
+    let result: Value = serde_json::from_str(&succeeds(here, &query)?)?;
+    assert_eq!(result["rows"].to_string(), "[[999,499900]]");
+    Ok(())
+}
