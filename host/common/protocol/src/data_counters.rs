@@ -32,11 +32,15 @@ pub enum DataCounter {
     WrongTimeUnits,
     /// How often an operator has reported the columns that its input lacks.
     ColumnChecks,
-    /// How many of those reports named a column. The detail is its name, or the path of a nested field.
+    /// How many of those reports named a column. The detail is its name, or the path of a nested field. A path
+    /// that ends in a dot says that there was no row at that place, in which to look for fields.
     ColumnMisses,
     PaddedRecords,
     TruncatedRecords,
     HeadersAsData,
+    RewrittenFiles,
+    RejectedOutput,
+    LostOutput,
     /// The detail is the likely delimiter.
     WrongDelimiters,
     /// The detail of this and the next four is a column.
@@ -78,6 +82,9 @@ impl DataCounter {
         Self::PaddedRecords,
         Self::TruncatedRecords,
         Self::HeadersAsData,
+        Self::RewrittenFiles,
+        Self::RejectedOutput,
+        Self::LostOutput,
         Self::WrongDelimiters,
         Self::HeaderMismatches,
         Self::FilesLackingColumn,
@@ -114,6 +121,9 @@ impl DataCounter {
             Self::PaddedRecords => "numRecordsPadded",
             Self::TruncatedRecords => "numRecordsTruncated",
             Self::HeadersAsData => "numHeadersReadAsData",
+            Self::RewrittenFiles => "numFilesReadAgain",
+            Self::RejectedOutput => "numRecordsRejectedBySink",
+            Self::LostOutput => "numRecordsInLostTransactions",
             Self::WrongDelimiters => "numFilesWithOtherDelimiter",
             Self::HeaderMismatches => "numHeaderMismatches",
             Self::FilesLackingColumn => "numFilesLackingColumn",

@@ -1,6 +1,6 @@
 //! A reader's progress in one partition, and how it continues if its position is lost.
 
-use millrace_connector_api::{ConnectorError, TaskLog};
+use millrace_connector_api::{ConnectorError, DataCounter, TaskLog};
 use millrace_kafka::{Cause, Fetched, Fetcher, KafkaError, Lost, Position};
 
 use crate::remedies::explain;
@@ -56,8 +56,14 @@ impl Progress {
                     self.seeks_first = false;
                 }
                 Err(KafkaError::Lost(lost)) => {
-                    let note = self.recover(lost, missing)?;
-                    note.iter().for_each(|note| log.line(note));
+                    let offset = self.position.offset;
+                    let is_same_log = lost.cause == Cause::OutOfRange;
+                    let Some(note) = self.recover(lost, missing)? else { continue };
+                    log.line(&note);
+
+                    let repeats = is_same_log && missing == Missing::Earliest && self.position.offset < offset;
+                    let counter = if repeats { DataCounter::RepeatedInput } else { DataCounter::LostInput };
+                    log.count(counter, &format!("the topic \"{}\"", self.split.of.topic), 1);
                 }
                 Err(error) => return Err(explain(error)),
             }

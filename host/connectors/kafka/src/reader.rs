@@ -266,6 +266,10 @@ impl SourceReader for KafkaReader {
         self.bad_records.take_count()
     }
 
+    fn take_counts(&mut self) -> Vec<(String, u64)> {
+        self.connected.as_mut().map(|connected| connected.decoder.take_counts()).unwrap_or_default()
+    }
+
     fn skips_rejected(&self) -> bool {
         self.bad_records.are_skipped()
     }

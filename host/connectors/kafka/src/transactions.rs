@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use millrace_connector_api::Pending;
-use millrace_connector_api::{ConnectorError, SinkContext, TaskLog};
+use millrace_connector_api::{ConnectorError, DataCounter, SinkContext, TaskLog};
 use millrace_kafka::{Client, Outcome, Span, Transaction};
 use tokio::time::Instant;
 
@@ -221,7 +221,10 @@ impl Transactions {
     /// Logs losses, and fails for those that the option `lost` does not accept.
     fn report(&self, mut losses: Vec<Loss>) -> Result<(), ConnectorError> {
         let topic = self.options.topic.as_deref();
-        losses.iter().for_each(|loss| loss.log(topic, &*self.log));
+        for loss in &losses {
+            loss.log(topic, &*self.log);
+            self.log.count(DataCounter::LostOutput, "", loss.written.records);
+        }
         losses.retain(|loss| match self.options.lost {
             Lost::Fail | Lost::Rewrite => true,
             Lost::LogUnknown => loss.doubt.is_none(),

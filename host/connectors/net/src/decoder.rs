@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_connector_api::{AccessPolicy, ConnectorError};
+use millrace_connector_api::{AccessPolicy, ConnectorError, DataCounter};
 use millrace_formats::connect::{change, check_change};
 use millrace_formats::csv::CsvTexts;
 use millrace_formats::form::Form;
@@ -163,6 +163,8 @@ pub struct Decoder {
     schemas_bytes: usize,
     /// When the registry last said that it has no schema of an id.
     unknown: BTreeMap<u32, Instant>,
+    /// The data counters that the task has not taken yet.
+    counts: BTreeMap<String, u64>,
     csv: CsvTexts,
     text: Vec<u8>,
 }
@@ -182,8 +184,8 @@ impl Decoder {
         let (schemas, csv) = (BTreeMap::new(), CsvTexts::new(delimiter));
         let own_schema =
             options.own_schema().map_err(|message| ConnectorError::Service { message, remedy: "correct it" })?;
-        Ok(Self {
-            own_schema,
+        let mut decoder = Self {
+            own_schema: None,
             declared: options.row_type.as_deref().cloned().map(Kind::Row),
             format,
             options,
@@ -191,9 +193,33 @@ impl Decoder {
             schemas,
             schemas_bytes: 0,
             unknown: BTreeMap::new(),
+            counts: BTreeMap::new(),
             csv,
             text: Vec::new(),
-        })
+        };
+        decoder.own_schema = own_schema.inspect(|schema| decoder.count_missing_fields(schema));
+        Ok(decoder)
+    }
+
+    /// The application gets null for a declared field that a schema lacks, so only the decoder can tell.
+    fn count_missing_fields(&mut self, schema: &Schema) {
+        let Some(declared) = &self.declared else { return };
+        let mut missing = Vec::new();
+        if let Ok(stored) = schema.row_type() {
+            declared.add_missing_fields(&Kind::Row(stored), "", &mut missing);
+        }
+
+        let row_prefix = if self.format == ValueFormat::DebeziumAvroConfluent { "after." } else { "" };
+        let paths = missing.iter().filter_map(|path| path.strip_prefix(row_prefix));
+        let misses = paths.map(|path| DataCounter::ColumnMisses.about(path));
+        for name in misses.chain([DataCounter::ColumnChecks.about("")]) {
+            *self.counts.entry(name).or_default() += 1;
+        }
+    }
+
+    /// Returns what to add to the source's accumulators since the last call.
+    pub fn take_counts(&mut self) -> Vec<(String, u64)> {
+        std::mem::take(&mut self.counts).into_iter().collect()
     }
 
     /// Returns the id of the value's schema if it is not cached. The caller must then [`fetch`](Self::fetch) it.
@@ -218,14 +244,19 @@ impl Decoder {
         };
         let mut schema =
             schema.map(|schema| schema.read_in(self.options.form).with_rows(self.options.row_type.clone()));
+        if let Ok(schema) = &schema {
+            self.count_missing_fields(schema);
+        }
         if let Ok(older) = &mut schema
             && let Some(registry) = &self.registry
             && self.options.defaults != Some(false)
             && older.can_gain_fields()
             && let Some(newest) = self.newest(registry, topic, id).await?
-            && let Err(reason) = older.add_fields_of(&newest)
         {
-            schema = Err(format!("the defaults of the newest schema cannot be added to schema {id}: {reason}"));
+            self.count_missing_fields(&newest);
+            if let Err(reason) = older.add_fields_of(&newest) {
+                schema = Err(format!("the defaults of the newest schema cannot be added to schema {id}: {reason}"));
+            }
         }
         let bytes = schema.as_ref().map_or(0, Schema::text_bytes);
         if self.schemas.len() >= SCHEMAS_MAX || self.schemas_bytes + bytes > SCHEMAS_BYTES_MAX {

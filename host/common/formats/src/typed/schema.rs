@@ -94,6 +94,25 @@ impl Kind {
         })
     }
 
+    /// Adds the paths of the fields inside this type that a stored type lacks. `path` leads to this type.
+    pub fn add_missing_fields(&self, stored: &Self, path: &str, missing: &mut Vec<String>) {
+        match (self, stored) {
+            (Self::Array(declared), Self::Array(stored)) | (Self::Map(_, declared), Self::Map(_, stored)) => {
+                declared.kind.add_missing_fields(&stored.kind, path, missing);
+            }
+            (Self::Row(declared), Self::Row(stored)) => {
+                for field in declared.fields() {
+                    let path = if path.is_empty() { field.name.clone() } else { format!("{path}.{}", field.name) };
+                    match stored.find(&field.name) {
+                        Some(at) => field.of.kind.add_missing_fields(&stored.fields()[at].of.kind, &path, missing),
+                        None => missing.push(path),
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
     pub fn is_temporal(&self) -> bool {
         matches!(self, Self::Date | Self::Time(_) | Self::Timestamp(_) | Self::TimestampLtz(_))
     }

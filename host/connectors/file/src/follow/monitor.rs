@@ -283,7 +283,9 @@ impl Scan<'_> {
                 Verdict::Undecided => continue,
             };
             if !is_copy {
-                self.pieces.push(file.piece(Mark::bare(0), self.options));
+                let mut piece = file.piece(Mark::bare(0), self.options);
+                piece.split.origin.is_rewritten = self.is_rewritten(found);
+                self.pieces.push(piece);
             }
             let known = Known { is_copy, ..self.known(&file) };
             // A file and its copy that arrive together are two deliveries, unless they belong to a known log.
@@ -295,6 +297,20 @@ impl Scan<'_> {
             added.push(known);
         }
         Ok(added)
+    }
+
+    /// Returns whether a new file replaces content that was planned under its name, other than by rotation.
+    fn is_rewritten(&self, found: &FoundFile) -> bool {
+        let places = self.unmatched.with_name(name_of(&found.path), |known| !known.is_copy && known.planned_to() > 0);
+        let earlier = places.iter().filter_map(|&at| self.unmatched.get(at)).max_by_key(|known| known.planned_at_ms);
+        let Some(earlier) = earlier else { return false };
+
+        let is_rotated_copy = |other: &FoundFile| {
+            let file = self.open(other).ok().flatten();
+            file.is_some_and(|file| earlier.fingerprint.begins(&file.head))
+        };
+        let others = without_hidden(beside(&found.path, Some(earlier.inode)), &found.path);
+        !others.iter().filter(|other| other.path != found.path).take(COMPARED_MAX).any(is_rotated_copy)
     }
 
     /// Takes the known file, among those at `places`, that a listed file is. Prefers the one that explains most bytes.

@@ -31,10 +31,20 @@ impl Wanted {
             .map_or_else(|_| no_fields(), |it| Some(Arc::new(it)))
     }
 
-    pub fn lacking(&self, has: impl Fn(&str) -> bool) -> Vec<String> {
+    /// Returns the declared columns that a file lacks. If its types are known, the paths of nested fields follow.
+    pub fn lacking(&self, has: impl Fn(&str) -> bool, stored: Option<&RowType>) -> Vec<String> {
         let names = self.schema.iter().flat_map(|schema| schema.fields()).map(|field| field.name.clone());
         // SQL declares a blank if it only counts rows.
-        names.filter(|name| name != " " && !has(name) && !self.partition.has(name)).collect()
+        let mut lacking: Vec<_> = names.filter(|name| name != " " && !has(name) && !self.partition.has(name)).collect();
+
+        if let (Some(declared), Some(stored)) = (&self.schema, stored) {
+            for field in declared.fields() {
+                if let Some(at) = stored.find(&field.name) {
+                    field.of.kind.add_missing_fields(&stored.fields()[at].of.kind, &field.name, &mut lacking);
+                }
+            }
+        }
+        lacking
     }
 }
 

@@ -71,6 +71,8 @@ struct NewFile {
     fingerprint: Option<Fingerprint>,
     /// Whether it has changed again since the listing, so that the next listing has to plan it.
     is_outdated: bool,
+    /// Whether another version was planned before.
+    has_earlier_version: bool,
     split_count: u64,
 }
 
@@ -138,7 +140,9 @@ impl Lister {
         let busy: HashSet<u128> =
             files.iter().filter(|file| file.is_fresh).map(|file| xxh3_128(file.path.as_bytes())).collect();
 
-        self.retry_fingerprints(&files, &mut before)?;
+        if self.options.format.is_text() {
+            self.retry_fingerprints(&files, &mut before)?;
+        }
 
         let mut known = BTreeMap::new();
         files.retain(|file| {
@@ -154,7 +158,14 @@ impl Lister {
             }
         }
 
-        let new = |file| NewFile { file, start: 0, fingerprint: None, is_outdated: false, split_count: 1 };
+        let new = |file: Found| NewFile {
+            has_earlier_version: before.fingerprints.contains_key(&xxh3_128(file.path.as_bytes())),
+            file,
+            start: 0,
+            fingerprint: None,
+            is_outdated: false,
+            split_count: 1,
+        };
         let mut files: Vec<NewFile> = files.into_iter().map(new).collect();
         let mut seen = Seen {
             paths: self.options.paths.clone(),
@@ -164,6 +175,12 @@ impl Lister {
         };
         if is_monitored && self.options.format.is_text() {
             self.find_appended(&mut files, &mut seen)?;
+        } else if is_monitored {
+            // Nothing is appended to other formats. Their entries only show when a file is replaced.
+            for NewFile { file, .. } in &files {
+                let version = version_key(&file.path, file.bytes, &file.version);
+                seen.fingerprints.insert(xxh3_128(file.path.as_bytes()), (version, placeholder()));
+            }
         }
         seen.fingerprints.retain(|path, (version, _)| busy.contains(path) || seen.files.contains_key(version));
 
@@ -264,7 +281,7 @@ impl Lister {
         })?;
 
         let mut splits = Vec::new();
-        for NewFile { file, start, fingerprint, split_count: count, .. } in files {
+        for NewFile { file, start, fingerprint, has_earlier_version, split_count: count, .. } in files {
             if count.saturating_add(splits.len() as u64) > FILES_MAX {
                 return Err(too_many("splits", "increase \"split-size\""));
             }
@@ -273,6 +290,7 @@ impl Lister {
                 marks: fingerprint.map(|fingerprint| Marks { start: Mark::bare(start), fingerprint }),
                 pause_ms: (start > 0).then_some(u64::MAX),
                 may_be_document: true,
+                is_rewritten: has_earlier_version && start == 0,
                 ..Origin::default()
             };
             let length = u128::from(file.bytes - start);

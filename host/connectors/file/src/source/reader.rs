@@ -151,6 +151,11 @@ impl FileReader {
         let split = FileSplit::decode(split)?;
         let (reading, bad_records) = (self.reading.clone(), self.bad_records.clone());
         let Some(mut wanted) = wanted(&reading.options, &split.path().to_string_lossy())? else { return Ok(None) };
+        if split.origin.is_rewritten && split.start == 0 && offset.is_empty() {
+            self.log.warn(&format!("\"{}\" was rewritten, and is read from its beginning", split.path().display()));
+            self.counts.add(DataCounter::RewrittenFiles, 1);
+        }
+
         if !reading.options.format.is_text() {
             // A record that is skipped must be one row.
             wanted.chunks &= !self.passes_undecodable && !bad_records.are_skipped();

@@ -60,6 +60,9 @@ pub struct Origin {
     /// of them owns the elements of an array. Stored after the other fields, where those releases ignore it.
     #[serde(skip)]
     pub may_be_document: bool,
+    /// Whether other content was planned under the same name before. Stored last, where releases up to 0.5 ignore it.
+    #[serde(skip)]
+    pub is_rewritten: bool,
 }
 
 /// The marks of a split's bounds in the file's own bytes, compressed or not.
@@ -79,7 +82,7 @@ enum Extension {
 impl Origin {
     /// Returns what follows the fields of a stored split.
     pub fn stored(self) -> impl Serialize {
-        (Extension::V2(self), self.may_be_document)
+        (Extension::V2(self), self.may_be_document, self.is_rewritten)
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, ConnectorError> {
@@ -87,7 +90,7 @@ impl Origin {
             return Ok(Self::default());
         }
         let (Extension::V2(origin), rest) = postcard::take_from_bytes(bytes).map_err(unreadable)?;
-        Ok(Self { may_be_document: rest.first() == Some(&1), ..origin })
+        Ok(Self { may_be_document: rest.first() == Some(&1), is_rewritten: rest.get(1) == Some(&1), ..origin })
     }
 }
 

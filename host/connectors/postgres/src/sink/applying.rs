@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::iter::repeat_n;
 
-use millrace_connector_api::TaskLog;
+use millrace_connector_api::{DataCounter, TaskLog};
 
 use super::options::Rejected;
 use super::part::{Change, Part};
@@ -167,7 +167,10 @@ impl<'a> Prepared<'a> {
             let Outcome { changed, error, .. } = self.run(changes, true).await?;
             let Some(error) = error else {
                 self.connection.execute("RELEASE millrace").await?;
-                self.without_row(changes, &changed).for_each(|(_, fault)| log.line(&format!("skipped: {fault}")));
+                for (_, fault) in self.without_row(changes, &changed) {
+                    log.line(&format!("skipped: {fault}"));
+                    log.count(DataCounter::RejectedOutput, "", 1);
+                }
                 (rest, count) = (&rest[changes.len()..], CHANGES_PER_SAVEPOINT);
                 continue;
             };
@@ -177,6 +180,7 @@ impl<'a> Prepared<'a> {
             self.connection.execute("ROLLBACK TO millrace; RELEASE millrace").await?;
             if changed.is_empty() {
                 log.line(&format!("skipped: {}", self.describe(&rest[0], &error.to_string())));
+                log.count(DataCounter::RejectedOutput, "", 1);
                 rest = &rest[1..];
             } else {
                 count = changed.len();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::change_events::Description;
-use millrace_connector_api::{BadRecords, ConnectorError, EventCheck, Sink, SinkContext, TaskLog};
+use millrace_connector_api::{BadRecords, ConnectorError, DataCounter, EventCheck, Sink, SinkContext, TaskLog};
 use millrace_formats::typed::Chunk;
 use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::BatchView;
@@ -400,6 +400,7 @@ impl Writer {
         }
         let record = shortened(&String::from_utf8_lossy(payload));
         self.context.log.line(&format!("skipped: {error}. The record was {record}"));
+        self.context.log.count(DataCounter::RejectedOutput, "", 1);
         Ok(())
     }
 

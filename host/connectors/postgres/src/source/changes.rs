@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use millrace_connector_api::TaskLog;
+use millrace_connector_api::{DataCounter, TaskLog};
 use tokio::time::Instant;
 
 use super::chunks::Chunks;
@@ -194,7 +194,10 @@ impl<'a> Changes<'a> {
         let message = format!("the table {name} has changed without sending its rows: {gap}");
         match self.options.gaps {
             OnGap::Fail => return Err(Error::unusable(message, GAP_REMEDY)),
-            OnGap::Ignore => self.log.warn(&message),
+            OnGap::Ignore => {
+                self.log.warn(&message);
+                self.log.count(DataCounter::LostInput, &format!("the changes of {name}"), 1);
+            }
             OnGap::Copy => {
                 // The copy should not be empty while the snapshot waits.
                 copying::await_running_transactions(self.session.connection().await?, self.options.timeout.0).await?;

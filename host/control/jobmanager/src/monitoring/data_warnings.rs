@@ -21,13 +21,13 @@ pub fn data_warnings(operators: impl Iterator<Item = DataCounts>) -> Vec<DataWar
     totals.iter().filter_map(|(name, count)| data_warning(name, count)).collect()
 }
 
-/// It is normal that some of the input lacks a field, for example the files from before it was added. If all of it
-/// lacks a `ROW`, the fields of that row need no warnings of their own.
+/// It is normal that some of the input lacks a field, for example the files from before it was added. If a `ROW`
+/// has never occurred, nothing is known about its fields.
 fn is_outermost_missing_field(accumulator: &str, counts: &DataCounts) -> bool {
     let checks = counts.get(DataCounter::ColumnChecks);
     let is_missing = |wanted: &str| counts.iter().any(|(name, count)| name == wanted && count >= checks);
 
-    let mut enclosing = accumulator.match_indices('.').map(|(end, _)| &accumulator[..end]);
+    let mut enclosing = accumulator.match_indices('.').map(|(end, _)| &accumulator[..=end]);
     is_missing(accumulator) && !enclosing.any(is_missing)
 }
 
@@ -57,6 +57,7 @@ mod tests {
         let orders = counts(&[
             ("numColumnChecks", 3),
             ("numColumnMisses.a.b", 3),
+            ("numColumnMisses.a.b.", 3),
             ("numColumnMisses.a.b.c", 3),
             ("numColumnMisses.added", 2),
         ]);

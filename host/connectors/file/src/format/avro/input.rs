@@ -239,7 +239,8 @@ impl Rows for AvroRows {
     }
 
     fn lacking(&self) -> Vec<String> {
-        self.emitter.wanted.lacking(|name| self.names.iter().any(|own| own.eq_ignore_ascii_case(name)))
+        let has = |name: &str| self.names.iter().any(|own| own.eq_ignore_ascii_case(name));
+        self.emitter.wanted.lacking(has, self.schema.row_type().ok().as_ref())
     }
 
     fn stored_type(&self) -> Result<RowType, String> {

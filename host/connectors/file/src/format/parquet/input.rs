@@ -173,7 +173,7 @@ impl Rows for ParquetRows {
     }
 
     fn lacking(&self) -> Vec<String> {
-        self.emitter.wanted.lacking(|name| self.plan.schema.find(name).is_some())
+        self.emitter.wanted.lacking(|name| self.plan.schema.find(name).is_some(), Some(&*self.plan.schema))
     }
 
     fn stored_type(&self) -> Result<RowType, String> {

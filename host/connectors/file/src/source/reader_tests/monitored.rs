@@ -258,3 +258,20 @@ fn the_state_of_version_1_is_continued() {
     job.append("log", "3\n4\n");
     assert_eq!(job.scan_and_read(), ["33", "4"]);
 }
+
+#[test]
+fn a_rewritten_file_is_reported_but_a_rotated_log_is_not() {
+    let mut job = Monitored::new("*.log", "");
+    job.append("a.log", "one\n");
+    assert_eq!(job.scan_and_read(), ["one"]);
+
+    job.rename("a.log", "a.log.1");
+    job.append("a.log", "two\n");
+    job.ahead_ms += 10_000;
+    assert_eq!(job.scan_and_read(), ["two"]);
+    assert_eq!(job.reader.take_counts(), []);
+
+    job.deliver("a.log", "new\ntwo\n");
+    assert_eq!(job.scan_and_read(), ["new", "two"]);
+    assert_eq!(job.reader.take_counts(), [("numFilesReadAgain".to_owned(), 1)]);
+}

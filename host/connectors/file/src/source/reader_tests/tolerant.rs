@@ -162,7 +162,7 @@ fn a_truncated_array_is_an_error() {
 fn json_splits_of_earlier_releases_still_go_by_lines() {
     let mut case = Case::new("a", b"[{},{},{}]\n[{}]\n", r#", "format": "json-lines", "split-size": 6"#);
     let mut first = case.splits().unwrap().remove(0);
-    first.pop();
+    first.truncate(first.len() - 2);
     assert!(!FileSplit::decode(&first).unwrap().origin.may_be_document);
 
     case.options = case.options.replace("json-lines", "json");

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::atomic::Ordering;
 
 use millrace_connector_api::change_events::SnapshotPhase;
-use millrace_connector_api::{TableState, TableStatus};
+use millrace_connector_api::{DataCounter, TableState, TableStatus};
 
 use super::transcoding::Transcoder;
 use crate::catalog::TableName;
@@ -168,7 +168,11 @@ impl<'a> Output<'a> {
         match self.reading.options.gaps {
             OnGap::Copy => self.copy_again(table, cause),
             OnGap::Fail => self.pause_because(table, message),
-            OnGap::Ignore => self.reading.context.log.warn(&message),
+            OnGap::Ignore => {
+                let log = &self.reading.context.log;
+                log.warn(&message);
+                log.count(DataCounter::LostInput, &format!("the changes of {name}"), 1);
+            }
         }
     }
 

@@ -75,6 +75,21 @@ fn about_processing(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
             format!("A part of {detail} was read again, so rows may be repeated"),
             "`millrace logs` shows the cause. Deduplicate the rows by a key, or process the input from its beginning",
         ),
+        DataCounter::RewrittenFiles => (
+            format!(
+                "{} read again, so the result also has the rows of the earlier content",
+                were(count, "rewritten file")
+            ),
+            "`millrace logs` names the files. Only append to a monitored file, and give new data a new file name",
+        ),
+        DataCounter::RejectedOutput => (
+            format!("{} rejected by a sink and skipped", were(count, "record")),
+            "`millrace logs` shows the causes. Correct the records or the target's constraints, and write them again",
+        ),
+        DataCounter::LostOutput => (
+            format!("{} written in a transaction that is lost, or may be", were(count, "record")),
+            "`millrace logs` shows the offsets. To write them again, restore an earlier checkpoint or savepoint",
+        ),
         DataCounter::ReducedBatches => (
             "A batch failed and its parts succeeded, so the job continued with smaller batches".to_owned(),
             "No record was lost, and `millrace logs` shows the failure. For a WASI program, --batch-size avoids the retries",
@@ -146,7 +161,7 @@ fn about_columns(counter: DataCounter, detail: &str, count: u64) -> Option<Wordi
              increase its precision",
         ),
         DataCounter::ColumnMisses => (
-            format!("The column `{detail}` is NULL in every row, because no record that was read has it"),
+            format!("The column `{detail}` is NULL in every row, because no record that was read has a value for it"),
             "Check the spelling and the letter case of its name. Declare a nested field inside a ROW column, and a \
              changelog's partition column in PARTITIONED BY",
         ),
