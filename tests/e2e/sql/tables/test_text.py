@@ -165,6 +165,15 @@ def test_a_column_comes_from_the_file_or_its_path_or_is_reported(sql: Sql, form:
     assert list(counts) == ["numColumnMisses.misspelled"]
 
 
+@pytest.mark.parametrize("form", ["json", "parquet", "avro"])
+def test_a_nested_field_that_no_file_has_is_reported(sql: Sql, form: str) -> None:
+    options = f"connector=filesystem path=carts format={form}"
+    sql.run(table("t", "items ARRAY<ROW<n INT>>", options) + "INSERT INTO t SELECT ARRAY[ROW(1)]")
+
+    _, counts = select(sql, "items ARRAY<ROW<n INT, typo INT>>", options)
+    assert list(counts) == ["numColumnMisses.items.typo"]
+
+
 def test_appending_to_a_partitioned_file_repeats_no_rows(sql: Sql, store: Store) -> None:
     def written() -> list[str]:
         return sorted(line for part in sql.folder.glob("out/part*") for line in part.read_text().splitlines())

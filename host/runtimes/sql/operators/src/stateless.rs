@@ -114,8 +114,13 @@ impl RawOperator for Stateless {
             }
         }
         self.output.end_call()?;
-        let records = if let Input::Source { decoder, .. } = &mut self.input { decoder.take_skipped() } else { 0 };
-        Dropped { records, ..Dropped::default() }.report(&*self.host, self.node);
+
+        let mut dropped = Dropped::default();
+        if let Input::Source { decoder, .. } = &mut self.input {
+            decoder.report_missing_fields();
+            dropped.records = decoder.take_skipped();
+        }
+        dropped.report(&*self.host, self.node);
         Ok(())
     }
 

@@ -119,6 +119,15 @@ impl Builder {
         &mut self.fields
     }
 
+    pub fn tags(&self) -> &[Tag] {
+        &self.tags
+    }
+
+    /// Returns a row's value if its tag is [`Tag::Other`].
+    pub fn other(&self, row: usize) -> Option<&Value> {
+        (self.tags[row] == Tag::Other).then(|| &self.others[self.words[row] as usize])
+    }
+
     /// Makes a row null again.
     #[inline(always)]
     pub fn clear(&mut self, row: usize) {

@@ -14,6 +14,7 @@ use crate::json::{self, Dialect, ReadValues, Reader};
 use crate::kafka_record::{part_names, read_headers};
 use crate::layout::{Envelope, Layout};
 use crate::metadata::{Metadata, Origin};
+use crate::missing_fields::MissingFields;
 use crate::payload::{Codec, Debezium, Payload, names_at};
 use crate::rows::Rows;
 use crate::stamp::{Stamp, Stamper};
@@ -47,7 +48,8 @@ pub fn source(table: &Table, endpoint: Endpoint, is_bounded: bool, layout: Layou
         if needed.get(width) == Some(&true) {
             rows.stamper = Some(Stamper::new(&names_at(&plan.table, &plan.table.primary_key)));
         }
-        Box::new(RecordDecoder { plan: plan.clone(), fast, key: Rows::new(needed), rows })
+        let missing = MissingFields::new(&plan.layout, &needed);
+        Box::new(RecordDecoder { plan: plan.clone(), fast, missing, key: Rows::new(needed), rows })
     };
     Ok(Source { endpoint, is_bounded, decoder: Rc::new(decoder), projection: None, sharing: None })
 }
@@ -64,14 +66,16 @@ struct Plan {
 struct RecordDecoder {
     plan: Rc<Plan>,
     fast: Option<FastDecoder>,
+    missing: MissingFields,
     rows: Rows,
     key: Rows,
 }
 
 impl Decoder for RecordDecoder {
     fn fill(&mut self, records: &mut batch::Rows<'_>, chunk: &mut ChunkBuilder) {
-        let Self { plan, fast: Some(fast), rows, key } = self else { return };
+        let Self { plan, fast: Some(fast), missing, rows, key } = self else { return };
         let is_plain = matches!(plan.layout.envelope, Envelope::None) && plan.layout.metadata.is_empty();
+        let first_row = chunk.rows;
         let mut rest = records.clone();
         while chunk.room() > 0
             && let Some(record) = rest.next()
@@ -80,12 +84,17 @@ impl Decoder for RecordDecoder {
             let columns = chunk.columns(rows.needed.len());
             let whole = Span::new(record.payload_onwards(), record.payload.len());
             let value = if is_plain { Some(whole) } else { plan.unwrap(&record, &rows.needed, key, columns, row) };
+            if let Some(value) = value {
+                missing.note_record(value.bytes());
+            }
             if value.and_then(|value| sql_scalar::count_if_successful(|| fast.read(value, columns, row))).is_none() {
-                return chunk.abandon_row();
+                chunk.abandon_row();
+                break;
             }
             chunk.rows += 1;
             records.clone_from(&rest);
         }
+        missing.note_chunk(chunk, first_row);
     }
 
     fn decode(&mut self, timestamp: i64, payload: &[u8]) -> millrace::Result<Change<'_>> {
@@ -110,6 +119,11 @@ impl Decoder for RecordDecoder {
             let table = &self.plan.table.name;
             return Err(Error::msg(format!("a record of the table `{table}` cannot be read: {reason}")));
         }
+
+        let Rows { after, has_after, further, .. } = &self.rows;
+        for row in has_after.then_some(after).into_iter().chain(further) {
+            self.missing.note_row(row);
+        }
         Ok(self.rows.change())
     }
 
@@ -126,6 +140,10 @@ impl Decoder for RecordDecoder {
     fn more(&mut self) -> Option<Change<'_>> {
         self.rows.after = self.rows.further.pop_front()?;
         Some(Change::insert(&self.rows.after))
+    }
+
+    fn report_missing_fields(&mut self) {
+        self.missing.report();
     }
 
     fn take_skipped(&mut self) -> i64 {
@@ -148,8 +166,13 @@ impl RecordDecoder {
         // The additional column takes the stamp.
         let width = table.columns.len();
         let needed: Vec<_> = (0..=width).map(|at| table.primary_key.contains(&at)).collect();
-        let mut keys =
-            Self { plan: self.plan.clone(), fast: None, key: Rows::new(needed.clone()), rows: Rows::new(needed) };
+        let mut keys = Self {
+            plan: self.plan.clone(),
+            fast: None,
+            missing: MissingFields::new(layout, &needed),
+            key: Rows::new(needed.clone()),
+            rows: Rows::new(needed),
+        };
         let stamper = keys.rows.stamper.insert(Stamper::new(&names_at(table, &table.primary_key)));
         stamper.reads_unconverted = true;
 
@@ -183,11 +206,11 @@ impl RecordDecoder {
         }
         let mut value = record;
         match envelope {
-            Envelope::None => self.rows.read(payload, record)?,
+            Envelope::None => self.read_value(payload, record)?,
             Envelope::Json(name) => match json::member(utf8(record)?, name)? {
-                Some(text) => self.rows.read(payload, Reader::new(text, Dialect::TYPED).string()?.as_bytes())?,
+                Some(text) => self.read_value(payload, Reader::new(text, Dialect::TYPED).string()?.as_bytes())?,
                 None => match at_path(utf8(record)?, &["payloadBase64"], &Type::BYTES)? {
-                    Value::Bytes(bytes) => self.rows.read(payload, &bytes)?,
+                    Value::Bytes(bytes) => self.read_value(payload, &bytes)?,
                     _ => return Err("it has no payload".to_owned()),
                 },
             },
@@ -208,6 +231,11 @@ impl RecordDecoder {
         self.check_key()
     }
 
+    fn read_value(&mut self, payload: &Payload, bytes: &[u8]) -> Result<(), String> {
+        self.missing.note_record(bytes);
+        self.rows.read(payload, bytes)
+    }
+
     fn read_kafka(
         &mut self,
         parts: &Fields<'_>,
@@ -218,7 +246,7 @@ impl RecordDecoder {
         let nulls = parts.get(2)?;
         let has_value = !nulls.ends_with(b"value");
         if has_value {
-            self.rows.read(value, parts.get(1)?)?;
+            self.read_value(value, parts.get(1)?)?;
         } else if has_tombstones {
             self.rows.before.fill(Value::Null);
             self.rows.has_before = true;

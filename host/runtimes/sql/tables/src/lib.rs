@@ -18,6 +18,7 @@ mod layout;
 mod lost_changes;
 mod maps;
 mod metadata;
+mod missing_fields;
 mod native;
 mod nexmark;
 mod notation;

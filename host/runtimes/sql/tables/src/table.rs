@@ -124,6 +124,9 @@ pub trait Decoder {
         None
     }
 
+    /// Counts the declared fields that no record has had so far. Call it after each batch.
+    fn report_missing_fields(&mut self) {}
+
     /// Returns the number of malformed records that were skipped since the last call.
     fn take_skipped(&mut self) -> i64 {
         0

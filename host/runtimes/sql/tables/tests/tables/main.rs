@@ -4,5 +4,6 @@
 mod changes;
 mod formats;
 mod harness;
+mod missing_fields;
 mod notations;
 mod options;
