@@ -1384,6 +1384,7 @@ export type components = {
         TableInfo: {
             change?: components["schemas"]["TableChange"] | null;
             columns: components["schemas"]["SqlColumn"][];
+            "data-warnings"?: components["schemas"]["DataWarning"][] | null;
             job: components["schemas"]["TableJob"];
             key: string[];
             "lag-ms"?: number | null;

@@ -150,7 +150,7 @@ pub struct SqlResult {
     pub columns: Vec<SqlColumn>,
     /// Each is an array with a value for each column.
     pub rows: Vec<JsonText>,
-    /// A notice for each table of the query that is not up to date.
+    /// A notice for each table of the query that is not up to date, and for each of its data warnings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }

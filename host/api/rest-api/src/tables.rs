@@ -4,6 +4,7 @@ use millrace_types::JobStatus;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::metrics::DataWarning;
 use crate::sql::SqlColumn;
 
 /// `GET /catalog`.
@@ -54,8 +55,10 @@ pub struct TableInfo {
     pub lag_ms: Option<u64>,
     /// Describes the input that had expired by the time of its first checkpoint.
     pub missing_input: Option<String>,
-    /// The number of failed records that it has skipped. Null unless its job is running and has reported its metrics.
+    /// The number of failed records that it has skipped. Null if `data-warnings` is null.
     pub skipped_records: Option<u64>,
+    /// Why its rows may be wrong or incomplete. Null if its checkpoint could not be read in time.
+    pub data_warnings: Option<Vec<DataWarning>>,
     pub job: TableJob,
     /// A changed query that is being built beside the one that answers.
     pub change: Option<TableChange>,

@@ -177,6 +177,7 @@ impl Reader {
         headers.insert("millrace-taken-at", snapshot.taken_at().0.into());
         headers.insert("millrace-table-bytes", snapshot.bytes().into());
         headers.insert("millrace-skipped-records", snapshot.skipped_records().into());
+        headers.insert("millrace-data-warnings", snapshot.warnings().len().into());
         if let Some(health) = snapshot.health() {
             headers.insert("millrace-table-status", HeaderValue::from_static(health.status.name()));
             headers.extend(health.lag_ms.map(|lag_ms| (LAG_HEADER, lag_ms.into())));

@@ -33,3 +33,4 @@ mod showing;
 pub(crate) mod snapshot;
 mod sources;
 mod status;
+mod warnings;

@@ -26,10 +26,16 @@ pub(super) async fn fetch(client: &Client, job: &str) -> Vec<DataWarning> {
 }
 
 /// Prints warnings to standard error.
-pub(super) fn print(warnings: &[DataWarning]) {
+fn print(warnings: &[DataWarning]) {
     for warning in warnings {
         eprintln!("Warning: {}", describe(warning));
     }
+}
+
+/// Prints the warnings that were not among those of the job's plan.
+pub(super) fn print_new(warnings: &[DataWarning], of_plan: &[String]) {
+    let new: Vec<_> = warnings.iter().filter(|warning| !of_plan.contains(&warning.to_string())).cloned().collect();
+    print(&new);
 }
 
 /// Prints a job's warnings to standard error, and returns them.

@@ -75,8 +75,8 @@ def test_readers_learn_of_skipped_rows_and_truncate_is_not_skipped(sql: Sql, pos
     until(lambda: "RESUME WITH" in str(user.table("shares")["job"]["error"]))
     user.run("ALTER MATERIALIZED TABLE shares RESUME WITH ('execution.failed-records' = 'skip')")
     reaches(user, "shares", 20)
-    assert "has skipped 1 failed record," in warnings(user, "TABLE shares")
-    until(lambda: "has skipped 1 failed record," in str(user.query("SHOW MATERIALIZED TABLES")))
+    assert "1 record was skipped" in warnings(user, "TABLE shares")
+    until(lambda: "1 record was skipped" in str(user.query("SHOW MATERIALIZED TABLES")))
     with user.open("tables/shares") as response:
         assert response.headers["millrace-skipped-records"] == "1"
 

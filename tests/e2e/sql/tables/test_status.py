@@ -91,6 +91,34 @@ def test_readers_learn_of_a_bad_record_and_one_statement_skips_it(user: Tenant) 
     assert user.rows("old") == user.rows("young") == [{"n": 15}]
 
 
+def test_a_warning_lasts_until_its_advice_is_followed(user: Tenant) -> None:
+    def source(kind: str) -> str:
+        declared = table("lenient", f"n {kind}, note INT", "connector=stream stream=orders format=json " + lenient)
+        return declared.replace("CREATE TABLE", "CREATE OR REPLACE TABLE")
+
+    def counters() -> list[str]:
+        return [warning["counter"] for warning in user.table("a")["data-warnings"] or []]
+
+    lenient = "json.ignore-parse-errors=true"
+    user.post("orders", [{"n": 1_000}])
+    user.run(f"{source('TINYINT')} CREATE MATERIALIZED TABLE a {FRESH} AS SELECT COUNT(n), COUNT(note) FROM lenient")
+    until(lambda: statuses(user), {"a": "current"})
+    for action, status in [("SUSPEND", "suspended"), ("RESUME", "current")]:
+        user.run(f"ALTER MATERIALIZED TABLE a {action}")
+        until(lambda: statuses(user), {"a": status})
+        until(counters, ["numColumnMisses.note", "numValuesReadAsNull"])
+        assert "1 invalid value" in str(user.query("SHOW MATERIALIZED TABLES"))
+        assert "`a` REFRESH" in str(user.run("TABLE a")["warnings"])
+        with user.open("tables/a") as response:
+            assert response.headers["millrace-data-warnings"] == "2"
+
+    user.post("orders", [{"note": 1}])
+    until(counters, ["numValuesReadAsNull"])
+    user.run(f"{source('INT')} ALTER MATERIALIZED TABLE `a` REFRESH")
+    until(lambda: user.query("TABLE a"), [[2, 1]])
+    until(lambda: user.run("TABLE a")["warnings"], [])
+
+
 def test_a_table_is_backfilling_until_it_has_read_its_input(user: Tenant) -> None:
     user.run("CREATE MATERIALIZED TABLE short AS SELECT 1 AS n")
     until(lambda: statuses(user), {"short": "finished"})

@@ -6,6 +6,7 @@ import { formatBytes, formatCount, plural, toNumber } from "../../format/numbers
 import { elapsed, formatDateTime, formatDuration } from "../../format/times";
 import { isTerminal } from "../../live/jobs";
 import { Link } from "../../router";
+import { JobWarnings } from "../../ui/DataWarnings";
 import { StateBadge } from "../../ui/parts";
 import { useNow } from "../../ui/useNow";
 import { Actions } from "./actions/Actions";
@@ -48,17 +49,11 @@ export function JobHeader({ job, failures, isFailureListed }: JobHeaderProps) {
         {job.state === "RUNNING" && <DatabaseFacts job={job.jid} />}
       </dl>
       {job["waiting-for"] !== undefined && <p className="banner tone-warn" role="status">Waiting: {job["waiting-for"]}</p>}
-      <DataWarnings job={job.jid} />
+      <JobWarnings job={job.jid} />
       <LastFailure job={job} failures={failures} isListed={isFailureListed} />
       {job.state === "RUNNING" && <MirroredTables job={job.jid} />}
     </div>
   );
-}
-
-/** Shows how many rows the job has dropped or skipped, and what to change. */
-function DataWarnings({ job }: { job: string }) {
-  const warnings = usePath<JobAccumulators>(`/jobs/${job}/accumulators`).data?.["data-warnings"] ?? [];
-  return warnings.map(({ counter, reason, remedy }) => <p key={counter} className="banner tone-warn">{reason}. {remedy}.</p>);
 }
 
 /** Shows how far the job's sources of database changes have come. */

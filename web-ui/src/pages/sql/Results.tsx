@@ -3,6 +3,7 @@ import { useJob } from "../../api/queries";
 import { formatCount } from "../../format/numbers";
 import { POLL_MS } from "../../live/useStreams";
 import { Link } from "../../router";
+import { JobWarnings } from "../../ui/DataWarnings";
 import { FailureText } from "../../ui/FailureText";
 import { Panel, StateBadge } from "../../ui/parts";
 import { Notice } from "../../ui/states";
@@ -31,6 +32,7 @@ export function Results({ run }: { run: Run }) {
   return (
     <Panel title="Results" aside={aside} flush>
       {run.warnings?.map((warning) => <p key={warning} className="partline wrap-anywhere">Warning: {warning}</p>)}
+      {job !== undefined && <JobWarnings job={job} shown={run.warnings ?? []} />}
       {inserts ? <JobState job={job}>The job keeps running when you leave this page.</JobState> : <Outcome run={run} />}
       {inserts && !description.bounded && (
         <p className="partline dim small">

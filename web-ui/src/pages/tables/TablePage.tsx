@@ -7,6 +7,7 @@ import { formatDuration } from "../../format/times";
 import { href, Link, navigate } from "../../router";
 import { ActionButton } from "../../ui/ActionButton";
 import { Copyable } from "../../ui/Copyable";
+import { DataWarnings } from "../../ui/DataWarnings";
 import { FormDialog } from "../../ui/FormDialog";
 import { KeyValues, Panel, Stat } from "../../ui/parts";
 import { Notice, Shown } from "../../ui/states";
@@ -72,6 +73,7 @@ function Details({ item }: { item: Item }) {
   return (
     <div className="stack">
       {stored && <Trouble table={stored} isMaterialized={declared?.kind === "materialized-table"} />}
+      <DataWarnings warnings={stored?.["data-warnings"] ?? []} />
       {stored && <Stored table={stored} />}
       <Panel title={kindOf(item)}>
         <div className="stack">

@@ -18,7 +18,12 @@ const COLUMNS: TableColumn<Item>[] = [
   { label: "Status", cell: ({ stored }) => stored && <Status status={stored.status} /> },
   { label: "Lag", numeric: true, cell: ({ stored }) => stored && formatDuration(stored["lag-ms"]) },
   { label: "Last error", cell: ({ stored }) => stored && <span className="small wrap-anywhere">{lastError(stored)}</span> },
+  { label: "Warnings", cell: ({ stored }) => stored && <span className="small wrap-anywhere">{reasons(stored)}</span> },
 ];
+
+function reasons(table: TableInfo): string {
+  return table["data-warnings"]?.map(({ reason }) => reason).join(". ") ?? "Unknown";
+}
 
 function lastError({ job, change }: TableInfo): string {
   const error = job.error ?? change?.job.error;

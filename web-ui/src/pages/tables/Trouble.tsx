@@ -11,7 +11,7 @@ import { runInCatalog } from "./catalog";
 
 export function Trouble({ table, isMaterialized }: { table: TableInfo; isMaterialized: boolean }): ReactElement | null {
   const troubled = table.job.error ? table : table.change;
-  if (!troubled?.job.error) return <Skipped count={table["skipped-records"] ?? 0} />;
+  if (!troubled?.job.error) return null;
 
   const { jobid, error } = troubled.job;
   const hasFailed = troubled.status === "failed";
@@ -21,15 +21,6 @@ export function Trouble({ table, isMaterialized }: { table: TableInfo; isMateria
         <FailureText text={error} />
         {hasFailed && isMaterialized && jobid && <SkipRecords key={jobid} name={table.name} job={jobid} />}
       </div>
-    </div>
-  );
-}
-
-function Skipped({ count }: { count: number }): ReactElement | null {
-  if (count === 0) return null;
-  return (
-    <div className="banner tone-warn" role="note">
-      This table has skipped {count} failed {count === 1 ? "record" : "records"}, so its rows may be incomplete.
     </div>
   );
 }

@@ -160,7 +160,7 @@ impl PostgresStorage for PostgresHost {
         }
 
         let opened = self.open(&tables).await.map_err(|error| self.fail(error))?;
-        self.report.notices = opened.values().filter_map(TableSnapshot::notice).collect();
+        self.report.notices = opened.values().flat_map(TableSnapshot::notices).collect();
         self.opened = Some(opened);
         Ok(())
     }

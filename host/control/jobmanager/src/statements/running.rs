@@ -91,7 +91,8 @@ impl TenantStatements {
         let context: Vec<_> = catalog.into_iter().chain(schemas_argument(&schemas)).collect();
         args.extend(context.clone());
         if work.reads_stored {
-            let (rows, warnings) = self.query_tables(args, &entries, description.clone()).await?;
+            let (rows, notices) = self.query_tables(args, &entries, description.clone()).await?;
+            let warnings = [description.warnings.clone(), notices].concat();
             return Ok(SqlStarted { description, jobid: None, warnings, rows: Some(rows) });
         }
         let request = &SqlRequest { functions, ..request.clone() };

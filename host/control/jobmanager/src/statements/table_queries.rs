@@ -57,7 +57,7 @@ impl TenantStatements {
             let mut planned = planned_with.iter().filter(|entry| entry.name == *name).flat_map(|entry| &entry.stored);
             planned.try_for_each(|columns| snapshot.check_columns(&columns.schema, &columns.key))?;
         }
-        let notices: BTreeSet<_> = snapshots.iter().filter_map(TableSnapshot::notice).collect();
+        let notices: BTreeSet<_> = snapshots.iter().flat_map(TableSnapshot::notices).collect();
         let query = Query {
             sandbox,
             runtime,

@@ -37,12 +37,6 @@ pub(super) fn error_line(error: &str) -> String {
     format!("{:.ERROR_CHARS_MAX$}", sentences.join(". "))
 }
 
-/// Says that a table has skipped records, if it has.
-pub(super) fn skipped_text(count: u64) -> Option<String> {
-    let noun = if count == 1 { "record" } else { "records" };
-    (count > 0).then(|| format!("has skipped {count} failed {noun}, so its rows may be incomplete"))
-}
-
 impl TableHealth {
     /// Returns what a reader has to know about the rows, or `None` if they are up to date.
     pub(super) fn notice(&self, table: &str) -> Option<String> {

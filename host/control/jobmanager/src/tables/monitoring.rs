@@ -1,20 +1,24 @@
 //! Derives the health of a table from its catalog entry, its job and its job's metrics. Nothing here is stored, and
 //! nothing is computed until somebody asks.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_job_core::{ExceptionEntry, JobView, pending_records};
-use millrace_protocol::{DataCounter, DataCounts, OperatorCounter, OperatorDetail, TaskCounter};
-use millrace_rest_api::TableStatus;
+use millrace_protocol::{DataCounts, OperatorCounter, OperatorDetail, TaskCounter};
+use millrace_rest_api::{DataWarning, TableStatus};
 use millrace_table_core::{Activity, DeclarationState, Listing};
-use millrace_types::{Accumulated, AttemptId, ExecutionState, JobStatus};
+use millrace_types::{Accumulated, AttemptId, ExecutionState, JobStatus, NodeId};
+use tokio::time::Instant;
 
 use super::health::{TableHealth, status_at_lag};
 use super::service::TenantTables;
 use super::status::{confirmation_of, lacks_slots, recent_failure};
+use super::warnings;
 use crate::clock;
 use crate::dispatcher::flows::time_share;
+use crate::monitoring::data_warnings::data_warnings;
 use crate::monitoring::stats::ClusterStats;
 
 /// How long a reader waits for metrics. An unresponsive TaskManager must not hold up reads.
@@ -56,28 +60,47 @@ fn backlog_ms(view: &JobView, stats: &ClusterStats) -> u64 {
     longest_ms
 }
 
-/// Returns how many failed records a job and its predecessors have skipped, if all its tasks have reported metrics.
-fn skipped_records(view: &JobView, stats: &ClusterStats) -> Option<u64> {
-    let mut counts = DataCounts::default();
+/// Returns the warnings of a job and its predecessors, if all its tasks have reported metrics.
+fn live_warnings(view: &JobView, stats: &ClusterStats) -> Option<Vec<DataWarning>> {
+    if view.status != JobStatus::Running {
+        return None;
+    }
+
+    let mut counts: BTreeMap<NodeId, DataCounts> = BTreeMap::new();
     for (vertex, tasks) in view.graph.vertices.iter().zip(&view.vertices) {
         for (task, subtask) in tasks.subtasks.iter().zip(0..) {
             if task.state == ExecutionState::Finished {
-                task.accumulators.values().for_each(|accumulators| counts.add_accumulators(accumulators));
+                for (node, accumulators) in task.accumulators.iter() {
+                    counts.entry(*node).or_default().add_accumulators(accumulators);
+                }
                 continue;
             }
 
             let attempt = AttemptId { job: view.job, vertex: vertex.id, subtask, attempt: task.attempt };
             for operator in &stats.task(attempt)?.operators {
-                counts.add_accumulators(&operator.accumulators);
+                counts.entry(operator.node).or_default().add_accumulators(&operator.accumulators);
             }
         }
     }
-    Some(counts.get(DataCounter::FailedRecords))
+    Some(data_warnings(counts.into_values()))
 }
 
 impl TenantTables {
-    pub(super) fn skipped_records(&self, listing: &Listing, table: &str, stats: &ClusterStats) -> Option<u64> {
-        skipped_records(&self.catalog().view_of(listing.running(table)?), stats)
+    /// Returns a table's warnings without opening it, or `None` if they are not known by the deadline.
+    pub(super) async fn listed_warnings(
+        &self,
+        listing: &Listing,
+        table: &str,
+        stats: &ClusterStats,
+        deadline: Instant,
+    ) -> Option<Vec<DataWarning>> {
+        let live = listing.running(table).and_then(|job| live_warnings(&self.catalog().view_of(job), stats));
+        let of_job = match (live, listing.checkpoint(table)) {
+            (Some(live), _) => live,
+            (None, Some(rows)) => self.service.stored_warnings.read(&self.service.storage, rows, deadline).await?,
+            (None, None) => Vec::new(),
+        };
+        Some(warnings::for_readers(listing, table, &of_job))
     }
 
     /// Returns the metrics for [`Self::health`], or empty ones if they are slow to come.

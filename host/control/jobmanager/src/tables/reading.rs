@@ -15,11 +15,14 @@ use super::health::TableHealth;
 use super::readers::Pinned;
 use super::service::TenantTables;
 use super::snapshot::TableSnapshot;
+use super::warnings;
 use crate::error::DispatcherError;
 use crate::planning::headers::visible_sql;
 
 /// How long a reader waits for the first checkpoint of a table.
 const FIRST_CHECKPOINT_WAIT: Duration = Duration::from_secs(20);
+/// How long a listing waits for the checkpoints that have its tables' warnings. It must also work if storage is down.
+const WARNINGS_WAIT: Duration = Duration::from_secs(2);
 /// A table that is thawed changes without an entry in the metadata log.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -70,6 +73,7 @@ fn table_info(name: &str, columns: &StoredColumns, (job, health): (TableJob, Tab
         job,
         missing_input: None,
         skipped_records: None,
+        data_warnings: None,
         change: None,
     }
 }
@@ -102,18 +106,14 @@ impl TenantTables {
             (TableJob { error: health.error.clone(), ..self.catalog().table_job(listing, table) }, health)
         };
 
-        let info = |name: &str, table: &str, columns: &StoredColumns| TableInfo {
-            skipped_records: self.skipped_records(listing, table, &stats),
-            ..table_info(name, columns, describe(table))
-        };
-
-        let mut tables: Vec<_> = listing.of_jobs().map(|(name, it)| info(name, name, &it.columns)).collect();
+        let mut tables: Vec<_> =
+            listing.of_jobs().map(|(name, it)| table_info(name, &it.columns, describe(name))).collect();
         for (name, table) in listing.catalog.materialized_tables() {
             let change = table.next.as_ref().map(|next| {
                 let (job, health) = describe(&next.table);
                 TableChange { status: health.status, job, held: table.swap_policy == SwapPolicy::Held }
             });
-            let current = info(name, &table.current.table, &table.current.query.columns);
+            let current = table_info(name, &table.current.query.columns, describe(&table.current.table));
             let missing_input = table.current.missing_input.clone();
             tables.push(TableInfo {
                 missing_input,
@@ -123,6 +123,14 @@ impl TenantTables {
             });
         }
         tables.sort_by(|a, b| a.name.cmp(&b.name));
+
+        let deadline = tokio::time::Instant::now() + WARNINGS_WAIT;
+        for info in &mut tables {
+            let table = listing.catalog.materialized(&info.name).map_or(&info.name, |table| &table.current.table);
+            let found = self.listed_warnings(listing, table, &stats, deadline).await;
+            info.skipped_records = found.as_deref().map(warnings::skipped_records);
+            info.data_warnings = found;
+        }
         Ok(tables)
     }
 
@@ -221,7 +229,9 @@ impl TenantTables {
         for ((name, wanted), pinned) in wanted.iter().zip(pinned) {
             let table = version_of(&listing, name, *wanted)?.map_or(*name, |version| &version.table);
             let health = self.health(&listing, table, &stats);
-            snapshots.push(self.open_pinned(name, pinned).await?.with_health(health));
+            let snapshot = self.open_pinned(name, pinned).await?;
+            let warnings = warnings::for_readers(&listing, table, snapshot.job_warnings());
+            snapshots.push(snapshot.with_health(health, warnings));
         }
         Ok(snapshots)
     }

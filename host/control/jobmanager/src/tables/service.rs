@@ -8,6 +8,7 @@ use tokio::runtime::Handle;
 use super::catalogs::{Catalogs, TenantCatalog};
 use super::readers::Readers;
 use super::snapshot::Snapshots;
+use super::warnings::StoredWarnings;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::records::Records;
 use crate::scoped::Scoped;
@@ -22,6 +23,7 @@ pub struct Tables {
     pub(super) storage: StorageAccess,
     pub(super) readers: Readers,
     pub(super) snapshots: Snapshots,
+    pub(super) stored_warnings: StoredWarnings,
 }
 
 /// One tenant's stored tables.
@@ -37,7 +39,16 @@ impl Tables {
         runtime: Handle,
     ) -> Self {
         let snapshots = Snapshots::new(storage.clone(), runtime);
-        Self { records: catalogs.records.clone(), catalogs, dispatcher, calls, storage, readers, snapshots }
+        Self {
+            records: catalogs.records.clone(),
+            catalogs,
+            dispatcher,
+            calls,
+            storage,
+            readers,
+            snapshots,
+            stored_warnings: StoredWarnings::default(),
+        }
     }
 }
 

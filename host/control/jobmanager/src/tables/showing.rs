@@ -2,11 +2,11 @@
 
 use millrace_rest_api::{SqlColumn, SqlDescription, TableInfo};
 
-use super::health::{error_line, lag_text, skipped_text};
+use super::health::{error_line, lag_text};
 use super::service::TenantTables;
 use crate::error::DispatcherError;
 
-const COLUMNS: [&str; 4] = ["status", "lag", "rebuild", "last error"];
+const COLUMNS: [&str; 5] = ["status", "lag", "rebuild", "last error", "warnings"];
 
 fn cells_of(table: &TableInfo) -> [String; COLUMNS.len()] {
     let rebuild = match &table.change {
@@ -15,9 +15,13 @@ fn cells_of(table: &TableInfo) -> [String; COLUMNS.len()] {
         None => String::new(),
     };
     let error = table.job.error.as_deref().or_else(|| table.change.as_ref()?.job.error.as_deref());
-    let skipped = table.skipped_records.and_then(skipped_text);
+    // The remedies would make the table too wide. Any query on the table shows them.
+    let warnings = match &table.data_warnings {
+        Some(warnings) => warnings.iter().map(|warning| warning.reason.as_str()).collect::<Vec<_>>().join(". "),
+        None => "unknown, because its checkpoint could not be read".to_owned(),
+    };
     let lag = table.lag_ms.map(lag_text).unwrap_or_default();
-    [table.status.name().to_owned(), lag, rebuild, error.map(error_line).or(skipped).unwrap_or_default()]
+    [table.status.name().to_owned(), lag, rebuild, error.map(error_line).unwrap_or_default(), warnings]
 }
 
 impl TenantTables {

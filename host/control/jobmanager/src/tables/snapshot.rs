@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use millrace_connector_api::table::{COLUMNS_NOTE, ROWS_STATE, Table};
 use millrace_job_core::CheckpointView;
-use millrace_protocol::{DataCounter, DataCounts};
+use millrace_rest_api::DataWarning;
 use millrace_sandbox::QueryBudget;
 use millrace_state::{SegmentError, SegmentInput, StateFiles};
 use millrace_storage::StorageAccess;
@@ -18,8 +18,9 @@ use tokio::sync::{OnceCell, Semaphore};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::health::{TableHealth, skipped_text};
+use super::health::TableHealth;
 use super::readers::Pinned;
+use super::warnings;
 use crate::checkpoints::checkpoint_files;
 use crate::checkpoints::stored_file::StoredFiles;
 use crate::error::{DispatcherError, lost_task};
@@ -73,7 +74,7 @@ struct Opened {
     files: StateFiles,
     is_local: bool,
     taken_at: Timestamp,
-    skipped_records: u64,
+    job_warnings: Vec<DataWarning>,
 }
 
 /// A table as one checkpoint has it; cheap to clone.
@@ -83,6 +84,7 @@ pub struct TableSnapshot {
     opened: Arc<Opened>,
     pinned: Arc<Pinned>,
     health: Option<Arc<TableHealth>>,
+    warnings: Arc<[DataWarning]>,
     /// The newest checkpoint with these rows. While the job is idle, it is later than the one that was written.
     confirmed_by: Option<Arc<CheckpointView>>,
 }
@@ -130,6 +132,7 @@ impl Snapshots {
             opened,
             pinned: Arc::new(pinned),
             health: None,
+            warnings: Arc::default(),
             confirmed_by: None,
         })
     }
@@ -147,12 +150,7 @@ impl Snapshots {
         let has_gained_columns = state.subtasks.values().any(|subtask| subtask.fingerprints.contains_key(COLUMNS_NOTE));
         let padding = Padding(has_gained_columns.then(|| Arc::new(table.clone())));
         let max_parallelism = state.max_parallelism;
-
-        let mut counts = DataCounts::default();
-        for subtask in checkpoint.operators.values().flat_map(|operator| operator.subtasks.values()) {
-            counts.add_notes(&subtask.fingerprints);
-        }
-        let skipped_records = counts.get(DataCounter::FailedRecords);
+        let job_warnings = warnings::of_checkpoint(&checkpoint);
 
         let storage = self.storage.clone();
         let reading = self.begin(move || {
@@ -165,7 +163,7 @@ impl Snapshots {
             let is_local = files.are_local;
             let files = StateFiles::open(inputs, max_parallelism, ROWS_STATE);
             let files = files.map_err(|error| unreadable(&table.name, &error))?;
-            Ok(Arc::new(Opened { is_local, table, padding, files, skipped_records, taken_at: checkpoint.triggered_at }))
+            Ok(Arc::new(Opened { is_local, table, padding, files, job_warnings, taken_at: checkpoint.triggered_at }))
         });
         reading.await.finish().await
     }
@@ -220,8 +218,8 @@ impl TableSnapshot {
         Self { confirmed_by, ..self }
     }
 
-    pub(super) fn with_health(self, health: TableHealth) -> Self {
-        Self { health: Some(Arc::new(health)), ..self }
+    pub(super) fn with_health(self, health: TableHealth, warnings: Vec<DataWarning>) -> Self {
+        Self { health: Some(Arc::new(health)), warnings: warnings.into(), ..self }
     }
 
     /// Returns how up to date the table was when it was opened. The later snapshots of a follower do not say.
@@ -229,20 +227,26 @@ impl TableSnapshot {
         self.health.as_deref()
     }
 
-    /// Returns what a reader has to know about the rows, or `None` if they are up to date and complete.
-    pub(crate) fn notice(&self) -> Option<String> {
+    pub(super) fn job_warnings(&self) -> &[DataWarning] {
+        &self.opened.job_warnings
+    }
+
+    /// Returns why the rows may be wrong or incomplete. Like the health, a follower gets this only once.
+    pub fn warnings(&self) -> &[DataWarning] {
+        &self.warnings
+    }
+
+    /// Returns what a reader has to know about the rows: nothing if they are up to date and complete.
+    pub(crate) fn notices(&self) -> Vec<String> {
         let name = &self.table().name;
-        let status = self.health()?.notice(name);
-        let Some(skipped) = skipped_text(self.skipped_records()) else { return status };
-        Some(match status {
-            Some(status) => format!("{status}. It {skipped}"),
-            None => format!("the table \"{name}\" {skipped}: see `millrace failed {}`", self.job()),
-        })
+        let status = self.health().and_then(|health| health.notice(name));
+        let warnings = self.warnings.iter().map(|warning| format!("the table \"{name}\" may be inaccurate. {warning}"));
+        status.into_iter().chain(warnings).collect()
     }
 
     /// Returns how many failed records the table's jobs had skipped by this checkpoint.
     pub fn skipped_records(&self) -> u64 {
-        self.opened.skipped_records
+        warnings::skipped_records(self.job_warnings())
     }
 
     pub(super) fn padding(&self) -> Padding {

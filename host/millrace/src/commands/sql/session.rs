@@ -139,7 +139,7 @@ impl Session {
             biased;
             _ = interrupt.recv() => {
                 self.cancel(job).await.with_context(|| format!("job {job} could not be cancelled"))?;
-                data_warnings::print(&self.final_warnings(job).await);
+                data_warnings::print_new(&self.final_warnings(job).await, &description.warnings);
                 bail!(Cancelled)
             }
             outcome = self.query(job, description), if is_query => outcome,
@@ -158,7 +158,7 @@ impl Session {
         if let Some(table) = table {
             view::print_table(description, &table, &warnings, self.json)?;
         }
-        data_warnings::print(&warnings);
+        data_warnings::print_new(&warnings, &description.warnings);
         Ok(())
     }
 
@@ -190,7 +190,9 @@ impl Session {
             let progress = Progress::new(self.json);
             let details = follow(&self.client, job, &progress, &mut |row| progress.record(&row)).await?;
             progress.done();
-            summary["data-warnings"] = json!(data_warnings::report(&self.client, job).await);
+            let warnings = data_warnings::fetch(&self.client, job).await;
+            data_warnings::print_new(&warnings, &started.warnings);
+            summary["data-warnings"] = json!(warnings);
             report(&self.client, &details, self.json).await?;
             summary["status"] = json!(details.state);
             summary["duration"] = json!(details.duration);
