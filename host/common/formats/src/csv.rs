@@ -5,8 +5,11 @@
 //! - Inside quotes a line end is data. It is kept unchanged, and allowed only if the options say so.
 //! - An undoubled quote inside quotes is data if no other reading is possible. An ambiguous record is refused.
 
+mod widths;
+
 use memchr::{memchr, memchr_iter, memchr2};
 
+pub use self::widths::{ExtraFields, ShortRows, Uneven, Widths};
 use crate::limits::RECORD_BYTES_MAX;
 use crate::line::{Line, LineEnd, Malformed};
 use crate::typed::FIELDS_MAX;
@@ -16,6 +19,10 @@ pub const DELIMITER: u8 = b',';
 
 /// Stands for null among the fields that the file source gives to a SQL table. It is not UTF-8, so no text equals it.
 pub const NULL_FIELD: &[u8] = b"\xff";
+
+/// Precedes a value from a file's path if fields get types, because the file's notation does not apply to it.
+/// It is not UTF-8, so no text begins with it.
+pub const PATH_MARK: &[u8] = b"\xfe";
 
 /// The characters with a meaning.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -280,8 +287,8 @@ impl CsvParser {
         } else {
             (
                 "a quote is not closed before the line ends",
-                "set \"multiline\" to true (SQL: 'csv.multiline') if quoted fields contain line breaks; otherwise \
-                 close the quote, or double it",
+                "set \"multiline\" to true (SQL: 'csv.multiline' = 'true') if quoted fields contain line breaks; \
+                 otherwise close the quote, or double it",
             )
         };
         Malformed::new(offset, reason, remedy)
@@ -307,7 +314,10 @@ fn unescaped(next: Option<&u8>, position: u64) -> Result<u8, Malformed> {
 
 fn not_doubled(offset: u64) -> Malformed {
     let reason = "a quote inside of a quoted field is not doubled, and so it is not clear where the field ends";
-    Malformed::new(offset, reason, "double each quote inside a quoted field")
+    let remedy = "double each quote inside a quoted field. If the file puts a backslash before such quotes, set \"escape\" \
+                  (SQL: 'csv.escape-character' = '\\'). If its quotes are ordinary text, set \"quote\" to \"\" (SQL: \
+                  'csv.disable-quote-character')";
+    Malformed::new(offset, reason, remedy)
 }
 
 fn too_many_fields(offset: u64, limit: usize) -> Malformed {
@@ -316,10 +326,9 @@ fn too_many_fields(offset: u64, limit: usize) -> Malformed {
 
 /// Returns the error for a record with a wrong number of fields.
 pub fn bad_field_count(offset: u64, reason: String) -> Malformed {
-    let remedy = "check \"delimiter\" (SQL: 'csv.field-delimiter'), and quote the fields that contain it. If spaces \
-                  precede the quotes, set \"trim-spaces\" (SQL: 'csv.trim-spaces'). To leave out a footer, set \
-                  \"skip-prefix\" (SQL: 'csv.skip-prefix'); to skip malformed records, \"undecodable\" (SQL: \
-                  'csv.ignore-parse-errors')";
+    let remedy = "check \"delimiter\" (SQL: 'csv.field-delimiter'), and quote the fields that contain it. To leave out a \
+                  title or a footer, set \"skip-lines\" or \"skip-prefix\" (SQL: 'csv.skip-lines', 'csv.skip-prefix'); \
+                  to skip malformed records, \"undecodable\" (SQL: 'csv.ignore-parse-errors')";
     Malformed::new(offset, reason, remedy)
 }
 

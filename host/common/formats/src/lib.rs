@@ -12,6 +12,8 @@ pub mod avro;
 pub mod calendar;
 pub mod connect;
 pub mod csv;
+pub mod date_parser;
+pub mod date_pattern;
 pub mod decimal;
 pub mod form;
 pub mod input;
@@ -20,6 +22,7 @@ pub mod json;
 mod json_schema;
 pub mod limits;
 pub mod line;
+pub mod notation;
 pub mod numbers;
 #[cfg(all(test, feature = "registry"))]
 mod oracle_tests;

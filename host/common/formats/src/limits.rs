@@ -12,6 +12,12 @@ pub const SCHEMA_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Maximum length of a full name, in bytes. Each name in a namespace stores a copy of the namespace.
 pub const NAME_BYTES_MAX: usize = 1_000;
 
+/// The longest regular expression, date pattern or JSON path.
+const PATTERN_BYTES_MAX: usize = 64 << 10;
+
+/// How much of a value an error shows.
+const SHOWN_CHARS_MAX: usize = 100;
+
 /// The steps that any value may take, and the further steps for each of its bytes.
 const STEPS_PER_VALUE: usize = 1_000_000;
 const STEPS_PER_BYTE: usize = 100;
@@ -65,4 +71,24 @@ pub fn qualified(namespace: &str, name: &str) -> Result<String, String> {
         return Err(format!("a name has more than {NAME_BYTES_MAX} bytes"));
     }
     Ok(if namespace.is_empty() { name.to_owned() } else { format!("{namespace}.{name}") })
+}
+
+/// Shortens a text for an error, and escapes its control characters.
+pub fn excerpt(text: &str) -> String {
+    let mut out = String::new();
+    for (at, letter) in text.chars().enumerate() {
+        match letter {
+            _ if at == SHOWN_CHARS_MAX => return out + "...",
+            _ if letter.is_control() => out.extend(letter.escape_default()),
+            _ => out.push(letter),
+        }
+    }
+    out
+}
+
+pub fn check_pattern(pattern: &str) -> Result<(), String> {
+    if pattern.len() > PATTERN_BYTES_MAX {
+        return Err(format!("the pattern is longer than the limit of {} KiB", PATTERN_BYTES_MAX >> 10));
+    }
+    Ok(())
 }

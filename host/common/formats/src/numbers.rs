@@ -89,3 +89,22 @@ pub fn from_signed_bytes(bytes: &[u8]) -> Option<i128> {
     let sign = -i128::from(bytes.first().is_some_and(|first| first & 0x80 != 0));
     bytes.iter().try_fold(sign, |number, byte| Some(number.checked_mul(256)? | i128::from(*byte)))
 }
+
+/// Writes at least `width` digits, and at most 20.
+#[inline]
+pub fn write_padded(number: i64, width: usize, out: &mut String) {
+    let mut digits = [b'0'; 20];
+    let mut start = digits.len();
+    let mut rest = number.unsigned_abs();
+    while rest > 0 {
+        start -= 1;
+        digits[start] += (rest % 10) as u8;
+        rest /= 10;
+    }
+    if number < 0 {
+        out.push('-');
+    }
+    for digit in &digits[start.min(digits.len().saturating_sub(width))..] {
+        out.push(char::from(*digit & 0x7f));
+    }
+}

@@ -3,6 +3,7 @@
 use crate::calendar::{DAY_SECONDS, civil_from_days, days_from_civil};
 use crate::numbers::write_integer;
 
+pub const MILLISECOND_NS: u32 = 1_000_000;
 const SECOND_NS: u32 = 1_000_000_000;
 
 /// Returns the digits of the unit in which files store a time with this many: milliseconds, microseconds or nanoseconds.

@@ -18,5 +18,5 @@ mod validate;
 pub use chunk::Chunk;
 pub use column::{Cell, Column, Layout};
 pub use convert::{Digits, INFINITE_DAYS, IS_AMBIGUOUS, check_name, check_pair, convert_scalar};
-pub use scalar::parse_text;
+pub use scalar::{parse_number, parse_text};
 pub use schema::{DEPTH_MAX, FIELDS_MAX, Field, Kind, PRECISION_MAX, RowType, Type};

@@ -5,6 +5,8 @@ pub mod content;
 pub mod csv_head;
 pub mod csv_layout;
 pub mod csv_records;
+pub mod csv_values;
+pub mod csv_widths;
 pub mod foreign;
 pub mod input;
 pub mod json_columns;

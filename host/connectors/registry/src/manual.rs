@@ -83,5 +83,9 @@ fn row(option: &OptionDescription) -> String {
     };
     let described = choices.iter().filter(|choice| !choice.description.is_empty());
     let described = described.map(|choice| format!("<br>`{}`: {}", choice.value, choice.description));
-    format!("| `{name}` | {value} | {default} | {description}{} |\n", described.collect::<String>())
+    let meaning = format!("{description}{}", described.collect::<String>());
+
+    // A bar ends a cell even inside a code span.
+    let cells = [format!("`{name}`"), value, default, meaning].map(|cell| cell.replace('|', "\\|"));
+    format!("| {} |\n", cells.join(" | "))
 }

@@ -19,12 +19,27 @@ use crate::time::{TimeText, put_date, put_time, unit_ns};
 /// If the type cannot hold the value exactly.
 #[inline]
 pub fn parse_text<'a>(kind: &Kind, text: &'a str, bytes: &'a mut Vec<u8>) -> Result<Cell<'a>, String> {
-    let exact = |scale| parse_scaled(text, scale).filter(|scaled| scaled.is_exact).map(|scaled| scaled.truncated);
     let mut keep = |found: Option<Vec<u8>>| found.map(|found| *bytes = found);
     let cell = match kind {
         Kind::String => Some(Cell::Bytes(text.as_bytes())),
         Kind::Boolean if text.eq_ignore_ascii_case("true") => Some(Cell::Boolean(true)),
         Kind::Boolean => text.eq_ignore_ascii_case("false").then_some(Cell::Boolean(false)),
+        _ if kind.is_numeric() => return parse_number(kind, text),
+        Kind::Bytes => keep(STANDARD.decode(text).ok()).map(|()| Cell::Bytes(bytes)),
+        Kind::Binary(length) => {
+            keep(STANDARD.decode(text).ok().filter(|it| it.len() == *length as usize)).map(|()| Cell::Bytes(bytes))
+        }
+        Kind::Uuid => keep(uuid(text).map(|number| number.to_be_bytes().to_vec())).map(|()| Cell::Bytes(bytes)),
+        _ => temporal(kind, text),
+    };
+    cell.ok_or_else(|| misfit(text, kind))
+}
+
+/// As [`parse_text`], for the numeric types.
+#[inline]
+pub fn parse_number(kind: &Kind, text: &str) -> Result<Cell<'static>, String> {
+    let exact = |scale| parse_scaled(text, scale).filter(|scaled| scaled.is_exact).map(|scaled| scaled.truncated);
+    let cell = match kind {
         // Also takes `1.0` and `1e3`, since some languages have only floats.
         _ if let Some(range) = kind.integer_range() => {
             let number = text.parse().ok().or_else(|| exact(0)?.try_into().ok());
@@ -35,12 +50,7 @@ pub fn parse_text<'a>(kind: &Kind, text: &'a str, bytes: &'a mut Vec<u8>) -> Res
         Kind::Decimal { precision, scale } => {
             exact(*scale).filter(|digits| digits.unsigned_abs() < 10_u128.pow((*precision).into())).map(Cell::Decimal)
         }
-        Kind::Bytes => keep(STANDARD.decode(text).ok()).map(|()| Cell::Bytes(bytes)),
-        Kind::Binary(length) => {
-            keep(STANDARD.decode(text).ok().filter(|it| it.len() == *length as usize)).map(|()| Cell::Bytes(bytes))
-        }
-        Kind::Uuid => keep(uuid(text).map(|number| number.to_be_bytes().to_vec())).map(|()| Cell::Bytes(bytes)),
-        _ => temporal(kind, text),
+        _ => None,
     };
     cell.ok_or_else(|| misfit(text, kind))
 }

@@ -113,6 +113,11 @@ impl Kind {
         }
     }
 
+    pub fn is_numeric(&self) -> bool {
+        self.integer_range().is_some()
+            || matches!(self, Self::Unsigned | Self::Float | Self::Double | Self::Decimal { .. })
+    }
+
     pub fn is_temporal(&self) -> bool {
         matches!(self, Self::Date | Self::Time(_) | Self::Timestamp(_) | Self::TimestampLtz(_))
     }

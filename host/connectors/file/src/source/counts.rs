@@ -30,6 +30,12 @@ impl Counts {
         }
     }
 
+    pub fn add_all(&mut self, other: Self) {
+        for (name, count) in other.increments {
+            *self.increments.entry(name).or_default() += count;
+        }
+    }
+
     pub fn take(&mut self) -> Vec<(String, u64)> {
         std::mem::take(&mut self.increments).into_iter().collect()
     }

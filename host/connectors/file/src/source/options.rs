@@ -1,10 +1,12 @@
 //! The options of the `file` source.
 
-use crate::format::filter::Filter;
+use std::sync::Arc;
+
 use encoding_rs::Encoding;
 use millrace_connector_api::ConnectorError;
 use millrace_connector_api::options::{ByteSize, Span, first_fault, parse_options};
-use millrace_formats::csv::{CsvParser, DELIMITER, Syntax, delimiter};
+use millrace_formats::csv::{CsvParser, DELIMITER, ExtraFields, ShortRows, Syntax, Widths, delimiter};
+use millrace_formats::notation::OptionValues;
 use millrace_formats::typed::{FIELDS_MAX, RowType};
 use millrace_graph::Format;
 use schemars::JsonSchema;
@@ -12,7 +14,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::file_system::listing::Need;
 use crate::file_system::s3_options::{S3_SCHEME, S3Options, check_options, with_s3_scheme};
+use crate::format::filter::Filter;
 use crate::text::compression::Codec;
+use crate::text::csv_values::CsvValues;
 
 /// Maximum number of paths of one source.
 const PATHS_MAX: usize = 10_000;
@@ -82,6 +86,17 @@ pub enum Undecodable {
     Skip,
 }
 
+/// What to do about a CSV header that lacks a column.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum MissingColumns {
+    /// fail the job
+    #[default]
+    Fail,
+    /// read them as null, or as empty without `schema`, and count the file
+    Null,
+}
+
 /// Reads local files and S3 objects. By default, the source reads the files that exist when the job starts, up to their
 /// length at that time, and then finishes. See the [reference](../reference/files.md) for S3, Parquet, Avro and
 /// partitioning.
@@ -117,9 +132,35 @@ pub struct FileSourceOptions {
     /// Alternative to `columns` that also declares types, so that records are typed rows. Parquet and Avro values are
     /// converted to the declared types, and a column missing from a file is taken from its path or read as null.
     pub schema: Option<RowType>,
-    /// CSV with `schema`: the text that represents null. By default, an empty field is null unless its type is
+    /// CSV with `schema`: the text that represents null. An empty field is also null, unless its type is
     /// `STRING`. With `escape`, a field equal to this text, such as `\N`, is not unescaped.
     pub null_literal: Option<String>,
+    /// CSV with `schema`: whether an empty `STRING` field is null.
+    #[serde(default)]
+    empty_string_as_null: bool,
+    /// CSV with `schema`: the [formats](../sql/values.md#date-and-time-formats) of dates, separated by `;`.
+    date_format: Option<String>,
+    /// CSV with `schema`: the formats of times of day.
+    time_format: Option<String>,
+    /// CSV with `schema`: the formats of whole timestamps.
+    timestamp_format: Option<String>,
+    /// CSV with `schema`: the zone of a `TIMESTAMP_LTZ` value that has none: `UTC`, or an offset such as `+01:00`.
+    time_zone: Option<String>,
+    /// CSV with `schema`: `.` or `,`.
+    decimal_separator: Option<String>,
+    /// CSV with `schema`: a comma, point, space, apostrophe or underscore.
+    thousands_separator: Option<String>,
+    /// CSV with `schema`: texts to ignore before or after a number, such as `$;kg`.
+    number_units: Option<String>,
+    /// CSV with `schema`: texts that represent null in columns other than strings, such as `NA;-`.
+    null_values: Option<String>,
+    /// CSV with `schema`: `words` also reads `yes`, `1` and the like. `only-true` reads all but `true` as false.
+    boolean_format: Option<String>,
+    /// CSV with `schema`: the nine options above for single columns, as in `{ "paid.date-format" = "d/M/yy" }`.
+    fields: Option<OptionValues>,
+    /// Converts CSV to the `schema` as the options above say.
+    #[serde(skip)]
+    pub csv_values: Option<Arc<CsvValues>>,
     /// Partition fields to add to each row, taken from the `NAME=VALUE` directories in the file's path. With the format
     /// `lines`, each record becomes a JSON object with the line in `@line`.
     pub partitions: Option<RowType>,
@@ -193,6 +234,15 @@ pub struct FileSourceOptions {
     /// are kept in files named `part-…`, because sinks write a row of nulls that way.
     #[serde(default)]
     pub skip_empty_rows: bool,
+    /// CSV: what to do about a record with too few fields.
+    #[serde(default)]
+    short_rows: ShortRows,
+    /// CSV: what to do about a record with too many fields.
+    #[serde(default)]
+    extra_fields: ExtraFields,
+    /// CSV: what to do about a file whose header lacks some of the columns.
+    #[serde(default)]
+    missing_columns: MissingColumns,
     /// Whether to treat a directory or glob with no files as empty input instead of an error. Empty input is always
     /// allowed with `monitor-interval`.
     #[serde(default)]
@@ -224,11 +274,44 @@ impl FileSourceOptions {
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
         let mut options: Self = parse_options("source", "file", text)?;
         options.paths = options.paths.iter().map(|path| with_s3_scheme(path)).collect();
-        options.check().map_err(|reason| ConnectorError::Options { kind: "source", connector: "file", reason })?;
+        let invalid = |reason| ConnectorError::Options { kind: "source", connector: "file", reason };
+        options.check().map_err(invalid)?;
+        options.csv_values = options.build_csv_values().map_err(invalid)?.map(Arc::new);
         if let (Some(schema), FileFormat::Csv) = (&options.schema, options.format) {
             options.columns = Some(schema.fields().iter().map(|field| field.name.clone()).collect());
         }
         Ok(options)
+    }
+
+    fn build_csv_values(&self) -> Result<Option<CsvValues>, String> {
+        let notation = [
+            ("date-format", &self.date_format),
+            ("time-format", &self.time_format),
+            ("timestamp-format", &self.timestamp_format),
+            ("time-zone", &self.time_zone),
+            ("decimal-separator", &self.decimal_separator),
+            ("thousands-separator", &self.thousands_separator),
+            ("number-units", &self.number_units),
+            ("null-values", &self.null_values),
+            ("boolean-format", &self.boolean_format),
+        ];
+        let mut for_all: OptionValues =
+            notation.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value.clone()?))).collect();
+
+        let (Some(schema), FileFormat::Csv) = (&self.schema, self.format) else {
+            let reason = "it needs \"schema\" and \"format\": \"csv\"";
+            first_fault([
+                (!for_all.is_empty(), for_all.keys().next().map_or("", String::as_str), reason),
+                (self.fields.is_some(), "fields", reason),
+                (self.empty_string_as_null, "empty-string-as-null", reason),
+            ])?;
+            return Ok(None);
+        };
+
+        if let Some(literal) = &self.null_literal {
+            for_all.insert("null-literal".to_owned(), literal.clone());
+        }
+        CsvValues::new(schema, &for_all, &self.fields.clone().unwrap_or_default(), self.empty_string_as_null).map(Some)
     }
 
     /// Returns whether the files are local text, which may grow and be rotated.
@@ -298,6 +381,8 @@ impl FileSourceOptions {
                 ("table", self.table),
                 ("skip-lines", self.skip_lines > 0),
                 ("skip-empty-rows", self.skip_empty_rows),
+                ("short-rows", self.short_rows != ShortRows::Fail),
+                ("extra-fields", self.extra_fields != ExtraFields::Fail),
             ];
             if let Some((name, _)) = csv_only.iter().find(|(_, given)| *given) {
                 return Err(format!("option \"{name}\": it needs \"format\": \"csv\""));
@@ -355,6 +440,11 @@ impl FileSourceOptions {
                 "skip-lines-after-header",
                 "it requires a header line",
             ),
+            (
+                self.allows_missing_columns() && (self.format != FileFormat::Csv || !self.header() || self.by_position),
+                "missing-columns",
+                "it needs CSV columns that are matched by name; otherwise use \"short-rows\"",
+            ),
             (is_useless, "null-literal", "it needs \"schema\" or \"escape\""),
             (
                 self.compression != Compression::Auto && !is_text,
@@ -409,6 +499,19 @@ impl FileSourceOptions {
     /// Returns whether CSV columns are looked up in the header.
     pub fn matches_names(&self) -> bool {
         self.header() && self.columns.is_some() && !self.by_position
+    }
+
+    pub fn widths(&self) -> Widths {
+        Widths { short_rows: self.short_rows, extra_fields: self.extra_fields }
+    }
+
+    pub fn allows_missing_columns(&self) -> bool {
+        self.missing_columns == MissingColumns::Null
+    }
+
+    /// Returns whether CSV fields get types, here or in SQL, and can therefore be null.
+    pub fn has_types(&self) -> bool {
+        self.table || self.schema.is_some()
     }
 
     pub fn skips_undecodable(&self) -> bool {

@@ -58,6 +58,7 @@ async fn layout_of_first_record(
     let mut parser = options.csv_parser(delimiter);
     let malformed = |error| ConnectorError::malformed(&path, error);
     let mut start = 0;
+    let mut lines_above = usize::from(options.skip_lines);
 
     let layout = loop {
         if !parser.is_open() {
@@ -77,7 +78,8 @@ async fn layout_of_first_record(
                     Ok(Fed::Record(first)) if !first.is_blank() && !options.is_empty_row(line.content) => {
                         break CsvLayout::of(&path, &first, delimiter, options);
                     }
-                    Ok(_) => {}
+                    Ok(Fed::Continues) => {}
+                    Ok(_) => lines_above += 1,
                     Err(error) => break Err(malformed(error)),
                 }
             }
@@ -92,20 +94,66 @@ async fn layout_of_first_record(
         }
     };
 
-    if !options.header() || layout.is_err() {
+    if !options.header() {
         lines.rewind(start);
     }
-    if layout.is_err() && options.matches_names() {
-        let sample = Sample::read(lines).await?;
-        if let Some((found, end)) = sample.find_header(&path, options) {
-            lines.advance_to(end).await?;
-            return Ok(Some(found));
-        }
-        if sample.is_unfinished {
-            return Ok(None);
-        }
+    let is_convincing = |layout: &CsvLayout| {
+        layout.missing().next().is_none() || (options.allows_missing_columns() && layout.has_most_columns())
+    };
+    if !options.matches_names() || layout.as_ref().is_ok_and(is_convincing) {
+        return layout.map(Some);
     }
-    layout.map(Some)
+
+    let first = layout.map(|layout| Header { layout, end: lines.position(), line: 0, is_below_data: false });
+    lines.rewind(start);
+    search_header(lines, first, lines_above, options).await
+}
+
+/// A line that names at least one of the columns.
+struct Header {
+    layout: CsvLayout,
+    /// The position after it.
+    end: u64,
+    /// Its index in the sample.
+    line: usize,
+    /// Whether a line above it has as many values. That line may be data, which must not be dropped silently.
+    is_below_data: bool,
+}
+
+/// Looks for a better header than the first record, at which the reader is.
+async fn search_header(
+    lines: &mut LineReader,
+    first: Result<Header, ConnectorError>,
+    lines_above: usize,
+    options: &FileSourceOptions,
+) -> Result<Option<CsvLayout>, ConnectorError> {
+    let path = lines.shared_path();
+    let sample = Sample::read(lines).await?;
+    let missing_in_first = first.as_ref().map_or(usize::MAX, |first| first.layout.missing().count());
+    let better = sample.find_header(&path, options).filter(|found| found.layout.missing().count() < missing_in_first);
+
+    let checked = better.map_or(first, Ok).and_then(|header| {
+        if header.is_below_data {
+            let count = lines_above + header.line;
+            let reason = format!(
+                "line {} names the columns, but the lines above it may be data; to leave them out, set \
+                 \"skip-lines\" to {count} (SQL: 'csv.skip-lines' = '{count}')",
+                count + 1
+            );
+            return Err(ConnectorError::Header { path: path.to_string(), reason });
+        }
+        header.layout.check_missing(&path, options)?;
+        Ok(header)
+    });
+
+    match checked {
+        Ok(header) => {
+            lines.advance_to(header.end).await?;
+            Ok(Some(header.layout))
+        }
+        Err(_) if sample.is_unfinished => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 /// Without a header, only the number of fields says whether the file contains the columns that its path names.
@@ -185,26 +233,34 @@ impl Sample {
         Ok(sample)
     }
 
-    /// Looks for a line that names the columns, with any usual delimiter. Also returns the position after that line.
-    fn find_header(&self, path: &str, options: &FileSourceOptions) -> Option<(CsvLayout, u64)> {
+    /// Looks for the line that names the most columns, with any usual delimiter.
+    fn find_header(&self, path: &str, options: &FileSourceOptions) -> Option<Header> {
         let configured = [options.syntax().delimiter];
         let delimiters: &[u8] = if options.delimiter.is_some() { &configured } else { &DELIMITERS };
 
-        delimiters.iter().find_map(|&delimiter| {
+        let mut candidates = Vec::new();
+        for &delimiter in delimiters {
             let mut parser = options.csv_parser(delimiter);
             let mut values_above = 0;
-            for (content, end) in &self.lines {
+            for (line, (content, end)) in self.lines.iter().enumerate() {
                 let Ok(Some(record)) = parser.parse(content) else { continue };
                 if let Ok(layout) = CsvLayout::of(path, &record, delimiter, options) {
-                    // A line with as many values as the header may be data, which must not be dropped silently.
-                    return (values_above < count_values(&record)).then_some((layout, *end));
+                    let header =
+                        Header { layout, end: *end, line, is_below_data: values_above >= count_values(&record) };
+                    if !header.is_below_data && header.layout.missing().next().is_none() {
+                        return Some(header);
+                    }
+                    // A value in a row may equal the name of a column by chance.
+                    if !header.is_below_data || header.layout.has_most_columns() {
+                        candidates.push(header);
+                    }
                 }
                 if !has_skip_prefix(content, options) {
                     values_above = values_above.max(count_values(&record));
                 }
             }
-            None
-        })
+        }
+        candidates.into_iter().min_by_key(|header| (header.layout.missing().count(), header.is_below_data))
     }
 
     fn for_each_record(&self, options: &FileSourceOptions, mut visit: impl FnMut(&CsvRecord<'_>)) {

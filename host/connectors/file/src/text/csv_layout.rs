@@ -1,7 +1,7 @@
 //! The columns of a CSV file, and which of them to read.
 
 use millrace_connector_api::ConnectorError;
-use millrace_formats::csv::{CsvRecord, NULL_FIELD, bad_field_count};
+use millrace_formats::csv::{CsvRecord, NULL_FIELD, PATH_MARK, Uneven};
 
 use crate::partition::{FolderValue, HIVE_NULL, folder_value};
 use crate::source::options::FileSourceOptions;
@@ -9,12 +9,11 @@ use crate::source::options::FileSourceOptions;
 /// Maximum number of column names in an error.
 const NAMES_SHOWN_MAX: usize = 50;
 
+const NO_NAME_HINT: &str = "if the header is not the first line, set \"skip-lines\" (SQL: 'csv.skip-lines'); if it has \
+                            other names, set \"by-position\" (SQL: 'csv.ignore-first-line' instead of 'csv.header')";
+
 /// The delimiters that spreadsheets and databases export.
 pub const DELIMITERS: [u8; 4] = *b",;\t|";
-
-/// Precedes a value from the path if fields get types, because the file's notation and null literal do not apply to it.
-/// It is not UTF-8, so no text begins with it. SQL's CSV decoder has the same constant.
-pub const PATH_MARK: &[u8] = b"\xfe";
 
 /// Where the values of a column come from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,11 +21,13 @@ pub enum CsvColumn {
     Field(usize),
     /// The field that every row gets from the path.
     Folder(Vec<u8>),
+    /// Neither the header nor the path has the column of this name.
+    Missing(String),
 }
 
 /// Returns the field for a column, if the path has a directory for it.
 fn path_field(path: &str, name: &str, options: &FileSourceOptions) -> Option<Vec<u8>> {
-    let has_types = options.table || options.schema.is_some();
+    let has_types = options.has_types();
     let mark = if has_types { PATH_MARK } else { &[] };
     Some(match folder_value(path, name, options.partition_null.as_deref())? {
         FolderValue::Null if has_types => NULL_FIELD.to_vec(),
@@ -48,6 +49,8 @@ pub struct CsvLayout {
     pub is_padded: bool,
     /// Whether a field was taken for a column of the path only by its position, and has another value.
     pub contradicts_path: bool,
+    /// If a column is missing, the text for an error that lists the names in the header.
+    shown_names: String,
 }
 
 impl CsvLayout {
@@ -59,6 +62,7 @@ impl CsvLayout {
             delimiter,
             is_padded: false,
             contradicts_path: false,
+            shown_names: String::new(),
         }
     }
 
@@ -76,7 +80,7 @@ impl CsvLayout {
         layout
     }
 
-    /// Derives the layout from the header, or else from the first record of the file.
+    /// Derives the layout from the header, or else from the first record of the file. A header may lack some columns.
     pub fn of(
         path: &str,
         first: &CsvRecord<'_>,
@@ -99,22 +103,31 @@ impl CsvLayout {
         let Some(columns) = &options.columns else { return Ok(layout) };
 
         if options.matches_names() {
-            let is_title = !columns.iter().any(|column| matches!(find(&names, column), Ok(Some(_))));
-            let hint = if is_title {
-                "; if the header is not the first line, set \"skip-lines\" (SQL: 'csv.skip-lines')"
-            } else {
-                ""
-            };
             let in_path = |column: &str| path_field(path, column, options);
-            layout.wanted = find_all(&names, columns, in_path).map_err(|reason| refuse(reason + hint))?;
+            layout.wanted = find_all(&names, columns, in_path).map_err(refuse)?;
+            let Some(missing) = layout.missing().next().map(str::to_owned) else { return Ok(layout) };
+
+            if !layout.wanted.iter().any(|column| matches!(column, CsvColumn::Field(_))) {
+                return Err(refuse(format!("it has no column \"{missing}\"; {}; {NO_NAME_HINT}", shown(&names))));
+            }
+            layout.shown_names = shown(&names);
         } else if columns.len() != fields {
             let with_path = Self::around_path_columns(path, options);
             // A table compares each record with its columns itself.
             if with_path.fields == fields {
                 layout.wanted = with_path.wanted;
-            } else if !options.table {
+            } else if !options.table
+                && let Some(uneven) = Uneven::of(fields, columns.len(), |at| first.field(at))
+            {
                 let count = columns.len();
-                return Err(refuse(format!("its first record has {fields} fields, but \"columns\" names {count}")));
+                if !options.widths().allow(uneven) {
+                    let (purpose, option, value) = uneven.remedy();
+                    return Err(refuse(format!(
+                        "its first record has {fields} fields, but \"columns\" names {count}; {purpose}, {}",
+                        setting(option, value)
+                    )));
+                }
+                layout = Self::all(count, delimiter);
             }
         }
         Ok(layout)
@@ -124,7 +137,7 @@ impl CsvLayout {
     pub fn differs_from_path(&self, record: &CsvRecord<'_>) -> bool {
         self.wanted.iter().enumerate().any(|(at, column)| match column {
             CsvColumn::Folder(field) => field.strip_prefix(PATH_MARK).is_some_and(|text| text != record.field(at)),
-            CsvColumn::Field(_) => false,
+            CsvColumn::Field(_) | CsvColumn::Missing(_) => false,
         })
     }
 
@@ -133,25 +146,39 @@ impl CsvLayout {
         memchr::memchr_iter(self.delimiter, line).count() + 1 == self.fields
     }
 
-    /// Fails for a record with an unexpected number of fields, unless Flink would read it into a table.
-    pub fn check_field_count(
-        &self,
-        path: &str,
-        record: &CsvRecord<'_>,
-        options: &FileSourceOptions,
-    ) -> Result<(), ConnectorError> {
-        let (found, expected) = (record.len(), self.fields);
-        let reason = if options.table && !options.header() {
-            let ends_with_delimiter = found == expected + 1 && record.field(expected).is_empty();
-            if ends_with_delimiter || found < expected && options.skips_undecodable() {
-                return Ok(());
-            }
-            format!("it has {found} fields, but the table has {expected}")
-        } else {
-            format!("it has {found} fields instead of the {expected} expected from the first record of the file")
-        };
-        Err(ConnectorError::malformed(path, bad_field_count(record.position, reason)))
+    /// Returns the declared columns that the file lacks.
+    pub fn missing(&self) -> impl Iterator<Item = &str> {
+        self.wanted.iter().filter_map(|column| match column {
+            CsvColumn::Missing(name) => Some(name.as_str()),
+            CsvColumn::Field(_) | CsvColumn::Folder(_) => None,
+        })
     }
+
+    pub fn has_most_columns(&self) -> bool {
+        self.missing().count() * 2 < self.wanted.len()
+    }
+
+    /// Fails if the file lacks a column, unless the options allow that.
+    pub fn check_missing(&self, path: &str, options: &FileSourceOptions) -> Result<(), ConnectorError> {
+        let Some(column) = self.missing().next().filter(|_| !options.allows_missing_columns()) else { return Ok(()) };
+
+        let reason = format!(
+            "it has no column \"{column}\"; {}; if the name is right and only some files have the column, {}",
+            self.shown_names,
+            setting("missing-columns", "null")
+        );
+        Err(ConnectorError::Header { path: path.to_owned(), reason })
+    }
+}
+
+/// Returns the setting of a delimiter in SQL.
+pub fn sql_delimiter(delimiter: char) -> String {
+    format!("'csv.field-delimiter' = '{}'", delimiter.escape_default())
+}
+
+/// Returns the advice to set an option, for both SQL and the SDKs.
+pub fn setting(option: &str, value: &str) -> String {
+    format!("set \"{option}\" to {value:?} (SQL: 'csv.{option}' = '{}')", value.replace('\'', "''"))
 }
 
 /// Finds each column in the header, or else in the path. Two columns that differ in letter case must not both mean the
@@ -166,8 +193,7 @@ fn find_all(
 
     for column in columns {
         let Some(at) = find(names, column)? else {
-            let value = in_path(column).ok_or_else(|| format!("it has no column \"{column}\"; {}", shown(names)))?;
-            wanted.push(CsvColumn::Folder(value));
+            wanted.push(in_path(column).map_or_else(|| CsvColumn::Missing(column.clone()), CsvColumn::Folder));
             continue;
         };
         if let Some(other) = meant[at].replace(column).filter(|other| other.trim_ascii() != column.trim_ascii()) {
@@ -207,7 +233,7 @@ fn shown(names: &[&[u8]]) -> String {
     }
     let other = DELIMITERS.into_iter().find(|other| names.len() == 1 && names[0].contains(other)).map(char::from);
     let hint = other.map_or_else(String::new, |other| {
-        format!(" (should \"delimiter\" be {:?}? In SQL it is 'csv.field-delimiter')", other.to_string())
+        format!(" (should \"delimiter\" be {:?}? In SQL, set {})", other.to_string(), sql_delimiter(other))
     });
     format!("its columns are {}{hint}", shown.join(", "))
 }

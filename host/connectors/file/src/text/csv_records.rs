@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use millrace_connector_api::ConnectorError;
-use millrace_formats::csv::{CsvParser, CsvRecord, Fed, NULL_FIELD, bad_field_count};
+use millrace_formats::csv::{CsvParser, CsvRecord, Fed, NULL_FIELD, Uneven, bad_field_count};
 use millrace_formats::line::{Line, LineEnd, Malformed};
-use millrace_formats::typed::{Cell, Kind, RowType, parse_text};
+use millrace_protocol::DataCounter;
 use millrace_wire::encode_fields;
 
-use super::csv_layout::{CsvColumn, CsvLayout, PATH_MARK};
+use super::csv_layout::{CsvColumn, CsvLayout};
+use super::csv_widths;
 use crate::partition::Partition;
+use crate::source::counts::Counts;
 use crate::source::options::FileSourceOptions;
 
 pub struct CsvRecords {
@@ -20,8 +22,8 @@ pub struct CsvRecords {
     pub invalid_text: Option<ConnectorError>,
     /// Whether an empty line is a record of one empty field.
     keeps_empty_lines: bool,
-    /// The number of empty rows that were left out since the last report.
-    pub empty_rows: u64,
+    /// What the records have shown since the last report.
+    pub counts: Counts,
     /// Describes the lines of the record that is open.
     open_lines: QuotedLines,
     /// Describes the lines of the record that has just failed for its number of fields.
@@ -52,7 +54,7 @@ impl CsvRecords {
             layout,
             options: Arc::clone(options),
             invalid_text: None,
-            empty_rows: 0,
+            counts: Counts::default(),
             open_lines: QuotedLines::default(),
             failed_lines: QuotedLines::default(),
         }
@@ -72,7 +74,7 @@ impl CsvRecords {
         let begins_with_value = matches!(line.content, [first, ..] if *first != self.layout.delimiter);
         let may_be_ignored = !begins_with_value || self.options.skip_prefix.is_some();
         let is_ignored = may_be_ignored && !continues && self.ignore(path, line.content);
-        let Self { parser, layout, options, invalid_text, keeps_empty_lines, open_lines, failed_lines, .. } = self;
+        let Self { parser, layout, options, invalid_text, keeps_empty_lines, open_lines, failed_lines, counts } = self;
 
         let fed = if is_ignored { Ok(Fed::Blank) } else { parser.feed(line) };
         let record = match fed {
@@ -93,12 +95,13 @@ impl CsvRecords {
             Err(error) => return Err(invalid_text.take().unwrap_or_else(|| ConnectorError::malformed(path, error))),
         };
 
-        if continues && record.len() != layout.fields {
+        let uneven = Uneven::of(record.len(), layout.fields, |at| record.field(at));
+        if continues && uneven.is_some() {
             // Surplus fields after a real quoted line break can make the last line fit by chance.
             let is_chance = record.len() > layout.fields && !open_lines.first_fits;
             open_lines.later_fitting += u64::from(!is_chance && layout.fits(line.content));
 
-            let ends_with_delimiter = record.len() == layout.fields + 1 && record.field(layout.fields).is_empty();
+            let ends_with_delimiter = matches!(uneven, Some(Uneven::TrailingDelimiters(_)));
             if open_lines.later_fitting > 0 && !ends_with_delimiter {
                 *failed_lines = *open_lines;
                 *invalid_text = None;
@@ -111,27 +114,29 @@ impl CsvRecords {
             return Err(error);
         }
 
-        if record.len() != layout.fields {
+        if let Some(uneven) = uneven {
             let is_markdown_fence = record.len() == 1 && record.field(0).starts_with(b"```");
             if record.is_blank() || is_markdown_fence {
                 return Ok(None);
             }
-            layout.check_field_count(path, &record, options)?;
+            csv_widths::check(&record, uneven, layout, options)
+                .map_err(|error| ConnectorError::malformed(path, error))?;
         }
 
         let trims = matches!(options.trim_spaces, Some(true));
         let found = record.len();
+        let absent: &[u8] = if options.has_types() { NULL_FIELD } else { &[] };
         let fields = layout.wanted.iter().map(|column| match column {
-            CsvColumn::Field(at) if *at >= found => NULL_FIELD,
+            CsvColumn::Field(at) if *at >= found => absent,
             CsvColumn::Field(at) if trims => record.field(*at).trim_ascii(),
             CsvColumn::Field(at) => record.field(*at),
             CsvColumn::Folder(field) => field.as_slice(),
+            CsvColumn::Missing(_) => absent,
         });
 
-        if let Some(schema) = &options.schema {
-            put_typed(schema, options.null_literal.as_deref(), fields, row).map_err(|reason| {
-                let remedy = "correct the record, or the options \"schema\" and \"null-literal\" (SQL: the column \
-                              types and 'csv.null-literal')";
+        if let (Some(schema), Some(values)) = (&options.schema, &options.csv_values) {
+            values.put_row(fields, counts, row).map_err(|reason| {
+                let remedy = "correct the record, or the source's options; `millrace connectors` lists them";
                 ConnectorError::bad_record(path, record.position, reason, remedy)
             })?;
             partition.add_to(row, |name| schema.position(name).is_some());
@@ -144,6 +149,12 @@ impl CsvRecords {
             };
             encoded.map_err(|_| ConnectorError::malformed(path, Malformed::too_long(record.position)))?;
         }
+
+        match uneven {
+            Some(Uneven::Short) => counts.add(DataCounter::PaddedRecords, 1),
+            Some(Uneven::ExtraValues) => counts.add(DataCounter::TruncatedRecords, 1),
+            Some(Uneven::TrailingDelimiters(_)) | None => {}
+        }
         Ok(Some(record.position))
     }
 
@@ -154,7 +165,7 @@ impl CsvRecords {
             && line.iter().all(|byte| *byte == self.layout.delimiter)
             && (line.is_empty() || !is_from_sink());
 
-        self.empty_rows += u64::from(is_empty_row && self.layout.fits(line));
+        self.counts.add(DataCounter::EmptyRows, u64::from(is_empty_row && self.layout.fits(line)));
         is_empty_row || has_skip_prefix(line, &self.options)
     }
 }
@@ -171,35 +182,4 @@ pub fn without_extra_return<'a>(line: Line<'a>, parser: &CsvParser, options: &Fi
     let quotes = options.syntax().quote.map_or(0, |quote| memchr::memchr_iter(quote, content).count());
     let is_quoted = parser.is_open() == quotes.is_multiple_of(2);
     if is_quoted { line } else { Line { content, ..line } }
-}
-
-/// Turns the fields of a record into a typed row.
-fn put_typed<'a>(
-    schema: &RowType,
-    null: Option<&str>,
-    fields: impl Iterator<Item = &'a [u8]>,
-    out: &mut Vec<u8>,
-) -> Result<(), String> {
-    for (field, given) in schema.fields().iter().zip(fields) {
-        let from_path = given.strip_prefix(PATH_MARK);
-        let kind = &field.of.kind;
-        let text = String::from_utf8_lossy(from_path.unwrap_or(given));
-        let is_null = if from_path.is_some() {
-            matches!(&*text, "" | "NULL") && *kind != Kind::String
-        } else {
-            given == NULL_FIELD || null.map_or(text.is_empty() && *kind != Kind::String, |null| text == *null)
-        };
-
-        let mut bytes = Vec::new();
-        let cell = match (is_null, field.of.is_nullable) {
-            (true, true) => Ok(Cell::Null),
-            (true, false) => Err("it is null, but its type is NOT NULL".to_owned()),
-            (false, _) => parse_text(kind, &text, &mut bytes),
-        };
-        out.push(if out.is_empty() { b'{' } else { b',' });
-        out.extend_from_slice(&field.label);
-        cell.map_err(|reason| format!("column {:?}: {reason}", field.name))?.put_json(kind, out);
-    }
-    out.push(b'}');
-    Ok(())
 }

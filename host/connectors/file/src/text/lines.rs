@@ -231,8 +231,8 @@ impl LineReader {
     pub fn invalid_text(&self, record: u64, at: u64) -> ConnectorError {
         let encoding = self.opened.form.encoding.unwrap_or(encoding_rs::UTF_8).name();
         let remedy = "set \"charset\" (SQL: 'csv.charset', 'json.charset' or 'raw.charset') to the file's encoding, \
-                      which is often windows-1252; or skip such records with \"undecodable\" (SQL: the format's \
-                      'ignore-parse-errors')";
+                      as in 'csv.charset' = 'windows-1252'; or skip such records with \"undecodable\" (SQL: the \
+                      format's 'ignore-parse-errors')";
         ConnectorError::bad_record(&self.path, record, format!("byte {at} is not valid {encoding}"), remedy)
     }
 

@@ -13,6 +13,7 @@ use super::json_columns::JsonColumns;
 use super::json_syntax::{is_untidy, tidy};
 use super::text_form::BYTE_ORDER_MARK;
 use crate::partition::{LINE_FIELD, Partition};
+use crate::source::counts::Counts;
 
 pub struct Records {
     pub kind: RecordKind,
@@ -140,10 +141,10 @@ impl Records {
         std::mem::take(&mut csv.failed_lines)
     }
 
-    /// Returns the number of empty CSV rows that were left out since the last call.
-    pub fn take_empty_rows(&mut self) -> u64 {
-        let RecordKind::Csv(csv) = &mut self.kind else { return 0 };
-        std::mem::take(&mut csv.empty_rows)
+    /// Returns what CSV records have shown since the last call.
+    pub fn take_counts(&mut self) -> Counts {
+        let RecordKind::Csv(csv) = &mut self.kind else { return Counts::default() };
+        std::mem::take(&mut csv.counts)
     }
 
     /// Forgets the record that has begun.

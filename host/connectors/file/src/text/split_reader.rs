@@ -56,7 +56,7 @@ pub struct SplitReader {
     rejects: Rejects,
     /// What has not been reported yet: lines whose invalid bytes were replaced, and what the file's top has shown.
     replaced_lines: u64,
-    head_warning: Option<DataCounter>,
+    head_counts: Counts,
 }
 
 /// Why reading stopped.
@@ -103,14 +103,14 @@ impl SplitReader {
             passes_undecodable: false,
             rejects: Rejects::new(options, bad_records),
             replaced_lines: 0,
-            head_warning: None,
+            head_counts: Counts::default(),
         };
         reader.lines.waits = reader.patience.waits_for(reader.opened(), reader.timeout);
 
         let Some(kind) = reader.read_head(split).await? else { return Ok(reader) };
         reader.records = Some(Records::new(kind, partition));
         if resumed.is_some() || split.start > 0 {
-            reader.head_warning = None;
+            reader.head_counts = Counts::default();
         }
 
         let goes_by_lines = reader.document.is_none();
@@ -142,9 +142,12 @@ impl SplitReader {
             FileFormat::Csv => {
                 let Some(layout) = csv_head::read_layout(lines, options).await? else { return Ok(None) };
                 if layout.is_padded && options.trim_spaces.is_none() {
-                    self.head_warning = Some(DataCounter::PaddedFiles);
+                    self.head_counts.add(DataCounter::PaddedFiles, 1);
                 } else if layout.contradicts_path {
-                    self.head_warning = Some(DataCounter::PathConflicts);
+                    self.head_counts.add(DataCounter::PathConflicts, 1);
+                }
+                for column in layout.missing() {
+                    self.head_counts.add_about(DataCounter::FilesLackingColumn, column, 1);
                 }
                 RecordKind::Csv(Box::new(CsvRecords::new(layout, options)))
             }
@@ -192,7 +195,7 @@ impl SplitReader {
         self.end = end;
         if let Some(records) = &mut self.records {
             // Earlier splits have reported them.
-            records.take_empty_rows();
+            records.take_counts();
         }
 
         if let Stopped::Waits(_) = stopped {
@@ -223,10 +226,8 @@ impl SplitReader {
     pub fn report(&mut self, counts: &mut Counts) -> Option<ConnectorError> {
         counts.add(DataCounter::SkippedRecords, std::mem::take(&mut self.rejects.skipped));
         counts.add(DataCounter::InvalidLines, std::mem::take(&mut self.replaced_lines));
-        counts.add(DataCounter::EmptyRows, self.records.as_mut().map_or(0, Records::take_empty_rows));
-        if let Some(counter) = self.head_warning.take() {
-            counts.add(counter, 1);
-        }
+        counts.add_all(self.records.as_mut().map(Records::take_counts).unwrap_or_default());
+        counts.add_all(std::mem::take(&mut self.head_counts));
 
         if let Some(Records { kind: RecordKind::Json { columns, .. }, .. }) = &self.records
             && self.options.columns.is_some()

@@ -2,6 +2,8 @@
 
 use std::fmt::Write;
 
+pub use millrace_formats::numbers::write_padded;
+
 use crate::decimal;
 
 /// A number of any length: its digits, divided by ten to the power of `scale`.
@@ -119,24 +121,6 @@ pub fn write_float(number: f64, is_single: bool, out: &mut String) {
     };
     if !out[start..].contains('.') {
         out.insert_str(out[start..].find('E').map_or(out.len(), |at| start + at), ".0");
-    }
-}
-
-/// Writes at least `width` digits, and at most 20.
-pub fn write_padded(number: i64, width: usize, out: &mut String) {
-    let mut digits = [b'0'; 20];
-    let mut start = digits.len();
-    let mut rest = number.unsigned_abs();
-    while rest > 0 {
-        start -= 1;
-        digits[start] += (rest % 10) as u8;
-        rest /= 10;
-    }
-    if number < 0 {
-        out.push('-');
-    }
-    for digit in &digits[start.min(digits.len().saturating_sub(width))..] {
-        out.push(char::from(*digit & 0x7f));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Dates, times and timestamps in SQL's own spelling.
 
+use millrace_formats::date_pattern::write_fraction;
+
 use crate::calendar::{DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS, civil_from_days, days_from_civil, days_in_month};
 use crate::numerals::{all_digits, write_padded};
 
@@ -81,11 +83,6 @@ pub fn write_time(ms: i64, nanos: u32, digits: u8, out: &mut String) {
         out.push('.');
         write_fraction(ms, nanos, digits.into(), out);
     }
-}
-
-pub fn write_fraction(ms: i64, nanos: u32, digits: usize, out: &mut String) {
-    let all = ms.rem_euclid(SECOND_MS) * 1_000_000 + i64::from(nanos);
-    write_padded(all / 10i64.pow(9 - digits.min(9) as u32), digits, out);
 }
 
 pub fn write_timestamp(ms: i64, nanos: u32, digits: u8, out: &mut String) {

@@ -1,6 +1,6 @@
 //! Flink's format `csv`.
 
-use millrace_formats::csv::{CsvParser, Syntax};
+use millrace_formats::csv::{CsvParser, ExtraFields, NULL_FIELD, PATH_MARK, ShortRows, Syntax, Widths};
 use sql_scalar::{Cell, Field, Row, Type, Value};
 
 use crate::dialect::{Decimals, Dialect};
@@ -11,11 +11,11 @@ use crate::printer::Printer;
 use crate::table::TableError;
 use crate::{nulled, text};
 
+pub const SHORT_ROWS: [&str; 2] = ["fail", "pad"];
+pub const EXTRA_FIELDS: [&str; 3] = ["fail", "ignore-empty", "ignore"];
+
 /// Flink quotes a longer text without looking at it.
 const UNQUOTED_CHARS_MAX: usize = 24;
-
-/// The file source puts this before a field that it has taken from the file's path. It is not UTF-8.
-const PATH_MARK: &[u8] = b"\xfe";
 
 #[derive(Clone)]
 pub struct Csv {
@@ -26,6 +26,10 @@ pub struct Csv {
     pub skips_empty_rows: bool,
     /// The number of fields after the record's own, in which the host gives its partition.
     pub partitions: usize,
+    pub has_header: bool,
+    pub widths: Widths,
+    /// What the names of the options begin with, such as `value.csv.`.
+    pub prefix: String,
     trims_spaces: bool,
     has_empty_strings: bool,
     /// Whether a sink writes each record on one line, so that a line break in a field must be escaped.
@@ -52,12 +56,16 @@ impl Csv {
             dialect: Dialect {
                 decimals: if is_plain { Decimals::Plain } else { Decimals::Scientific },
                 ignores_errors: options.is_on(&key("ignore-parse-errors"))?,
+                is_exact: options.is_on(&key("exact-values"))?,
                 notation: Some(Notation::from_options(options, prefix)?),
                 ..Dialect::FLINK
             },
             quote: (!options.is_on(&key("disable-quote-character"))?).then_some(quote),
             escape: character(options, &key("escape-character"))?,
             is_file: false,
+            has_header: false,
+            widths: widths(options, prefix)?,
+            prefix: prefix.to_owned(),
             partitions: 0,
             skips_empty_rows: false,
             trims_spaces: options.is_on(&key("trim-spaces"))?,
@@ -117,29 +125,39 @@ impl Csv {
     }
 
     /// Converts a field. A value from the path is read as with `PARTITIONED BY`, whatever the file's notation is.
-    pub fn read(&self, field: &[u8], ty: &Type) -> Result<Value, String> {
+    pub fn read(&self, field: &[u8], index: usize, column: &Field) -> Result<Value, String> {
+        if self.is_file && field == NULL_FIELD {
+            return Ok(Value::Null);
+        }
+
+        let ty = &column.ty;
+        let dialect = self.dialect.of_field(index, &column.name);
         let Some(from_path) = field.strip_prefix(PATH_MARK).filter(|_| self.is_file) else {
-            return self.parse(text::utf8(field)?, ty);
+            return self.parse(text::utf8(field)?, ty, dialect);
         };
 
         let given = text::utf8(from_path)?;
-        text::parse_path_value(given, ty).or_else(|_| self.parse(given, ty))
+        text::parse_path_value(given, ty).or_else(|_| self.parse(given, ty, dialect))
     }
 
-    fn parse(&self, field: &str, ty: &Type) -> Result<Value, String> {
+    fn parse(&self, field: &str, ty: &Type, dialect: Dialect) -> Result<Value, String> {
         let field = if self.trims_spaces { field.trim() } else { field };
         if self.null_literal.as_deref() == Some(field) || field.is_empty() && !self.has_empty_strings {
             return Ok(Value::Null);
         }
         let parts = || field.split(&self.element_delimiter).filter(|_| !field.is_empty());
-        let list = |types: &mut dyn Iterator<Item = &Type>| {
-            parts().zip(types).map(|(part, ty)| self.parse(part, ty)).collect::<Result<_, _>>().map(Value::List)
-        };
         let value = match ty {
-            Type::Array(element) => list(&mut std::iter::repeat(&**element)),
-            Type::Row(fields) if parts().count() == fields.len() => list(&mut fields.iter().map(|field| &field.ty)),
+            Type::Array(element) => {
+                parts().map(|part| self.parse(part, element, dialect)).collect::<Result<_, _>>().map(Value::List)
+            }
+            Type::Row(fields) if parts().count() == fields.len() => {
+                let values = parts().zip(fields.iter().enumerate());
+                let values = values
+                    .map(|(part, (index, field))| self.parse(part, &field.ty, dialect.of_field(index, &field.name)));
+                values.collect::<Result<_, _>>().map(Value::List)
+            }
             _ if field.is_empty() && (ty.is_numeric() || ty.is_timestamp()) => Ok(Value::Null),
-            _ => text::parse(field, ty, self.dialect),
+            _ => text::parse(field, ty, dialect),
         };
         match value {
             // A sink writes null as an empty field, which has to be readable.
@@ -290,6 +308,19 @@ impl Csv {
         out.insert(start, quote);
         out.push(quote);
     }
+}
+
+fn widths(options: &Options<'_>, prefix: &str) -> Result<Widths, TableError> {
+    let short_rows = match options.choice(&format!("{prefix}short-rows"), &SHORT_ROWS)? {
+        Some("pad") => ShortRows::Pad,
+        _ => ShortRows::Fail,
+    };
+    let extra_fields = match options.choice(&format!("{prefix}extra-fields"), &EXTRA_FIELDS)? {
+        Some("ignore") => ExtraFields::Ignore,
+        Some("ignore-empty") => ExtraFields::IgnoreEmpty,
+        _ => ExtraFields::Fail,
+    };
+    Ok(Widths { short_rows, extra_fields })
 }
 
 fn character(options: &Options<'_>, key: &str) -> Result<Option<u8>, TableError> {

@@ -28,6 +28,8 @@ pub struct Dialect {
     pub quotes_big_integers: bool,
     /// Whether, as in Flink's text formats, 1.9 is the integer 1, and too large a decimal is null; and whether `yes` is true.
     pub coerces: bool,
+    /// Whether a value that its type could hold only by rounding does not fit.
+    pub is_exact: bool,
     /// Whether a value that does not fit its type is null. A reader clears this at an error that must not be ignored.
     pub ignores_errors: bool,
     pub requires_fields: bool,
@@ -49,6 +51,7 @@ impl Dialect {
         decimals: Decimals::Quoted,
         quotes_big_integers: false,
         coerces: false,
+        is_exact: false,
         ignores_errors: false,
         requires_fields: false,
         omits_nulls: false,
@@ -60,4 +63,15 @@ impl Dialect {
     pub const FLINK: Self = Self { times: Times::Sql, decimals: Decimals::Scientific, coerces: true, ..Self::TYPED };
     /// Every row has all columns, so a missing one is misspelled.
     pub const POSTGRES: Self = Self { requires_fields: true, has_errors: true, ..Self::TYPED };
+
+    /// Returns the dialect of a column, or of a field within the current one.
+    #[inline]
+    pub fn of_field(self, index: usize, name: &str) -> Self {
+        Self { notation: self.notation.map(|notation| notation.of_field(index, name)), ..self }
+    }
+
+    /// Returns the path of the current column, for warnings. It is empty if the format has no notation.
+    pub fn column(self) -> &'static str {
+        self.notation.map_or("", |notation| notation.values.names.column.as_str())
+    }
 }

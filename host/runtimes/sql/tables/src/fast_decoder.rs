@@ -24,7 +24,10 @@ impl FastDecoder {
             }
             Codec::Csv(csv) | Codec::Fields(csv) => {
                 let used = payload.fields.iter().enumerate();
-                let used = used.filter_map(|(index, field)| Some((index, target(index)?, Shape::of(&field.ty))));
+                let used = used.filter_map(|(index, field)| {
+                    let dialect = csv.dialect.of_field(index, &field.name);
+                    Some((index, target(index)?, Shape::of(&field.ty, dialect)))
+                });
                 Some(Self::Csv(Box::new(CsvReader {
                     parser: matches!(payload.codec, Codec::Csv(_)).then(|| csv.parser()),
                     csv: csv.clone(),
@@ -81,7 +84,7 @@ impl CsvReader {
                 Split::Parsed(fields) => Span::of(fields.field(*index)),
             };
             if read_plain(csv, text, shape, &mut columns[*column], row).is_none() {
-                let value = csv.read(text.bytes(), &payload.fields[*index].ty).ok()?;
+                let value = csv.read(text.bytes(), *index, &payload.fields[*index]).ok()?;
                 columns[*column].set(row, &value);
             }
         }

@@ -92,9 +92,8 @@ impl Codec {
 
     /// Returns whether the standard spelling of a value may mean something else, so that the fast decoder would misread it.
     pub fn has_custom_notation(&self) -> bool {
-        let Some(notation) = self.dialect().and_then(|dialect| dialect.notation) else { return false };
-        // Only the fast decoder of CSV looks for the null literal.
-        notation.is_custom || (matches!(self, Self::Json(_)) && notation.null_literal.is_some())
+        // The fast decoder of CSV decides for each column. That of JSON cannot tell which values come from a file's path.
+        matches!(self, Self::Json(Dialect { notation: Some(notation), .. }) if !notation.is_standard())
     }
 
     pub fn has_changes(&self) -> bool {
@@ -140,6 +139,7 @@ pub fn json_dialect(options: &Options<'_>, prefix: &str) -> Result<Dialect, Tabl
         times: if is_iso { Times::Iso } else { Times::Sql },
         decimals: if is_plain { Decimals::Plain } else { Decimals::Scientific },
         ignores_errors: options.is_on(&key("ignore-parse-errors"))?,
+        is_exact: options.is_on(&key("exact-values"))?,
         requires_fields: options.is_on(&key("fail-on-missing-field"))?,
         omits_nulls: options.is_on(&key("encode.ignore-null-fields"))?,
         notation: Some(Notation::from_options(options, prefix)?),

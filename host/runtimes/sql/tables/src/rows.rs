@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 
 use millrace_formats::connect::to_declared;
-use millrace_formats::csv::{CsvParser, NULL_FIELD};
+use millrace_formats::csv::{CsvParser, Uneven};
 use millrace_formats::json::Json;
 use millrace_formats::typed::Kind;
-use sql_scalar::{Change, Value};
+use sql_scalar::{Change, Counter, Value};
 
 use crate::csv::Csv;
 use crate::fields::Fields;
@@ -14,7 +14,7 @@ use crate::json::{Dialect, ReadValues, Reader, member, quote_non_finite};
 use crate::lost_changes;
 use crate::payload::{Codec, Debezium, Payload};
 use crate::stamp::{EventParts, Stamp, Stamper};
-use crate::text::{shown, utf8};
+use crate::text::{misfit, shown, utf8};
 
 /// Maximum number of values in the rows of one JSON array.
 const ARRAY_VALUES_MAX: usize = 4_000_000;
@@ -309,28 +309,43 @@ impl Rows {
         field: impl Fn(usize) -> Result<&'a [u8], &'static str>,
     ) -> Result<(), String> {
         let width = payload.fields.len();
-        // As in Flink, a line may end with a delimiter.
-        let count = if count == width + 1 && field(width)?.is_empty() { width } else { count };
-        if count > width || (count < width && !csv.dialect.ignores_errors) {
-            let hint = if count == 1 { "; check 'csv.field-delimiter'" } else { "" };
-            return Err(format!("it has {count} fields, but the table has {width}{hint}"));
+        let uneven = Uneven::of(count, width, |index| field(index).unwrap_or_default());
+        if let Some(uneven) = uneven
+            && !csv.widths.allow(uneven)
+            && !uneven.is_read_by_flink(csv.dialect.ignores_errors)
+        {
+            let prefix = &csv.prefix;
+            let (purpose, option, value) = uneven.remedy();
+            let delimiter_hint = if count == 1 { format!("; check '{prefix}field-delimiter'") } else { String::new() };
+            return Err(format!(
+                "it has {count} fields, but the table has {width}{delimiter_hint}; {purpose}, set '{prefix}{option}' = '{value}'"
+            ));
         }
+
         self.has_after = true;
-        (0..count).try_for_each(|index| self.read_field(payload, csv, index, field(index)?))
+        (0..count.min(width)).try_for_each(|index| self.read_field(payload, csv, index, field(index)?))?;
+        match uneven {
+            Some(Uneven::Short) => sql_scalar::count(Counter::PaddedRecords, ""),
+            Some(Uneven::ExtraValues) => sql_scalar::count(Counter::TruncatedRecords, ""),
+            Some(Uneven::TrailingDelimiters(_)) | None => {}
+        }
+        Ok(())
     }
 
     fn read_field(&mut self, payload: &Payload, csv: &Csv, index: usize, bytes: &[u8]) -> Result<(), String> {
         let Some(&position) = payload.positions.get(index).filter(|at| self.needed[**at]) else { return Ok(()) };
-        if csv.is_file && bytes == NULL_FIELD {
-            return Ok(());
-        }
 
         let field = &payload.fields[index];
-        self.after[position] = csv.read(bytes, &field.ty).map_err(|reason| {
+        self.after[position] = csv.read(bytes, index, field).map_err(|reason| {
             let is_header = bytes.trim_ascii().eq_ignore_ascii_case(field.name.as_bytes());
-            if is_header {
-                let hint = "if the file has a header, add 'csv.header' = 'true' to the table's WITH options";
-                return format!("`{}`: {reason}; {hint}", field.name);
+            if is_header && csv.is_file {
+                let hint = if csv.has_header {
+                    "if the header is repeated, set 'csv.skip-prefix' to its text; if a title precedes it, set 'csv.skip-lines'"
+                } else {
+                    "if the file has a header, add 'csv.header' = 'true' to the table's WITH options"
+                };
+                // The value's own advice would turn the header into a row.
+                return format!("`{}`: {}; {hint}", field.name, misfit(&String::from_utf8_lossy(bytes), &field.ty));
             }
 
             let may_be_label = csv.is_file && !bytes.first().is_some_and(u8::is_ascii_digit);

@@ -1,6 +1,6 @@
 //! Reads the usual spellings of values, many bytes at a time.
 //!
-//! Invariant: what it reads, [`crate::text::parse`] reads as the same value in every dialect without a custom notation.
+//! Invariant: what it reads, [`crate::text::parse`] reads as the same value in the column's dialect.
 //! For anything else it returns `None`.
 
 use millrace_formats::time::unit_ns;
@@ -8,6 +8,7 @@ use sql_scalar::calendar::DAY_SECONDS;
 use sql_scalar::{Builder, Span, Tag, Type, Value};
 use wide::i8x16;
 
+use crate::dialect::Dialect;
 use crate::{text, times};
 
 pub const VECTOR_BYTES: usize = 16;
@@ -53,6 +54,7 @@ pub enum Shape {
     Timestamp {
         date: LastDate,
         needs_zone: bool,
+        is_exact: bool,
         ty: Type,
     },
     /// Only the general way reads it.
@@ -64,9 +66,10 @@ pub enum Shape {
 pub struct LastDate(Option<((u64, u16), i64)>);
 
 impl Shape {
-    pub fn of(ty: &Type) -> Self {
+    pub fn of(ty: &Type, dialect: Dialect) -> Self {
         match ty {
             _ if ty.is_string() => Self::Text,
+            _ if dialect.notation.is_some_and(|it| it.is_custom(ty) || it.has_null_like_value()) => Self::Other,
             _ if ty.is_integer() => {
                 let (least, greatest) = text::integer_range(ty).into_inner();
                 Self::Integer { least, greatest }
@@ -79,7 +82,7 @@ impl Shape {
             Type::Date => Self::Date(LastDate::default()),
             Type::Timestamp(_) | Type::TimestampLtz(_) => {
                 let needs_zone = matches!(ty, Type::TimestampLtz(_));
-                Self::Timestamp { date: LastDate::default(), needs_zone, ty: ty.clone() }
+                Self::Timestamp { date: LastDate::default(), needs_zone, is_exact: dialect.is_exact, ty: ty.clone() }
             }
             _ => Self::Other,
         }
@@ -227,8 +230,11 @@ impl<'a> Scanner<'a> {
                 let unscaled = fits.then(|| digits * POWERS[missing]).filter(|unscaled| unscaled < bound)?;
                 column.set_int(row, signed(is_negative, unscaled)?);
             }
-            Shape::Timestamp { date, needs_zone, ty } => {
+            Shape::Timestamp { date, needs_zone, is_exact, ty } => {
                 let (seconds, nanos) = self.timestamp(date, *needs_zone)?;
+                if *is_exact && !nanos.is_multiple_of(unit_ns(times::precision(ty))) {
+                    return None;
+                }
                 if matches!(ty, Type::Timestamp(3) | Type::TimestampLtz(3)) {
                     column.set_word(row, Tag::Millis, seconds * 1000 + i64::from(nanos / times::MILLISECOND_NS));
                 } else {
@@ -242,6 +248,9 @@ impl<'a> Scanner<'a> {
                     // Both operands are exact, so the division rounds correctly.
                     let size = digits as i64 as f64 / POWERS[scale] as i64 as f64;
                     if is_negative { -size } else { size }
+                } else if scale == 0 {
+                    // The dialect decides whether an integer may be rounded.
+                    return None;
                 } else {
                     long_double(self.text.part(start, self.at).bytes())?
                 };

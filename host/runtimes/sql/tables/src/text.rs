@@ -1,6 +1,7 @@
 //! The text of a value that has no parts, as CSV and JSON share it.
 
 pub use millrace_formats::json::shown;
+use millrace_formats::notation::{Moment, parse_boolean_word};
 use millrace_formats::numbers;
 use millrace_formats::typed::Kind;
 use std::ops::RangeInclusive;
@@ -11,8 +12,6 @@ use sql_scalar::{Settings, Type, Value, write_text};
 
 use crate::dialect::{Decimals, Dialect, Times};
 use crate::{nulled, times};
-
-const TRUTHS: [&str; 12] = ["true", "false", "t", "f", "yes", "no", "y", "n", "1", "0", "on", "off"];
 
 pub fn utf8(bytes: &[u8]) -> Result<&str, String> {
     sql_scalar::utf8(bytes).ok_or_else(|| "it is not UTF-8 text".to_owned())
@@ -51,38 +50,69 @@ pub fn parse(text: &str, ty: &Type, dialect: Dialect) -> Result<Value, String> {
     let Some(notation) = dialect.notation else {
         return parse_standard(trimmed, ty, dialect).ok_or_else(|| misfit(text, ty));
     };
-    if notation.null_literal.as_deref() == Some(trimmed) {
+    if notation.values.is_null(trimmed) {
         return Ok(Value::Null);
     }
-    if notation.has_only_true && *ty == Type::Boolean {
+    if notation.values.has_only_true && *ty == Type::Boolean {
         return Ok(Value::Bool(trimmed.eq_ignore_ascii_case("true")));
     }
-    if !notation.is_custom
+    if !notation.is_custom(ty)
         && let Some(value) = parse_standard(trimmed, ty, dialect)
     {
         return Ok(value);
     }
 
     let value = if ty.is_numeric() {
-        notation.numbers.to_standard(trimmed).and_then(|number| parse_standard(&number, ty, dialect))
+        notation.values.numbers.to_standard(trimmed).and_then(|number| parse_standard(&number, ty, dialect))
     } else if times::is_temporal(ty) {
-        notation.times.parse(trimmed, ty)
+        notation.values.times.parse(trimmed, &times::kind(ty)).and_then(|moment| temporal(moment, ty, dialect))
     } else {
         parse_standard(trimmed, ty, dialect)
     };
-    value.ok_or_else(|| match notation.hint(trimmed, ty) {
+    value.ok_or_else(|| match hint(trimmed, ty, dialect) {
         Some(hint) => format!("{} is not a valid {ty}; {hint}", shown(text)),
         None => misfit(text, ty),
     })
 }
 
-fn parse_standard(text: &str, ty: &Type, dialect: Dialect) -> Option<Value> {
+#[cold]
+fn hint(text: &str, ty: &Type, dialect: Dialect) -> Option<String> {
+    // Nobody reads an error that is ignored.
+    let notation = dialect.notation.filter(|_| !dialect.ignores_errors)?;
+    let kind = match ty {
+        Type::Boolean => Kind::Boolean,
+        _ if ty.is_numeric() => Kind::Double,
+        _ if times::is_temporal(ty) => times::kind(ty),
+        _ => Kind::Bytes,
+    };
+    notation.values.hint(text, &kind)
+}
+
+fn temporal(moment: Moment, ty: &Type, dialect: Dialect) -> Option<Value> {
+    if dialect.is_exact && !moment.fits(&times::kind(ty)) {
+        return None;
+    }
+    if moment.is_ambiguous {
+        sql_scalar::count(sql_scalar::Counter::AmbiguousValues, dialect.column());
+    }
+    Some(times::from_moment(moment, ty))
+}
+
+/// Floats approximate fractions by nature, so only an overflow and a changed integer count as rounding.
+fn float(number: f64, text: &str, dialect: Dialect) -> Option<Value> {
+    let overflows = || number.is_infinite() && text.contains(char::is_numeric);
+    let changes_integer = || text.parse::<i128>().is_ok_and(|integer| integer != number as i128);
+    let is_rejected = dialect.is_exact && (overflows() || changes_integer());
+    (!is_rejected).then_some(Value::Float(number))
+}
+
+/// Reads the spelling that sinks write, whatever the column's notation is.
+pub fn parse_standard(text: &str, ty: &Type, dialect: Dialect) -> Option<Value> {
     match ty {
         Type::Boolean if text.is_empty() => dialect.coerces.then_some(Value::Null),
-        Type::Boolean => {
-            let words = &TRUTHS[..if dialect.coerces { TRUTHS.len() } else { 2 }];
-            words.iter().position(|word| word.eq_ignore_ascii_case(text)).map(|at| Value::Bool(at % 2 == 0))
-        }
+        Type::Boolean if dialect.coerces => parse_boolean_word(text).map(Value::Bool),
+        Type::Boolean if text.eq_ignore_ascii_case("true") => Some(Value::Bool(true)),
+        Type::Boolean => text.eq_ignore_ascii_case("false").then_some(Value::Bool(false)),
         Type::TinyInt | Type::SmallInt | Type::Int | Type::BigInt | Type::YearMonthInterval | Type::DayTimeInterval => {
             // Spreadsheets write a whole number as 7.0 or 1.2E+03.
             let with_point = || {
@@ -91,15 +121,19 @@ fn parse_standard(text: &str, ty: &Type, dialect: Dialect) -> Option<Value> {
             };
             integer(text.parse().ok().or_else(with_point)?, ty)
         }
-        Type::Float => text.parse::<f32>().ok().map(|number| Value::Float(number.into())),
-        Type::Double => text.parse().ok().map(Value::Float),
+        Type::Float => float(text.parse::<f32>().ok()?.into(), text, dialect),
+        Type::Double => float(text.parse().ok()?, text, dialect),
         Type::Decimal(precision, scale) => {
-            let unscaled = numbers::parse_scaled(text, *scale)?.rounded;
+            let scaled = numbers::parse_scaled(text, *scale)?;
+            let unscaled = scaled.rounded;
             let fits = unscaled.abs() < 10i128.saturating_pow((*precision).into());
+            if dialect.is_exact && !(fits && scaled.is_exact) {
+                return None;
+            }
             if fits { Some(Value::decimal(unscaled)) } else { dialect.coerces.then(nulled::null) }
         }
         Type::Binary(_) | Type::Varbinary(_) => STANDARD.decode(text).ok().map(|bytes| Value::Bytes(bytes.into())),
-        _ if times::is_temporal(ty) => times::parse(text, ty),
+        _ if times::is_temporal(ty) => temporal(Moment::parse_standard(text, &times::kind(ty))?, ty, dialect),
         _ => None,
     }
 }

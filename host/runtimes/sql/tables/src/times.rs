@@ -1,10 +1,11 @@
 //! Dates and times as values of SQL. Digits beyond a type's precision are dropped.
 
-use millrace_formats::time::{TimeText, put_date, put_time, unit_ns};
+use millrace_formats::notation::Moment;
+pub use millrace_formats::time::MILLISECOND_NS;
+use millrace_formats::time::{put_date, put_time, unit_ns};
+use millrace_formats::typed::Kind;
 use sql_scalar::calendar::{DAY_SECONDS, SECOND_MS};
 use sql_scalar::{Type, Value};
-
-pub const MILLISECOND_NS: u32 = 1_000_000;
 
 pub fn is_temporal(ty: &Type) -> bool {
     ty.is_timestamp() || matches!(ty, Type::Date | Type::Time(_))
@@ -35,15 +36,26 @@ pub fn to_seconds(value: &Value, ty: &Type) -> (i64, u32) {
     (millis.div_euclid(SECOND_MS), nanos - nanos % unit_ns(precision(ty)))
 }
 
-/// A `TIMESTAMP_LTZ` needs a zone. A `TIMESTAMP` that has one is converted to UTC.
+/// Returns the host's type for a date, a time or a timestamp.
+#[inline]
+pub fn kind(ty: &Type) -> Kind {
+    match ty {
+        Type::Date => Kind::Date,
+        // A time of day is stored in milliseconds.
+        Type::Time(digits) => Kind::Time((*digits).min(3)),
+        Type::Timestamp(digits) => Kind::Timestamp(*digits),
+        _ => Kind::TimestampLtz(precision(ty)),
+    }
+}
+
+#[inline]
+pub fn from_moment(moment: Moment, ty: &Type) -> Value {
+    if matches!(ty, Type::Date) { Value::Int(moment.days()) } else { from_seconds((moment.seconds, moment.nanos), ty) }
+}
+
+/// Reads the standard spelling.
 pub fn parse(text: &str, ty: &Type) -> Option<Value> {
-    let mut text = TimeText::new(text, true);
-    let value = match ty {
-        Type::Date => Value::Int(text.date()?),
-        Type::Time(_) => from_seconds(text.time()?, ty),
-        _ => from_seconds(text.moment(!matches!(ty, Type::Timestamp(_)))?, ty),
-    };
-    text.has_ended().then_some(value)
+    Moment::parse_standard(text, &kind(ty)).map(|moment| from_moment(moment, ty))
 }
 
 /// Writes a date or a time. Zeros at the end of the fraction are dropped, down to `digits_min`.

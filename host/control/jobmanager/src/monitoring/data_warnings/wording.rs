@@ -171,7 +171,8 @@ fn about_columns(counter: DataCounter, detail: &str, count: u64) -> Option<Wordi
         ),
         DataCounter::AmbiguousValues => (
             format!("{} read into `{detail}` with the first of several formats that disagree", were(count, "value")),
-            "List only the format that the column uses",
+            "Give the column its own format, with an option such as 'csv.fields.COLUMN.date-format' or \
+             'json.fields.COLUMN.timestamp-format'",
         ),
         DataCounter::RoundedValues => (
             format!("{} rounded to fit the column `{detail}`", were(count, "value")),

@@ -3,14 +3,15 @@
 use std::cell::RefCell;
 use std::ops::RangeInclusive;
 
+use millrace_formats::date_parser::{DateParser, Parsed};
+use millrace_formats::date_pattern::Dialect::{DateTimeFormatter, SimpleDateFormat};
+use millrace_formats::date_pattern::{DatePattern, Dialect, Moment};
+
 use crate::builder::Builder;
 use crate::calendar::{DAY_MS, SECOND_MS};
 use crate::chunk::Chunk;
 use crate::column::{Column, Tag};
 use crate::convert::local_ms;
-use crate::date_parser::{DateParser, Parsed};
-use crate::date_pattern::Dialect::{DateTimeFormatter, SimpleDateFormat};
-use crate::date_pattern::{DatePattern, Dialect, Moment};
 use crate::decimal;
 use crate::expr::Expr;
 use crate::function::{BIGINT, Function, STRING, compiled, keyword};

@@ -7,7 +7,7 @@ use sql_scalar::{Column, Field, Row, Settings, Type, Value};
 
 use super::access::Access;
 use super::lake;
-use crate::csv::Csv;
+use crate::csv::{Csv, EXTRA_FIELDS, SHORT_ROWS};
 use crate::dialect::Dialect;
 use crate::filter::filter;
 use crate::layout::{Envelope, Layout};
@@ -36,6 +36,13 @@ const SKIPPED_LINES: &[Mapping<'_>] = &[
     ("csv.skip-lines", "skip-lines", Kind::Number),
     ("csv.skip-lines-after-header", "skip-lines-after-header", Kind::Number),
     ("csv.skip-prefix", "skip-prefix", Kind::Text),
+];
+
+/// The options for CSV records and headers that do not have the table's columns.
+const UNEVEN_CSV: &[Mapping<'_>] = &[
+    ("csv.short-rows", "short-rows", Kind::Choice(&SHORT_ROWS)),
+    ("csv.extra-fields", "extra-fields", Kind::Choice(&EXTRA_FIELDS)),
+    ("csv.missing-columns", "missing-columns", Kind::Choice(&["fail", "null"])),
 ];
 
 const SINK: &[Mapping<'_>] = &[
@@ -288,7 +295,9 @@ impl Files {
         let is_by_name = options.is_on("csv.header")?;
         let has_header = options.is_on("csv.ignore-first-line")? || is_by_name;
         let multiline = options.flag("csv.multiline")?;
+        csv.has_header = has_header;
         self.source.copy(options, SKIPPED_LINES)?;
+        self.source.copy(options, UNEVEN_CSV)?;
         if !has_header {
             options.refuse("csv.skip-lines-after-header", "needs 'csv.header' = 'true'")?;
             options.choice("csv.empty-rows", &["keep"])?;

@@ -27,7 +27,7 @@ impl ObjectReader {
         for (index, field) in fields.iter().enumerate() {
             if let Some(column) = target(index) {
                 names.push(field.name.clone());
-                members.push(Member::new(&field.ty, column, dialect));
+                members.push(Member::new(&field.ty, column, dialect.of_field(index, &field.name)));
             }
         }
         Self { names: Names::new(names, fields.len() - members.len()), members }
@@ -92,7 +92,7 @@ impl Member {
             Type::Row(fields) => Some(ObjectReader::new(fields, &Some, dialect)),
             _ => None,
         };
-        Self { column, ty: ty.clone(), shape: Shape::of(ty), dialect, fields, unescaped: Vec::new() }
+        Self { column, ty: ty.clone(), shape: Shape::of(ty, dialect), dialect, fields, unescaped: Vec::new() }
     }
 
     #[inline(always)]

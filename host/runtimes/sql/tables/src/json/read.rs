@@ -90,7 +90,12 @@ impl ReadValues for Reader<'_> {
             next = index + 1;
             found += usize::from(index == found);
             let Some(position) = target(index) else { return reader.skip().map(drop) };
-            row[position] = reader.value(&fields[index].ty).map_err(|reason| format!("`{name}`: {reason}"))?;
+
+            let outer = reader.dialect.notation;
+            reader.dialect = reader.dialect.of_field(index, &fields[index].name);
+            let value = reader.value(&fields[index].ty);
+            reader.dialect.notation = outer;
+            row[position] = value.map_err(|reason| format!("`{name}`: {reason}"))?;
             Ok(())
         })?;
         if self.dialect.requires_fields && found < fields.len() {
@@ -138,25 +143,26 @@ fn map(json: &mut Reader<'_>, key: &Type, value: &Type) -> Result<Value, String>
 }
 
 fn unquoted(word: &str, ty: &Type, dialect: Dialect) -> Result<Value, String> {
-    let null_literal = dialect.notation.and_then(|notation| notation.null_literal.as_deref());
-    if null_literal == Some(word) && !ty.is_string() {
+    if dialect.notation.is_some_and(|notation| notation.values.is_null(word)) && !ty.is_string() {
         return Ok(Value::Null);
     }
 
     let value = match ty {
         _ if ty.is_integer() => {
             let with_fraction = || {
-                let scaled = numbers::parse_scaled(word, 0).filter(|scaled| scaled.is_exact || dialect.coerces)?;
+                let truncates = dialect.coerces && !dialect.is_exact;
+                let scaled = numbers::parse_scaled(word, 0).filter(|scaled| scaled.is_exact || truncates)?;
                 i64::try_from(scaled.truncated).ok()
             };
             word.parse().ok().or_else(with_fraction).and_then(|number| text::integer(number, ty))
         }
         Type::Binary(_) | Type::Varbinary(_) => None,
         // A table's separators apply only to numbers in strings.
-        _ if ty.is_numeric() => return text::parse(word, ty, Dialect { notation: None, ..dialect }),
+        _ if ty.is_numeric() => text::parse_standard(word, ty, dialect),
         _ => return text::parse(word, ty, dialect),
     };
-    value.ok_or_else(|| text::misfit(word, ty))
+    let hint = if dialect.is_exact { "; declare the column with a type that holds it" } else { "" };
+    value.ok_or_else(|| text::misfit(word, ty) + hint)
 }
 
 /// Removes the white space between tokens.

@@ -2,8 +2,7 @@
 
 use crate::calendar::{self, DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 use crate::limits::{check_pattern, excerpt};
-use crate::numerals::write_padded;
-use crate::time_text::write_fraction;
+use crate::numbers::write_padded;
 
 pub const MONTHS: [&str; 12] = [
     "January",
@@ -185,4 +184,10 @@ fn repeats_max(letter: char, is_simple: bool) -> usize {
         'd' | 'w' | 'W' | 'H' | 'h' | 'K' | 'k' | 'm' | 's' | 'V' => 2,
         _ => 0,
     }
+}
+
+/// Writes the first digits of the fraction of a second.
+pub fn write_fraction(ms: i64, nanos: u32, digits: usize, out: &mut String) {
+    let all = ms.rem_euclid(SECOND_MS) * 1_000_000 + i64::from(nanos);
+    write_padded(all / 10i64.pow(9 - digits.min(9) as u32), digits, out);
 }

@@ -1,8 +1,7 @@
 //! Finds the time of day and the zone in a text without a pattern, as in `Jan 31, 2026 8:00 PM UTC`.
 
-use millrace_formats::time::TimeText;
-
 use super::ascii::{is_digits, split_digits};
+use crate::time::TimeText;
 
 const HOUR_SECONDS: i64 = 3600;
 

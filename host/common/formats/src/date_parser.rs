@@ -6,7 +6,6 @@
 use crate::calendar::{self, DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS};
 use crate::date_pattern::{DatePattern, Dialect, MONTHS, Piece, WEEKDAYS};
 use crate::limits::excerpt;
-use crate::settings::parse_offset;
 
 const DIGITS_MAX: usize = 9;
 /// In the lenient dialect, years of two digits begin here. Java moves this year with the clock, which a replay could not repeat.
@@ -20,6 +19,7 @@ pub struct DateParser {
     is_for_input: bool,
 }
 
+#[derive(PartialEq, Eq)]
 pub struct Parsed {
     pub local_ms: i64,
     pub nanos: u32,
@@ -43,7 +43,7 @@ struct Fields {
 }
 
 impl DateParser {
-    pub(crate) fn new(pattern: &str, dialect: Dialect) -> Result<Self, String> {
+    pub fn new(pattern: &str, dialect: Dialect) -> Result<Self, String> {
         let pattern = DatePattern::new(pattern, dialect)?;
         let unreadable = if pattern.is_simple { "YwWGu" } else { "YwWGQeV" };
         if let Some(letter) = pattern.letters().find(|letter| unreadable.contains(*letter)) {
@@ -242,4 +242,25 @@ fn is_number(letter: char, count: usize) -> bool {
 
 fn begins_with_abbreviation(text: &str) -> bool {
     text.bytes().take_while(u8::is_ascii_uppercase).count() >= 2
+}
+
+/// Returns the offset of a zone that never changes it, such as `UTC`, `GMT+8` or `-05:00`.
+pub fn fixed_zone_offset_ms(name: &str) -> Option<i64> {
+    match name.strip_prefix("UTC").or_else(|| name.strip_prefix("GMT")) {
+        Some("") => Some(0),
+        offset => parse_offset(offset.unwrap_or(name)),
+    }
+}
+
+/// Reads `Z`, `+8`, `+08`, `+0800` or `+08:00` as milliseconds.
+fn parse_offset(text: &str) -> Option<i64> {
+    if text == "Z" {
+        return Some(0);
+    }
+    let digits = text.strip_prefix(['+', '-']).filter(|rest| rest.bytes().all(|b| b.is_ascii_digit() || b == b':'))?;
+    let (hours, minutes) =
+        digits.split_once(':').unwrap_or(if digits.len() == 4 { digits.split_at(2) } else { (digits, "0") });
+    let minutes = minutes.parse::<u8>().ok().filter(|minutes| *minutes < 60)?;
+    let size = i64::from(hours.parse::<u8>().ok()?) * HOUR_MS + i64::from(minutes) * MINUTE_MS;
+    (size <= 18 * HOUR_MS).then_some(if text.starts_with('-') { -size } else { size })
 }

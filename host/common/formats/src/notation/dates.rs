@@ -2,10 +2,9 @@
 
 use std::ops::Range;
 
-use sql_scalar::calendar::{days_from_civil, days_in_month, since_monday};
-use sql_scalar::{MONTHS, WEEKDAYS};
-
 use super::ascii::split_digits;
+use crate::calendar::{days_from_civil, days_in_month, since_monday};
+use crate::date_pattern::{MONTHS, WEEKDAYS};
 
 /// The years of a date that is eight digits. Their centuries are no months, so `ddMMyyyy` is never mistaken for one.
 const COMPACT_YEARS: Range<i64> = 1800..2200;
