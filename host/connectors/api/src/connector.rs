@@ -73,8 +73,10 @@ pub struct InputSchema {
 /// How much of its input's history a source would get if it started now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Replay {
-    /// Everything from its declared start.
+    /// Everything.
     Complete,
+    /// Everything from a declared offset or time, which `start` identifies.
+    Partial { start: String },
     /// The beginning is missing. Two sources with an equal `start` miss the same records.
     Truncated { reason: String, start: String },
     /// None of it, or an unknown part.

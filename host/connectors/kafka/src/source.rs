@@ -322,7 +322,10 @@ impl SourceConnector for KafkaSource {
 
         let gaps = self.late_starts(policy).await?;
         let Some((TopicPartition { topic, partition }, offset)) = gaps.first_key_value() else {
-            return Ok(Replay::Complete);
+            return Ok(match &self.options.start {
+                start @ (Start::Offsets(_) | Start::Timestamp(1..)) => Replay::Partial { start: format!("{start:?}") },
+                _ => Replay::Complete,
+            });
         };
         let or_consumed =
             if self.options.start.is_committed() { ", or precede the consumer group's start" } else { "" };

@@ -97,6 +97,32 @@ def test_on_expired_input_only_a_change_that_alters_rows_needs_consent(sql: Sql)
     user.run("DROP MATERIALIZED TABLE aged")
 
 
+def test_a_table_keeps_its_history_after_unread_input_has_expired(sql: Sql) -> None:
+    user = Tenant(sql.address)
+    user.post("gappy", [{"n": 1_000}])
+    total = model("gapped", "SELECT SUM(n) AS n FROM gappy")
+    user.run(table("gappy", "n INT", "connector=stream stream=gappy format=json") + total)
+    reaches(user, "gapped", 1_000)
+
+    user.run("ALTER MATERIALIZED TABLE gapped SUSPEND")
+    until(lambda: user.table("gapped")["job"]["status"], "FINISHED")
+    user.post("gappy", [{"n": 20}])
+    expire(user, "gappy")
+    user.post("gappy", [{"n": 1}])
+    user.run("ALTER MATERIALIZED TABLE gapped RESUME")
+    advice = "'scan.lost-messages' = 'skip'"
+    until(lambda: advice in str(user.table("gapped")["job"]["error"]))
+
+    for lossy in ["'scan.startup.offset' = '2'", "'stream' = 'another'"]:
+        with pytest.raises(RefusalError, match=r"expired.*allow-history-loss"):
+            user.run(f"ALTER TABLE gappy SET ({lossy});" + total)
+
+    user.run(f"ALTER TABLE gappy SET ({advice});" + total)
+    reaches(user, "gapped", 1_001)
+    assert "was gone" in warnings(user, "TABLE gapped")
+    user.run("DROP MATERIALIZED TABLE gapped")
+
+
 def test_a_table_that_a_job_fills_can_gain_a_column(sql: Sql) -> None:
     user = Tenant(sql.address)
     options = {"execution.checkpointing.interval": "100ms"}

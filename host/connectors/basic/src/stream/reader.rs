@@ -10,7 +10,7 @@ use millrace_connector_api::{
     unexpected_answer,
 };
 use millrace_graph::Format;
-use millrace_protocol::{LeaderAnswer, LeaderCall, StreamRecords};
+use millrace_protocol::{DataCounter, LeaderAnswer, LeaderCall, StreamRecords};
 use millrace_types::{StreamId, StreamName};
 use millrace_wire::{BatchBuilder, BatchFlags};
 use serde::de::IgnoredAny;
@@ -42,6 +42,7 @@ pub struct StreamReader {
     name: StreamName,
     context: SourceContext,
     skips: bool,
+    pub skips_expired: bool,
     is_json: bool,
     passes_undecodable: bool,
     arrived: Arrived,
@@ -75,6 +76,7 @@ impl StreamReader {
             name,
             context,
             skips,
+            skips_expired: false,
             is_json,
             passes_undecodable: false,
             arrived,
@@ -119,6 +121,30 @@ impl StreamReader {
         }
         self.begin_fetch(stream, self.buffered.back().map_or(position, |records| records.next));
         Ok(())
+    }
+
+    /// Returns the position at which to continue after a read has failed, if the cause is that its records have expired.
+    async fn skip_expired(
+        &mut self,
+        split: &Split,
+        position: u64,
+        error: ConnectorError,
+    ) -> Result<u64, ConnectorError> {
+        if !self.skips_expired {
+            return Err(error);
+        }
+
+        let bounds = self.context.policy.leader.call(LeaderCall::Bounds { stream: split.stream.clone() }).await?;
+        let LeaderAnswer::Stream { first, .. } = bounds else { return Err(unexpected_answer()) };
+        if first <= position {
+            return Err(error);
+        }
+
+        let input = format!("the stream \"{}\"", self.name);
+        self.context.log.warn(&format!("records {position} to {} of {input} have expired, and are skipped", first - 1));
+        self.context.log.count(DataCounter::LostInput, &input, 1);
+        self.begin_fetch(&split.stream, first);
+        Ok(first)
     }
 
     fn undecodable(&self, number: u64, reason: &str) -> ConnectorError {
@@ -225,8 +251,10 @@ impl SourceReader for StreamReader {
         let end = split.end.unwrap_or(u64::MAX);
         let mut bytes = 0;
         self.polled.clear();
-        if position < end {
-            self.fill(&split.stream, position)?;
+        if position < end
+            && let Err(error) = self.fill(&split.stream, position)
+        {
+            position = self.skip_expired(&split, position, error).await?;
         }
         while position < end
             && bytes < max_bytes.max(1)

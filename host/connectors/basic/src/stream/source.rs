@@ -29,6 +29,9 @@ pub struct SourceOptions {
     /// Whether to stop after the last record that exists when the job is submitted.
     #[serde(default)]
     bounded: bool,
+    /// What to do if records have expired before the job has read them.
+    #[serde(default, rename = "lost-messages")]
+    lost_messages: LostMessages,
     /// What to do with records that are not valid JSON or do not match the application's type.
     #[serde(default)]
     undecodable: Undecodable,
@@ -67,18 +70,36 @@ enum Undecodable {
     Skip,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, serde::Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+enum LostMessages {
+    /// fail the job
+    #[default]
+    Fail,
+    /// warn, and continue at the oldest record
+    Skip,
+}
+
 /// A `stream` source with parsed options.
 pub struct StreamSource {
     name: StreamName,
     start: Start,
     bounded: bool,
+    lost_messages: LostMessages,
     undecodable: Undecodable,
 }
 
 impl StreamSource {
     pub fn parse(text: &str) -> Result<Self, ConnectorError> {
-        let SourceOptions { name, start, bounded, undecodable } = parse_options("source", "stream", text)?;
-        Ok(Self { name: parse_name("source", &name)?, start: start.unwrap_or(Start::Earliest), bounded, undecodable })
+        let SourceOptions { name, start, bounded, lost_messages, undecodable } =
+            parse_options("source", "stream", text)?;
+        Ok(Self {
+            name: parse_name("source", &name)?,
+            start: start.unwrap_or(Start::Earliest),
+            bounded,
+            lost_messages,
+            undecodable,
+        })
     }
 
     fn check_position(&self, opened: &Opened, position: u64, remedy: &'static str) -> Result<(), ConnectorError> {
@@ -131,7 +152,9 @@ impl SourceConnector for StreamSource {
                 self.name
             ));
             None
-        } else if let Some(position) = position.filter(|position| *position < opened.first) {
+        } else if let Some(position) = position.filter(|position| *position < opened.first)
+            && self.lost_messages == LostMessages::Fail
+        {
             // Only a start that the user has stated accepts the loss.
             let stated = match self.start {
                 Start::Earliest | Start::Latest => position,
@@ -140,8 +163,8 @@ impl SourceConnector for StreamSource {
             self.check_position(
                 &opened,
                 stated,
-                "records have expired; set \"start\" (SQL: 'scan.startup.offset') to the record number at which to \
-                 resume",
+                "records have expired; to continue without them, set \"lost-messages\" to \"skip\" (SQL: \
+                 'scan.lost-messages' = 'skip')",
             )?;
             notes.push(format!("records {position} to {} of the stream \"{}\" are skipped", stated - 1, self.name));
             Some(stated)
@@ -180,7 +203,7 @@ impl SourceConnector for StreamSource {
 
         let Opened { stream, first, .. } = open(&policy.leader, name).await?;
         if first <= needed {
-            return Ok(Replay::Complete);
+            return Ok(if needed == 0 { Replay::Complete } else { Replay::Partial { start: needed.to_string() } });
         }
         let reason = format!("the records before offset {first} of the stream \"{name}\" have expired");
         Ok(Replay::Truncated { reason, start: format!("{}:{first}", stream.id) })
@@ -202,6 +225,8 @@ impl SourceConnector for StreamSource {
     }
 
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        Ok(Box::new(StreamReader::new(self.name, self.undecodable == Undecodable::Skip, context)))
+        let mut reader = StreamReader::new(self.name, self.undecodable == Undecodable::Skip, context);
+        reader.skips_expired = self.lost_messages == LostMessages::Skip;
+        Ok(Box::new(reader))
     }
 }

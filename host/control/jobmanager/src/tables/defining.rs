@@ -145,11 +145,19 @@ impl TenantTables {
         let mut losses = inputs.losses_since(current)?;
         let mut warnings = inputs.changed_files(current);
 
-        let earlier = self.table_plan(current).await?.map(|plan| plan.hazards).unwrap_or_default();
+        let plan = self.table_plan(current).await?;
+        let (sources, earlier_hazards) = plan.map(|plan| (plan.sources, plan.hazards)).unwrap_or_default();
+        if losses.is_empty() {
+            let (earlier, unanswered) = self.survey_earlier(sources.into_values().collect()).await;
+            losses.extend(earlier.iter().filter_map(|input| inputs.loss_of(input, current)));
+            warnings.extend(inputs.moved_starts(&earlier));
+            warnings.extend(unanswered);
+        }
+
         for hazard in self.table_plan(next).await?.map(|plan| plan.hazards).unwrap_or_default() {
             // The table has such a history only if its current query has recorded it.
             let is_certain = matches!(hazard, ReplayHazard::Clock | ReplayHazard::ChangeHistory);
-            if is_certain && earlier.contains(&hazard) {
+            if is_certain && earlier_hazards.contains(&hazard) {
                 losses.push(describe(hazard).to_owned());
             } else {
                 warnings.push(describe(hazard).to_owned());

@@ -1,11 +1,12 @@
 //! Asks the sources of a materialized table whether their input can be read again, and where it ends.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use millrace_connector_api::{ConnectorError, Replay, Saved, SourceConnector};
 use millrace_graph::{NativeConnector, NodeKind, StreamGraph, StreamNode};
 use millrace_job_core::OperatorState;
-use millrace_sql_catalog::ALLOW_HISTORY_LOSS;
+use millrace_sql_catalog::{ALLOW_HISTORY_LOSS, SourceSpec};
 use millrace_table_core::{Catalog, SourceEnds, TableCheckpoint, TableVersion};
 use millrace_types::Failure;
 
@@ -16,12 +17,24 @@ use crate::error::DispatcherError;
 /// The connector that has no input to change. `VALUES` uses it too.
 const GENERATOR: &str = "datagen";
 
+/// How long a change waits for each source that it replaces. That server may no longer exist.
+const REPLACED_SOURCE_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// What a job would find in its sources if it started now.
 pub(super) struct Inputs {
     /// The ids of the unbounded inputs, by name.
     pub ids: BTreeMap<String, String>,
     /// Each with the name of its source table. Only a rebuild depends on getting an answer.
     replays: Vec<(String, Result<Replay, Failure>)>,
+    /// The names in `ids` of the inputs that are read from their first record.
+    complete: BTreeSet<String>,
+}
+
+/// A source of a table's current version, as it is now.
+pub(super) struct EarlierInput {
+    pub connector: String,
+    pub ids: Vec<(String, String)>,
+    pub replay: Replay,
 }
 
 impl Inputs {
@@ -30,7 +43,7 @@ impl Inputs {
         let mark = |replay: &Replay| match replay {
             Replay::Truncated { start, .. } => Some(start.clone()),
             Replay::Files { fingerprint } => fingerprint.clone(),
-            Replay::Complete | Replay::Unavailable { .. } => None,
+            Replay::Complete | Replay::Partial { .. } | Replay::Unavailable { .. } => None,
         };
         self.replays.iter().filter_map(|(_, replay)| mark(replay.as_ref().ok()?)).collect()
     }
@@ -50,10 +63,45 @@ impl Inputs {
                 Replay::Truncated { reason, .. } | Replay::Unavailable { reason } => {
                     losses.push(format!("the input \"{source}\" cannot be read again: {reason}"));
                 }
-                Replay::Complete | Replay::Files { .. } => {}
+                Replay::Complete | Replay::Partial { .. } | Replay::Files { .. } => {}
             }
         }
         Ok(losses)
+    }
+
+    /// Describes the history that only the table still has, and that a new job with another source or start would not
+    /// even ask for.
+    pub fn loss_of(&self, earlier: &EarlierInput, current: &TableVersion) -> Option<String> {
+        let is_recreated =
+            |(name, id): &&(String, String)| current.input_ids.get(name).is_some_and(|known| known != id);
+        if let Some((name, _)) = earlier.ids.iter().find(is_recreated) {
+            return Some(format!("its earlier input cannot be read again: {name} was deleted"));
+        }
+
+        let is_read_in_full =
+            !earlier.ids.is_empty() && earlier.ids.iter().all(|(name, _)| self.complete.contains(name));
+        match &earlier.replay {
+            Replay::Truncated { start, .. } if current.input_marks.contains(start) => None,
+            Replay::Truncated { reason, .. } | Replay::Unavailable { reason } if !is_read_in_full => {
+                Some(format!("its earlier {} source cannot be read again: {reason}", earlier.connector))
+            }
+            _ => None,
+        }
+    }
+
+    /// Describes the inputs that start at another offset or time than before.
+    pub fn moved_starts(&self, earlier: &[EarlierInput]) -> Vec<String> {
+        let mut found = Vec::new();
+        for (source, replay) in &self.replays {
+            if let Ok(replay @ Replay::Partial { .. }) = replay
+                && earlier.iter().all(|input| input.replay != *replay)
+            {
+                found.push(format!(
+                    "it is rebuilt from the declared start of \"{source}\", and loses the rows of any earlier records"
+                ));
+            }
+        }
+        found
     }
 
     /// Describes the inputs whose beginning is gone.
@@ -118,15 +166,44 @@ fn of_source(node: &StreamNode) -> impl Fn(ConnectorError) -> Failure {
 impl TenantTables {
     pub(super) async fn survey(&self, graph: &StreamGraph) -> Result<Inputs, DispatcherError> {
         let policy = self.service.calls.policy_of(&self.tenant);
-        let mut inputs = Inputs { ids: BTreeMap::new(), replays: Vec::new() };
+        let mut inputs = Inputs { ids: BTreeMap::new(), replays: Vec::new(), complete: BTreeSet::new() };
         for (node, source) in native_sources(graph) {
             let failed = |error| policy.secrets.used.hide_in(of_source(node)(error));
-            if source.is_endless() {
-                inputs.ids.extend(source.input_ids(&policy).await.map_err(failed)?);
+            let ids = if source.is_endless() { source.input_ids(&policy).await.map_err(failed)? } else { Vec::new() };
+            let replay = source.replay(&policy).await.map_err(failed);
+
+            if replay == Ok(Replay::Complete) {
+                inputs.complete.extend(ids.iter().map(|(name, _)| name.clone()));
             }
-            inputs.replays.push((node.name.clone(), source.replay(&policy).await.map_err(failed)));
+            inputs.ids.extend(ids);
+            inputs.replays.push((node.name.clone(), replay));
         }
         Ok(inputs)
+    }
+
+    /// Asks the sources of a table's current version. Also returns a warning for each one that does not answer.
+    pub(super) async fn survey_earlier(&self, sources: Vec<SourceSpec>) -> (Vec<EarlierInput>, Vec<String>) {
+        let policy = self.service.calls.policy_of(&self.tenant);
+        let mut inputs = Vec::new();
+        let mut warnings = Vec::new();
+
+        for SourceSpec { connector, options } in sources {
+            // Changed files only cause a warning, which needs no second listing.
+            if connector == GENERATOR || connector == "file" {
+                continue;
+            }
+
+            let native = NativeConnector { connector: connector.clone(), options };
+            let Ok(source) = millrace_connector_registry::source(&native) else { continue };
+            let asked = async { (source.input_ids(&policy).await, source.replay(&policy).await) };
+            match tokio::time::timeout(REPLACED_SOURCE_TIMEOUT, asked).await {
+                Ok((Ok(ids), Ok(replay))) => inputs.push(EarlierInput { connector, ids, replay }),
+                _ => warnings.push(format!(
+                    "its earlier {connector} source does not answer, so it loses any rows that the new sources lack"
+                )),
+            }
+        }
+        (inputs, warnings)
     }
 
     /// Returns a warning if a table has a bounded input that is not known to be as it was when the table read it.

@@ -72,6 +72,7 @@ pub fn stream(options: &Options<'_>, settings: &Settings) -> Result<Access, Tabl
     sink.set("name", data);
     let mut source = sink.clone();
     let is_bounded = copy_range(options, &mut source)?;
+    source.copy(options, &[LOST])?;
     if let Some(offset) = options.number::<u64>("scan.startup.offset")? {
         options.refuse("scan.startup.mode", "contradicts 'scan.startup.offset'; remove one of them")?;
         source.set("start", offset);
