@@ -232,7 +232,8 @@ impl ConnectorError {
             },
             Self::Changed { .. } | Self::FileLost { .. } => {
                 "restore the file on every machine that runs the job; or set \"lost-files\" to \"skip\" (SQL: \
-                 'source.lost-files') to skip its unread records; or rerun the job from the beginning"
+                 'source.lost-files') to skip its unread records; or rerun the job from the beginning (for a \
+                 materialized table, run ALTER MATERIALIZED TABLE … REFRESH)"
             }
             Self::Header { .. } => {
                 "correct the file, or the options \"columns\", \"header\" and \"delimiter\" (SQL: the table's \

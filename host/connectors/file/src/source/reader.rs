@@ -19,6 +19,7 @@ use millrace_connector_api::{
     Backlog, BadRecords, ConnectorError, PollStatus, Polled, SourceReader, TaskLog, blocking,
 };
 use millrace_protocol::DataCounter;
+use millrace_types::{Failure, FailureKind};
 use millrace_wire::BatchBuilder;
 
 use super::appended::longer_version;
@@ -150,7 +151,14 @@ impl FileReader {
         let patience = if self.is_ending { Patience::None } else { patience };
         let split = FileSplit::decode(split)?;
         let (reading, bad_records) = (self.reading.clone(), self.bad_records.clone());
-        let Some(mut wanted) = wanted(&reading.options, &split.path().to_string_lossy())? else { return Ok(None) };
+        let wanted = wanted(&reading.options, &split.path().to_string_lossy());
+        // A path that does not fit the partitions must not keep failing the job after its file is removed.
+        if wanted.is_err()
+            && let Err(lost @ ConnectorError::FileLost { .. }) = reading.open(&split).await
+        {
+            return Err(lost);
+        }
+        let Some(mut wanted) = wanted? else { return Ok(None) };
         if split.origin.is_rewritten && split.start == 0 && offset.is_empty() {
             self.log.warn(&format!("\"{}\" was rewritten, and is read from its beginning", split.path().display()));
             self.counts.add(DataCounter::RewrittenFiles, 1);
@@ -302,6 +310,11 @@ impl FileReader {
                 let (split, systems) = (split.clone(), self.reading.systems.clone());
                 let of_once = move |file: &Found| systems.of(&file.path).shows_loss(file);
                 blocking(move || Ok(split.once.as_ref().map_or_else(|| sees_removal(&split), of_once))).await?
+            }
+            // These normally end the job for good. In a watched directory, a restart helps once the file is replaced.
+            (ConnectorError::Header { .. } | ConnectorError::Types { .. }, _) if is_monitored => {
+                let failure = Failure { kind: FailureKind::Connector, ..Failure::from(error) };
+                return Err(ConnectorError::Refused(Box::new(failure)));
             }
             // A drain must not fail for a line that is being written.
             (ConnectorError::BadRecord { .. }, _) if self.drained_at.is_some() && split.once.is_none() => {

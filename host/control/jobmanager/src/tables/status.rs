@@ -10,6 +10,9 @@ use super::catalogs::TenantCatalog;
 use crate::job::interface::Interface;
 use crate::job::views::current_view;
 
+const HOW_TO_RESTART: &str = "The table's job has ended. After you fix the cause, run ALTER MATERIALIZED TABLE … \
+                              RESUME, or REFRESH to read all input again";
+
 /// The newest checkpoint that has a table's rows.
 #[derive(Clone, Copy)]
 pub(super) struct Confirmation {
@@ -72,7 +75,8 @@ impl TenantCatalog {
         let history = self.view_of(job).exceptions;
         let mut failures = history.entries.iter().map(|entry| &entry.failure);
         let cause = failures.find(|it| it.kind != FailureKind::Checkpoint).unwrap_or(last);
-        Some(Interface::of(&job.submission).adapt(cause).to_string())
+        let error = Interface::of(&job.submission).adapt(cause).to_string();
+        Some(if is_version(table) { format!("{error}\n{HOW_TO_RESTART}") } else { error })
     }
 
     /// Returns what keeps a table from being updated, or else why its last change has failed. `live` is the view of its

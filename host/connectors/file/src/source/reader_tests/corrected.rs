@@ -107,3 +107,22 @@ proptest! {
         prop_assert!(read == lines, "{} rows of {}", read.len(), lines.len());
     }
 }
+
+#[test]
+fn a_watched_file_with_a_wrong_header_fails_the_job_only_until_it_is_fixed_or_removed() {
+    for is_fixed in [false, true] {
+        let mut job = Monitored::new("", r#", "format": "csv", "columns": ["item", "amount"]"#);
+        job.deliver("a", "name,phone\ntea,2\n");
+        job.scan();
+        let failure = millrace_types::Failure::from(job.try_read().unwrap_err());
+        assert!(failure.message.contains("header") && !failure.kind.is_permanent(), "{failure:?}");
+
+        job.restart();
+        if is_fixed {
+            job.deliver("a", "item,amount\ntea,2\n");
+        } else {
+            job.remove("a");
+        }
+        assert_eq!(job.scan_and_read().len(), usize::from(is_fixed));
+    }
+}
