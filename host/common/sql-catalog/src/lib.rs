@@ -106,6 +106,10 @@ pub struct TablePlan {
     pub ttl_ms: Option<i64>,
     /// One for each input. They are not part of `rows` either.
     pub validations: Vec<Validation>,
+    /// Whether the watermark affects the rows, for example by making records late.
+    pub uses_watermark: bool,
+    /// The names and values of the settings that affect rows only through timing. They are not part of `rows` either.
+    pub timing: BTreeSet<(String, String)>,
     pub hazards: BTreeSet<ReplayHazard>,
     /// By uid.
     pub sources: BTreeMap<String, SourceSpec>,

@@ -25,6 +25,7 @@ mod monitoring;
 pub(crate) mod pinning;
 pub(crate) mod readers;
 mod reading;
+mod reconfiguring;
 mod resuming;
 pub(crate) mod rows;
 mod server_objects;

@@ -187,6 +187,25 @@ def test_a_table_on_changed_files_says_how_to_refresh_it(sql: Sql) -> None:
     user.run("DROP MATERIALIZED TABLE copied")
 
 
+def test_a_setting_that_would_change_existing_rows_says_to_refresh(sql: Sql) -> None:
+    user = Tenant(sql.address)
+    path = sql.folder / "unsorted.csv"
+    path.write_text("".join(f"2025-{row % 12 + 1:02}-01 12:00:00\n" for row in range(40_000)))
+    source = table("unsorted", "ts TIMESTAMP(3), WATERMARK FOR ts AS ts", f"connector=filesystem path={path} format=csv")
+    total = model("dated", "SELECT SUM(n) AS n FROM (SELECT COUNT(*) AS n FROM unsorted GROUP BY TUMBLE(ts, INTERVAL '1' DAY))")
+    user.run(source + total)
+    until(lambda: user.table("dated")["status"], "finished")
+
+    alter = "ALTER MATERIALIZED TABLE dated"
+    assert warnings(user, "SET 'execution.runtime-mode' = 'streaming';" + total) == ""
+    assert "REFRESH" in warnings(user, f"{alter} RESUME WITH ('pipeline.max-future-timestamp' = '1 h')")
+    assert "REFRESH" in warnings(user, "SET 'table.exec.source.idle-timeout' = '1 h';" + total)
+    assert "REFRESH" in warnings(user, "SET 'execution.runtime-mode' = 'batch';" + total)
+    user.run(f"{alter} REFRESH")
+    reaches(user, "dated", 40_000)
+    user.run("DROP MATERIALIZED TABLE dated")
+
+
 def test_a_table_that_once_skipped_records_is_rebuilt_when_they_become_valid(sql: Sql) -> None:
     user = Tenant(sql.address)
     user.post("sparse", [{"n": 1}, {"n": 2, "m": 0}])

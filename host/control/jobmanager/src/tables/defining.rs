@@ -88,7 +88,7 @@ impl TenantTables {
         let effect = draft.define(clock::now(), listing, definition).map_err(|why| rejected(listing, &why))?;
 
         let mut warnings = match (effect, &existing) {
-            (Effect::Reconfigured, _) => return Ok(Vec::from_iter(self.refresh_advice(draft, &name).await)),
+            (Effect::Reconfigured, Some(table)) => return self.reconfiguration_warnings(draft, &name, table).await,
             (Effect::RebuildStarted, Some(table)) => {
                 check_shares_nothing(&graph, &borrowed)?;
                 self.check_rebuild(&table.current, &version, &inputs).await?

@@ -36,6 +36,7 @@ impl TenantTables {
         session.retain(|key, _| !options.contains_key(key) && key != CHECKPOINT_INTERVAL && key != JOB_NAME);
         options.extend(session.clone().into_iter().filter(|(key, _)| key.starts_with(FAILED_RECORDS)));
 
+        let before = draft.materialized(name).cloned();
         let resumed = draft.resume_with(name, |version| {
             version.options.extend(options.clone());
             if sets_parallelism {
@@ -44,7 +45,7 @@ impl TenantTables {
         });
         resumed.map_err(|why| DispatcherError::NotFound(why.to_string()))?;
 
-        let Some(table) = draft.materialized(name) else { return Ok(Vec::new()) };
+        let Some((table, before)) = draft.materialized(name).zip(before) else { return Ok(Vec::new()) };
         if !options.is_empty() {
             // Options that no job could start with must not be stored.
             self.plan_version(&table.current).await?;
@@ -55,7 +56,7 @@ impl TenantTables {
             format!("the table \"{name}\" keeps its own '{key}': to change it, write RESUME WITH ('{key}' = '{value}')")
         };
         let mut warnings: Vec<_> = ignored.map(warning).collect();
-        warnings.extend(self.refresh_advice(draft, name).await);
+        warnings.extend(self.reconfiguration_warnings(draft, name, &before).await?);
         Ok(warnings)
     }
 }

@@ -22,7 +22,7 @@ const ROUNDED: &str = "table.display.rounded-floats";
 /// Passes the option `temporal-filters` of a materialized table to its job.
 const TEMPORAL_FILTERS: &str = "table.internal.temporal-filters";
 const REDEFINITION: &str = "sql-client.redefinition";
-const MODE: &str = "execution.runtime-mode";
+pub(crate) const MODE: &str = "execution.runtime-mode";
 const MODES: [&str; 3] = ["streaming", "batch", "automatic"];
 /// Half of a Wasm instance's 32-bit address space.
 const CACHE_BYTES_MAX: u64 = 2 << 30;

@@ -23,6 +23,13 @@ pub struct Table {
     pub options: Vec<(String, String)>,
 }
 
+impl Table {
+    /// Returns an option as it is written, without validating it.
+    pub fn option(&self, key: &str) -> Option<&str> {
+        self.options.iter().find(|(name, _)| name == key).map(|(_, value)| value.as_str())
+    }
+}
+
 #[derive(Debug, Clone)]
 pub struct Column {
     pub name: String,

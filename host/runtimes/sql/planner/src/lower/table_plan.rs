@@ -98,6 +98,8 @@ impl Lowering<'_> {
             addresses: Vec::new(),
             ttl_ms: self.session.ttl_ms,
             validations: Vec::new(),
+            uses_watermark: relations.iter().copied().any(uses_watermark),
+            timing: BTreeSet::new(),
             hazards: relations.iter().copied().filter_map(hazard_of).collect(),
             sources: BTreeMap::new(),
         };
@@ -105,12 +107,12 @@ impl Lowering<'_> {
             add_hazards(expr, &mut plan.hazards);
         }
 
-        let has_event_time = relations.iter().copied().any(uses_watermark);
         let mut inputs = BTreeSet::new();
         for relation in relations {
             let Op::Scan(scan) = &relation.op else { continue };
+            self.add_timing(scan, &mut plan);
             for (.., flow) in self.graph.scans.iter().filter(|(table, ..)| table.is_same(&scan.table)) {
-                inputs.insert(self.input_digest(scan, flow, has_event_time, &mut plan));
+                inputs.insert(self.input_digest(scan, flow, &mut plan));
             }
         }
 
@@ -132,8 +134,29 @@ impl Lowering<'_> {
         plan
     }
 
+    fn add_timing(&self, scan: &Scan, plan: &mut TablePlan) {
+        let table = &scan.table;
+        let mut add = |setting: &str, value: String| {
+            plan.timing.insert((format!("the {setting} of \"{}\"", table.table.name), value));
+        };
+
+        if let Some(timeout) = table.table.option("source.last-line-timeout") {
+            add("last-line timeout", timeout.to_owned());
+        }
+        if !plan.uses_watermark || scan.watermark.is_none() {
+            return;
+        }
+
+        if let Some(timeout_ms) = table.idle_timeout_ms.or(self.session.idle_timeout_ms).filter(|ms| *ms > 0) {
+            add("idle timeout", timeout_ms.to_string());
+        }
+        if let Some(alignment) = &table.alignment {
+            add("watermark alignment", format!("{} {}", alignment.group, alignment.max_drift_ms));
+        }
+    }
+
     /// Returns a digest of how a table is read, and adds its addresses, validation and hazards to the plan.
-    fn input_digest(&self, scan: &Scan, flow: &Flow, has_event_time: bool, plan: &mut TablePlan) -> Digest {
+    fn input_digest(&self, scan: &Scan, flow: &Flow, plan: &mut TablePlan) -> Digest {
         let table = &scan.table.table;
         let is_bounded = sql_tables::source(table, &self.session.settings).is_ok_and(|source| source.is_bounded);
         let options = RowOptions::of(table, is_bounded);
@@ -159,7 +182,9 @@ impl Lowering<'_> {
         }
 
         let mut watermark = None;
-        if has_event_time && let Some(declared) = &scan.watermark {
+        if plan.uses_watermark
+            && let Some(declared) = &scan.watermark
+        {
             add_hazards(&declared.value, &mut plan.hazards);
             watermark = Some(self.digest_of(&declared.value, &flow.fields));
         }

@@ -23,7 +23,7 @@ use crate::bind::{Binder, unique};
 use crate::catalog::Catalog;
 use crate::lower::{Graph, Lowering};
 use crate::plan::clock_warning;
-use crate::session::Session;
+use crate::session::{MODE, Session};
 
 const FRESHNESS_MS_DEFAULT: u64 = 1_000;
 const CHECKPOINT_INTERVAL: &str = "execution.checkpointing.interval";
@@ -158,6 +158,11 @@ pub(super) fn define(
     options.remove("pipeline.name");
     let freshness_ms = table.freshness_ms.unwrap_or(FRESHNESS_MS_DEFAULT);
     options.insert(CHECKPOINT_INTERVAL.to_owned(), format!("{freshness_ms} ms"));
+
+    // Even the default mode has to be stated, or the table would keep its earlier one.
+    if let Some(mode) = session.given.get(MODE) {
+        options.insert(MODE.to_owned(), mode.clone());
+    }
 
     persistent.record_change(CatalogChange::Materialize {
         entry,
