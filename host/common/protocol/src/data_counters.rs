@@ -48,6 +48,7 @@ pub enum DataCounter {
     FilesLackingColumn,
     AmbiguousValues,
     RoundedValues,
+    BareDecimals,
     TextNumbers,
     /// The detail is a table.
     UnenforcedKeys,
@@ -90,6 +91,7 @@ impl DataCounter {
         Self::FilesLackingColumn,
         Self::AmbiguousValues,
         Self::RoundedValues,
+        Self::BareDecimals,
         Self::TextNumbers,
         Self::UnenforcedKeys,
         Self::LostInput,
@@ -129,6 +131,7 @@ impl DataCounter {
             Self::FilesLackingColumn => "numFilesLackingColumn",
             Self::AmbiguousValues => "numAmbiguousValues",
             Self::RoundedValues => "numValuesRounded",
+            Self::BareDecimals => "numTasksUsingBareDecimal",
             Self::TextNumbers => "numTasksUsingNumbersAsText",
             Self::UnenforcedKeys => "numTasksIgnoringPrimaryKey",
             Self::LostInput => "numInputGaps",
@@ -145,7 +148,14 @@ impl DataCounter {
 
     /// Returns whether a restored operator starts without the count, because it raises it again if it still applies.
     pub fn is_raised_again(self) -> bool {
-        matches!(self, Self::FutureWatermarks | Self::WrongTimeUnits | Self::TextNumbers | Self::UnenforcedKeys)
+        matches!(
+            self,
+            Self::FutureWatermarks
+                | Self::WrongTimeUnits
+                | Self::BareDecimals
+                | Self::TextNumbers
+                | Self::UnenforcedKeys
+        )
     }
 
     /// Returns whether the counter says something about a job's result, rather than about its speed.

@@ -206,6 +206,19 @@ def test_a_setting_that_would_change_existing_rows_says_to_refresh(sql: Sql) -> 
     user.run("DROP MATERIALIZED TABLE dated")
 
 
+def test_an_option_makes_a_keyed_stream_replace_its_rows(sql: Sql) -> None:
+    user = Tenant(sql.address)
+    user.post("renamed", [{"id": 1, "n": 1}, {"id": 2, "n": 10}, {"id": 1, "n": 100}])
+    total = model("latest", "SELECT SUM(n) AS n FROM renamed")
+    advice = "'changelog-mode' = 'upsert'"
+    assert advice in warnings(user, table("renamed", KEYED, "connector=stream stream=renamed") + total)
+    reaches(user, "latest", 111)
+
+    assert warnings(user, f"ALTER TABLE renamed SET ({advice});" + total) == ""
+    reaches(user, "latest", 110)
+    user.run("DROP MATERIALIZED TABLE latest")
+
+
 def test_a_table_that_once_skipped_records_is_rebuilt_when_they_become_valid(sql: Sql) -> None:
     user = Tenant(sql.address)
     user.post("sparse", [{"n": 1}, {"n": 2, "m": 0}])

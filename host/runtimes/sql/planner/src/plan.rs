@@ -13,6 +13,7 @@
 //! | `subqueries`, `decorrelate` | Turn subqueries into joins |
 //! | `grouping` | Fuses a window with the aggregation above it |
 //! | `clock`, `temporal_filters` | Find the uses of the current time, and let filters follow it |
+//! | `pitfalls` | Finds the keys and types that are unlikely to do what the user expects |
 //!
 //! Invariant: operator uids are derived from the plan. A rewrite that changes the plan of an existing query, even only
 //! the order of its conditions, can keep that query from finding its state in a savepoint.
@@ -24,6 +25,7 @@ mod grouping;
 mod implied;
 mod joins;
 mod node;
+mod pitfalls;
 mod pushdown;
 mod ranks;
 mod subqueries;
@@ -36,6 +38,7 @@ pub(crate) use grouping::{aggregate, distinct, with_row_if_empty};
 pub(crate) use implied::with_join_keys;
 pub(crate) use joins::{JoinParts, Strategy};
 pub(crate) use node::{AggregateCall, JoinMode, Node, Op, Order, Rank, Rel, Role, Window};
+pub(crate) use pitfalls::{Pitfalls, insert_pitfalls, query_pitfalls};
 pub(crate) use pushdown::{filter, join};
 pub(crate) use ranks::{RankStrategy, time_order};
 pub(crate) use subqueries::{Subquery, SubqueryKind, expand_subqueries, filter_with_subqueries};

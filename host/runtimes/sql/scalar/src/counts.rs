@@ -18,6 +18,7 @@ pub enum Counter {
     TruncatedRecords,
     AmbiguousValues,
     RoundedValues,
+    BareDecimals,
     TextNumbers,
     UnenforcedKeys,
 }
@@ -34,6 +35,7 @@ impl Counter {
             Self::TruncatedRecords => "numRecordsTruncated",
             Self::AmbiguousValues => "numAmbiguousValues",
             Self::RoundedValues => "numValuesRounded",
+            Self::BareDecimals => "numTasksUsingBareDecimal",
             Self::TextNumbers => "numTasksUsingNumbersAsText",
             Self::UnenforcedKeys => "numTasksIgnoringPrimaryKey",
         };

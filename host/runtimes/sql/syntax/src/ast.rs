@@ -157,7 +157,14 @@ pub struct TableDefinition {
 
 #[derive(Clone)]
 pub enum ColumnKind {
-    Stored { ty: Type, is_required: bool, has_required_parts: bool, metadata: Option<String>, is_virtual: bool },
+    Stored {
+        ty: Type,
+        is_required: bool,
+        has_required_parts: bool,
+        has_bare_decimal: bool,
+        metadata: Option<String>,
+        is_virtual: bool,
+    },
     Computed(Expr),
 }
 

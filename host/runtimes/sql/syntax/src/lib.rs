@@ -23,3 +23,4 @@ pub use error::{Error, Position, Result};
 pub use outline::{Statements, statements, string_literals};
 pub use quoting::{quoted_name, quoted_text};
 pub use statements::parse;
+pub use types::BARE_DECIMAL;

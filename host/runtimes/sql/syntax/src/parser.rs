@@ -28,6 +28,8 @@ pub(crate) struct Parser {
     nesting: usize,
     /// How many parts of nested types were `NOT NULL` so far.
     pub required_parts: usize,
+    /// How many decimal types had no precision so far.
+    pub bare_decimals: usize,
     /// Whether the statement says `TEMPORARY`.
     pub is_temporary: bool,
 }
@@ -39,7 +41,7 @@ pub(crate) fn is_reserved(word: &str) -> bool {
 impl Parser {
     pub fn new(source: &str, tokens: Vec<Token>) -> Self {
         let source = source.to_owned();
-        Self { source, tokens, next: 0, nesting: 0, required_parts: 0, is_temporary: false }
+        Self { source, tokens, next: 0, nesting: 0, required_parts: 0, bare_decimals: 0, is_temporary: false }
     }
 
     /// Also returns the text that a rule has read, with the values of its variables. It has no comments, which may hold

@@ -40,7 +40,11 @@ fn substitute(token: &mut Token, variables: &[(String, String)]) {
 impl Parser {
     fn statement(&mut self) -> Result<Statement> {
         for word in ["UPDATE", "DELETE", "MERGE", "TRUNCATE"] {
-            self.refuse(word, "to replace rows, INSERT INTO a table that has a primary key")?;
+            self.refuse(
+                word,
+                "to replace rows, INSERT INTO a table that has a primary key; a stream also needs \
+                 'changelog-mode' = 'upsert'",
+            )?;
         }
         if self.eat("ALTER TABLE") {
             return self.alter_table();

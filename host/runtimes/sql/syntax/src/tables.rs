@@ -134,13 +134,15 @@ impl Parser {
             return self.expr().map(ColumnKind::Computed);
         }
         let required_parts = self.required_parts;
+        let bare_decimals = self.bare_decimals;
         let ty = self.data_type()?;
+        let has_bare_decimal = self.bare_decimals > bare_decimals;
         let has_required_parts = self.required_parts > required_parts;
         let is_required = self.eat_any(&["NOT NULL", "NULL"]) == Some("NOT NULL");
         let key = self.clause("METADATA", |parser| parser.clause("FROM", Self::string))?;
         let metadata = key.map(|key| key.unwrap_or_else(|| name.clone()).text);
         let is_virtual = metadata.is_some() && self.eat("VIRTUAL");
-        Ok(ColumnKind::Stored { ty, is_required, has_required_parts, metadata, is_virtual })
+        Ok(ColumnKind::Stored { ty, is_required, has_required_parts, has_bare_decimal, metadata, is_virtual })
     }
 
     pub fn primary_key(&mut self, table: &mut TableDefinition, column: Option<&Name>) -> Result<bool> {

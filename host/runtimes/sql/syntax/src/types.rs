@@ -12,6 +12,9 @@ use crate::parser::Parser;
 const NAMES: &str = "BOOLEAN TINYINT SMALLINT INT BIGINT FLOAT DOUBLE DECIMAL CHAR VARCHAR STRING BINARY VARBINARY BYTES DATE TIME \
     TIMESTAMP TIMESTAMP_LTZ ARRAY MULTISET MAP ROW";
 
+/// What `DECIMAL` means without a precision, as in Flink.
+pub const BARE_DECIMAL: Type = Type::Decimal(10, 0);
+
 impl Parser {
     pub fn data_type(&mut self) -> Result<Type> {
         self.nested(|parser| {
@@ -110,7 +113,8 @@ impl Parser {
 
     fn decimal(&mut self) -> Result<Type> {
         if !self.eat("(") {
-            return Ok(Type::Decimal(10, 0));
+            self.bare_decimals += 1;
+            return Ok(BARE_DECIMAL);
         }
         let precision = self.count_in(1..=38)?;
         let scale = if self.eat(",") { self.count_in(0..=precision)? } else { 0 };

@@ -24,7 +24,7 @@ pub use self::stored::STORED;
 use crate::notation;
 use crate::options::Options;
 use crate::payload::converts_via_text;
-use crate::table::{Remote, Sink, Source, Table, TableError};
+use crate::table::{ChangelogMode, Remote, Sink, Source, Table, TableError};
 
 type Open = fn(&Options<'_>, &Settings) -> Result<Access, TableError>;
 
@@ -74,6 +74,25 @@ fn open(table: &Table, settings: &Settings) -> Result<Access, TableError> {
     converts_via_text(&options)?;
     options.finish()?;
     Ok(access)
+}
+
+fn has_connector(table: &Table, names: &[&str]) -> bool {
+    table.option("connector").is_some_and(|connector| names.iter().any(|name| name.eq_ignore_ascii_case(connector)))
+}
+
+/// Returns whether a table has a primary key, although nothing keeps it from having several rows with one key.
+pub fn ignores_key(table: &Table) -> bool {
+    !table.primary_key.is_empty()
+        && has_connector(table, &["filesystem", "guest", "http-poll", "mqtt", "nats", "stream"])
+        && source(table, &Settings::default()).is_ok_and(|source| source.endpoint.mode == ChangelogMode::Append)
+}
+
+/// Returns whether a table's values may get their declared types before its decoder can count the rounded ones.
+pub fn has_typed_input(table: &Table) -> bool {
+    let is_text =
+        |format: &str| ["csv", "json", "json-confluent", "raw"].iter().any(|it| it.eq_ignore_ascii_case(format));
+    let mut formats = ["format", "key.format", "value.format"].into_iter().filter_map(|key| table.option(key));
+    has_connector(table, &["iceberg", "jdbc", "postgres-cdc"]) || !formats.all(is_text)
 }
 
 /// Checks what has to be right however the table is used.

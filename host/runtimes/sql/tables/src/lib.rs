@@ -40,7 +40,7 @@ mod text;
 mod times;
 mod units;
 
-pub use connectors::{STORED, check, lookup, sink, source};
+pub use connectors::{STORED, check, has_typed_input, ignores_key, lookup, sink, source};
 pub use functions::{check_function_type, function};
 pub use ownership::give_own_position;
 pub use results::results;

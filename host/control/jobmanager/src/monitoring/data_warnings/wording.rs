@@ -178,6 +178,13 @@ fn about_columns(counter: DataCounter, detail: &str, count: u64) -> Option<Wordi
             format!("{} rounded to fit the column `{detail}`", were(count, "value")),
             "Declare a type with enough decimal places, such as DECIMAL(38, 10). A bare DECIMAL has none",
         ),
+        DataCounter::BareDecimals => {
+            let subject = if detail.is_empty() { "A value".to_owned() } else { format!("The column `{detail}`") };
+            (
+                format!("{subject} is rounded to a whole number, because a bare DECIMAL or NUMERIC is DECIMAL(10, 0)"),
+                "Declare a type with decimal places, such as DECIMAL(38, 10), or DECIMAL(38, 0) for whole numbers",
+            )
+        }
         DataCounter::TextNumbers => (
             format!("The numeric column `{detail}` is inferred as STRING, so it is compared as text, where '9' > '10'"),
             "Declare it with a type such as DECIMAL(38, 10), or CAST it to that type",

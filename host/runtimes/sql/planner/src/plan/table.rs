@@ -11,6 +11,10 @@ use crate::error::position_of;
 const PATH_OPTIONS: [&str; 2] = ["path", "connector.path"];
 const ALIGNMENT_INTERVAL_MS_DEFAULT: u64 = 1_000;
 
+/// Ends the definition of a column of numbers for which inference has found no type but `STRING`. Being a comment, it is
+/// stored and copied with the column, and affects no uid.
+pub(crate) const TEXT_NUMBER_COMMENT: &str = " COMMENT 'numeric, read as text'";
+
 /// A table as one statement reads or writes it.
 #[derive(Clone)]
 pub(crate) struct ResolvedTable {
@@ -20,6 +24,10 @@ pub(crate) struct ResolvedTable {
     pub is_stored: bool,
     /// The options of the `OPTIONS` hint, which `table` already includes.
     pub hint: Vec<(String, String)>,
+    /// The columns whose type has a `DECIMAL` without a precision.
+    pub bare_decimals: Vec<usize>,
+    /// The columns that have the [`TEXT_NUMBER_COMMENT`].
+    pub text_numbers: Vec<usize>,
     pub idle_timeout_ms: Option<u64>,
     pub alignment: Option<WatermarkAlignment>,
     /// Where the table is declared. This also identifies it, since a name can be dropped and reused.
@@ -55,8 +63,12 @@ impl ResolvedTable {
         let mut columns = Vec::new();
         let mut required = Vec::new();
         let mut with_required_parts = Vec::new();
+        let mut bare_decimals = Vec::new();
+        let mut text_numbers = Vec::new();
         for (name, kind) in &definition.columns {
-            let ColumnKind::Stored { ty, is_required, has_required_parts, metadata, is_virtual } = kind else {
+            let ColumnKind::Stored { ty, is_required, has_required_parts, has_bare_decimal, metadata, is_virtual } =
+                kind
+            else {
                 continue;
             };
             if is_sink && *is_virtual {
@@ -70,6 +82,12 @@ impl ResolvedTable {
             }
             if *has_required_parts {
                 with_required_parts.push(columns.len());
+            }
+            if *has_bare_decimal {
+                bare_decimals.push(columns.len());
+            }
+            if definition.column_texts.get(&name.text).is_some_and(|text| text.ends_with(TEXT_NUMBER_COMMENT)) {
+                text_numbers.push(columns.len());
             }
             columns.push(Column { name: name.text.clone(), ty: ty.clone(), metadata: metadata.clone() });
         }
@@ -102,7 +120,17 @@ impl ResolvedTable {
             options: without_positions(&options),
         };
         let hint = without_positions(hint);
-        Ok(Self { table, is_stored, hint, idle_timeout_ms, alignment, at: definition.name.at, places })
+        Ok(Self {
+            table,
+            is_stored,
+            hint,
+            bare_decimals,
+            text_numbers,
+            idle_timeout_ms,
+            alignment,
+            at: definition.name.at,
+            places,
+        })
     }
 
     /// Gives a connector's error the position of the option or column that it is about.

@@ -46,6 +46,7 @@ impl Catalog {
                         ty: column.ty,
                         is_required: false,
                         has_required_parts: false,
+                        has_bare_decimal: false,
                         metadata: None,
                         is_virtual: false,
                     };

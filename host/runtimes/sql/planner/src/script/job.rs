@@ -9,7 +9,7 @@ use super::outcome::Outcome;
 use crate::bind::{Binder, unique};
 use crate::catalog::Catalog;
 use crate::lower::{Graph, Lowering, Target};
-use crate::plan::Rel;
+use crate::plan::{Pitfalls, Rel, insert_pitfalls, query_pitfalls};
 use crate::session::Session;
 
 /// A job under construction.
@@ -49,14 +49,17 @@ impl Job {
             );
         }
 
+        let mut pitfalls = Pitfalls::default();
         let mut lowering = Lowering::new(&mut self.graph, session, catalog);
         for insert in inserts {
             let (table, rel) = Binder::new(catalog).insert(insert)?;
             if table.is_stored {
                 self.stored.push(rel.clone());
             }
+            pitfalls.0.extend(insert_pitfalls(&rel, &table).0);
             lowering.insert(table, &rel, &mut self.targets)?;
         }
+        self.warn(pitfalls);
         self.outcome = Some(Outcome::Insert);
         Ok(())
     }
@@ -64,6 +67,7 @@ impl Job {
     fn add_query(&mut self, query: &Query, catalog: &Catalog, session: &Session) -> Result<()> {
         let bound = Binder::new(catalog).outermost_query(query)?;
         let selected_count = bound.names.len();
+        self.warn(query_pitfalls(&bound.rel, bound.order.iter().map(|key| key.column)));
 
         // Sort keys that are not selected follow as unnamed columns.
         let names = unique(bound.names).into_iter().chain(std::iter::repeat(String::new()));
@@ -80,6 +84,12 @@ impl Job {
             limit: if is_updating { None } else { query.limit },
         });
         Ok(())
+    }
+
+    fn warn(&mut self, pitfalls: Pitfalls) {
+        for (counter, name) in pitfalls.0 {
+            self.graph.warn(counter, &name);
+        }
     }
 
     /// Adds the sinks, which come last because several `INSERT`s may share one. The outcome is `None` for an empty job.

@@ -12,6 +12,7 @@ mod invalid_times;
 mod large;
 mod manual;
 mod open_windows;
+mod pitfalls;
 mod scripts;
 mod statements;
 mod table_plans;

@@ -6,7 +6,7 @@ use crate::metadata::{self, Direction};
 use crate::native::Native;
 use crate::options::Options;
 use crate::payload::{Codec, PLAIN_FORMATS, Payload};
-use crate::table::{Endpoint, Remote, Sink, Source, Table, TableError};
+use crate::table::{ChangelogMode, Endpoint, Remote, Sink, Source, Table, TableError};
 
 type Lookup = Box<dyn FnOnce(&Table, &[usize], &[usize]) -> Result<Remote, TableError>>;
 
@@ -34,6 +34,17 @@ impl Access {
 pub fn message_payload(options: &Options<'_>) -> Result<Payload, TableError> {
     let format = options.choice("format", &PLAIN_FORMATS)?.unwrap_or("json");
     Payload::without(options.table, Codec::from_options(options, "", format)?, &[])
+}
+
+/// Returns the changes that a source of this format gives. Plain records are inserts, unless an option makes them upserts.
+pub fn source_mode(options: &Options<'_>, codec: &Codec) -> Result<ChangelogMode, TableError> {
+    if codec.has_changes() || options.choice("changelog-mode", &["upsert"])?.is_none() {
+        return Ok(codec.source_mode());
+    }
+    if options.table.primary_key.is_empty() {
+        return Err(TableError::at("changelog-mode", "'changelog-mode' = 'upsert' needs PRIMARY KEY (…) NOT ENFORCED"));
+    }
+    Ok(ChangelogMode::Upsert)
 }
 
 /// Returns a sink without metadata. One subtask writes changes, so that readers get them in order.

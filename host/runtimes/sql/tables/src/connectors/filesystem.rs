@@ -5,7 +5,7 @@ use crate::schema::schema;
 use millrace::graph::Format;
 use sql_scalar::{Column, Field, Row, Settings, Type, Value};
 
-use super::access::Access;
+use super::access::{Access, source_mode};
 use super::lake;
 use crate::csv::{Csv, EXTRA_FIELDS, SHORT_ROWS};
 use crate::dialect::Dialect;
@@ -16,7 +16,7 @@ use crate::native::{FAIL_OR_SKIP, Kind, Mapping, Native};
 use crate::options::Options;
 use crate::payload::{Codec, Payload, fields_at, names_at};
 use crate::printer::Printer;
-use crate::table::{Endpoint, Sink, Source, Table, TableError};
+use crate::table::{ChangelogMode, Endpoint, Sink, Source, Table, TableError};
 use crate::{chunk_sink, chunks, decoder, encoder, text, units};
 
 const FORMATS: [&str; 6] = ["csv", "json", "debezium-json", "raw", "parquet", "avro"];
@@ -103,8 +103,9 @@ pub fn open(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     let Files { source, sink, reading, writing: (edge, layout) } = configure(options, format, source, sink)?;
 
     // Subtasks would share a file in pieces, and write a file each.
-    let is_single = layout.payload.codec.has_changes();
-    let endpoint = Endpoint { is_single, ..source.endpoint(reading.0, layout.payload.codec.source_mode(), &path) };
+    let mode = source_mode(options, &layout.payload.codec)?;
+    let is_single = mode != ChangelogMode::Append;
+    let endpoint = Endpoint { is_single, ..source.endpoint(reading.0, mode, &path) };
     let source = decoder::source(table, endpoint, is_bounded, reading.1).and_then(|opened| match is_typed {
         true => chunks::source(table, projected(table, opened, source, true)?, layout.payload.clone()),
         false => projected(table, opened, source, false),
@@ -212,7 +213,8 @@ fn typed_files(options: &Options<'_>, format: &str, mut source: Native, mut sink
     }
     lake::copy_compression(options, if format == "parquet" { "parquet.compression" } else { "avro.codec" }, &mut sink)?;
     let mut reading = (Format::Raw, Layout::plain(payload.clone()));
-    if payload.is_via_text {
+    // Upserts are decoded row by row.
+    if payload.is_via_text || source_mode(options, &payload.codec)? == ChangelogMode::Upsert {
         source.set("chunks", false);
         reading.0 = Format::Json;
     }

@@ -3,7 +3,7 @@
 use millrace::graph::Format;
 use sql_scalar::Settings;
 
-use super::access::{Access, message_payload, plain_sink};
+use super::access::{Access, message_payload, plain_sink, source_mode};
 use super::lookup::{Service, remote};
 use crate::decoder;
 use crate::layout::Layout;
@@ -42,8 +42,10 @@ pub fn poll(options: &Options<'_>, settings: &Settings) -> Result<Access, TableE
     native.copy_tls(options, "tls")?;
     options.choice("format", &["json", "raw"])?;
     let payload = message_payload(options)?;
-    let endpoint =
-        Endpoint { is_single: true, ..native.endpoint(Format::Raw, payload.codec.source_mode(), &table.name) };
+    let endpoint = Endpoint {
+        is_single: true,
+        ..native.endpoint(Format::Raw, source_mode(options, &payload.codec)?, &table.name)
+    };
     let metadata = metadata::resolve(table, &[("timestamp", INSTANT, Origin::Timestamp)], Direction::Read, settings)?;
     let source = decoder::source(table, endpoint, false, Layout { metadata, ..Layout::plain(payload) });
     Ok(Access { source, ..Access::none(options) })

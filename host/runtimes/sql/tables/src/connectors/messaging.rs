@@ -6,7 +6,7 @@ use millrace::graph::Format;
 use serde_json::Value as Json;
 use sql_scalar::{Settings, Type};
 
-use super::access::{Access, message_payload, plain_sink};
+use super::access::{Access, message_payload, plain_sink, source_mode};
 use crate::decoder;
 use crate::layout::{Envelope, Layout};
 use crate::metadata::{self, Direction, INSTANT, Offer, Origin};
@@ -37,8 +37,10 @@ impl Channel<'_> {
             layout.envelope = Envelope::Json("payload");
             edge = Format::Json;
         }
-        let endpoint =
-            Endpoint { is_single: true, ..self.source.endpoint(edge, payload.codec.source_mode(), self.data) };
+        let endpoint = Endpoint {
+            is_single: true,
+            ..self.source.endpoint(edge, source_mode(options, &payload.codec)?, self.data)
+        };
         let source = decoder::source(table, endpoint, self.is_bounded, layout);
         Ok(Access { source, sink: plain_sink(table, &self.sink, self.data, payload), lookup: None })
     }
@@ -147,7 +149,7 @@ pub fn guest(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> 
         &[("scan.bounded", "bounded", Kind::Flag), ("scan.discovery-interval", "discovery-interval", Kind::Duration)],
     )?;
     let payload = message_payload(options)?;
-    let endpoint = source.endpoint(payload.codec.edge_format(), payload.codec.source_mode(), &data);
+    let endpoint = source.endpoint(payload.codec.edge_format(), source_mode(options, &payload.codec)?, &data);
     let source = decoder::source(table, endpoint, options.is_on("scan.bounded")?, Layout::plain(payload.clone()));
     Ok(Access { source, sink: plain_sink(table, &sink, &data, payload), lookup: None })
 }

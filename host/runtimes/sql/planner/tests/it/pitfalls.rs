@@ -1,0 +1,67 @@
+//! Which statements get a warning about a key or a type, and that following its advice ends that warning.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use sql_planner::{File, Options, plan};
+use sql_scalar::Counter;
+
+const TABLES: &str = "
+    CREATE TABLE p (id INT PRIMARY KEY NOT ENFORCED, amount STRING COMMENT 'numeric, read as text', note STRING,
+        bare NUMERIC, whole DECIMAL(10, 0), price DOUBLE)
+    WITH ('connector' = 'postgres-cdc', 'hostname' = 'h', 'username' = 'u', 'database-name' = 'd', 'table-name' = 'p');
+    CREATE VIEW v AS SELECT id, COALESCE(amount, '0') AS a FROM p;
+    CREATE TABLE s (id INT, bare DECIMAL, ts TIMESTAMP(3), WATERMARK FOR ts AS ts) WITH ('connector' = 'stream', 'stream' = 's');
+    CREATE TABLE k (id INT PRIMARY KEY NOT ENFORCED, ts TIMESTAMP(3), WATERMARK FOR ts AS ts)
+    WITH ('connector' = 'stream', 'stream' = 'k');
+    CREATE TABLE u WITH ('changelog-mode' = 'upsert') LIKE k;";
+
+fn check(counter: Counter, cases: &[(&str, Option<&str>)]) {
+    for (statement, name) in cases {
+        let file = File { name: String::new(), text: format!("{TABLES}{statement}") };
+        let expected = Vec::from_iter(name.map(|name| counter.about(name)));
+        assert_eq!(plan(&[file], &Options::default()).unwrap().data_warnings, expected, "{statement}");
+    }
+}
+
+#[test]
+fn a_primary_key_that_replaces_no_rows_gives_a_warning() {
+    let cases = [
+        ("SELECT s.id FROM s JOIN k ON s.id = k.id", Some("k")),
+        ("INSERT INTO k (id) VALUES (1)", Some("k")),
+        ("SELECT s.id FROM s JOIN k FOR SYSTEM_TIME AS OF s.ts ON s.id = k.id", None),
+        ("SELECT id FROM u", None),
+        ("INSERT INTO u (id) VALUES (1)", None),
+    ];
+    check(Counter::UnenforcedKeys, &cases);
+}
+
+#[test]
+fn a_number_that_is_compared_as_text_gives_a_warning() {
+    let amount = Some("amount");
+    let cases = [
+        ("SELECT MAX(a) FROM v", amount),
+        ("SELECT id FROM p WHERE amount > 10", amount),
+        ("SELECT id FROM p WHERE amount BETWEEN 0.5 AND 1.5", amount),
+        ("SELECT id FROM p WHERE amount = '10.5'", amount),
+        ("SELECT id FROM p ORDER BY amount", amount),
+        ("SELECT s.id FROM s JOIN v ON s.id = v.id ORDER BY a LIMIT 3", amount),
+        ("SELECT COUNT(DISTINCT note) FROM (SELECT note FROM p UNION ALL SELECT a FROM v)", amount),
+        ("CREATE TABLE o WITH ('connector' = 'table') AS SELECT amount FROM p", amount),
+        ("SELECT amount FROM p WHERE amount IS NOT NULL ORDER BY note", None),
+        ("SELECT COUNT(amount) FROM p HAVING COUNT(amount) > 1", None),
+        ("SELECT MAX(CAST(amount AS DECIMAL(38, 2))) FROM p WHERE CAST(amount AS DECIMAL(38, 10)) > 10.5", None),
+    ];
+    check(Counter::TextNumbers, &cases);
+}
+
+#[test]
+fn a_bare_decimal_gives_a_warning_where_no_decoder_counts_its_rounded_values() {
+    let cases = [
+        ("SELECT SUM(bare * 2) FROM p", Some("bare")),
+        ("SELECT id FROM p WHERE bare > 1", Some("bare")),
+        ("SELECT CAST(price AS NUMERIC) FROM p", Some("price")),
+        ("INSERT INTO s (bare) VALUES (10.50)", Some("bare")),
+        ("SELECT whole, CAST(id AS DECIMAL), CAST(ROUND(price) AS DECIMAL) FROM p", None),
+        ("SELECT bare FROM s", None),
+    ];
+    check(Counter::BareDecimals, &cases);
+}
