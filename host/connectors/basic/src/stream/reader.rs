@@ -32,6 +32,9 @@ const LOGGED_MAX: u64 = 100;
 /// How often a reader that is behind asks for the end of the stream.
 const END_INTERVAL: Duration = Duration::from_millis(250);
 
+pub const HOW_TO_SKIP_EXPIRED: &str = "records have expired; to continue without them, set \"lost-messages\" to \
+                                       \"skip\" (SQL: 'scan.lost-messages' = 'skip')";
+
 /// A call that waits for records. Dropping this ends it.
 struct Fetch {
     from: u64,
@@ -130,14 +133,17 @@ impl StreamReader {
         position: u64,
         error: ConnectorError,
     ) -> Result<u64, ConnectorError> {
-        if !self.skips_expired {
+        if !matches!(error, ConnectorError::Refused(_)) {
             return Err(error);
         }
 
-        let bounds = self.context.policy.leader.call(LeaderCall::Bounds { stream: split.stream.clone() }).await?;
-        let LeaderAnswer::Stream { first, .. } = bounds else { return Err(unexpected_answer()) };
-        if first <= position {
-            return Err(error);
+        let bounds = self.context.policy.leader.call(LeaderCall::Bounds { stream: split.stream.clone() }).await;
+        let first = match bounds {
+            Ok(LeaderAnswer::Stream { first, .. }) if first > position => first,
+            _ => return Err(error),
+        };
+        if !self.skips_expired {
+            return Err(ConnectorError::Service { message: error.to_string(), remedy: HOW_TO_SKIP_EXPIRED });
         }
 
         let input = format!("the stream \"{}\"", self.name);

@@ -13,7 +13,7 @@ use serde::de::Error as _;
 use serde_json::Value;
 
 use super::open::{Opened, open, parse_name};
-use super::reader::StreamReader;
+use super::reader::{HOW_TO_SKIP_EXPIRED, StreamReader};
 use super::split::Split;
 
 /// Reads a [stream](streams.md) stored in the cluster, as text or JSON. A record's timestamp is the time at which it
@@ -160,12 +160,7 @@ impl SourceConnector for StreamSource {
                 Start::Earliest | Start::Latest => position,
                 Start::At(stated) => stated,
             };
-            self.check_position(
-                &opened,
-                stated,
-                "records have expired; to continue without them, set \"lost-messages\" to \"skip\" (SQL: \
-                 'scan.lost-messages' = 'skip')",
-            )?;
+            self.check_position(&opened, stated, HOW_TO_SKIP_EXPIRED)?;
             notes.push(format!("records {position} to {} of the stream \"{}\" are skipped", stated - 1, self.name));
             Some(stated)
         } else {
