@@ -28,6 +28,7 @@ pub mod numbers;
 mod oracle_tests;
 #[cfg(feature = "registry")]
 mod protobuf;
+pub mod sample;
 #[cfg(feature = "registry")]
 pub mod schema;
 pub mod stable_text;

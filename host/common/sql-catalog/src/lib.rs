@@ -42,6 +42,18 @@ pub struct StoredColumns {
     pub key: Vec<String>,
 }
 
+/// What is known about the input of a table that is declared without columns. It is stored in the arguments of jobs.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct InputColumns {
+    /// The row type.
+    pub schema: String,
+    /// The columns of the primary key.
+    pub key: Vec<String>,
+    /// The table options that were inferred from a sample.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub options: Vec<(String, String)>,
+}
+
 /// What one statement does to the catalog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

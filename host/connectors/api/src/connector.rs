@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use millrace_formats::sample::SampledFile;
 use millrace_formats::typed::RowType;
 use millrace_graph::Format;
 
@@ -143,6 +144,14 @@ pub trait SourceConnector: Send + Sync {
     /// If it has no schema, or cannot be read.
     async fn schema(&self, _policy: &AccessPolicy) -> Result<InputSchema, ConnectorError> {
         Err(ConnectorError::no_schema("this connector cannot infer them from its input"))
+    }
+
+    /// Returns a limited part of an input that has no schema, if SQL can infer its columns from that.
+    ///
+    /// # Errors
+    /// If the input is empty, or cannot be read.
+    async fn sample(&self, _policy: &AccessPolicy) -> Result<Option<Vec<SampledFile>>, ConnectorError> {
+        Ok(None)
     }
 
     /// Returns how often to look for new splits while the job runs, or `None` if splits are listed only once.

@@ -9,6 +9,7 @@ mod reader;
 mod reader_tests;
 pub mod reading;
 mod replay;
+mod sample;
 pub mod split;
 mod typed;
 mod unread;
@@ -22,6 +23,7 @@ use millrace_connector_api::{
     AccessPolicy, ConnectorError, InputSchema, Listing, Replay, Revision, Saved, SourceConnector, SourceContext,
     SourceReader, SplitOrder, blocking, now_ms,
 };
+use millrace_formats::sample::SampledFile;
 use millrace_graph::Format;
 
 use crate::file_system::FileSystems;
@@ -32,7 +34,7 @@ use crate::format::Wanted;
 use crate::stored;
 use crate::text::content::CHUNK_BYTES;
 use once::Lister;
-use options::FileSourceOptions;
+use options::{FileFormat, FileSourceOptions};
 use reader::{FileReader, wanted};
 use reading::Reading;
 use typed::TypedReader;
@@ -106,7 +108,7 @@ impl SourceConnector for FileSource {
     /// Asks the last file. Names often sort by time, and later files have more columns.
     async fn schema(&self, policy: &AccessPolicy) -> Result<InputSchema, ConnectorError> {
         if self.options.format.is_text() {
-            return Err(ConnectorError::no_schema("they can be inferred only from Parquet and Avro files"));
+            return Err(ConnectorError::no_schema("they can be inferred only from CSV, JSON, Parquet and Avro files"));
         }
         let lister = self.lister(policy);
         let reading = self.reading(policy);
@@ -124,6 +126,15 @@ impl SourceConnector for FileSource {
             Ok(InputSchema { row_type: row_type.map_err(unusable)?, key: Vec::new() })
         })
         .await
+    }
+
+    async fn sample(&self, policy: &AccessPolicy) -> Result<Option<Vec<SampledFile>>, ConnectorError> {
+        if !matches!(self.options.format, FileFormat::Csv | FileFormat::Json) || self.options.change_events {
+            return Ok(None);
+        }
+        let lister = self.lister(policy);
+        let reading = self.reading(policy);
+        blocking(move || sample::read(&reading, lister.find(Need::Paths)?).map(Some)).await
     }
 
     fn discovery_interval(&self) -> Option<Duration> {

@@ -58,6 +58,7 @@ mod drained;
 mod garbage;
 mod id_block;
 mod ids;
+mod inferred_columns;
 mod invariants;
 mod options;
 mod orphans;

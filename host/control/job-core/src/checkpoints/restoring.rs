@@ -23,6 +23,7 @@ use millrace_types::{ExecutionState, Failure, FailureDetail, FailureKind, KeyGro
 use super::completed::{CompletedCheckpoint, OperatorState, StoredCheckpoint};
 use super::coordinator::Coordinator;
 use super::default_uids::{self, has_new_uid};
+use super::inferred_columns;
 use super::view::RestoredView;
 use crate::counted::counted;
 use crate::job::Job;
@@ -138,6 +139,7 @@ fn operator_restore(state: &OperatorState, subtask: u32, parallelism: u32, range
 /// # Errors
 /// - The checkpoint has state of operators that are not in the graph, and non-restored state is not allowed.
 /// - A new operator would begin in the middle of the changes that it needs whole, and that is not allowed either.
+/// - The inferred columns of a SQL table have changed, and that is not allowed either.
 /// - An operator without a uid might get another one's state.
 /// - The graph cannot use the max parallelism of the keyed state.
 pub fn fit_graph(
@@ -149,6 +151,9 @@ pub fn fit_graph(
         Err(Failure::new(FailureKind::InvalidApplication, message).with_remedy(remedy.to_owned()))
     };
     default_uids::check(graph, checkpoint)?;
+    if !allow_non_restored_state {
+        inferred_columns::check(graph, checkpoint)?;
+    }
     let mut graph = graph.clone();
     for vertex in &mut graph.vertices {
         for (_, node) in &vertex.nodes {

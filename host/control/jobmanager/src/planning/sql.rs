@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use millrace_rest_api::{SqlDescription, SqlError, SqlOutcome, SqlRequest};
 use millrace_sandbox::{CompiledComponent, Sandbox};
-use millrace_sql_catalog::{CatalogUse, Entry, StoredColumns, TablePlan};
+use millrace_sql_catalog::{CatalogUse, Entry, InputColumns, TablePlan};
 use millrace_types::Failure;
 use serde::Deserialize;
 
@@ -53,6 +53,8 @@ pub(crate) struct PlannedScript {
 pub(crate) struct HostWork {
     /// The connector and the options of an input whose schema the planner lacks.
     pub unknown_schema: Option<(String, String)>,
+    /// What the planner has inferred from a sample, and the key under which it expects that among the schemas.
+    pub inferred_schema: Option<(String, InputColumns)>,
     /// Set if the script says `USE CATALOG millrace`.
     pub catalog: Option<CatalogUse>,
     /// Whether it is a query on stored tables.
@@ -73,8 +75,8 @@ pub(crate) fn catalog_argument(entries: &[Entry]) -> Result<String, DispatcherEr
     Ok(format!("{CATALOG_ARGUMENT}{json}"))
 }
 
-/// Returns the argument that gives the runtime the schemas of inputs, by the options of their connectors.
-pub(crate) fn schemas_argument(schemas: &BTreeMap<String, StoredColumns>) -> Option<String> {
+/// Returns the argument that gives the runtime the schemas of inputs.
+pub(crate) fn schemas_argument(schemas: &BTreeMap<String, InputColumns>) -> Option<String> {
     (!schemas.is_empty()).then(|| format!("--sql.schemas={}", serde_json::json!(schemas)))
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use millrace_connector_api::{ConnectorError, InputSchema};
 use millrace_graph::NativeConnector;
 use millrace_rest_api::{SqlDescription, SqlRequest};
-use millrace_sql_catalog::StoredColumns;
+use millrace_sql_catalog::InputColumns;
 use millrace_table_core::Listing;
 use millrace_types::{Failure, Role};
 
@@ -17,7 +17,7 @@ use crate::planning::headers::visible_entries;
 use crate::planning::sql::{HostWork, PlannedScript, arguments, catalog_argument, plan_script, schemas_argument};
 use crate::tables::entries::entries_of;
 
-/// Maximum number of a script's tables without columns. It is planned once more for each.
+/// Maximum number of a script's tables without columns. It is planned up to twice more for each.
 const SCHEMAS_MAX: usize = 64;
 const SCHEMA_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -26,7 +26,14 @@ pub(super) struct Script {
     pub description: SqlDescription,
     pub work: HostWork,
     pub listing: Listing,
-    pub schemas: BTreeMap<String, StoredColumns>,
+    pub schemas: BTreeMap<String, InputColumns>,
+}
+
+/// What an input tells about its columns.
+enum Answer {
+    Schema(InputSchema),
+    /// The JSON of sampled files. Only the planner's next run gets it, so it is never stored.
+    Sample(String),
 }
 
 impl TenantStatements {
@@ -49,19 +56,31 @@ impl TenantStatements {
         let (_, runtime) = self.compiled_sql().await?;
         let listing = self.tables().catalog().listing()?;
         let mut schemas = BTreeMap::new();
+        let mut sample: Option<String> = None;
         loop {
             let mut args = run.args.clone();
             args.push(catalog_argument(&visible_entries(entries_of(&listing), role))?);
             args.extend(schemas_argument(&schemas));
+            args.extend(sample.take().map(|json| format!("--sql.sample={json}")));
             let PlannedScript { mut description, mut work } =
                 plan_script(&self.service.sandbox, &runtime, &args).await?;
+            if let Some((key, columns)) = work.inferred_schema.take() {
+                schemas.insert(key, columns);
+                continue;
+            }
+
             // Asking an input sends it the tenant's secrets, which only those may do who can run a job.
             let unknown = work.unknown_schema.take().filter(|_| role >= Role::Developer);
             if let Some(((connector, options), error)) = unknown.zip(description.error.as_mut()) {
                 let source = NativeConnector { connector, options };
                 match Box::pin(self.schema_of(&source, schemas.len())).await {
-                    Ok(InputSchema { row_type, key }) => {
-                        schemas.insert(source.options, StoredColumns { schema: row_type.text().to_owned(), key });
+                    Ok(Answer::Schema(InputSchema { row_type, key })) => {
+                        let schema = row_type.text().to_owned();
+                        schemas.insert(source.options, InputColumns { schema, key, options: Vec::new() });
+                        continue;
+                    }
+                    Ok(Answer::Sample(json)) => {
+                        sample = Some(json);
                         continue;
                     }
                     Err(failure) => error.message = failure.message,
@@ -74,7 +93,7 @@ impl TenantStatements {
         }
     }
 
-    async fn schema_of(&self, connector: &NativeConnector, known: usize) -> Result<InputSchema, Failure> {
+    async fn schema_of(&self, connector: &NativeConnector, known: usize) -> Result<Answer, Failure> {
         if known == SCHEMAS_MAX {
             return Err(ConnectorError::no_schema(format!(
                 "a script can infer the schemas of at most {SCHEMAS_MAX} inputs"
@@ -85,7 +104,10 @@ impl TenantStatements {
         let ask = async {
             let source = millrace_connector_registry::source(connector)?;
             source.check(&policy).await?;
-            source.schema(&policy).await
+            match source.sample(&policy).await? {
+                Some(files) => Ok(Answer::Sample(serde_json::json!(files).to_string())),
+                None => source.schema(&policy).await.map(Answer::Schema),
+            }
         };
         let answer = tokio::time::timeout(SCHEMA_TIMEOUT, ask).await;
         let answer =

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use millrace::graph::NativeConnector;
+use millrace_sql_catalog::InputColumns;
 use sql_scalar::suggestion;
 use sql_syntax::ast::Name;
 use sql_syntax::{Error, Position};
@@ -33,6 +34,8 @@ pub struct SqlError {
     pub excerpt: String,
     /// Set if planning needs this source's schema. The caller can fetch it, add it to `Options::schemas`, and retry.
     pub unknown_schema: Option<Box<NativeConnector>>,
+    /// Set if a schema was inferred from `Options::sample`. The caller adds it to `Options::schemas`, and retries.
+    pub inferred_schema: Option<Box<(String, InputColumns)>>,
 }
 
 impl SqlError {
@@ -60,6 +63,7 @@ impl SqlError {
             message: error.message,
             excerpt: format!("{line}\n{}^", " ".repeat(caret_column)),
             unknown_schema: None,
+            inferred_schema: None,
         }
     }
 }

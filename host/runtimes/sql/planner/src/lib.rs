@@ -19,6 +19,8 @@ mod script;
 mod session;
 
 pub use error::{File, SqlError};
-pub use script::{CatalogChange, CatalogUse, Entry, Options, Outcome, Script, StoredColumns, TablePlan, plan};
+pub use script::{
+    CatalogChange, CatalogUse, Entry, InputColumns, Options, Outcome, Script, StoredColumns, TablePlan, plan,
+};
 pub use sql_syntax::ast::ObjectKind;
 pub use sql_syntax::{Statements, statements, string_literals};

@@ -20,7 +20,8 @@ mod shadowing;
 use std::collections::BTreeMap;
 
 use millrace::Environment;
-pub use millrace_sql_catalog::{CatalogChange, CatalogUse, Entry, StoredColumns, TablePlan};
+use millrace_formats::sample::SampledFile;
+pub use millrace_sql_catalog::{CatalogChange, CatalogUse, Entry, InputColumns, StoredColumns, TablePlan};
 use sql_syntax::ast::{Insert, Located, ObjectKind, Statement};
 use sql_syntax::{Position, Result, parse};
 
@@ -52,7 +53,9 @@ pub struct Options {
     /// The version of a materialized table whose sources get their own positions.
     pub input_owner: Option<String>,
     /// The schemas that [errors](SqlError::unknown_schema) have asked for, by the options of their connectors.
-    pub schemas: BTreeMap<String, StoredColumns>,
+    pub schemas: BTreeMap<String, InputColumns>,
+    /// A sample of the first input whose schema is missing, if that input has only text.
+    pub sample: Option<Vec<SampledFile>>,
 }
 
 /// A planned script.
@@ -98,7 +101,8 @@ pub fn plan(files: &[File], options: &Options) -> std::result::Result<Script, Sq
     let mut planner = ScriptPlanner::new(files, options);
     if let Err(error) = planner.plan_files(files) {
         let unknown_schema = planner.inference.unknown.map(Box::new);
-        return Err(SqlError { unknown_schema, ..SqlError::new(&planner.persistent.files, error) });
+        let inferred_schema = planner.inference.inferred.map(Box::new);
+        return Err(SqlError { unknown_schema, inferred_schema, ..SqlError::new(&planner.persistent.files, error) });
     }
     Ok(planner.finish())
 }
@@ -124,7 +128,12 @@ impl<'a> ScriptPlanner<'a> {
             catalog: Catalog { folder: options.folder.clone(), ..Catalog::default() },
             persistent: Persistent::new(files, options.catalog.as_deref()),
             session: Session::default(),
-            inference: Inference { schemas: &options.schemas, unknown: None },
+            inference: Inference {
+                schemas: &options.schemas,
+                sample: options.sample.as_deref(),
+                unknown: None,
+                inferred: None,
+            },
             job: Job::default(),
             answer: None,
             lists_materialized: false,

@@ -23,9 +23,11 @@ pub(crate) fn json(input: &Input, planned: Result<Script, SqlError>) -> String {
     let mut lists_materialized = false;
     let mut data_warnings = Vec::new();
     let mut unknown_schema = Value::Null;
+    let mut inferred_schema = Value::Null;
     match planned {
         Err(error) => {
             description["error"] = of_error(&error);
+            inferred_schema = json!(error.inferred_schema);
             unknown_schema = json!(error.unknown_schema.map(|source| [source.connector, source.options]));
         }
         Ok(script) => {
@@ -56,6 +58,7 @@ pub(crate) fn json(input: &Input, planned: Result<Script, SqlError>) -> String {
         "unknown_schema": unknown_schema,
     });
     work["data_warnings"] = json!(data_warnings);
+    work["inferred_schema"] = inferred_schema;
     work["table_plan"] = table_plan;
     format!(r#"{{"description":{description},"places":{places},"work":{work}}}"#)
 }

@@ -46,6 +46,9 @@ impl Input {
         if let Some(json) = own("sql.schemas")? {
             options.schemas = serde_json::from_str(&json).map_err(|_| Error::msg("--sql.schemas cannot be read"))?;
         }
+        if let Some(json) = own("sql.sample")? {
+            options.sample = serde_json::from_str(&json).map_err(|_| Error::msg("--sql.sample cannot be read"))?;
+        }
         own("sql.idle-timeout-ms")?;
         if is_given("sql.statement") {
             // A shell passes all its variables with each statement.

@@ -12,6 +12,7 @@ mod fast_decoder;
 mod fields;
 mod filter;
 mod functions;
+mod inference;
 mod json;
 mod kafka_record;
 mod layout;
@@ -42,6 +43,7 @@ mod units;
 
 pub use connectors::{STORED, check, has_typed_input, ignores_key, lookup, sink, source};
 pub use functions::{check_function_type, function};
+pub use inference::{Inferred, infer, is_inference_mark, sampling_table};
 pub use ownership::give_own_position;
 pub use results::results;
 pub use row_options::RowOptions;

@@ -131,7 +131,12 @@ impl Lowering<'_> {
         let projection = projection.map(|narrow| (source, narrow));
         let code = Code::Decode { decoder, needed, uses: Vec::new(), projection, upsert_key };
         let title = format!("Decode {}", table.name);
-        let node = self.graph.add(&title, identity, &title, own_kind(), code, is_single);
+        let (label, content) = match inferred_columns(table) {
+            // The JobMaster knows this label, and refuses to resume if the digest after it has changed.
+            Some(columns) => (format!("inferred columns {}", table.name), columns),
+            None => (title.clone(), identity),
+        };
+        let node = self.graph.add(&label, content, &title, own_kind(), code, is_single);
 
         if let Some(sharing) = sharing {
             self.graph.slot_readers.push(SlotReader { sharing, connector: endpoint.connector, source, decoder: node });
@@ -187,6 +192,15 @@ impl Lowering<'_> {
         decoder.may_idle = idle_timeout_ms.is_some();
         decoder.is_watching = is_watching && idle_timeout_ms.is_none();
     }
+}
+
+/// If a table's columns were inferred from a sample, returns a digest of their types and date formats. These can change
+/// although the script does not.
+fn inferred_columns(table: &sql_tables::Table) -> Option<Digest> {
+    let mark = table.options.iter().position(|(key, _)| sql_tables::is_inference_mark(key))?;
+    let types: BTreeSet<_> = table.columns.iter().map(|column| (&column.name, column.ty.to_string())).collect();
+    let formats: BTreeSet<_> = table.options[mark..].iter().filter(|(key, _)| key.ends_with(".date-format")).collect();
+    Some(digest(&(&table.name, types, formats)))
 }
 
 /// Returns what becomes of a row whose event time fails. That time is computed before the old rows are completed.

@@ -36,7 +36,10 @@ pub(super) fn check(at: Position, statement: &str) -> Result<()> {
         let is_option = before_equals.is_some_and(|text| text.trim_end().ends_with('\''));
 
         let lower = key.to_ascii_lowercase();
-        let is_secret = SECRET_WORDS.iter().any(|word| lower.contains(word))
+        // In the format options of a column, such a word belongs to the column's name.
+        let is_about_column = ["csv.fields.", "json.fields."].iter().any(|part| lower.contains(part));
+        let is_secret = !is_about_column
+            && SECRET_WORDS.iter().any(|word| lower.contains(word))
             && !HARMLESS_ENDINGS.iter().any(|ending| lower.ends_with(ending));
         if is_option && (has_password(value) || (is_secret && !value.contains(REFERENCE))) {
             return at.fail(format!(

@@ -1,0 +1,110 @@
+//! Finds the delimiter, quote and escape characters of CSV files, by parsing their first lines with each candidate.
+
+use std::collections::BTreeMap;
+
+use millrace_formats::csv::Fed;
+use millrace_formats::line::{Line, LineEnd};
+
+use super::draft::Draft;
+use super::spelling::Class;
+use crate::csv::Csv;
+use crate::options::Options;
+use crate::table::TableError;
+
+/// As written in options. Of two that fit equally well, the first one wins.
+const DELIMITERS: [&str; 4] = [",", ";", "\\t", "|"];
+
+/// How many records decide the delimiter and the header.
+pub const TOP_RECORDS_MAX: usize = 200;
+
+pub type Record = Vec<String>;
+
+/// Splits a file into records with trimmed fields. A malformed record is `None`.
+pub fn records<'a>(draft: &'a Draft, text: &'a str) -> Result<impl Iterator<Item = Option<Record>>, TableError> {
+    let mut parser = Csv::from_options(&Options::new(&draft.table), &draft.prefix)?.parser();
+    parser.skips_spaces = draft.flag("trim-spaces")? == Some(true);
+    let skip_prefix = draft.get("skip-prefix");
+
+    let lines = text.split('\n').skip(draft.line_count("skip-lines")?);
+    Ok(lines.filter_map(move |line| {
+        let is_skipped = skip_prefix.is_some_and(|prefix| line.starts_with(prefix));
+        if is_skipped && !parser.is_open() {
+            return None;
+        }
+
+        let content = line.trim_end_matches('\r').as_bytes();
+        match parser.feed(Line { content, position: 0, end: LineEnd::Newline }) {
+            Ok(Fed::Record(record)) if !record.is_blank() => {
+                let field = |at| String::from_utf8_lossy(record.field(at).trim_ascii()).into_owned();
+                Some(Some((0..record.len()).map(field).collect::<Record>()))
+            }
+            Ok(_) => None,
+            Err(_) => {
+                parser.reset();
+                Some(None)
+            }
+        }
+    }))
+}
+
+/// Returns the most common number of fields, and how many records have it.
+pub fn usual_width(records: &[Record]) -> (usize, usize) {
+    let mut counts: BTreeMap<usize, usize> = BTreeMap::new();
+    for record in records {
+        *counts.entry(record.len()).or_default() += 1;
+    }
+    counts.into_iter().max_by_key(|(_, count)| *count).unwrap_or_default()
+}
+
+/// How well a delimiter splits a file. Earlier fields matter more.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Fit {
+    regular_records: usize,
+    /// Tells `1,5;2,5` from three fields.
+    typed_percent: usize,
+    width: usize,
+}
+
+/// Returns `None` if most records are not split at all.
+fn fit(draft: &Draft, text: &str) -> Result<Option<Fit>, TableError> {
+    let top: Vec<Record> = records(draft, text)?.take(TOP_RECORDS_MAX).flatten().collect();
+    let (width, regular_records) = usual_width(&top);
+    if width < 2 {
+        return Ok(None);
+    }
+
+    let fields = top.iter().flatten();
+    let typed = fields.clone().filter(|field| Class::of(field).is_typed()).count();
+    Ok(Some(Fit { regular_records, typed_percent: 100 * typed / fields.count(), width }))
+}
+
+/// Adds the options for whatever differs from RFC 4180.
+pub fn detect(draft: &mut Draft, text: &str) -> Result<(), TableError> {
+    let mut best = (None, DELIMITERS[0]);
+    for delimiter in DELIMITERS {
+        let own = fit(&draft.with("field-delimiter", delimiter), text)?;
+        if own > best.0 {
+            best = (own, delimiter);
+        }
+    }
+    draft.set("field-delimiter", best.1);
+
+    let is_well_formed = |trial: &Draft| records(trial, text).map(|mut all| all.all(|record| record.is_some()));
+    if text.contains("\\\"") && !is_well_formed(draft)? && is_well_formed(&draft.with("escape-character", "\\"))? {
+        draft.set("escape-character", "\\");
+    }
+
+    if !text.contains('"') && has_single_quotes(draft, text)? && is_well_formed(&draft.with("quote-character", "'"))? {
+        draft.set("quote-character", "'");
+    }
+    Ok(())
+}
+
+/// Returns whether most records have a field in single quotes.
+fn has_single_quotes(draft: &Draft, text: &str) -> Result<bool, TableError> {
+    let top: Vec<Record> = records(draft, text)?.take(TOP_RECORDS_MAX).flatten().collect();
+    let is_quoted = |record: &&Record| {
+        record.iter().any(|field| field.starts_with('\'')) && record.iter().any(|field| field.ends_with('\''))
+    };
+    Ok(2 * top.iter().filter(is_quoted).count() > top.len())
+}

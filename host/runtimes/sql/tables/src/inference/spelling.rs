@@ -1,0 +1,80 @@
+//! Says what a text looks like, without regard to any option.
+
+/// What common programs and data sets write for a missing value.
+pub const NULL_MARKS: [&str; 10] = ["NA", "N/A", "n/a", "#N/A", "NULL", "null", "None", "\\N", "?", "-"];
+
+/// A rough class of values. It is enough to tell a header from the rows below it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Class {
+    Missing,
+    Boolean,
+    Number,
+    Time,
+    Text,
+}
+
+impl Class {
+    pub const TYPED: [Self; 3] = [Self::Boolean, Self::Number, Self::Time];
+
+    pub fn of(text: &str) -> Self {
+        let text = text.trim_ascii();
+        if text.is_empty() || NULL_MARKS.contains(&text) {
+            Self::Missing
+        } else if is_boolean(text) {
+            Self::Boolean
+        } else if text.parse::<f64>().is_ok() || has_only_digits_and(text.trim_start_matches('-'), ".,") {
+            Self::Number
+        } else if begins_with_digit(text) && text.contains(['-', '/', ':']) && has_only_digits_and(text, "-/:.+ TZAPM")
+        {
+            Self::Time
+        } else {
+            Self::Text
+        }
+    }
+
+    pub fn is_typed(self) -> bool {
+        Self::TYPED.contains(&self)
+    }
+}
+
+fn begins_with_digit(text: &str) -> bool {
+    text.starts_with(|first: char| first.is_ascii_digit())
+}
+
+fn has_only_digits_and(text: &str, others: &str) -> bool {
+    text.bytes().any(|byte| byte.is_ascii_digit())
+        && text.chars().all(|sign| sign.is_ascii_digit() || others.contains(sign))
+}
+
+pub fn is_boolean(text: &str) -> bool {
+    ["true", "false", "yes", "no"].iter().any(|word| word.eq_ignore_ascii_case(text))
+}
+
+/// Recognises postal codes, telephone numbers and the like, which would lose their first character as numbers.
+pub fn is_code(text: &str) -> bool {
+    text.strip_prefix('0').is_some_and(begins_with_digit)
+        || text.strip_prefix('+').is_some_and(|rest| has_only_digits_and(rest, ""))
+}
+
+/// Returns whether a number has a fraction after this separator that cannot be a group of thousands.
+pub fn proves_decimal_separator(text: &str, separator: char) -> bool {
+    let Some((whole, fraction)) = text.trim_start_matches('-').split_once(separator) else { return false };
+    let may_be_group = fraction.len() == 3 && whole.len() <= 3 && whole != "0";
+    !may_be_group && has_only_digits_and(whole, ".,") && has_only_digits_and(fraction, "")
+}
+
+/// If a text begins with a date whose spelling does not show the order of its parts, returns the possible patterns.
+pub fn date_patterns(text: &str) -> Option<Vec<String>> {
+    let date = text.split([' ', 'T', ',']).next()?;
+    let sign = date.chars().find(|sign| "/-.".contains(*sign)).filter(|_| has_only_digits_and(date, "/-."))?;
+    let lengths: Vec<usize> = date.split(sign).map(str::len).collect();
+
+    let patterns: &[&str] = match lengths[..] {
+        [1 | 2, 1 | 2, 4] => &["d/M/yyyy", "M/d/yyyy"],
+        [2, 2, 2] => &["d/M/yy", "M/d/yy", "yy/MM/dd"],
+        // With points, this is more likely a version number.
+        [1 | 2, 1 | 2, 2] if sign != '.' => &["d/M/yy", "M/d/yy"],
+        _ => return None,
+    };
+    Some(patterns.iter().map(|pattern| pattern.replace('/', &sign.to_string())).collect())
+}
