@@ -144,7 +144,7 @@ pub struct FileSourceOptions {
     time_format: Option<String>,
     /// CSV with `schema`: the formats of whole timestamps.
     timestamp_format: Option<String>,
-    /// CSV with `schema`: the zone of a `TIMESTAMP_LTZ` value that has none: `UTC`, or an offset such as `+01:00`.
+    /// CSV with `schema`: the zone of a `TIMESTAMP_LTZ` value that has none, such as `UTC` or `Europe/Berlin`.
     time_zone: Option<String>,
     /// CSV with `schema`: `.` or `,`.
     decimal_separator: Option<String>,
