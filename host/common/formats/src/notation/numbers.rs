@@ -16,6 +16,7 @@ pub struct NumberNotation {
     /// Texts that may stand before or after a number, the longest first.
     units: Vec<String>,
     units_scope: Scope,
+    decimal_scope: Scope,
     /// Whether a separator is set, which can change the meaning of a standard spelling.
     pub is_custom: bool,
 }
@@ -45,7 +46,14 @@ impl NumberNotation {
 
         let mut units: Vec<String> = given.list(UNITS).into_iter().map(to_ascii_forms).collect();
         units.sort_by_key(|unit| std::cmp::Reverse(unit.len()));
-        Ok(Self { decimal, thousands, units, units_scope: given.scope(UNITS), is_custom })
+        Ok(Self {
+            decimal,
+            thousands,
+            units,
+            units_scope: given.scope(UNITS),
+            decimal_scope: given.scope(DECIMAL),
+            is_custom,
+        })
     }
 
     /// Returns the number with only a sign, digits, a point and an exponent. The caller's parser checks the rest.
@@ -102,11 +110,12 @@ impl NumberNotation {
 
         // Other columns may need the separators that the table already has.
         let scope = if self.is_custom { Scope::Column } else { Scope::Table };
-        let thousands_point = format!("if the point separates thousands, set {}", names.setting(scope, THOUSANDS, "."));
+        let thousands_point =
+            |scope| format!("if the point separates thousands, set {}", names.setting(scope, THOUSANDS, "."));
         if is_number(self) {
             let wider = "declare a type that holds it, such as BIGINT, DECIMAL or DOUBLE";
             if self.decimal == '.' && text.contains('.') && fits(',', Some('.')) {
-                return Some(format!("{thousands_point}; otherwise {wider}"));
+                return Some(format!("{}; otherwise {wider}", thousands_point(scope)));
             }
             return Some(wider.to_owned());
         }
@@ -126,7 +135,11 @@ impl NumberNotation {
         let set_decimal = names.setting(scope, DECIMAL, &decimal.to_string());
         let set_thousands = names.setting(scope, THOUSANDS, &thousands.to_string());
         Some(if self.decimal == ',' && self.thousands.is_none() && fits(',', Some('.')) {
-            thousands_point
+            let own_decimal = names.option(Scope::Column, DECIMAL);
+            format!(
+                "{}; if this column has decimal points, set {own_decimal} to '.'",
+                thousands_point(self.decimal_scope)
+            )
         } else if self.is_custom || thousands == '_' {
             format!(
                 "it has other separators: if the whole column is written this way, set {set_decimal} and {set_thousands}; otherwise declare it as STRING"

@@ -4,6 +4,7 @@
 mod broken_input;
 mod compressed;
 mod corrected;
+mod csv_options;
 mod growing;
 mod limits;
 mod monitored;

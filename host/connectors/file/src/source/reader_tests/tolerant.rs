@@ -17,7 +17,7 @@ const SKIP: &str = r#", "undecodable": "skip""#;
 const CSV: &str = r#", "format": "csv", "multiline": true"#;
 
 /// Returns the rows and the counters, after checking that reading can resume from every offset.
-fn read_counting(case: &Case) -> (Rows, BTreeMap<String, u64>) {
+pub(super) fn read_counting(case: &Case) -> (Rows, BTreeMap<String, u64>) {
     let mut reader = case.reader();
     let mut rows = Vec::new();
     for split in case.splits().unwrap() {

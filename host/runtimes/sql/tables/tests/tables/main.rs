@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod changes;
+mod column_options;
 mod formats;
 mod harness;
 mod missing_fields;
