@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+/// What common programs and data sets write for a missing value.
+pub const NULL_MARKS: [&str; 10] = ["NA", "N/A", "n/a", "#N/A", "NULL", "null", "None", "\\N", "?", "-"];
+
 /// The beginning of a file, decompressed and decoded.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct SampledFile {

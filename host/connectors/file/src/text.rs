@@ -4,6 +4,7 @@ pub mod compression;
 pub mod content;
 pub mod csv_head;
 pub mod csv_layout;
+pub mod csv_mismatch;
 pub mod csv_records;
 pub mod csv_values;
 pub mod csv_widths;

@@ -5,8 +5,10 @@ use millrace_formats::csv::{CsvRecord, Fed};
 use millrace_formats::line::{Line, LineEnd};
 
 use super::csv_layout::{CsvColumn, CsvLayout, DELIMITERS};
+use super::csv_mismatch::{self, COMPARED_LINES_MAX};
 use super::csv_records::{has_skip_prefix, without_extra_return};
 use super::lines::{LineReader, Next};
+use crate::source::counts::Counts;
 use crate::source::options::FileSourceOptions;
 
 /// How much of a file is searched for its header, or for its usual number of fields.
@@ -14,14 +16,18 @@ const SAMPLE_LINES_MAX: usize = 100;
 const SAMPLE_BYTES_MAX: u64 = 1024 * 1024;
 
 /// Returns the layout of a file, and leaves the reader at its first row. Returns `None` if the file's writer has not got
-/// that far.
+/// that far. With `warnings`, it also compares the file with a table that reads it by position.
 pub async fn read_layout(
     lines: &mut LineReader,
     options: &FileSourceOptions,
+    warnings: Option<&mut Counts>,
 ) -> Result<Option<CsvLayout>, ConnectorError> {
     if !skip_lines(lines, options.skip_lines).await? {
         return Ok(None);
     }
+
+    let warnings = warnings.filter(|_| options.table && !options.matches_names());
+    let top = if warnings.is_some() { Sample::read(lines, COMPARED_LINES_MAX).await? } else { Sample::default() };
 
     let layout = if options.table && !options.header() {
         layout_of_table(lines, options).await?
@@ -29,6 +35,13 @@ pub async fn read_layout(
         layout_of_first_record(lines, options).await?
     };
     lines.kept_from = None;
+
+    if let (Some(warnings), Some(layout)) = (warnings, &layout) {
+        let top: Vec<&[u8]> = top.lines.iter().map(|(content, _)| content.as_slice()).collect();
+        if let Some((counter, detail)) = csv_mismatch::find(&top, layout, options) {
+            warnings.add_about(counter, &detail, 1);
+        }
+    }
 
     if layout.is_none() || !skip_lines(lines, options.skip_lines_after_header).await? {
         return Ok(None);
@@ -128,7 +141,7 @@ async fn search_header(
     options: &FileSourceOptions,
 ) -> Result<Option<CsvLayout>, ConnectorError> {
     let path = lines.shared_path();
-    let sample = Sample::read(lines).await?;
+    let sample = Sample::read(lines, SAMPLE_LINES_MAX).await?;
     let missing_in_first = first.as_ref().map_or(usize::MAX, |first| first.layout.missing().count());
     let better = sample.find_header(&path, options).filter(|found| found.layout.missing().count() < missing_in_first);
 
@@ -167,7 +180,7 @@ async fn layout_of_table(
         return Ok(Some(whole));
     }
 
-    let sample = Sample::read(lines).await?;
+    let sample = Sample::read(lines, SAMPLE_LINES_MAX).await?;
     let ends_with_path_column = matches!(with_path.wanted.last(), Some(CsvColumn::Folder(_)));
     let mut records = 0;
     let mut votes_with_path = 0;
@@ -208,12 +221,12 @@ struct Sample {
 
 impl Sample {
     /// Leaves the reader where it was.
-    async fn read(lines: &mut LineReader) -> Result<Self, ConnectorError> {
+    async fn read(lines: &mut LineReader, lines_max: usize) -> Result<Self, ConnectorError> {
         let start = lines.position();
         lines.kept_from = Some(start);
         let mut sample = Self::default();
 
-        while sample.lines.len() < SAMPLE_LINES_MAX && lines.position() - start < SAMPLE_BYTES_MAX {
+        while sample.lines.len() < lines_max && lines.position() - start < SAMPLE_BYTES_MAX {
             match lines.next() {
                 Ok(Next::Line(line) | Next::NotUtf8(line, _)) => {
                     let content = line.content.strip_suffix(b"\r").unwrap_or(line.content).to_vec();

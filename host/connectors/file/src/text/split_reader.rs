@@ -140,7 +140,8 @@ impl SplitReader {
 
         Ok(Some(match options.format {
             FileFormat::Csv => {
-                let Some(layout) = csv_head::read_layout(lines, options).await? else { return Ok(None) };
+                let warnings = (split.start == 0).then_some(&mut self.head_counts);
+                let Some(layout) = csv_head::read_layout(lines, options, warnings).await? else { return Ok(None) };
                 if layout.is_padded && options.trim_spaces.is_none() {
                     self.head_counts.add(DataCounter::PaddedFiles, 1);
                 } else if layout.contradicts_path {
