@@ -1,5 +1,6 @@
-"""Tables get their columns from what PostgreSQL, PyArrow and fastavro have written."""
+"""Tables get their columns from CSV and JSON files, and from what PostgreSQL, PyArrow and fastavro have written."""
 
+import gzip
 import io
 import json
 from datetime import UTC, date, datetime
@@ -10,7 +11,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 from clients import BINARY, Kafka, Postgres, Sql, table
-from services import Site, run
+from services import Site, run, until
 
 ROW = {"id": 1, "price": Decimal("2.50"), "day": date(2026, 1, 31), "at": datetime(2026, 1, 31, 8, tzinfo=UTC), "tags": ["a"]}
 TYPES = ["INT", "DECIMAL(8, 2)", "DATE", "TIMESTAMP_LTZ(6)", "ARRAY<STRING>"]
@@ -66,3 +67,49 @@ def test_avro_in_a_file_and_in_a_registry(sql: Sql, kafka: Kafka, site: str) -> 
         entry["schema"] = json.dumps(schema | {"fields": [{"name": "next", "type": of}]})
         with pytest.raises(RuntimeError, match=error):
             sql.run(topic)
+
+
+def test_csv_in_another_notation_encoding_and_compression(sql: Sql) -> None:
+    (sql.folder / "in.gz").write_bytes(gzip.compress(";día;n;n\r\n0;1.2.2026;1,5;NA\r\n1;13.2.2026;2;7\r\n".encode("utf-16")))
+    rows = sql.rows(declared("connector=filesystem path=in.gz format=csv") + "SELECT column0, `día`, n, n_1 FROM t")
+    assert rows == [[0, "2026-02-01", "1.5", None], [1, "2026-02-13", "2.0", 7]]
+
+
+def test_a_value_beyond_the_sample_is_not_rounded(sql: Sql) -> None:
+    records = [{"n": 1, "padding": "x" * 10_000}] * 220 + [{"n": 1.5}]
+    (sql.folder / "in.gz").write_bytes(gzip.compress(json.dumps(records).encode()))
+    with pytest.raises(RuntimeError, match=r"'1\.5' is not a valid BIGINT"):
+        sql.run(declared("connector=filesystem path=in.gz format=json") + "SELECT SUM(n) FROM t")
+
+
+def test_a_stored_table_is_inferred_again_only_if_it_is_replaced(sql: Sql) -> None:
+    def shown(verb: str) -> str:
+        create = declared("connector=filesystem path=in format=csv").replace("CREATE TABLE t", f"{verb} TABLE inferred")
+        return sql.run(f"USE CATALOG millrace; {create} SHOW CREATE TABLE inferred")
+
+    (sql.folder / "in").write_text("tokens\n1\nNA\n")
+    first = shown("CREATE")
+    assert "`tokens` BIGINT" in first
+
+    (sql.folder / "in").write_text("tokens\n1.5\n")
+    assert shown("CREATE") == first
+    assert "`tokens` DOUBLE" in shown("CREATE OR REPLACE")
+    sql.run("USE CATALOG millrace; DROP TABLE inferred")
+
+
+def test_a_job_does_not_resume_with_other_inferred_types(sql: Sql) -> None:
+    options = "connector=filesystem path=in format=json source.monitor-interval=1s"
+    insert = table("o", "n STRING", "connector=blackhole") + "INSERT INTO o SELECT CAST(n AS STRING) FROM t"
+    (sql.folder / "in").mkdir()
+    (sql.folder / "in/a").write_text('{"n": 1}\n')
+    sql.start(declared(options) + insert)
+
+    [job] = sql.jobs()
+    until(lambda: json.loads(sql.rest(f"jobs/{job}/checkpoints"))["counts"]["completed"] > 0, True)
+    stopped = run(BINARY, "stop", "-m", sql.address, job, "-p", sql.folder / "savepoints", "--json")
+    resume = f"SET 'execution.state-recovery.path' = '{json.loads(stopped)['location']}';"
+
+    (sql.folder / "in/b").write_text('{"n": 2.0}\n')
+    with pytest.raises(RuntimeError, match="inferred columns or types of the table 't' have changed"):
+        sql.start(resume + declared(options) + insert)
+    sql.start(resume + table("t", "n BIGINT", options) + insert)

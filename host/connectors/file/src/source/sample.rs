@@ -67,12 +67,17 @@ impl Head {
     fn read(reading: &Reading, file: &Found, bytes_max: usize) -> Result<Self, ConnectorError> {
         let path = Path::new(&file.path);
         let options = &reading.options;
-        let (piece, input) = reading.piece(file, 0..bytes_max as u64)?;
+        // A local file may be a log that grows meanwhile, which a piece would report as a lost file.
+        let store = if options.is_local_text() {
+            Content::open(&reading.roots.resolve(&file.path)?, &reading.roots)?.0.store
+        } else {
+            Store::Once(reading.piece(file, 0..bytes_max as u64)?.0)
+        };
         let codec = options.codec(Codec::of_name(path));
-        let content = Content { store: Store::Once(piece), codec, length: file.bytes.min(STORED_BYTES_MAX) };
+        let content = Content { store, codec, length: file.bytes.min(STORED_BYTES_MAX) };
 
         let read = content.stream().and_then(|stream| read_up_to(stream, bytes_max));
-        let (mut bytes, has_ended) = input.explain(read.map_err(ConnectorError::io("read", path)))?;
+        let (mut bytes, has_ended) = read.map_err(ConnectorError::io("read", path))?;
         let mut form = TextForm::of_head(&bytes, options.encoding());
         check_is_text(path, &bytes[..bytes.len().min(HEAD_BYTES)], form.encoding)?;
 

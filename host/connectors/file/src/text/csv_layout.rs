@@ -2,6 +2,7 @@
 
 use millrace_connector_api::ConnectorError;
 use millrace_formats::csv::{CsvRecord, NULL_FIELD, PATH_MARK, Uneven};
+use millrace_formats::sample::column_names;
 
 use crate::partition::{FolderValue, HIVE_NULL, folder_value};
 use crate::source::options::FileSourceOptions;
@@ -104,7 +105,9 @@ impl CsvLayout {
 
         if options.matches_names() {
             let in_path = |column: &str| path_field(path, column, options);
-            layout.wanted = find_all(&names, columns, in_path).map_err(refuse)?;
+            let generated = column_names(&names);
+            layout.wanted =
+                find_all(&with_generated_names(&names, &generated, columns), columns, in_path).map_err(refuse)?;
             let Some(missing) = layout.missing().next().map(str::to_owned) else { return Ok(layout) };
 
             if !layout.wanted.iter().any(|column| matches!(column, CsvColumn::Field(_))) {
@@ -179,6 +182,17 @@ pub fn sql_delimiter(delimiter: char) -> String {
 /// Returns the advice to set an option, for both SQL and the SDKs.
 pub fn setting(option: &str, value: &str) -> String {
     format!("set \"{option}\" to {value:?} (SQL: 'csv.{option}' = '{}')", value.replace('\'', "''"))
+}
+
+/// Gives an empty or repeated name of a header the one that inference generates for it, if a column has that name.
+fn with_generated_names<'a>(names: &[&'a [u8]], generated: &'a [String], columns: &[String]) -> Vec<&'a [u8]> {
+    let mut names = names.to_vec();
+    for (name, generated) in names.iter_mut().zip(generated) {
+        if name.trim_ascii() != generated.as_bytes() && columns.contains(generated) {
+            *name = generated.as_bytes();
+        }
+    }
+    names
 }
 
 /// Finds each column in the header, or else in the path. Two columns that differ in letter case must not both mean the

@@ -162,6 +162,9 @@ impl Columns {
                  the header, or set 'csv.field-delimiter'",
             );
         }
+        if has_header && draft.get("skip-prefix").is_some() && begins_with_header(&top) == Some(false) {
+            return failure("has a header that 'csv.skip-prefix' seems to match; declare the columns");
+        }
         if !self.names.is_empty() && !names.iter().any(|name| self.position(name).is_some()) {
             return failure("shares no column with the files before it; choose a 'path' with files of one kind");
         }

@@ -62,7 +62,6 @@ impl Draft {
     pub fn of_column(&self, path: &str) -> Self {
         let mut column = Self { table: self.table.clone(), prefix: self.prefix.clone(), column_options: Vec::new() };
         column.table.options.clear();
-        column.set("exact-values", "true");
 
         for prefix in [&self.key(&format!("fields.{path}.")), &self.prefix] {
             for (key, value) in &self.table.options {
@@ -76,6 +75,6 @@ impl Draft {
 
     pub fn dialect(&self) -> Result<Dialect, TableError> {
         let notation = Notation::from_options(&Options::new(&self.table), &self.prefix)?;
-        Ok(Dialect { notation: Some(notation), ..Dialect::FLINK })
+        Ok(Dialect { notation: Some(notation), is_exact: true, ..Dialect::FLINK })
     }
 }

@@ -1,7 +1,6 @@
 //! Says what a text looks like, without regard to any option.
 
-/// What common programs and data sets write for a missing value.
-pub const NULL_MARKS: [&str; 10] = ["NA", "N/A", "n/a", "#N/A", "NULL", "null", "None", "\\N", "?", "-"];
+use millrace_formats::sample::NULL_MARKS;
 
 /// A rough class of values. It is enough to tell a header from the rows below it.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,10 +1,11 @@
 //! Chooses the type of one column from its sampled values, and adds the options that it needs.
 
 use millrace_formats::json::shown;
+use millrace_formats::sample::NULL_MARKS;
 use sql_scalar::Type;
 
 use super::draft::Draft;
-use super::spelling::{NULL_MARKS, date_patterns, is_boolean, is_code};
+use super::spelling::{date_patterns, is_boolean, is_code};
 use crate::table::TableError;
 use crate::text;
 
@@ -66,7 +67,7 @@ pub fn infer(draft: &mut Draft, path: &str, mut values: Vec<&str>, origin: Origi
 /// Returns the texts that may stand for a missing value in a column with these options.
 pub fn null_marks(options: &Draft) -> Vec<&str> {
     match options.get("null-values") {
-        Some(declared) => declared.split(';').map(str::trim).filter(|mark| !mark.is_empty()).collect(),
+        Some(declared) => declared.split(';').map(str::trim).collect(),
         None => NULL_MARKS.to_vec(),
     }
 }

@@ -5,6 +5,7 @@ mod changes;
 mod column_options;
 mod formats;
 mod harness;
+mod inference;
 mod missing_fields;
 mod notations;
 mod options;

@@ -1,0 +1,113 @@
+//! Columns and options are inferred from samples of files.
+
+use millrace_formats::sample::SampledFile;
+
+use crate::harness::table;
+
+/// Returns the schema and the added options, or the error. In `files`, `~` ends a line and `&` ends a file.
+fn infer(format: &str, options: &str, files: &str) -> String {
+    let file = |text: &str| SampledFile { path: "/in".to_owned(), text: text.replace('~', "\n") };
+    let sample: Vec<_> = files.split('&').map(file).collect();
+    let declared = table(&[], &format!("connector=filesystem path=/in format={format} {options}"));
+
+    match sql_tables::infer(&declared, &sample) {
+        Ok(found) => {
+            let options: Vec<_> = found.options.iter().map(|(key, value)| format!("{key}={value}")).collect();
+            format!("({}) {}", found.schema.replace('`', ""), options.join(" "))
+        }
+        Err(error) => error.message,
+    }
+}
+
+/// Each line is `FILES [WITH OPTIONS] => PART [AND PART]`, where the result must contain each part.
+fn check(format: &str, cases: &str) {
+    let mut wrong = Vec::new();
+    for case in cases.trim().lines() {
+        let (input, expected) = case.trim().split_once(" => ").unwrap();
+        let (files, options) = input.split_once(" WITH ").unwrap_or((input, ""));
+        let found = infer(format, options, files);
+        if !expected.split(" AND ").all(|part| found.contains(part)) {
+            wrong.push(format!("{input} => {found}"));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn the_header_and_the_syntax_of_csv_are_detected() {
+    check(
+        "csv",
+        r#"
+        a,b~x,1 => (a STRING, b BIGINT) AND header=true AND exact-values=true
+        x,1.5~y,2 => (column0 STRING, column1 DOUBLE) AND header=false
+        a|b~x|y => (a STRING, b STRING) AND delimiter=|
+        a,b~x,y WITH csv.header=false => (column0 STRING, column1 STRING)
+        1,5;2,5~3,5;4,5 => (column0 DOUBLE, column1 DOUBLE) AND delimiter=;
+        ,a,a~0,1,2 => (column0 BIGINT, a BIGINT, a_1 BIGINT)
+        Sales in May~a;b~x;1~y;2 => (a STRING, b BIGINT)
+        Sales in May~a;b~x;y => 'csv.skip-lines'
+        land,2019,2020~no,1,2 => could be a header or data
+        a,b~"x~y",1 => (a STRING, b BIGINT)
+        a,b~"x\"y",1 => escape-character=\
+        'x','1'~'y','2' => (column0 STRING, column1 BIGINT) AND quote-character='
+        a,b~1,2,~3,4, => (a BIGINT, b BIGINT) AND extra-fields=ignore-empty
+        a~1&b,A~x,1.5 => (a DOUBLE, b STRING) AND missing-columns=null
+        a~1&b~2 => shares no column
+        ${secret:A}~1 => contains '${'
+        ~ => no records
+        "#,
+    );
+}
+
+#[test]
+fn a_type_holds_all_sampled_values() {
+    check(
+        "csv",
+        r#"
+        a,b,c,d~007,yes,F,~8,no,F, => (a STRING, b BOOLEAN, c STRING, d STRING)
+        a,b~12345678901234567890,12345678901234567.89 => (a DECIMAL(38, 0), b DECIMAL(38, 2))
+        a~9007199254740993~0.5 => (a DECIMAL(38, 1))
+        a,b~1,NA~NA,DE~?,FR => (a BIGINT, b STRING) AND fields.a.null-values=NA;?
+        a~1~NA WITH csv.null-values= => (a STRING)
+        a,b,c~2026-01-31,2026-01-31 00:00:00,08:00 => (a DATE, b TIMESTAMP(3), c TIME(0))
+        a~2026-01-31T08:00:00.123456Z => (a TIMESTAMP_LTZ(6))
+        a,b~20260131,20260131 WITH csv.fields.b.date-format=yyyyMMdd => (a BIGINT, b DATE)
+        a,b~1.2.10,"1,2" => (a STRING, b STRING)
+        "#,
+    );
+}
+
+#[test]
+fn a_column_has_one_notation_or_an_error_names_the_option() {
+    check(
+        "csv",
+        r#"
+        a,b~1/2/2026,1/2/2026~13/2/2026,2/13/2026 => a.date-format=d/M/yyyy AND b.date-format=M/d/yyyy
+        a~13/2/2026~2/13/2026 => (a STRING)
+        a~1/2/2026 8:00 => 'csv.fields.a.date-format' = 'd/M/yyyy' or 'csv.fields.a.date-format' = 'M/d/yyyy'
+        a~1/2/2026 8:00 WITH csv.fields.a.date-format=d/M/yyyy => (a TIMESTAMP(3))
+        a~31-01-26 => 'd-M-yy' AND 'yy-MM-dd'
+        a~"1,234" => 'csv.fields.a.decimal-separator' = ',' or 'csv.fields.a.thousands-separator' = ','
+        a~"1,234" WITH csv.thousands-separator=, => (a BIGINT)
+        a~"1,234" WITH csv.fields.a.decimal-separator=, => (a DOUBLE)
+        a~"1,234"~"1,234,567" => (a BIGINT) AND a.thousands-separator=,
+        a;b~1.234;1,5 => 'csv.fields.a.thousands-separator' = '.'
+        a;b~1.234;1.5 => (a DOUBLE, b DOUBLE)
+        "#,
+    );
+}
+
+#[test]
+fn json_fields_are_merged_at_every_depth() {
+    check(
+        "json",
+        r#"
+        {"a":1,"b":null}~{"c":"7","a":1.5}~{"a":NaN}~{"broken => (a DOUBLE, b STRING, c STRING)
+        {"a":[{"b":true}]}&{"a":[{"c":"13.2.2026"}]} => (a ARRAY<ROW<b BOOLEAN, c DATE>>) AND a.c.date-format=d.M.yyyy
+        {"a":1,"b":[],"c":{}}~{"a":[1]} => (a STRING, b ARRAY<STRING>, c MAP<STRING, STRING>)
+        {"a":1,"b":1}~{"a":"N/A","b":"2"} => (a BIGINT, b STRING) AND a.null-values=N/A
+        {"a":"1/2/2026"} => 'json.fields.a.date-format'
+        [1,2] => not JSON objects
+        "#,
+    );
+}
