@@ -52,6 +52,9 @@ pub struct InputColumns {
     /// The table options that were inferred from a sample.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub options: Vec<(String, String)>,
+    /// The columns that are strings only because no SQL type can hold all their numbers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub text_numbers: Vec<String>,
 }
 
 /// What one statement does to the catalog.

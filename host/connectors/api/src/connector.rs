@@ -69,6 +69,8 @@ pub struct InputSchema {
     pub row_type: RowType,
     /// Empty if it has no primary key.
     pub key: Vec<String>,
+    /// The columns that are strings only because no type can hold all their numbers.
+    pub text_numbers: Vec<String>,
 }
 
 /// How much of its input's history a source would get if it started now.

@@ -123,7 +123,7 @@ impl SourceConnector for FileSource {
                     last.path
                 ))
             };
-            Ok(InputSchema { row_type: row_type.map_err(unusable)?, key: Vec::new() })
+            Ok(InputSchema { row_type: row_type.map_err(unusable)?, key: Vec::new(), text_numbers: Vec::new() })
         })
         .await
     }

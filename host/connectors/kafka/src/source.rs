@@ -312,6 +312,7 @@ impl SourceConnector for KafkaSource {
         Ok(InputSchema {
             row_type: format.row_type(schema_registry.as_ref(), &subject, policy).await?,
             key: Vec::new(),
+            text_numbers: Vec::new(),
         })
     }
 

@@ -219,6 +219,22 @@ def test_an_option_makes_a_keyed_stream_replace_its_rows(sql: Sql) -> None:
     user.run("DROP MATERIALIZED TABLE latest")
 
 
+def test_numbers_that_become_text_or_lose_their_fraction_give_warnings(sql: Sql, postgres: Postgres) -> None:
+    user = Tenant(sql.address)
+    postgres.run("CREATE TABLE unscaled (amount numeric); INSERT INTO unscaled VALUES (10.50), (9.99)")
+    # An earlier release stored the same table in this form.
+    user.run(table("unscaled", "amount STRING", postgres.jdbc("unscaled")))
+    user.run(table("unscaled", "", postgres.jdbc("unscaled")).replace("() ", ""))
+    assert "`amount`" in warnings(user, model("above", "SELECT COUNT(*) AS n FROM unscaled WHERE amount > 10"))
+
+    user.post("cents", [{"amount": 10.5}, {"amount": 2.0}, {"amount": "0.25"}])
+    source = table("cents", "amount NUMERIC", "connector=stream stream=cents")
+    user.run(source + model("whole", "SELECT CAST(SUM(amount) AS INT) AS n FROM cents"))
+    reaches(user, "whole", 13)
+    assert "2 values were rounded to fit the column `amount`" in warnings(user, "TABLE whole")
+    user.run("DROP MATERIALIZED TABLE above; DROP MATERIALIZED TABLE whole")
+
+
 def test_a_table_that_once_skipped_records_is_rebuilt_when_they_become_valid(sql: Sql) -> None:
     user = Tenant(sql.address)
     user.post("sparse", [{"n": 1}, {"n": 2, "m": 0}])

@@ -45,6 +45,9 @@ pub async fn schema(connection: &mut Connection, name: &str) -> Result<InputSche
     let table = Table::find(connection, &mut describer.kinds, name).await?;
     let declared: Vec<_> = table.columns.iter().map(|it| (it.name.as_str(), it.type_oid, it.type_modifier)).collect();
     let columns = describer.columns(connection, &table, &declared).await?;
+    let is_text_number = |it: &&DescribedColumn| it.stored.starts_with("numeric") && it.typed.contains("STRING");
+    let text_numbers = columns.iter().filter(is_text_number).map(|column| column.name.clone()).collect();
+
     let key = table.primary_key().unwrap_or_default().to_vec();
     let description = Description {
         columns,
@@ -54,7 +57,7 @@ pub async fn schema(connection: &mut Connection, name: &str) -> Result<InputSche
         origin: String::new(),
         snapshot: SnapshotPhase::None,
     };
-    Ok(InputSchema { row_type: row_type_of(&table, &description)?, key: description.key })
+    Ok(InputSchema { row_type: row_type_of(&table, &description)?, key: description.key, text_numbers })
 }
 
 fn row_type_of(table: &Table, description: &Description) -> Result<RowType> {

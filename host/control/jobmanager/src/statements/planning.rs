@@ -74,9 +74,9 @@ impl TenantStatements {
             if let Some(((connector, options), error)) = unknown.zip(description.error.as_mut()) {
                 let source = NativeConnector { connector, options };
                 match Box::pin(self.schema_of(&source, schemas.len())).await {
-                    Ok(Answer::Schema(InputSchema { row_type, key })) => {
+                    Ok(Answer::Schema(InputSchema { row_type, key, text_numbers })) => {
                         let schema = row_type.text().to_owned();
-                        schemas.insert(source.options, InputColumns { schema, key, options: Vec::new() });
+                        schemas.insert(source.options, InputColumns { schema, key, options: Vec::new(), text_numbers });
                         continue;
                     }
                     Ok(Answer::Sample(json)) => {

@@ -42,5 +42,5 @@ pub(crate) use pitfalls::{Pitfalls, insert_pitfalls, query_pitfalls};
 pub(crate) use pushdown::{filter, join};
 pub(crate) use ranks::{RankStrategy, time_order};
 pub(crate) use subqueries::{Subquery, SubqueryKind, expand_subqueries, filter_with_subqueries};
-pub(crate) use table::{ResolvedTable, Scan, Watermark, resolve_paths};
+pub(crate) use table::{ResolvedTable, Scan, TEXT_NUMBER_COMMENT, Watermark, resolve_paths};
 pub(crate) use temporal_filters::with_temporal_filters;

@@ -130,6 +130,9 @@ pub fn parse_standard(text: &str, ty: &Type, dialect: Dialect) -> Option<Value> 
             if dialect.is_exact && !(fits && scaled.is_exact) {
                 return None;
             }
+            if fits && !scaled.is_exact {
+                sql_scalar::count(sql_scalar::Counter::RoundedValues, dialect.column());
+            }
             if fits { Some(Value::decimal(unscaled)) } else { dialect.coerces.then(nulled::null) }
         }
         Type::Binary(_) | Type::Varbinary(_) => STANDARD.decode(text).ok().map(|bytes| Value::Bytes(bytes.into())),

@@ -19,7 +19,7 @@ use sql_tables::{Inferred, is_inference_mark};
 use super::declarations::NO_COLUMNS;
 use super::persistent::parse_statement;
 use crate::catalog::{Catalog, Object};
-use crate::plan::{ResolvedTable, resolve_paths};
+use crate::plan::{ResolvedTable, TEXT_NUMBER_COMMENT, resolve_paths};
 
 /// A connector cannot be opened without any column.
 const PLACEHOLDER: &str = "`$column` STRING";
@@ -149,9 +149,14 @@ impl<'a> Inference<'a> {
             return Ok(Some(table));
         }
 
-        let InputColumns { schema, key, options } = self.schema_of(table, folder)?;
+        let InputColumns { schema, key, options, text_numbers } = self.schema_of(table, folder)?;
         table.options.extend(options.iter().map(|(key, value)| (Name { text: key.clone(), at }, value.clone())));
         add_columns(table, &at.locate(sql_tables::columns_of(schema))?)?;
+        for name in text_numbers {
+            if let Some(definition) = table.column_texts.get_mut(name) {
+                definition.push_str(TEXT_NUMBER_COMMENT);
+            }
+        }
 
         // Partition values come from directory names, which have no type.
         let partition_keys = table.partition_keys.clone();

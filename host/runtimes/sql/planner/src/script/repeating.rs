@@ -1,6 +1,6 @@
 //! Lets a script run a second time, although its first run has put its definitions into the catalog.
 //!
-//! Invariant: a plain `CREATE` never changes the text of a stored definition.
+//! Invariant: a plain `CREATE` never changes the text of a stored definition, except for the comments of inference.
 
 use sql_syntax::Result;
 use sql_syntax::ast::{ObjectKind, OnConflict, Statement};
@@ -9,7 +9,7 @@ use super::persistent::Persistent;
 use super::persistent_statements::subject;
 use super::printing;
 use crate::catalog::{Catalog, entry_name};
-use crate::plan::resolve_paths;
+use crate::plan::{TEXT_NUMBER_COMMENT, resolve_paths};
 use crate::session::Session;
 
 /// Where a statement applies.
@@ -73,7 +73,10 @@ impl Persistent {
         }
 
         let Some(entry) = self.entry(&entry_name(kind, &name)) else { return Ok(Scope::Catalog) };
-        if stored_text(statement, catalog)?.as_ref() == Some(&entry.statement) {
+        // Release 0.5 stored inferred columns without this comment.
+        let is_same =
+            |text: String| text == entry.statement || text.replace(TEXT_NUMBER_COMMENT, "") == entry.statement;
+        if stored_text(statement, catalog)?.is_some_and(is_same) {
             if let Some(on_conflict) = plain_create(statement) {
                 *on_conflict = OnConflict::Replace;
             }
