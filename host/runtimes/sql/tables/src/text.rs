@@ -130,7 +130,8 @@ pub fn parse_standard(text: &str, ty: &Type, dialect: Dialect) -> Option<Value> 
             if dialect.is_exact && !(fits && scaled.is_exact) {
                 return None;
             }
-            if fits && !scaled.is_exact {
+            // Without a notation there is no column to name, and the text may be the value of an option.
+            if fits && !scaled.is_exact && dialect.notation.is_some() {
                 sql_scalar::count(sql_scalar::Counter::RoundedValues, dialect.column());
             }
             if fits { Some(Value::decimal(unscaled)) } else { dialect.coerces.then(nulled::null) }
