@@ -6,6 +6,7 @@ mod branch;
 mod columns;
 pub mod encode;
 mod evolve;
+mod fit;
 mod parse;
 mod read;
 mod retype;
@@ -21,6 +22,7 @@ use super::json::Json;
 use super::limits::{Steps, check_length};
 use super::typed::{Chunk, RowType};
 use columns::ColumnReader;
+pub use fit::Fit;
 use read::Reader;
 use types::{Place, Type, Types};
 use write::{Origin, Writer};
@@ -66,6 +68,16 @@ impl Schema {
     /// Refuses a schema whose values cannot become rows of the declared type.
     pub fn check(&self, declared: &RowType) -> Result<(), String> {
         columns::check(&self.types, self.root, declared)
+    }
+
+    /// Returns how well it holds rows of the declared type, or why it cannot hold them.
+    pub fn fit(&self, declared: &RowType) -> Result<Fit, String> {
+        fit::of(&self.types, self.root, declared)
+    }
+
+    /// Returns the full name of its outermost type.
+    pub fn name(&self) -> &str {
+        self.types.name(self.root)
     }
 
     /// Takes the first of several values that follow each other, and appends it as a row. After an error, the chunk is as before.

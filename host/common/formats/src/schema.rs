@@ -104,6 +104,13 @@ impl Schema {
         }
     }
 
+    pub fn as_avro(&self) -> Option<&avro::Schema> {
+        match &self.codec {
+            Codec::Avro(schema) => Some(schema),
+            Codec::Protobuf(_) | Codec::Json(_) => None,
+        }
+    }
+
     /// Returns whether a newer schema could add fields to the values.
     pub fn can_gain_fields(&self) -> bool {
         match &self.codec {

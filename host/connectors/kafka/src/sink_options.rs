@@ -102,7 +102,8 @@ pub struct SinkOptions {
     pub schema_registry: Option<RegistryOptions>,
     /// Registry subject of the value schema. Defaults to `TOPIC-value`.
     pub subject: Option<String>,
-    /// Value schema, which the sink registers if the subject has none. Required for the format `avro`.
+    /// Value schema, which the sink registers if the subject has none, or if its latest one cannot hold `row-type`.
+    /// Required for the format `avro`.
     pub schema: Option<String>,
     /// Format of the keys, if `fields` includes `key`.
     #[serde(default)]
@@ -246,14 +247,16 @@ impl SinkOptions {
     ) -> Result<[Option<Encoder>; 2], ConnectorError> {
         let mut encoders = [None, None];
         for (encoder, part) in encoders.iter_mut().zip(self.parts()) {
-            let first = part.schema.as_deref();
+            let own = part.schema.as_deref();
             let (Some(language), Some(registry)) = (part.format.language(), &self.schema_registry) else {
                 // `check` has parsed it.
-                *encoder = first.and_then(|schema| Encoder::of_avro(schema).ok());
+                *encoder = own.and_then(|schema| Encoder::of_avro(schema).ok());
                 continue;
             };
             let of_topic = format!("{}-{}", self.topic.as_deref().unwrap_or_default(), part.name());
-            let subject = Subject { name: part.subject.as_deref().unwrap_or(&of_topic), first, registers };
+            let rows = if part.column == Column::Key { &self.key_row_type } else { &self.row_type };
+            let subject =
+                Subject { name: part.subject.as_deref().unwrap_or(&of_topic), own, rows: rows.as_ref(), registers };
             let message = self.message.as_deref().filter(|_| part.column == Column::Value);
             let options = WriteOptions { message, validate: self.validate.unwrap_or(true) };
             *encoder = Some(Encoder::open(language, registry, subject, options, policy).await?);

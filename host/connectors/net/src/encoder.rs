@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::registry::{Registry, RegistryOptions};
+use super::subject::Subject;
 
 /// Format of the values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
@@ -37,16 +38,6 @@ impl WrittenFormat {
     }
 }
 
-/// Where a registry has the schema.
-#[derive(Clone, Copy)]
-pub struct Subject<'a> {
-    pub name: &'a str,
-    /// The schema to use if the subject has none.
-    pub first: Option<&'a str>,
-    /// Whether that is registered. A mere check of the options leaves the registry as it is.
-    pub registers: bool,
-}
-
 /// Encodes JSON as values of one schema.
 pub struct Encoder {
     schema: Schema,
@@ -59,29 +50,18 @@ impl Encoder {
         Ok(Self { schema: Schema::parse(&Language::Avro, [("schema", schema)])?, prefix: Vec::new() })
     }
 
-    /// Fetches the newest schema of a subject. If there is none, takes the subject's first one.
+    /// Returns an encoder for the schema that the subject chooses.
     pub async fn open(
         language: Language,
         registry: &RegistryOptions,
-        Subject { name: subject, first, registers }: Subject<'_>,
+        subject: Subject<'_>,
         options: WriteOptions<'_>,
         policy: &AccessPolicy,
     ) -> Result<Self, ConnectorError> {
         let registry = Registry::open(registry, language.clone(), policy).await?;
-        let (mut id, mut schema) = registry.newest(subject).await?;
-        if let (None, Some(text)) = (id, first) {
-            schema = Schema::parse(&language, [("schema", text)]);
-            if schema.is_ok() && registers {
-                id = Some(registry.register(subject, text).await?);
-            }
-        }
-        let id = id.unwrap_or_default();
-        let schema = schema.map_err(|reason| ConnectorError::Service {
-            message: format!("values cannot be written with the schemas of \"{subject}\": {reason}"),
-            remedy: "register a schema of this format under the subject, or choose another \"subject\"",
-        })?;
+        let (id, schema) = Box::pin(subject.schema(&registry, &language)).await?;
         let schema = schema.write_with(options).map_err(|reason| ConnectorError::Service {
-            message: format!("values cannot be written with schema {id} of \"{subject}\": {reason}"),
+            message: format!("values cannot be written with schema {id} of \"{}\": {reason}", subject.name),
             remedy: match options.message {
                 Some(_) => "set \"message\" to the full name of a message type in the schema",
                 None => "simplify the schema; an application can also disable validation with \"validate\": false",

@@ -10,8 +10,10 @@ pub mod oauth;
 mod registry;
 mod registry_client;
 mod registry_options;
+mod subject;
 pub mod tls_options;
 
 pub use decoder::{Decoder, ReadOptions, ValueFormat};
-pub use encoder::{Encoder, Subject, WrittenFormat};
+pub use encoder::{Encoder, WrittenFormat};
 pub use registry::RegistryOptions;
+pub use subject::Subject;

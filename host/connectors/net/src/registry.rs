@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bytes::Bytes;
 use millrace_connector_api::{AccessPolicy, ConnectorError};
 use millrace_formats::schema::{Language, Schema};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use tokio::time::Instant;
 
 use super::registry_client::RegistryClient;
@@ -99,18 +101,41 @@ impl Registry {
         struct Answer {
             id: u32,
         }
+        let answer =
+            self.client.post(&format!("/subjects/{}/versions", escaped(subject)), self.document(schema)).await?;
+        answer.map(|Answer { id }| id).ok_or_else(|| ConnectorError::Service {
+            message: format!("the schema registry did not accept a schema for \"{subject}\""),
+            remedy: "register the schema manually",
+        })
+    }
+
+    /// Returns whether the registry says that it would not register a schema. Not every registry or user can tell.
+    pub async fn would_refuse(&self, subject: &str, schema: &str) -> bool {
+        #[derive(Deserialize)]
+        struct Answer {
+            is_compatible: bool,
+        }
+
+        let subject = escaped(subject);
+        let path = format!("/compatibility/subjects/{subject}/versions/latest");
+        let answer = self.client.post(&path, self.document(schema)).await;
+        if !matches!(answer, Ok(Some(Answer { is_compatible: false }))) {
+            return false;
+        }
+
+        // An earlier version of the subject is accepted without a check.
+        let version = self.client.post::<IgnoredAny>(&format!("/subjects/{subject}"), self.document(schema)).await;
+        matches!(version, Ok(None))
+    }
+
+    fn document(&self, schema: &str) -> Bytes {
         let mut document = serde_json::json!({ "schema": schema });
         match self.language {
             Language::Protobuf => document["schemaType"] = "PROTOBUF".into(),
             Language::Json => document["schemaType"] = "JSON".into(),
             _ => {}
         }
-        let answer =
-            self.client.post(&format!("/subjects/{}/versions", escaped(subject)), document.to_string().into()).await?;
-        answer.map(|Answer { id }| id).ok_or_else(|| ConnectorError::Service {
-            message: format!("the schema registry did not accept a schema for \"{subject}\""),
-            remedy: "register the schema manually",
-        })
+        document.to_string().into()
     }
 
     /// Returns the newest schema of a subject if it is not schema `id`, and if it exists, may be read and is usable.
