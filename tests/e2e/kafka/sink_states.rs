@@ -118,6 +118,11 @@ async fn a_transaction_that_timed_out_is_aborted() -> Result<()> {
     let late = topic.write(transaction, "late").await?;
     assert_eq!(topic.visible()?, [""; 0]);
     topic.expect(&late, &Outcome::Aborted, "timed out").await?;
+
+    // Redpanda reports the time of the abort as the start time, which then differs from the stored one.
+    let on_redpanda = Prepared { began_at: late.began_at.map(|at| at - 5_000), ..late.clone() };
+    assert_eq!(topic.commit(&on_redpanda).await?, Outcome::Aborted);
+
     let refused = topic.client.prepare_transaction(late.transaction, late.spans).await.unwrap_err();
     assert!(refused.is_fenced(), "{refused}");
     Ok(())

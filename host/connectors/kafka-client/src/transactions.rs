@@ -57,15 +57,20 @@ impl Client {
             Err(error) if error.is_fenced() => {}
             Err(error) => return Err(error),
         }
-        let gap = match self.describe_transaction(&prepared.transaction.id).await? {
-            Some(found) => match found.outcome_of(prepared) {
-                Some(outcome) => return Ok(outcome),
-                None => "its transactional id has a later epoch",
-            },
-            None => "the brokers have forgotten its transactional id",
+
+        let found = self.describe_transaction(&prepared.transaction.id).await?;
+        let recorded = found.as_ref().and_then(|found| found.outcome_of(prepared));
+        let gap = match (found.map(|found| found.state), &recorded) {
+            (_, Some(Outcome::Aborted)) => return Ok(Outcome::Aborted),
+            (Some(State::Committed), Some(Outcome::Committed)) => return Ok(Outcome::Committed),
+            (Some(_), _) => "its transactional id has a later epoch",
+            (None, _) => "the brokers have forgotten its transactional id",
         };
+
+        // Any other commit is inferred from how Kafka keeps epochs and start times. Compatible servers differ in both,
+        // so the log takes precedence.
         Ok(match self.outcome_in_log(prepared).await? {
-            Outcome::Unknown(reason) => Outcome::Unknown(format!("{gap}, and {reason}")),
+            Outcome::Unknown(reason) => recorded.unwrap_or_else(|| Outcome::Unknown(format!("{gap}, and {reason}"))),
             proved => proved,
         })
     }

@@ -65,6 +65,9 @@ impl Description {
             (State::Committed, Some(true)) => Some(Outcome::Committed),
             // A coordinator raises the epoch before it has stored an abort, and calls the transaction open meanwhile.
             (State::Open, None) => (is_same_producer && raised_by > 1).then_some(Outcome::Committed),
+            // Redpanda reports the time of the last change, so this may be the transaction itself after its timeout.
+            // Reusing the id and then aborting raises Kafka's epoch at least twice.
+            (State::Aborted, Some(false)) => (is_same_producer && raised_by > 1).then_some(Outcome::Committed),
             // A deposed coordinator may still describe an earlier transaction.
             (_, Some(false)) | (State::Committed, None) => {
                 (is_same_producer && raised_by > 0).then_some(Outcome::Committed)
@@ -267,6 +270,7 @@ mod tests {
         for (what, state, epoch, began_at, with_time, without_time) in [
             ("aborted by 3.9 or 4.1", State::Aborted, 6, Some(100), &aborted, &None),
             ("aborted by 4.0", State::Aborted, 7, Some(100), &aborted, &None),
+            ("timed out on Redpanda", State::Aborted, 6, Some(200), &None, &None),
             ("the next one was aborted", State::Aborted, 7, Some(200), &committed, &None),
             ("the next one is open", State::Open, 6, Some(200), &committed, &None),
             ("a later one is open", State::Open, 7, Some(200), &committed, &committed),
