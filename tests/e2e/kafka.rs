@@ -4,6 +4,7 @@ mod access;
 pub(crate) mod formats;
 mod jobs;
 mod maintenance;
+mod other_brokers;
 mod records;
 mod sink;
 mod sink_sizes;

@@ -64,7 +64,6 @@ calls! {
     ListOffsets(ListOffsetsRequest) -> ListOffsetsResponse, 2 to 7;
     OffsetForLeaderEpoch(OffsetForLeaderEpochRequest) -> OffsetForLeaderEpochResponse, 3 to 4;
     OffsetCommit(OffsetCommitRequest) -> OffsetCommitResponse, 2 to 8;
-    OffsetFetch(OffsetFetchRequest) -> OffsetFetchResponse, 2 to 7;
     InitProducerId(InitProducerIdRequest) -> InitProducerIdResponse, 0 to 4;
     AddPartitionsToTxn(AddPartitionsToTxnRequest) -> AddPartitionsToTxnResponse, 0 to 3;
     EndTxn(EndTxnRequest) -> EndTxnResponse, 0 to 4;
@@ -80,6 +79,18 @@ impl Call for FetchRequest {
     /// Version 13 names topics by id, and some clusters have none.
     fn newest_version(&self) -> i16 {
         if self.topics.iter().any(|topic| topic.topic_id.is_nil()) { 12 } else { 13 }
+    }
+}
+
+impl Call for OffsetFetchRequest {
+    const KEY: ApiKey = ApiKey::OffsetFetch;
+    const VERSIONS: (i16, i16) = (2, 7);
+    type Response = OffsetFetchResponse;
+
+    /// Before version 7, which came with Kafka 2.5, a broker cannot wait for offsets that a transaction is committing.
+    fn put(&self, frame: &mut Frame, version: i16) -> Result<(), KafkaError> {
+        let request = self.clone().with_require_stable(self.require_stable && version >= 7);
+        request.encode(frame.tail(), version).map_err(|error| KafkaError::Malformed(error.to_string()))
     }
 }
 

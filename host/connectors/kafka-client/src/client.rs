@@ -344,6 +344,11 @@ impl Client {
         self.known().brokers.values().cloned().collect()
     }
 
+    /// Returns the id and the address of a known broker.
+    pub(crate) fn first_broker(&self) -> Option<(i32, String)> {
+        self.known().brokers.first_key_value().map(|(id, address)| (*id, address.clone()))
+    }
+
     /// Sends a request to the first broker that can be reached: the known brokers first, then those in the settings.
     /// They take turns, since a broker that is cut off from its cluster keeps answering with stale metadata.
     pub(crate) async fn call_any<C: Call>(&self, request: &C) -> Result<C::Response, KafkaError> {

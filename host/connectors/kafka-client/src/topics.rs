@@ -1,19 +1,31 @@
-//! Questions about one topic, for a writer that continues with its other topics if this one is unusable.
+//! What a writer asks about a topic before it uses it.
 
-use kafka_protocol::messages::DescribeConfigsRequest;
+use std::time::Duration;
+
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
 
 use crate::client::{Client, TopicPartition};
 use crate::error::{KafkaError, check};
 use crate::offsets::{Isolation, Place};
 
-/// Kafka's number for topics among the things that have a configuration.
+/// Kafka's numbers for topics and brokers among the things that have a configuration.
 const TOPIC_RESOURCE: i8 = 2;
+const BROKER_RESOURCE: i8 = 4;
 
 const CLEANUP_POLICY: &str = "cleanup.policy";
+const AUTO_CREATE: &str = "auto.create.topics.enable";
 
 impl Client {
+    /// Returns whether the brokers create a topic for its first record, or `None` if they do not tell this client.
+    pub async fn creates_topics(&self) -> Option<bool> {
+        let (id, address) = self.first_broker()?;
+        let request = setting_request(BROKER_RESOURCE, id.to_string(), AUTO_CREATE);
+        let answer = self.call(&address, &request, Duration::ZERO).await.ok()?;
+        setting(&answer, AUTO_CREATE)?.parse().ok()
+    }
+
     /// Returns whether a topic exists and is not empty. The records of aborted transactions count too.
     ///
     /// # Errors
@@ -33,20 +45,14 @@ impl Client {
     /// # Errors
     /// If the client may not read the topic's configuration, or no broker answers.
     pub async fn is_compacted(&self, name: &str) -> Result<bool, KafkaError> {
-        let resource = DescribeConfigsResource::default()
-            .with_resource_type(TOPIC_RESOURCE)
-            .with_resource_name(StrBytes::from_string(name.to_owned()))
-            .with_configuration_keys(Some(vec![StrBytes::from_static_str(CLEANUP_POLICY)]));
-        let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+        let request = setting_request(TOPIC_RESOURCE, name.to_owned(), CLEANUP_POLICY);
 
         let action = format!("describe the configuration of \"{name}\"");
         let mut patience = self.patience(&action);
         loop {
             let compacts = self.call_any(&request).await.and_then(|answer| {
                 answer.results.iter().try_for_each(|result| check(|| action.clone(), result.error_code))?;
-                let mut settings = answer.results.iter().flat_map(|result| &result.configs);
-                let policy = settings.find(|setting| &*setting.name == CLEANUP_POLICY);
-                Ok(policy.and_then(|policy| policy.value.as_deref()).is_some_and(|value| value.contains("compact")))
+                Ok(setting(&answer, CLEANUP_POLICY).is_some_and(|value| value.contains("compact")))
             });
             match compacts {
                 Ok(compacts) => return Ok(compacts),
@@ -54,4 +60,17 @@ impl Client {
             }
         }
     }
+}
+
+fn setting_request(resource_type: i8, resource_name: String, key: &'static str) -> DescribeConfigsRequest {
+    let resource = DescribeConfigsResource::default()
+        .with_resource_type(resource_type)
+        .with_resource_name(StrBytes::from_string(resource_name))
+        .with_configuration_keys(Some(vec![StrBytes::from_static_str(key)]));
+    DescribeConfigsRequest::default().with_resources(vec![resource])
+}
+
+fn setting<'a>(answer: &'a DescribeConfigsResponse, key: &str) -> Option<&'a str> {
+    let mut settings = answer.results.iter().flat_map(|result| &result.configs);
+    settings.find(|setting| &*setting.name == key)?.value.as_deref()
 }

@@ -14,7 +14,7 @@ pub struct DeadLetters {
 
 impl DeadLetters {
     pub async fn open(client: &Client, topic: &str) -> Result<Self, KafkaError> {
-        let found = client.topics(&[topic.to_owned()], true).await?;
+        let found = client.await_topic(topic, true).await?;
         // Brokers limit the size of a batch after compression. A large record may only have fitted its own topic
         // compressed, and here it grows by the headers.
         let settings = ProducerSettings { compression: Compression::Gzip, ..ProducerSettings::default() };
@@ -23,12 +23,9 @@ impl DeadLetters {
         let name: Arc<str> = Arc::from(topic);
         let numbers: Vec<usize> = {
             let mut writer = producer.writer();
-            let partitions = found.into_iter().flat_map(|topic| topic.partitions);
+            let partitions = found.partitions.into_iter();
             partitions.map(|partition| writer.number(&TopicPartition { topic: Arc::clone(&name), partition })).collect()
         };
-        if numbers.is_empty() {
-            return Err(KafkaError::NoTopic { topic: topic.to_owned() });
-        }
         Ok(Self { producer, numbers })
     }
 

@@ -58,8 +58,11 @@ impl SinkConnector for KafkaSink {
         }
         let topic: Vec<_> = self.options.topic.iter().cloned().collect();
         match client.topics(&topic, false).await {
-            // Brokers create the topic for the first record, if they are configured to.
-            Ok(_) | Err(KafkaError::NoTopic { .. }) => Ok(()),
+            Ok(_) => Ok(()),
+            Err(error @ KafkaError::NoTopic { .. }) => match client.creates_topics().await {
+                Some(false) => Err(explain(error)),
+                Some(true) | None => Ok(()),
+            },
             Err(error) => Err(explain(error)),
         }
     }

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{BadRecords, ConnectorError, Sink, SinkContext, TaskLog, now_ms};
 use millrace_connector_net::Encoder;
-use millrace_kafka::{Client, Producer, TopicPartition, Writer, partition_of_key};
+use millrace_kafka::{Client, KafkaError, Producer, TopicPartition, Writer, partition_of_key};
 use millrace_types::{CheckpointId, EventTime, SnapshotKind};
 use millrace_wire::{BatchView, Row};
 use tokio::time::Instant;
@@ -88,6 +88,12 @@ impl KafkaWriter {
                 }
             }
         };
+
+        // Otherwise a job whose topic is missing would look healthy until its first record.
+        if let Some(topic) = options.topic.as_deref().filter(|topic| !topic.is_empty()) {
+            check_topic(&client, topic).await.map_err(explain)?;
+        }
+
         let mut writer = Self {
             options,
             client,
@@ -165,11 +171,11 @@ impl KafkaWriter {
         if self.topics.len() >= TOPICS_MAX {
             self.topics.clear();
         }
-        let found = self.client.topics(&[name.to_owned()], true).await.map_err(explain)?;
+        let found = self.client.await_topic(name, true).await.map_err(explain)?;
         let topic: Arc<str> = Arc::from(name);
         let mut writer = self.producer.writer();
         let number = |partition| writer.number(&TopicPartition { topic: Arc::clone(&topic), partition });
-        let numbers = found.into_iter().flat_map(|topic| topic.partitions).map(number).collect();
+        let numbers = found.partitions.into_iter().map(number).collect();
         drop(writer);
         self.topics.insert(name.to_owned(), numbers);
         Ok(())
@@ -275,6 +281,15 @@ impl KafkaWriter {
         }
         Ok((written, None))
     }
+}
+
+/// Fails unless the topic exists or the brokers create it.
+async fn check_topic(client: &Client, topic: &str) -> Result<(), KafkaError> {
+    let is_missing = client.existing_topics(Some(&[topic.to_owned()])).await?.is_empty();
+    if is_missing && client.creates_topics().await != Some(true) {
+        client.await_topic(topic, true).await?;
+    }
+    Ok(())
 }
 
 /// Returns the timestamp of a row. Rows emitted at the end of input have no real timestamp.
