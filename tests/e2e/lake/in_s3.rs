@@ -24,10 +24,23 @@ async fn files_are_read_and_written_in_s3() -> Result<()> {
     text_is_read_as_local_text_is(lake).await.context("text")?;
     each_way_to_save_text_gives_the_same_rows(lake).await.context("encodings")?;
     folders_and_globs_find_objects(lake).await.context("paths")?;
+    errors_name_the_option_to_change(lake).await.context("advice")?;
     a_monitor_reads_each_version_once(lake).await.context("monitor")?;
     large_files_go_both_ways(lake).await.context("large files")?;
     each_row_appears_once(lake).await.context("exactly once")?;
     an_aborted_upload_is_reported(lake).await.context("aborted upload")
+}
+
+async fn errors_name_the_option_to_change(lake: &mut Lake) -> Result<()> {
+    let irish = lake.oracle.call("relays.start", json!(["irish_bucket"]))?;
+    for (path, s3, words) in [
+        ("s3://Old_Name/a", json!({ "endpoint": irish }), "in the region eu-west-1"),
+        ("s3://bucket/a", json!({ "path-style": false }), "invalid URL"),
+    ] {
+        let options = json!({ "paths": [path], "s3": with(&lake.s3(), &s3) });
+        refused(read(&options, &lake.policy, 0).await, words)?;
+    }
+    Ok(())
 }
 
 async fn text_is_read_as_local_text_is(lake: &mut Lake) -> Result<()> {

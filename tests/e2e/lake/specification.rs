@@ -23,6 +23,7 @@ async fn the_sink_follows_the_rules_of_tables_and_catalogs() -> Result<()> {
         locations_may_have_hadoop_schemes(lake).await.context("s3a"),
         survives_a_restart(lake, Some("glue"), None).await.context("Glue"),
         survives_a_restart(lake, None, Some("table_bucket")).await.context("S3 Tables"),
+        survives_a_restart(lake, None, Some("locked_bucket")).await.context("Object Lock"),
         survives_a_restart(lake, Some("irish_catalog"), Some("irish_bucket")).await.context("region"),
         survives_a_restart(lake, Some("table_tokens"), None).await.context("table token"),
         survives_a_restart(lake, Some("busy_once"), None).await.context("Retry-After"),

@@ -58,6 +58,8 @@ async fn a_tenant_needs_a_grant_and_a_key_of_its_own() -> Result<()> {
         S3Server::BUCKET
     );
     refused(user.collect(("file", &by_host), "raw").await, "the cluster keeps its own files there")?;
+    let in_upper_case = format!("paths = [\"s3://{}/cluster/checkpoints\"], {signed}", S3Server::BUCKET.to_uppercase());
+    refused(user.collect(("file", &in_upper_case), "raw").await, "the cluster keeps its own files there")?;
     ensure!(!hosted.cluster.log()?.contains(S3Server::SECRET_KEY));
     Ok(())
 }

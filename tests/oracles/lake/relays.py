@@ -1,5 +1,7 @@
 """Relays in front of the test's catalog and S3 server, which add the rules of stricter services."""
 
+import base64
+import hashlib
 import http.client
 import json
 import re
@@ -56,9 +58,16 @@ def table_bucket(request: Request) -> Answer:
     return request.forward("endpoint")
 
 
+def locked_bucket(request: Request) -> Answer:
+    checksum = base64.b64encode(hashlib.md5(request.body).digest()).decode()
+    if request.command == "PUT" and request.headers["Content-MD5"] != checksum:
+        return 400, {}, b"<Error><Code>InvalidRequest</Code></Error>"
+    return request.forward("endpoint")
+
+
 def irish_bucket(request: Request) -> Answer:
     if "/eu-west-1/" not in request.headers["Authorization"]:
-        return 400, {}, b"<Error><Code>AuthorizationHeaderMalformed</Code></Error>"
+        return 400, {"x-amz-bucket-region": "eu-west-1"}, b"<Error><Code>AuthorizationHeaderMalformed</Code></Error>"
     return request.forward("endpoint")
 
 

@@ -9,6 +9,7 @@
 mod proxies;
 mod public;
 mod relay;
+pub mod s3;
 mod tls;
 mod verifier;
 

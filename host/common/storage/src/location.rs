@@ -45,7 +45,7 @@ impl StorageLocation {
         if let Some(rest) = s3 {
             let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
             if !is_bucket(bucket) {
-                return refuse("a bucket name must have 3 to 63 lower-case letters, digits, '-' and '.'");
+                return refuse("a bucket name must have 3 to 255 lower-case letters, digits, '-', '_' and '.'");
             }
             let key = key.trim_end_matches('/');
             if !key.is_empty() && StorePath::parse(key).is_err() {
@@ -173,10 +173,11 @@ impl S3Roots {
     }
 }
 
+/// Has no upper-case letters, so that the check that keeps jobs out of the cluster's storage can ignore case.
 fn is_bucket(name: &str) -> bool {
-    let inner = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte);
+    let inner = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_.".contains(&byte);
     let ends = |byte: Option<u8>| byte.is_some_and(|byte| byte.is_ascii_alphanumeric());
-    (3..=63).contains(&name.len())
+    (3..=255).contains(&name.len())
         && name.bytes().all(inner)
         && ends(name.bytes().next())
         && ends(name.bytes().next_back())
@@ -199,6 +200,7 @@ mod tests {
             ("file:/a/b", "/a/b"),
             ("file:///a/b", "/a/b"),
             ("s3://bucket", "s3://bucket"),
+            ("s3://my_bucket", "s3://my_bucket"),
             ("s3://bucket/", "s3://bucket"),
             ("s3a://my.bucket-1/a/b/", "s3://my.bucket-1/a/b"),
         ] {

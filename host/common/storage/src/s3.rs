@@ -15,7 +15,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use http::header::{HeaderValue, IF_NONE_MATCH};
-use http::{Method, Uri};
+use http::{Method, StatusCode};
+use millrace_http::s3::{
+    CONTENT_MD5, Checksums, bucket_region, content_md5, needs_path_style, parse_url, wrong_region_advice,
+};
 use millrace_http::{Proxies, SetupError, Tls};
 use millrace_types::parse_duration_ms;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
@@ -113,8 +116,9 @@ impl S3Options {
             builder = builder.with_access_key_id(id).with_secret_access_key(key);
         }
         let mut client = ClientOptions::new();
-        let mut path_style = self.path_style;
-        if let Some(endpoint) = self.endpoint.clone().or(of_s3).or(of_all) {
+        let endpoint = self.endpoint.clone().or(of_s3).or(of_all);
+        let mut path_style = self.path_style || needs_path_style(bucket, endpoint.is_none());
+        if let Some(endpoint) = endpoint {
             let endpoint = endpoint.trim_end_matches('/');
             path_style |= Url::parse(endpoint).is_ok_and(|url| url.domain().is_none());
             client = client.with_allow_http(endpoint.starts_with("http://"));
@@ -138,12 +142,11 @@ fn check_url(builder: &AmazonS3Builder, bucket: &str) -> Result<Option<String>, 
         None => format!("https://s3.{region}.amazonaws.com"),
     };
 
-    // A request passes through both parsers. The message omits the URL, which may contain a password.
-    let is_http = text.parse::<Uri>().is_ok_and(|uri| matches!(uri.scheme_str(), Some("http" | "https")));
-    match Url::parse(&text) {
-        Ok(url) if is_http && is_in_host && endpoint.is_some() => Ok(url.host_str().map(str::to_owned)),
-        Ok(_) if is_http => Ok(None),
-        _ => Err(format!(
+    // The message omits the URL, which may contain a password.
+    match parse_url(&text) {
+        Some(url) if is_in_host && endpoint.is_some() => Ok(url.host_str().map(str::to_owned)),
+        Some(_) => Ok(None),
+        None => Err(format!(
             "the bucket {bucket} has no valid URL: s3.endpoint or AWS_ENDPOINT_URL must have the form \
              https://HOST[:PORT], and the region and the bucket must be valid in a host name"
         )),
@@ -192,6 +195,7 @@ impl HttpConnector for CreateOnlyConnector {
             inner,
             requests: self.requests.clone(),
             bucket_host: self.bucket_host.clone(),
+            checksums: Checksums::default(),
         }))
     }
 }
@@ -219,6 +223,23 @@ struct CreateOnly {
     requests: Requests,
     /// `BUCKET.HOST` of a custom endpoint. Most self-hosted servers have no such DNS name.
     bucket_host: Option<String>,
+    checksums: Checksums,
+}
+
+impl CreateOnly {
+    async fn send(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        if !self.checksums.is_required(request.method()) {
+            let response = self.inner.execute(request.clone()).await?;
+            if !self.checksums.learn(request.method(), response.status()) {
+                return Ok(response);
+            }
+        }
+
+        let checksum = HeaderValue::try_from(content_md5(request.body().clone()).await);
+        let checksum = checksum.map_err(|error| HttpError::new(HttpErrorKind::Unknown, error))?;
+        request.headers_mut().insert(CONTENT_MD5, checksum);
+        self.inner.execute(request).await
+    }
 }
 
 #[async_trait]
@@ -230,10 +251,18 @@ impl HttpService for CreateOnly {
         // The semaphore is never closed; if it were, no request would have to wait.
         let _permit = self.requests.0.acquire().await.ok();
         let bucket_host = self.bucket_host.as_deref().filter(|host| request.uri().host() == Some(*host));
-        self.inner.execute(request).await.map_err(|error| match bucket_host {
+        let response = self.send(request).await.map_err(|error| match bucket_host {
             Some(host) if error.kind() == HttpErrorKind::Connect => suggest_path_style(&error, host),
             _ => error,
-        })
+        })?;
+
+        // `object_store` would report this redirect without its headers.
+        match bucket_region(&response) {
+            Some(region) if response.status() == StatusCode::MOVED_PERMANENTLY => {
+                Err(HttpError::new_boxed(HttpErrorKind::Unknown, wrong_region_advice(region).into()))
+            }
+            _ => Ok(response),
+        }
     }
 }
 
@@ -308,6 +337,14 @@ mod tests {
             ("https://s3.example", Some("bucket.s3.example".to_owned())),
         ] {
             assert_eq!(check_url(&at(endpoint).builder("bucket", []), "bucket"), Ok(host));
+        }
+    }
+
+    #[test]
+    fn a_name_that_no_host_can_have_is_put_in_the_path() {
+        for (options, bucket) in [(at("https://s3.example"), "a_b"), (S3Options::default(), "a.b")] {
+            let is_in_host = options.builder(bucket, []).get_config_value(&Key::VirtualHostedStyleRequest);
+            assert_eq!(is_in_host.as_deref(), Some("false"), "{bucket}");
         }
     }
 

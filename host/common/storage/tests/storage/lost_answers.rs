@@ -18,6 +18,9 @@ enum Put {
     Drop,
     /// Another request for the name is under way.
     Conflict,
+    /// The bucket has Object Lock.
+    StoreWithChecksum,
+    WrongRegion,
 }
 
 /// A mock server that holds one file and handles puts as scripted. It runs until `end` is called.
@@ -69,6 +72,9 @@ fn serve(connection: TcpStream, file: &mut Option<Vec<u8>>, puts: &mut VecDeque<
         assert!(head.iter().any(|line| line.starts_with("if-none-match: *")), "{head:?}");
         // `object_store` itself retries requests that it considers unsent.
         let put = puts.pop_front().unwrap_or(Put::Store);
+        let has_checksum =
+            head.iter().any(|line| line.trim().eq_ignore_ascii_case("content-md5: mgNkuembtIDdJeHwKEyFVQ=="));
+        let put = if put == Put::StoreWithChecksum && has_checksum { Put::Store } else { put };
         if file.is_none() && matches!(put, Put::Store | Put::StoreInSilence) {
             *file = Some(body);
         } else if file.is_some() {
@@ -76,6 +82,8 @@ fn serve(connection: TcpStream, file: &mut Option<Vec<u8>>, puts: &mut VecDeque<
         }
         match put {
             Put::Store => ("200 OK", Vec::new()),
+            Put::StoreWithChecksum => ("400 Bad Request", Vec::new()),
+            Put::WrongRegion => ("301 Moved Permanently\r\nx-amz-bucket-region: eu-west-1", Vec::new()),
             Put::Conflict => ("409 Conflict", Vec::new()),
             Put::StoreInSilence => {
                 (&connection).write_all(b"HTTP/1.1 200 OK\r\ncontent-le").unwrap();
@@ -133,4 +141,16 @@ async fn whether_a_write_took_effect_is_looked_at() {
     assert!(same.is_ok(), "{same:?}");
     let (busy, _) = write(None, &[Put::Conflict; 5]).await;
     assert!(matches!(busy, Err(CheckpointStoreError::Write { .. })), "{busy:?}");
+}
+
+#[tokio::test]
+async fn a_checksum_is_sent_once_the_bucket_asks_for_it() {
+    let (written, left) = write(None, &[Put::StoreWithChecksum; 20]).await;
+    assert!(written.is_ok() && left == 18, "{written:?}, {left}");
+}
+
+#[tokio::test]
+async fn a_redirect_names_the_region_of_the_bucket() {
+    let error = write(None, &[Put::WrongRegion; 20]).await.0.unwrap_err();
+    assert!(error.to_string().contains("eu-west-1"), "{error}");
 }

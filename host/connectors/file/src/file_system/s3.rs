@@ -94,9 +94,9 @@ impl S3 {
         let refuse = |reason: &str| ConnectorError::Path { path: path.to_owned(), reason: reason.to_owned() };
         let rest = without_s3_scheme(path).unwrap_or_default();
         let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
-        let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte);
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
         if !bucket.starts_with(|first: char| first.is_ascii_alphanumeric()) || !bucket.bytes().all(is_plain) {
-            return Err(refuse("a bucket name may contain only lower-case letters, digits, '-' and '.'"));
+            return Err(refuse("a bucket name may contain only letters, digits, '-', '_' and '.'"));
         }
         if key.split('/').any(|name| matches!(name, "." | "..")) {
             return Err(refuse("an object key with a \".\" or \"..\" segment cannot be addressed by URL"));
@@ -125,7 +125,11 @@ impl S3 {
         let (host, rest) = (host.to_ascii_lowercase(), path.strip_prefix(S3_SCHEME).unwrap_or_default());
         let mut by_host = host.match_indices('.').map(|(end, _)| format!("{S3_SCHEME}{}/{rest}", &host[..end]));
         let is_reserved = |path: &str| self.policy.files.is_reserved(Path::new(path));
-        is_reserved(path) || by_host.any(|path| is_reserved(&path))
+
+        // Some servers ignore the case of a bucket's name. The cluster's own buckets are in lower case.
+        let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
+        is_reserved(&format!("{S3_SCHEME}{}/{key}", bucket.to_ascii_lowercase()))
+            || by_host.any(|path| is_reserved(&path))
     }
 
     /// Returns the objects below a folder, for whose paths below it a condition holds.

@@ -9,7 +9,11 @@ use http::{Method, Response, StatusCode};
 use millrace_connector_api::{AccessPolicy, ConnectorError};
 use millrace_connector_net::http_client::{HttpClient, NoResponse, escaped};
 use millrace_connector_net::http_headers::Headers;
+use millrace_http::s3::{
+    CONTENT_MD5, Checksums, bucket_region, content_md5, needs_path_style, parse_url, wrong_region_advice,
+};
 use millrace_types::Backoff;
+use object_store::client::HttpRequestBody;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Handle;
@@ -34,10 +38,17 @@ const MESSAGE_CHARS_MAX: usize = 1_000;
 const REMEDY: &str =
     "check the bucket name, the options s3.endpoint and s3.region, and the permissions of the access key or role";
 
+const PATH_STYLE_ADVICE: &str =
+    "if the server has no host name for each bucket, set s3.path-style (SQL: 's3.path.style.access') to true";
+
 pub struct Client {
     pub bucket: String,
     /// Without a slash at its end.
     url: String,
+    /// Whether the URL has the bucket in front of a custom endpoint. Most self-hosted servers have no such DNS name.
+    has_bucket_host: bool,
+    region: String,
+    checksums: Checksums,
     key: Key,
     http: HttpClient,
     runtime: Handle,
@@ -73,6 +84,7 @@ impl From<Box<Refusal>> for ConnectorError {
 struct Complaint {
     code: String,
     message: String,
+    region: Option<String>,
 }
 
 pub fn escaped_key(key: &str) -> String {
@@ -89,14 +101,32 @@ impl Client {
     ) -> Result<Self, ConnectorError> {
         let amazon = format!("https://s3.{}.amazonaws.com", options.region());
         let endpoint = options.endpoint.as_deref().unwrap_or(&amazon).trim_end_matches('/');
-        let url = match options.path_style.unwrap_or(options.endpoint.is_some()) {
+        let is_amazon = options.endpoint.is_none();
+        let path_style = options.path_style.unwrap_or(!is_amazon) || needs_path_style(bucket, is_amazon);
+        let url = match path_style {
             true => format!("{endpoint}/{bucket}"),
             false => endpoint.replacen("://", &format!("://{bucket}."), 1),
         };
+        if parse_url(&url).is_none() {
+            return Err(ConnectorError::Service {
+                message: format!("the bucket {bucket} has the invalid URL {url}"),
+                remedy: "correct s3.endpoint, or set s3.path-style (SQL: 's3.path.style.access') to true",
+            });
+        }
+
         let key = Key::new(options, &url, policy)?;
         let http =
             HttpClient::new(policy, Headers::default(), options.tls.clone().unwrap_or_default(), RESPONSE_BYTES_MAX);
-        Ok(Self { bucket: bucket.to_owned(), url, key, http, runtime })
+        Ok(Self {
+            bucket: bucket.to_owned(),
+            url,
+            has_bucket_host: !path_style && !is_amazon,
+            region: options.region().to_owned(),
+            checksums: Checksums::default(),
+            key,
+            http,
+            runtime,
+        })
     }
 
     pub fn failed(&self, request: &Request<'_>, words: &str) -> ConnectorError {
@@ -125,15 +155,24 @@ impl Client {
             // A request that hangs takes all the time.
             let may_hang = std::mem::take(&mut is_first);
             let has_time = || may_hang || began.elapsed() < RETRY_TIMEOUT;
-            match self.runtime.block_on(self.attempt(request))? {
+            let has_checksum = self.checksums.is_required(&request.method);
+            match self.runtime.block_on(self.attempt(request, has_checksum))? {
                 Ok(response) if is_success(&request.method, request.key, &response) => return Ok(Ok(response)),
+                Ok(response) if !has_checksum && self.checksums.learn(&request.method, response.status()) => continue,
                 Ok(response) => {
-                    let Complaint { code, mut message } =
+                    let Complaint { code, mut message, region } =
                         quick_xml::de::from_reader(&response.body()[..]).unwrap_or_default();
                     let status = response.status();
                     let is_from_gateway = status.is_success() && code.is_empty();
                     if is_from_gateway {
                         message = "but the response is not that of an S3 server".into();
+                    }
+
+                    let region = bucket_region(&response).or(region.as_deref()).filter(|region| *region != self.region);
+                    if let Some(region) = region
+                        && (status.is_redirection() || status == StatusCode::BAD_REQUEST)
+                    {
+                        message = format!("{message} ({})", wrong_region_advice(region));
                     }
 
                     let is_transient = is_from_gateway
@@ -151,6 +190,9 @@ impl Client {
                     }
                 }
                 Err(NoResponse::Unreached(_)) if has_time() => {}
+                Err(error @ NoResponse::Unreached(_)) if self.has_bucket_host => {
+                    return Err(self.failed(request, &format!("{error}; {PATH_STYLE_ADVICE}")));
+                }
                 Err(error) => return Err(self.failed(request, &error.to_string())),
             }
             // The pause also ends with the runtime.
@@ -158,7 +200,11 @@ impl Client {
         }
     }
 
-    async fn attempt(&self, request: &Request<'_>) -> Result<Result<Response<Bytes>, NoResponse>, ConnectorError> {
+    async fn attempt(
+        &self,
+        request: &Request<'_>,
+        has_checksum: bool,
+    ) -> Result<Result<Response<Bytes>, NoResponse>, ConnectorError> {
         let Request { method, key, query, headers, body, .. } = request;
         let query: Vec<_> = query.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
         let (slash, mark) = (if key.is_empty() { "" } else { "/" }, if query.is_empty() { "" } else { "?" });
@@ -166,6 +212,10 @@ impl Client {
         let mut builder = http::Request::builder().method(method).uri(url);
         if matches!(*method, Method::PUT | Method::POST) {
             builder = builder.header(http::header::CONTENT_LENGTH, body.len());
+        }
+        if has_checksum {
+            let checksum = content_md5(HttpRequestBody::from(body.clone())).await;
+            builder = builder.header(CONTENT_MD5, checksum);
         }
         let builder = headers.iter().fold(builder, |builder, (name, value)| builder.header(*name, *value));
         let unsigned = builder.body(body.clone()).map_err(|error| self.failed(request, &error.to_string()))?;
