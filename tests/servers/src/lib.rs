@@ -7,6 +7,7 @@
 mod broker;
 pub mod kafka;
 mod paths;
+mod pooler;
 mod ports;
 mod postgres;
 mod s3;
@@ -14,6 +15,7 @@ mod server;
 
 pub use broker::Broker;
 pub use paths::{cache, programs};
+pub use pooler::Pooler;
 pub use ports::{free_address, free_port};
 pub use postgres::{PostgresServer, Psql};
 pub use s3::S3Server;

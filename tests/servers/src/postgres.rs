@@ -55,7 +55,7 @@ impl PostgresServer {
     }
 
     /// Returns a command that runs as the owner of the data, and ends with the thread that starts it.
-    fn as_owner(&self, program: &str) -> Command {
+    pub(crate) fn as_owner(&self, program: &str) -> Command {
         let mut command = Command::new("setpriv");
         if geteuid().is_root() {
             command.args([&format!("--reuid={NOBODY}"), &format!("--regid={NOBODY}"), "--clear-groups"]);

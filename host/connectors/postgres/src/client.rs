@@ -4,6 +4,7 @@ mod connection;
 mod database;
 mod login;
 mod messages;
+mod settings;
 mod tls;
 mod url;
 

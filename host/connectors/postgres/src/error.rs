@@ -74,6 +74,10 @@ impl ServerError {
 
     fn remedy(&self) -> &'static str {
         match self.code.as_str() {
+            // PgBouncer gives this code to its own errors.
+            "08P01" if self.message.contains("startup parameter") || self.message.contains("statement pooling") => {
+                "connect directly to PostgreSQL, because the connection pooler at this address does not support that"
+            }
             "22021" | "22P05" => {
                 "correct the row that contains invalid UTF-8; if the row came from the WAL, also take a new snapshot \
                  (mirror: --overwrite)"
@@ -136,7 +140,7 @@ impl Error {
                 "check that the server is running, and that its host and port are reachable from this machine"
             }
             Self::Protocol(_) => {
-                "check that the host and port belong to a PostgreSQL server, not a connection pooler or another service"
+                "check that the host and port belong to a PostgreSQL server, and connect directly if that is a pooler"
             }
             Self::Unusable { remedy, .. } => remedy,
         };

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - Names reach the server as quoted identifiers, and values as parameters.
-//! - Values travel in PostgreSQL's text form, in sessions that all have the same settings.
+//! - Values travel in PostgreSQL's text form, in transactions that all have the same settings.
 
 mod catalog;
 mod client;

@@ -14,7 +14,7 @@ pub struct Psql {
 }
 
 impl Psql {
-    pub(super) fn start(mut command: Command) -> Result<Self> {
+    pub(crate) fn start(mut command: Command) -> Result<Self> {
         let (output, writer) = std::io::pipe()?;
         command.args(["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--set", "ON_ERROR_STOP=1"]);
         command.env("PGOPTIONS", "-c client_min_messages=error").env("PGCLIENTENCODING", "UTF8");

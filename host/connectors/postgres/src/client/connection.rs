@@ -1,10 +1,15 @@
 //! Runs statements on one connection.
+//!
+//! Invariant: behind a pooler, nothing outlives a transaction, because the session may then go to another client. Each
+//! transaction applies the settings again, and closes its prepared statements.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::str::FromStr;
 
 use bytes::{Bytes, BytesMut};
 use postgres_protocol::IsNull;
+use postgres_protocol::escape::escape_literal;
 use postgres_protocol::message::frontend;
 
 use super::messages::{Input, Message, Output, fields};
@@ -15,6 +20,9 @@ const RESULT_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The rows of a `COPY` are sent in messages of about this size, so that neither side needs a large buffer for one.
 const COPY_MESSAGE_BYTES: usize = 32 * 1024;
+
+/// The transaction status in `ReadyForQuery` when no transaction is open.
+const IDLE: &[u8] = b"I";
 
 /// How parameters and results are encoded.
 #[derive(Debug, Clone, Copy)]
@@ -51,13 +59,20 @@ pub fn number_array(numbers: impl IntoIterator<Item = impl Into<i64>>) -> String
 
 /// Statements that are sent together, without waiting for each answer.
 #[derive(Default)]
-pub struct Pipeline(BytesMut);
+pub struct Pipeline {
+    messages: BytesMut,
+    /// The names of the statements that it prepares.
+    prepared: Vec<String>,
+}
 
 impl Pipeline {
     /// Prepares a statement, in place of any other with this name.
     pub fn prepare(&mut self, name: &str, sql: &str) -> io::Result<()> {
-        frontend::close(b'S', name, &mut self.0)?;
-        frontend::parse(name, sql, [], &mut self.0)
+        if !name.is_empty() {
+            self.prepared.push(name.to_owned());
+        }
+        frontend::close(b'S', name, &mut self.messages)?;
+        frontend::parse(name, sql, [], &mut self.messages)
     }
 
     /// Has the server parse the values as the statement's parameters.
@@ -67,24 +82,29 @@ impl Pipeline {
             Ok(if value.is_some() { IsNull::No } else { IsNull::Yes })
         };
         let encodings = [encoding as i16];
-        frontend::bind("", name, encodings, values, write, encodings, &mut self.0)
+        frontend::bind("", name, encodings, values, write, encodings, &mut self.messages)
             .map_err(|_| io::Error::other("a statement has too many parameters"))
     }
 
     /// Runs the statement that was bound last.
     pub fn execute(&mut self) -> io::Result<()> {
-        frontend::execute("", 0, &mut self.0)
+        frontend::execute("", 0, &mut self.messages)
+    }
+
+    /// Runs a statement without parameters.
+    fn command(&mut self, sql: &str) -> io::Result<()> {
+        self.prepare("", sql)?;
+        self.bind::<&str>("", &[], Encoding::Text)?;
+        self.execute()
     }
 
     /// Runs a `COPY … FROM STDIN` in the text format.
     pub fn copy<'a>(&mut self, sql: &str, rows: impl Iterator<Item = &'a [Option<&'a str>]>) -> io::Result<()> {
-        self.prepare("", sql)?;
-        self.bind::<&str>("", &[], Encoding::Text)?;
-        self.execute()?;
+        self.command(sql)?;
         let mut lines = Vec::new();
         for row in rows {
             if lines.len() >= COPY_MESSAGE_BYTES {
-                frontend::CopyData::new(&lines[..])?.write(&mut self.0);
+                frontend::CopyData::new(&lines[..])?.write(&mut self.messages);
                 lines.clear();
             }
             for value in row {
@@ -97,14 +117,14 @@ impl Pipeline {
             lines.pop();
             lines.push(b'\n');
         }
-        frontend::CopyData::new(&lines[..])?.write(&mut self.0);
-        frontend::copy_done(&mut self.0);
+        frontend::CopyData::new(&lines[..])?.write(&mut self.messages);
+        frontend::copy_done(&mut self.messages);
         Ok(())
     }
 
     /// Has the server send its answers so far.
     pub fn flush(&mut self) {
-        frontend::flush(&mut self.0);
+        frontend::flush(&mut self.messages);
     }
 }
 
@@ -149,11 +169,10 @@ impl Money {
     pub const CENTS: Self = Self { digits: 2, point: '.' };
 }
 
-/// Identifies a session's process on the server.
-#[derive(Debug, Clone, Default)]
+/// Identifies the server process that works for a connection.
 pub struct Backend {
-    pub process_id: String,
-    pub logged_in_at: String,
+    /// A condition on `pg_stat_activity`.
+    pub condition: String,
 }
 
 pub struct Connection {
@@ -161,12 +180,26 @@ pub struct Connection {
     output: Output,
     /// Whether the server has yet to say that it is ready for the next request.
     is_busy: bool,
+    is_in_transaction: bool,
+    /// Whether the last request has got a transaction that its caller does not know of.
+    is_wrapped: bool,
+    /// Whether each transaction may run in another session.
+    pub(super) is_pooled: bool,
+    /// Behind a pooler, the statements with which each transaction begins.
+    local_settings: String,
+    /// Behind a pooler, the statements that the transaction has prepared.
+    prepared: BTreeSet<String>,
+    /// From `BackendKeyData`.
+    pub(super) announced_process_id: Option<i32>,
+    /// The process that has answered the first query, and the time of that query in seconds since 1970.
+    pub(super) process_id: i32,
+    pub(super) logged_in_at: String,
     /// The server's major version.
     pub version: u32,
     pub money: Money,
     /// Whether the database can store every character.
     pub is_utf8: bool,
-    pub backend: Backend,
+    pub is_linux: bool,
 }
 
 impl Connection {
@@ -176,16 +209,71 @@ impl Connection {
             input,
             output,
             is_busy: true,
+            is_in_transaction: false,
+            is_wrapped: false,
+            is_pooled: false,
+            local_settings: String::new(),
+            prepared: BTreeSet::new(),
+            announced_process_id: None,
+            process_id: 0,
+            logged_in_at: String::new(),
             version: 0,
             money: Money::CENTS,
             is_utf8: false,
-            backend: Backend::default(),
+            is_linux: false,
         }
+    }
+
+    /// Applies settings, each `NAME = VALUE`, to all later statements. A plain `SET` could reach a pooler's other clients.
+    pub async fn set(&mut self, settings: &[&str]) -> Result<()> {
+        let command = if self.is_pooled { "SET LOCAL" } else { "SET" };
+        let statements: String = settings.iter().map(|setting| format!("{command} {setting}; ")).collect();
+        self.execute(&statements).await?;
+
+        if self.is_pooled && !self.local_settings.ends_with(&statements) {
+            self.local_settings += &statements;
+        }
+        Ok(())
+    }
+
+    /// Returns how another connection finds the process that runs this one's transactions.
+    pub async fn backend(&mut self) -> Result<Backend> {
+        if !self.is_pooled {
+            // The time rules out another session that has got the same process id since.
+            let time = escape_literal(&self.logged_in_at);
+            let condition = format!("pid = {} AND extract(epoch FROM backend_start) <= {time}", self.process_id);
+            return Ok(Backend { condition });
+        }
+
+        let unique_name = format!("millrace {} {}", self.process_id, self.logged_in_at);
+        let condition = format!("application_name = {}", escape_literal(&unique_name));
+        self.set(&[condition.as_str()]).await?;
+        Ok(Backend { condition })
+    }
+
+    /// Must precede the end of a transaction that has prepared statements.
+    pub async fn close_statements(&mut self) -> Result<()> {
+        if self.prepared.is_empty() {
+            return Ok(());
+        }
+
+        let mut pipeline = Pipeline::default();
+        for name in std::mem::take(&mut self.prepared) {
+            frontend::close(b'S', &name, &mut pipeline.messages)?;
+        }
+        self.run(pipeline).await?.error.map_or(Ok(()), |error| Err(Error::Server(error)))
     }
 
     /// Runs statements without parameters. This is all that a replication connection can do.
     pub async fn execute(&mut self, sql: &str) -> Result<Vec<Row>> {
-        self.send_simple(sql).await?;
+        self.finish_request().await?;
+        if self.needs_settings() {
+            // The statements of one message share a transaction, which a `BEGIN` among them keeps open.
+            let statements = format!("{}{sql}", self.local_settings);
+            self.send_simple(&statements).await?;
+        } else {
+            self.send_simple(sql).await?;
+        }
         self.collect().await
     }
 
@@ -206,26 +294,39 @@ impl Connection {
         pipeline.prepare("", sql)?;
         pipeline.bind("", values, encoding)?;
         pipeline.execute()?;
-        frontend::sync(&mut pipeline.0);
-        self.begin_request().await?;
-        self.output.send(&pipeline.0).await
+
+        self.finish_request().await?;
+        if self.needs_settings() {
+            Box::pin(self.begin_wrapped()).await?;
+            pipeline.command("COMMIT")?;
+        }
+
+        frontend::sync(&mut pipeline.messages);
+        self.is_busy = true;
+        self.output.send(&pipeline.messages).await
     }
 
     /// Returns the next row for [`fields`], or `None` once the statement has succeeded.
     pub async fn next_row(&mut self) -> Result<Option<Bytes>> {
-        while self.is_busy {
-            match self.input.next().await? {
-                Message { tag: b'D', body } => return Ok(Some(body)),
-                Message { tag, .. } => self.is_busy = tag != b'Z',
-            }
+        let row = self.read_row().await;
+        if self.is_wrapped && matches!(row, Err(Error::Server(_))) {
+            // The failed transaction would keep its session from the pool until the next request.
+            let _first_error_counts = Box::pin(self.finish_request()).await;
         }
-        Ok(None)
+        row
     }
 
-    /// Sends a pipeline, and reads the answers meanwhile: the server stops reading when its own buffer is full.
-    pub async fn run(&mut self, Pipeline(mut messages): Pipeline) -> Result<Outcome> {
+    /// Sends a pipeline within the caller's transaction, and reads the answers meanwhile: the server stops reading when
+    /// its own buffer is full.
+    pub async fn run(&mut self, Pipeline { mut messages, prepared }: Pipeline) -> Result<Outcome> {
+        self.finish_request().await?;
+        debug_assert!(self.is_in_transaction, "a pooler could run the pipeline in any session");
+        if self.is_pooled {
+            self.prepared.extend(prepared);
+        }
+
         frontend::sync(&mut messages);
-        self.begin_request().await?;
+        self.is_busy = true;
         let ((), outcome) = tokio::try_join!(self.output.send_patiently(&messages), read_outcome(&mut self.input))?;
         self.is_busy = false;
         Ok(outcome)
@@ -233,6 +334,7 @@ impl Connection {
 
     /// Runs `START_REPLICATION`. If that succeeds, only [`Self::into_parts`] may follow.
     pub async fn start_replication(&mut self, command: &str) -> Result<()> {
+        self.finish_request().await?;
         self.send_simple(command).await?;
         match self.input.next().await?.tag {
             b'W' => Ok(()),
@@ -247,15 +349,48 @@ impl Connection {
     async fn send_simple(&mut self, sql: &str) -> Result<()> {
         let mut message = BytesMut::new();
         frontend::query(sql, &mut message)?;
-        self.begin_request().await?;
+        self.is_busy = true;
         self.output.send(&message).await
     }
 
+    fn needs_settings(&self) -> bool {
+        self.is_pooled && !self.is_in_transaction
+    }
+
+    /// Begins a transaction for a single statement.
+    async fn begin_wrapped(&mut self) -> Result<()> {
+        let begin = format!("BEGIN; {}", self.local_settings);
+        self.is_wrapped = true;
+        self.send_simple(&begin).await?;
+        self.read_row().await.map(drop)
+    }
+
     /// Skips what is left of an earlier answer, such as the end of one that was an error.
-    async fn begin_request(&mut self) -> Result<()> {
-        while self.next_row().await?.is_some() {}
-        self.is_busy = true;
+    async fn finish_request(&mut self) -> Result<()> {
+        while self.read_row().await?.is_some() {}
+
+        if self.is_wrapped && self.is_in_transaction {
+            self.send_simple("ROLLBACK").await?;
+            self.read_row().await?;
+        }
+        self.is_wrapped = false;
         Ok(())
+    }
+
+    async fn read_row(&mut self) -> Result<Option<Bytes>> {
+        while self.is_busy {
+            let Message { tag, body } = self.input.next().await?;
+            match tag {
+                b'D' => return Ok(Some(body)),
+                b'K' => self.announced_process_id = body.first_chunk::<4>().copied().map(i32::from_be_bytes),
+                b'Z' => {
+                    self.is_busy = false;
+                    self.is_in_transaction = body != IDLE;
+                }
+                _ => {}
+            }
+        }
+        Ok(None)
     }
 
     async fn collect(&mut self) -> Result<Vec<Row>> {

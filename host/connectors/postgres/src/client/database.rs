@@ -11,14 +11,13 @@ use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
-use super::connection::{Backend, Connection, Money};
+use super::connection::Connection;
 use super::login::Login;
 use super::messages::{split, within};
+use super::settings;
 use super::tls::negotiate;
 use super::url::Url;
-use crate::error::{Error, Result};
-
-const VERSION_MIN: u32 = 15;
+use crate::error::Result;
 
 /// Time limit of connecting and logging in, of a ping, and of the checks for which a user waits.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -28,22 +27,6 @@ const KEEPALIVE: Duration = Duration::from_secs(10);
 
 /// A connection that has rested for this long is tested before it is used.
 const PING_AFTER: Duration = Duration::from_secs(1);
-
-/// Fixes the text form of values, and overrides defaults of the user or the database that would lose rows or end long
-/// reads. Only the locale says what the stored number of `money` means, so it stays unless it has cents. Has the server notice a dead client, whose locks would hold up the next attempt.
-const SETTINGS: &str = "\
-    SET DateStyle = 'ISO, YMD'; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; SET extra_float_digits = 3; \
-    SET bytea_output = hex; SET jit = off; SET array_nulls = on; SET transform_null_equals = off; \
-    SET xmloption = content; \
-    SET statement_timeout = 0; SET lock_timeout = 0; SET idle_in_transaction_session_timeout = 0; \
-    SET idle_session_timeout = 0; SET default_transaction_isolation = 'read committed'; \
-    SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 10; SET tcp_keepalives_count = 5; \
-    SELECT set_config('client_connection_check_interval', '5s', false) WHERE version() LIKE '%linux%'; \
-    SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'; \
-    SELECT set_config(name, 'on', false) FROM pg_settings WHERE name = 'synchronous_commit' AND setting = 'off'; \
-    SELECT set_config('lc_monetary', 'C', false) WHERE scale(0::money::numeric) = 2; \
-    SELECT current_setting('server_version_num')::int / 10000, scale(0::money::numeric), (1.1::money)::text, \
-        current_setting('server_encoding') = 'UTF8', pg_backend_pid(), now()";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
@@ -88,12 +71,7 @@ impl Database {
     pub async fn connect(&self, policy: &AccessPolicy, mode: Mode) -> Result<Connection> {
         self.check(policy)?;
         let password = policy.secrets.get_optional(self.password.as_ref()).await?;
-        let connection = within(CONNECT_TIMEOUT, Box::pin(self.log_in(policy, mode, password.as_deref()))).await?;
-        if connection.version < VERSION_MIN {
-            let message = format!("the server has version {}", connection.version);
-            return Err(Error::unusable(message, "use PostgreSQL 15 or newer"));
-        }
-        Ok(connection)
+        within(CONNECT_TIMEOUT, Box::pin(self.log_in(policy, mode, password.as_deref()))).await
     }
 
     async fn log_in(&self, policy: &AccessPolicy, mode: Mode, password: Option<&str>) -> Result<Connection> {
@@ -120,16 +98,7 @@ impl Database {
         Login { user: &url.user, password, binding }.run(&mut input, &mut output).await?;
 
         let mut connection = Connection::new(input, output);
-        let version = connection
-            .execute(SETTINGS)
-            .await?
-            .pop()
-            .ok_or(Error::Protocol("the server did not report its version"))?;
-        connection.version = version.get(0)?;
-        let point = version.get::<String>(2)?.chars().skip_while(|sign| *sign != '1').nth(1).unwrap_or('.');
-        connection.money = Money { digits: version.get(1)?, point };
-        connection.is_utf8 = version.is(3);
-        connection.backend = Backend { process_id: version.get(4)?, logged_in_at: version.get(5)? };
+        settings::apply(&mut connection, url, mode == Mode::Replication).await?;
         Ok(connection)
     }
 }

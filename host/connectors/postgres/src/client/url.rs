@@ -12,6 +12,18 @@ const NO_PASSWORD: &str = "it must not contain the password. Store the password 
                            set password = { secret = \"NAME\" } (SQL: 'password' = '${secret:NAME}'; mirror: --source \
                            or --sink 'password=${secret:NAME}')";
 
+/// Parameters that tune another driver, or choose among several hosts. None affects the data or its protection.
+const IGNORED: &str = "\
+    connect_timeout keepalives keepalives_idle keepalives_interval keepalives_count tcp_user_timeout client_encoding \
+    fallback_application_name target_session_attrs load_balance_hosts sslcompression sslsni sslnegotiation \
+    stringtype reWriteBatchedInserts prepareThreshold preparedStatementCacheQueries preparedStatementCacheSizeMiB \
+    preferQueryMode defaultRowFetchSize adaptiveFetch maxResultBuffer binaryTransfer binaryTransferEnable \
+    binaryTransferDisable autosave cleanupSavepoints connectTimeout loginTimeout socketTimeout cancelSignalTimeout \
+    sslResponseTimeout sslNegotiation tcpKeepAlive tcpNoDelay sendBufferSize receiveBufferSize targetServerType \
+    loadBalanceHosts hostRecheckSeconds assumeMinServerVersion protocolVersion loggerLevel loggerFile \
+    logUnclosedConnections logServerErrorDetail escapeSyntaxCallMode allowEncodingChanges charSet characterEncoding \
+    useUnicode serverTimezone autoReconnect rewriteBatchedStatements pgbouncer connection_limit pool_timeout";
+
 /// libpq's `sslmode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SslMode {
@@ -34,11 +46,15 @@ pub struct Url {
     pub application_name: String,
     /// Arguments for the server process, such as `-c search_path=shop`.
     pub options: String,
+    /// The exact names in the `search_path`. Empty for the server's default.
+    pub schemas: Vec<String>,
+    pub is_read_only: bool,
 }
 
 impl Url {
     /// Errors never repeat the text, which may contain a password.
     fn parse(text: &str) -> Result<Self, String> {
+        let is_jdbc = text.starts_with("jdbc:");
         let text = text.strip_prefix("jdbc:").unwrap_or(text);
         let rest = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"));
         let rest = rest.ok_or("write postgres://USER@HOST:PORT/DATABASE")?;
@@ -62,11 +78,10 @@ impl Url {
             requires_channel_binding: false,
             application_name: "millrace".to_owned(),
             options: String::new(),
+            schemas: Vec::new(),
+            is_read_only: false,
         };
-        for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
-            let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
-            url.set(name, decode(value)?)?;
-        }
+        url.set_all(query, is_jdbc)?;
         if url.user.is_empty() {
             return Err("the user is missing; expected postgres://USER@HOST:PORT/DATABASE".to_owned());
         }
@@ -76,12 +91,42 @@ impl Url {
         Ok(url)
     }
 
-    fn set(&mut self, name: &str, value: String) -> Result<(), String> {
+    fn set_all(&mut self, query: &str, is_jdbc: bool) -> Result<(), String> {
+        // `ssl=true` verifies the server in JDBC, but not in libpq.
+        let mut verifies = is_jdbc;
+        let mut needs_tls = false;
+        for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
+            let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
+            match (name, value) {
+                ("ssl", "true" | "") => needs_tls = true,
+                ("sslfactory", "org.postgresql.ssl.NonValidatingFactory") => verifies = false,
+                ("sslrootcert", "system") => {
+                    needs_tls = true;
+                    verifies = true;
+                }
+                _ if self.set(name, decode(value)?)? => {}
+                // The name may be the rest of a password that contains a question mark.
+                _ if query.contains('@') => return Err("it has an unsupported parameter".to_owned()),
+                _ => return Err(format!("the parameter \"{name}\" or its value is not supported; remove it")),
+            }
+        }
+
+        if needs_tls && self.ssl_mode.is_none() {
+            self.ssl_mode = Some(if verifies { SslMode::VerifyFull } else { SslMode::Require });
+        }
+        Ok(())
+    }
+
+    /// Returns whether the parameter is supported.
+    fn set(&mut self, name: &str, value: String) -> Result<bool, String> {
         match (name, value.as_str()) {
             ("user", _) => self.user = value,
             ("dbname", _) => self.database = value,
             ("application_name" | "ApplicationName", _) => self.application_name = value,
             ("options", _) => self.options = value,
+            ("currentSchema" | "search_path", _) => self.schemas = schema_names(&value),
+            ("schema", _) => self.schemas = vec![value],
+            ("readOnly", "true" | "false") => self.is_read_only = value == "true",
             ("sslmode", "disable") => self.ssl_mode = Some(SslMode::Disable),
             ("sslmode", "allow" | "prefer") => self.ssl_mode = Some(SslMode::Prefer),
             ("sslmode", "require") => self.ssl_mode = Some(SslMode::Require),
@@ -90,26 +135,41 @@ impl Url {
             ("sslmode", _) => {
                 return Err("sslmode must be disable, prefer, require, verify-ca or verify-full".to_owned());
             }
-            ("channel_binding", "disable" | "prefer" | "require") => self.requires_channel_binding = value == "require",
+            ("channel_binding" | "channelBinding", "disable" | "prefer" | "require") => {
+                self.requires_channel_binding = value == "require"
+            }
             ("password", _) => return Err(NO_PASSWORD.to_owned()),
-            ("sslrootcert" | "sslcert" | "sslkey", _) => {
+            ("sslrootcert" | "sslcert" | "sslkey" | "sslpassword", _) => {
                 return Err(format!("set the option \"tls\" in place of {name}"));
             }
-            _ => {
-                return Err(
-                    "the only supported parameters are user, dbname, sslmode, channel_binding, application_name and \
-                     options"
-                        .to_owned(),
-                );
-            }
+            ("ssl" | "useSSL", "false")
+            | ("gssencmode" | "gssEncMode", "disable" | "allow" | "prefer")
+            | ("sslfactory", "org.postgresql.ssl.DefaultJavaSSLFactory" | "org.postgresql.ssl.LibPQFactory") => {}
+            _ => return Ok(IGNORED.split(' ').any(|ignored| ignored == name)),
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Returns the host as the resolver and TLS take it.
     pub fn bare_host(&self) -> &str {
         self.host.trim_start_matches('[').trim_end_matches(']')
     }
+}
+
+/// Splits a `search_path` as the server does: a name keeps its case and its commas only within double quotes.
+fn schema_names(path: &str) -> Vec<String> {
+    let mut is_quoted = false;
+    let is_separator = |letter: char| {
+        if letter == '"' {
+            is_quoted = !is_quoted;
+        }
+        letter == ',' && !is_quoted
+    };
+    let exact = |name: &str| match name.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+        Some(quoted) => quoted.replace("\"\"", "\""),
+        None => name.to_ascii_lowercase(),
+    };
+    path.split(is_separator).map(str::trim).filter(|name| !name.is_empty()).map(exact).collect()
 }
 
 fn decode(text: &str) -> Result<String, String> {
@@ -146,6 +206,32 @@ mod tests {
         ] {
             let url = Url::parse(text).unwrap();
             assert_eq!((url.bare_host(), url.port, &*url.user, &*url.database), expected);
+        }
+    }
+
+    fn jdbc(parameters: &str) -> Result<Url, String> {
+        Url::parse(&format!("jdbc:postgresql://db/shop?user=ann&{parameters}"))
+    }
+
+    #[test]
+    fn tuning_parameters_are_ignored_and_schemas_are_kept() {
+        assert_eq!(jdbc("stringtype=unspecified&reWriteBatchedInserts=true&connect_timeout=5"), jdbc(""));
+        assert_eq!(jdbc("currentSchema=Reports,%20%22A,b%22").unwrap().schemas, ["reports", "A,b"]);
+        assert!(jdbc("currentschema=a").unwrap_err().contains("currentschema"));
+    }
+
+    #[test]
+    fn a_parameter_that_protects_the_connection_is_never_ignored() {
+        for (parameters, mode) in [
+            ("ssl=true", SslMode::VerifyFull),
+            ("sslmode=require&ssl=true", SslMode::Require),
+            ("ssl=true&sslfactory=org.postgresql.ssl.NonValidatingFactory", SslMode::Require),
+            ("sslrootcert=system", SslMode::VerifyFull),
+        ] {
+            assert_eq!(jdbc(parameters).unwrap().ssl_mode, Some(mode), "{parameters}");
+        }
+        for parameters in ["gssencmode=require", "sslcrl=a", "require_auth=scram-sha-256", "sslfactory=Own", "host=b"] {
+            assert!(jdbc(parameters).is_err(), "{parameters}");
         }
     }
 

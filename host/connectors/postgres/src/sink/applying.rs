@@ -99,12 +99,12 @@ impl<'a> Prepared<'a> {
             };
             texts.push(statement.sql(table, 1).map_err(|error| in_statement(at, error))?);
             positions.push(at);
-            pipeline.prepare(&at.to_string(), &texts[at])?;
+            pipeline.prepare(&statement_name(at, false), &texts[at])?;
             let rows = statement.combined_width(table).map(|width| VALUES_PER_STATEMENT.div_ceil(width));
             combined.push(rows.filter(|rows| *rows <= longest_runs[at]).unwrap_or(1));
             if combined[at] > 1 {
                 positions.push(at);
-                pipeline.prepare(&format!("{at}+"), &statement.sql(table, combined[at])?)?;
+                pipeline.prepare(&statement_name(at, true), &statement.sql(table, combined[at])?)?;
             }
         }
 
@@ -119,9 +119,12 @@ impl<'a> Prepared<'a> {
     /// Has the server parse the values, without changing a row.
     pub async fn check(mut self, is_mirror: bool) -> Result<()> {
         let changes = &self.part.changes;
+        self.connection.execute("SAVEPOINT millrace").await?;
         if self.run_combined(changes, None).await?.0.error.is_none() {
             return Ok(());
         }
+
+        self.connection.execute("ROLLBACK TO millrace").await?;
         let Outcome { bound, error, .. } = self.run(changes, false).await?;
         error.map_or(Ok(()), |error| Err(self.refused(changes.get(bound), error, is_mirror, MISFIT)))
     }
@@ -207,7 +210,7 @@ impl<'a> Prepared<'a> {
             let whole = run.chunks_exact(self.combined[at]);
             for rows in whole.clone().chain(whole.remainder().chunks(1)) {
                 let values: Vec<_> = rows.iter().flat_map(|row| row.values.iter().copied()).collect();
-                pipeline.bind(&format!("{at}{}", if rows.len() > 1 { "+" } else { "" }), &values, Encoding::Text)?;
+                pipeline.bind(&statement_name(at, rows.len() > 1), &values, Encoding::Text)?;
                 if combining.is_some() {
                     pipeline.execute()?;
                 }
@@ -231,7 +234,7 @@ impl<'a> Prepared<'a> {
     async fn run(&mut self, changes: &[Change<'_>], executes: bool) -> Result<Outcome> {
         let mut pipeline = Pipeline::default();
         for (number, change) in (1..).zip(changes) {
-            pipeline.bind(&change.statement.to_string(), &change.values, Encoding::Text)?;
+            pipeline.bind(&statement_name(change.statement, false), &change.values, Encoding::Text)?;
             if executes {
                 pipeline.execute()?;
             }
@@ -281,6 +284,11 @@ impl<'a> Prepared<'a> {
         let sql = shortened(&self.texts[change.statement]);
         format!("a change of {table} failed: {reason}. The statement was {sql} with {values}")
     }
+}
+
+/// The prefix keeps the name apart from those that other clients have left in a pooled session.
+fn statement_name(position: usize, is_combined: bool) -> String {
+    format!("mr{position}{}", if is_combined { "+" } else { "" })
 }
 
 /// Returns the changes that follow each other and have one statement.

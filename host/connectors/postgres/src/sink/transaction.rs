@@ -12,7 +12,7 @@ use super::routing::Router;
 use super::staging::Staging;
 use super::target::{Target, check_types};
 use crate::catalog::TableName;
-use crate::client::Session;
+use crate::client::{Connection, Session};
 use crate::error::{Error, Result};
 use crate::types::Kinds;
 
@@ -92,9 +92,37 @@ impl Transaction {
             }
             Work::Staged(staging, end) => staging.commit(connection, end, kinds, rules, self.router.as_mut()).await?,
         }
+
+        connection.close_statements().await?;
         match &mut self.router {
             Some(router) => router.commit(connection).await,
             None => connection.execute("COMMIT").await.map(drop),
         }
     }
+}
+
+/// Checks that a part's statements, and optionally its values, fit its tables. Changes no row.
+pub async fn check_part(
+    connection: &mut Connection,
+    kinds: &mut Kinds,
+    part: &Part<'_>,
+    targets: &HashMap<TableName, Target>,
+    checks_values: bool,
+    is_mirror: bool,
+) -> Result<()> {
+    connection.execute(BEGIN).await?;
+    let checks = async {
+        let prepared = Prepared::new(connection, kinds, part).await?;
+        check_types(targets, &prepared.tables)?;
+        if checks_values { prepared.check(is_mirror).await } else { Ok(()) }
+    };
+    let checked = checks.await;
+    if matches!(checked, Err(Error::Connection(_))) {
+        return checked;
+    }
+
+    // A failed check has to release its locks too.
+    let closed = connection.close_statements().await;
+    let ended = connection.execute("COMMIT").await.map(drop);
+    checked.and(closed).and(ended)
 }

@@ -14,7 +14,7 @@ use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::BatchView;
 use tokio::time::Instant;
 
-use super::applying::{Combining, Prepared};
+use super::applying::Combining;
 use super::background::Background;
 use super::committable::Committable;
 use super::in_place::InPlace;
@@ -27,8 +27,8 @@ use super::restoring::check_states;
 use super::routing::Router;
 use super::staging::Staging;
 use super::tables::{Tables, check_table_count};
-use super::target::{Target, check_types};
-use super::transaction::{Transaction, Work};
+use super::target::Target;
+use super::transaction::{Transaction, Work, check_part};
 use crate::catalog::{Table, TableName};
 use crate::client::Session;
 use crate::error::{Error, Result, shortened};
@@ -228,11 +228,9 @@ impl Writer {
         let connection = self.session.connection().await?;
         // Once a checkpoint has a bad value, no corrected application can take it back. It can only pause its table.
         if self.tables.is_none() {
-            let prepared = Prepared::new(connection, &mut self.kinds, &part).await?;
-            check_types(&self.targets, &prepared.tables)?;
-            if needs_check && self.options.rejected == Rejected::Fail {
-                prepared.check(self.mirrored.is_some()).await?;
-            }
+            let checks_values = needs_check && self.options.rejected == Rejected::Fail;
+            let is_mirror = self.mirrored.is_some();
+            Box::pin(check_part(connection, &mut self.kinds, &part, &self.targets, checks_values, is_mirror)).await?;
         }
         staging.store(connection, self.stored, &encoded).await?;
         self.stored += 1;

@@ -214,7 +214,7 @@ impl<'a> GapDetector<'a> {
         let connection = session.connection().await?;
         let Some(mut watcher) = self.watcher.take() else { return self.probe(connection, offset).await };
 
-        let backend = connection.backend.clone();
+        let backend = connection.backend().await?;
         let outcome = locks::giving_way(&mut watcher, &backend, self.probe(connection, offset)).await;
         self.watcher = Some(watcher);
 

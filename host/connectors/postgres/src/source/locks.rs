@@ -29,12 +29,6 @@ const LOCKS: &str = "\
         AND mode NOT IN ('AccessShareLock', 'RowShareLock', 'SIReadLock') \
     GROUP BY 1, 2";
 
-const IS_IN_THE_WAY: &str =
-    "SELECT EXISTS (SELECT FROM pg_locks WHERE CASE WHEN NOT granted THEN $1 = ANY (pg_blocking_pids(pid)) END)";
-
-/// The time rules out another session that has got the same process id since.
-const TERMINATE: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_get_activity($1) WHERE backend_start <= $2";
-
 /// The locks that one transaction holds or awaits on a table and its partitions.
 pub struct Lock {
     pub table: u32,
@@ -78,12 +72,18 @@ pub async fn giving_way<T>(
 }
 
 async fn watch(watcher: &mut Session, backend: &Backend, gave_way: &mut bool) -> Result<Infallible> {
+    let process = format!("FROM pg_stat_activity WHERE {}", backend.condition);
+    let is_in_the_way = format!(
+        "SELECT EXISTS (SELECT FROM pg_locks \
+         WHERE CASE WHEN NOT granted THEN pg_blocking_pids(pid) && ARRAY(SELECT pid {process}) END)"
+    );
+
     loop {
         tokio::time::sleep(GIVE_WAY_AFTER).await;
         let connection = watcher.connection().await?;
-        if connection.query_one(IS_IN_THE_WAY, &[&backend.process_id]).await?.is(0) {
+        if connection.query_one(&is_in_the_way, &[]).await?.is(0) {
             *gave_way = true;
-            connection.query(TERMINATE, &[&backend.process_id, &backend.logged_in_at]).await?;
+            connection.execute(&format!("SELECT pg_terminate_backend(pid) {process}")).await?;
             return std::future::pending().await;
         }
     }

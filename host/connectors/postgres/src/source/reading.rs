@@ -79,7 +79,7 @@ impl Reading {
         for _ in 0..GIVE_WAY_TRIES_MAX {
             let mut connection = self.connect(Mode::Sql).await?;
             let (names, _) = self.find_names(&mut connection, offset).await?;
-            let backend = connection.backend.clone();
+            let backend = connection.backend().await?;
             let copy = Box::pin(self.copy(&mut connection, &names, offset, false, chunks));
             if locks::giving_way(&mut watcher, &backend, copy).await?.is_some() {
                 return chunks.send(offset, true).await;

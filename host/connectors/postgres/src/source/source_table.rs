@@ -54,7 +54,7 @@ pub async fn find(connection: &mut Connection, names: &[String], options: &Optio
     let kinds = &mut Kinds::default();
     let mut readable = find_readable(connection, kinds, names).await?;
     // Row security would hide rows from the snapshot, but not their changes.
-    connection.execute("SET row_security = off").await?;
+    connection.set(&["row_security = off"]).await?;
 
     for name in names {
         let table = match readable.remove(name) {

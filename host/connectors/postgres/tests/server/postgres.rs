@@ -9,6 +9,7 @@ mod gaps;
 mod independent;
 mod lookups;
 mod pausing;
+mod poolers;
 mod random_changes;
 mod replica;
 mod sink_tables;

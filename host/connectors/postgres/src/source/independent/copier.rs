@@ -32,11 +32,6 @@ const MESSAGES_AHEAD: usize = 2;
 /// The pause between two looks at the locks of tables that cannot be copied yet.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-/// Row security would hide rows. If the round ends while the server is sorting, it has to release the locks soon.
-const SETTINGS: &str = "\
-    SET row_security = off; \
-    SELECT set_config('client_connection_check_interval', '100ms', false) WHERE version() LIKE '%linux%'";
-
 const ESTIMATES: &str = "\
     SELECT (SELECT coalesce(sum(greatest(reltuples, pg_stat_get_live_tuples(oid))), 0)::int8 \
         FROM tree JOIN pg_class USING (oid) WHERE root = wanted AND relkind = 'r') \
@@ -125,12 +120,18 @@ impl Task {
     /// Keeps the table that is being read in `current`.
     async fn run(&self, pending: Vec<Pending>, current: &mut Option<usize>) -> Result<()> {
         let mut connection = self.reading.connect(Mode::Sql).await?;
-        connection.execute(SETTINGS).await?;
+        // Row security would hide rows.
+        connection.set(&["row_security = off"]).await?;
+        if connection.is_linux {
+            // If the round ends while the server is sorting, it has to release the locks soon.
+            connection.set(&["client_connection_check_interval = '100ms'"]).await?;
+        }
+
         let group = self.choose(&mut connection, pending).await?;
 
         let mut watcher = self.reading.session();
         watcher.connection().await?;
-        let backend = connection.backend.clone();
+        let backend = connection.backend().await?;
         let copy = Box::pin(self.copy(&mut connection, &group, current));
         match locks::giving_way(&mut watcher, &backend, copy).await {
             Ok(Some(())) => return Ok(()),
