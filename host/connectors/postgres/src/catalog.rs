@@ -128,6 +128,8 @@ pub struct Table {
     pub may_miss_deletes: bool,
     /// A text that no other table has, not even on a server that was restored from a backup of this one.
     pub origin: String,
+    /// Whether a snapshot includes the tables that inherit from it.
+    pub scans_children: bool,
     pub columns: Vec<Column>,
     pub indexes: Vec<UniqueIndex>,
 }
@@ -187,6 +189,11 @@ impl Table {
     /// Returns the table in SQL, without the tables that inherit from it. Partitions belong to it.
     pub fn alone(&self) -> String {
         format!("{}{}", if self.kind == 'r' { "ONLY " } else { "" }, self.name.quoted())
+    }
+
+    /// Returns what a snapshot locks and reads, in SQL.
+    pub fn scanned(&self) -> String {
+        if self.scans_children { self.name.quoted() } else { self.alone() }
     }
 
     /// Completes rows of [`TABLE`].
@@ -258,6 +265,7 @@ impl Table {
             needs_insert: row.is(7),
             may_miss_deletes: row.is(8),
             origin: row.get(9)?,
+            scans_children: false,
             columns,
             indexes,
         })

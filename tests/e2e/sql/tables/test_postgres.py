@@ -90,3 +90,9 @@ def test_lookup(sql: Sql, postgres: Postgres) -> None:
         + "SELECT i.id, tag FROM ids i LEFT JOIN tags FOR SYSTEM_TIME AS OF i.seen t ON i.id = t.id"
     )
     assert rows == [[1, "a"], [1, "b"], [3, None], [2**32 + 2, None], [None, None]]
+
+
+def test_a_scan_includes_inheriting_tables(sql: Sql, postgres: Postgres) -> None:
+    postgres.run("CREATE TABLE elder (id int PRIMARY KEY); CREATE TABLE heir (extra text) INHERITS (elder)")
+    postgres.run("INSERT INTO elder VALUES (1); INSERT INTO heir VALUES (1), (2)")
+    assert sql.rows(table("t", "id INT", postgres.jdbc("elder")) + "SELECT * FROM t") == [[1], [1], [2]]

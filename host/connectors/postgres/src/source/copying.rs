@@ -75,7 +75,7 @@ pub async fn estimate(connection: &mut Connection, tables: &[&Table]) -> Result<
 /// looks empty. Returns the snapshot.
 pub async fn begin(connection: &mut Connection, tables: &[&Table]) -> Result<Snapshot> {
     let mut names: Vec<_> =
-        tables.iter().filter(|table| matches!(table.kind, 'r' | 'p')).map(|it| it.alone()).collect();
+        tables.iter().filter(|table| matches!(table.kind, 'r' | 'p')).map(|it| it.scanned()).collect();
     match lock_at_once(connection, &names).await {
         Ok(()) => return current_snapshot(connection).await,
         Err(error) if error.has_code(LOCK_NOT_AVAILABLE) => drop(connection.execute("ROLLBACK").await?),

@@ -110,6 +110,9 @@ pub struct Options {
     /// [columnar chunks](typed-rows.md#columns) of the columns in `row-type`. The stream's format is then `raw`.
     #[serde(default)]
     pub chunks: bool,
+    /// With `initial-only`: whether a table includes the rows of the tables that inherit from it.
+    #[serde(default)]
+    pub inherited: bool,
     /// What to do when a table's columns change.
     #[serde(default)]
     pub schema_changes: SchemaChanges,
@@ -207,6 +210,8 @@ impl Options {
             format!("\"slot\" must have 1 to {NAME_BYTES_MAX} lower-case letters, digits and underscores")
         } else if options.chunks && options.snapshot != SnapshotMode::InitialOnly {
             "\"chunks\" cannot carry change events; set \"snapshot\" to \"initial-only\"".to_owned()
+        } else if options.inherited && options.snapshot != SnapshotMode::InitialOnly {
+            "\"inherited\" needs snapshot = \"initial-only\"; to read changes, list each child table".to_owned()
         } else if options.gaps == OnGap::Copy && options.snapshot == SnapshotMode::Never {
             "gaps = \"copy\" takes snapshots: set \"snapshot\" to \"initial\"".to_owned()
         } else if needs_table_states && !options.table_states {

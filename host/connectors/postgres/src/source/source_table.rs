@@ -76,7 +76,7 @@ pub async fn find(connection: &mut Connection, names: &[String], options: &Optio
         }
         options.row_type_of(&table.name).iter().try_for_each(|row| table.check_declared(row))?;
         if found.insert(table.oid) {
-            tables.push(table);
+            tables.push(Table { scans_children: options.inherited, ..table });
         }
     }
     let oids = format!("{{{}}}", found.iter().map(u32::to_string).collect::<Vec<_>>().join(","));
@@ -285,7 +285,7 @@ impl SourceTable {
         format!(
             "SELECT {} FROM {} WHERE ({}) ORDER BY {}",
             selected.join(", "),
-            self.table.alone(),
+            self.table.scanned(),
             if conditions.is_empty() { "true".to_owned() } else { conditions.join(") AND (") },
             order.join(", ")
         )

@@ -171,6 +171,7 @@ pub fn jdbc(options: &Options<'_>, _: &Settings) -> Result<Access, TableError> {
     }
     source.set("tables", vec![name]);
     source.set("snapshot", "initial-only");
+    source.set("inherited", true);
 
     let row = Payload::without(table, Codec::Json(Dialect::POSTGRES), &[])?;
     sink.set("row-type", row.schema(&[]));
