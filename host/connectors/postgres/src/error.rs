@@ -80,7 +80,7 @@ impl ServerError {
             }
             "22021" | "22P05" => {
                 "correct the row that contains invalid UTF-8; if the row came from the WAL, also take a new snapshot \
-                 (mirror: --overwrite)"
+                 (mirror: --resync '*')"
             }
             "28P01" => "check the user name, and the secret that \"password\" refers to",
             "28000" => {

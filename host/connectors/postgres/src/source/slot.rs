@@ -20,9 +20,11 @@ const RELEASE_PAUSE: Duration = Duration::from_millis(200);
 /// The first version whose slots follow a failover.
 const FAILOVER_VERSION: u32 = 17;
 
+/// Only version 17 and newer have `invalidation_reason`.
 const SLOT: &str = "\
-    SELECT confirmed_flush_lsn, plugin = 'pgoutput' AND database = current_database(), wal_status = 'lost', active \
-    FROM pg_replication_slots WHERE slot_name = $1";
+    SELECT confirmed_flush_lsn, plugin = 'pgoutput' AND database = current_database(), wal_status = 'lost', active, \
+        to_jsonb(s) ->> 'invalidation_reason' \
+    FROM pg_replication_slots s WHERE slot_name = $1";
 
 /// A warning may be all that shows missing changes.
 const BEFORE_START: &str =
@@ -77,9 +79,17 @@ fn usable(slot: &str, row: &Row, remedy: &'static str) -> Result<Lsn> {
     let fault = match row.optional(0)? {
         _ if !row.is(1) => "belongs to another database or plugin",
         Some(confirmed) if !row.is(2) => return Ok(confirmed),
-        _ => "has lost changes, probably because its WAL exceeded max_slot_wal_keep_size",
+        _ => explain_loss(row.optional::<String>(4)?.as_deref()),
     };
     Err(Error::unusable(format!("the replication slot \"{slot}\" {fault}"), remedy))
+}
+
+fn explain_loss(invalidation_reason: Option<&str>) -> &'static str {
+    match invalidation_reason {
+        Some("idle_timeout") => "has lost changes, because it was unused for longer than idle_replication_slot_timeout",
+        Some("wal_removed") | None => "has lost changes, probably because its WAL exceeded max_slot_wal_keep_size",
+        Some(_) => "has lost changes; invalidation_reason in pg_replication_slots has the cause",
+    }
 }
 
 /// Checks that the slot has all changes after those that were read.
