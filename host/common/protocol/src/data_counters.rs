@@ -55,6 +55,8 @@ pub enum DataCounter {
     /// The detail of these two names the input.
     LostInput,
     RepeatedInput,
+    /// Schema changes that affect rows which a CDC source has already emitted. The table is the detail.
+    AlteredTables,
     /// Notices about speed, which reach the user in the same way. Each attempt of a task counts at most once.
     ReducedBatches,
     SlowStarts,
@@ -96,6 +98,7 @@ impl DataCounter {
         Self::UnenforcedKeys,
         Self::LostInput,
         Self::RepeatedInput,
+        Self::AlteredTables,
         Self::ReducedBatches,
         Self::SlowStarts,
     ];
@@ -136,6 +139,7 @@ impl DataCounter {
             Self::UnenforcedKeys => "numTasksIgnoringPrimaryKey",
             Self::LostInput => "numInputGaps",
             Self::RepeatedInput => "numInputRepeats",
+            Self::AlteredTables => "numTableAlterations",
             Self::ReducedBatches => "numTasksWithReducedBatches",
             Self::SlowStarts => "numTasksWithSlowStarts",
         }

@@ -174,11 +174,7 @@ impl<'a> Changes<'a> {
             match change {
                 Some(Reshaped::Revalued(gap)) => self.handle_gap(at, &gap).await?,
                 Some(Reshaped::Altered(gap)) if self.options.gaps == OnGap::Copy => self.handle_gap(at, gap).await?,
-                Some(Reshaped::Altered(how)) => self.log.warn(&format!(
-                    "in the table {}, {how}. PostgreSQL sends no change events for this, so alter the target table in \
-                     the same way",
-                    self.tables[at].table.name
-                )),
+                Some(Reshaped::Altered(how)) => self.warn_of_alteration(at, how).await?,
                 Some(Reshaped::Extended(names)) if self.options.describe => {
                     self.added.extend(names.into_iter().map(|name| (at, name)))
                 }
@@ -186,6 +182,20 @@ impl<'a> Changes<'a> {
             }
             self.offset.tables[at].shape = Some(shape);
         }
+        Ok(())
+    }
+
+    async fn warn_of_alteration(&mut self, at: usize, how: &str) -> Result<()> {
+        let table = &self.tables[at];
+        let name = table.table.name.to_string();
+        if shapes::outdates_rows(self.session.connection().await?, table, how, self.options).await? {
+            self.log.count(DataCounter::AlteredTables, &name, 1);
+        }
+
+        self.log.warn(&format!(
+            "in the table {name}, {how}. PostgreSQL sends no change events for this, so alter the target table in the \
+             same way"
+        ));
         Ok(())
     }
 

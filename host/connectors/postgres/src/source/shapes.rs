@@ -1,5 +1,7 @@
 //! Finds the changes of a table's columns that give its rows other values, although the server leaves its files as they are.
 
+use std::collections::HashMap;
+
 use super::offset::{Ids, Offset, Shape};
 use super::options::Options;
 use super::source_table::SourceTable;
@@ -40,6 +42,7 @@ const SHAPES: &str = "\
     LEFT JOIN pg_constraint k ON conrelid = known.root AND contype = 'p' ORDER BY position";
 
 pub const MAY_BE_FILLED: &str = "a column was added, and may have a value in all rows";
+const CHANGED_COLUMN: &str = "a column was dropped, renamed or converted, or its key or a composite type was changed";
 const NEW_KEY: &str = "its primary key was dropped and added again";
 
 /// How the columns of a table have changed.
@@ -99,9 +102,7 @@ pub async fn find(
         };
         let change = match added.iter().find(is_replaced) {
             Some(name) => Some(Reshaped::Revalued(format!("its column {name:?} was dropped and added again"))),
-            None if is_altered => Some(Reshaped::Altered(
-                "a column was dropped, renamed or converted, or its key or a composite type was changed",
-            )),
+            None if is_altered => Some(Reshaped::Altered(CHANGED_COLUMN)),
             None if before.labels != row.get::<i32>(6)? || earlier.labelled_by != labelled_by => {
                 Some(Reshaped::Revalued("a value of an enum was renamed".to_owned()))
             }
@@ -118,4 +119,24 @@ pub async fn find(
         Ok(Some((now, change)))
     });
     found.collect()
+}
+
+/// Returns whether a [`Reshaped::Altered`] may have outdated values that the job has read.
+pub async fn outdates_rows(
+    connection: &mut Connection,
+    table: &SourceTable,
+    how: &str,
+    options: &Options,
+) -> Result<bool> {
+    const NAMES: &str = "SELECT attnum, attname FROM pg_attribute WHERE attrelid = $1 AND NOT attisdropped";
+
+    let Some(declared) = options.row_type_of(&table.table.name) else {
+        return Ok([CHANGED_COLUMN, MAY_BE_FILLED].contains(&how));
+    };
+
+    // A query that declares its columns is not affected by the others.
+    let rows = connection.query(NAMES, &[&table.table.oid.to_string()]).await?;
+    let names = rows.iter().map(|row| Ok((row.get(0)?, row.get(1)?))).collect::<Result<HashMap<i16, String>>>()?;
+    let mut read = table.columns.iter().filter(|column| declared.position(&column.name).is_some());
+    Ok(read.any(|column| names.get(&column.number) != Some(&column.name)))
 }

@@ -299,3 +299,24 @@ async fn a_table_that_is_added_during_a_write_gets_its_later_changes() -> Result
     assert_eq!(reading.events(1).await?[0], json!(["c", null, { "k": 3 }]));
     Ok(())
 }
+
+#[tokio::test]
+async fn a_renamed_column_raises_a_warning_unless_the_job_declares_only_others() -> Result<()> {
+    let (server, mut psql) =
+        server(&[], "CREATE TABLE t (id int PRIMARY KEY, a int, b int); INSERT INTO t VALUES (1)")?;
+    for (column, row_type, warns) in [("a", None, true), ("b", Some("id INT"), false)] {
+        let mut reading = Reading::start(on(&server, json!({ "tables": ["t"], "row-type": row_type })))?;
+        reading.events(1).await?;
+        // The first change shows that the snapshot has released its lock.
+        psql.run("UPDATE t SET id = id")?;
+        reading.events(1).await?;
+
+        psql.run(&format!("ALTER TABLE t RENAME {column} TO new_{column}"))?;
+        while !reading.log.text().contains("renamed") {
+            psql.run("UPDATE t SET id = id")?;
+            reading.events(1).await?;
+        }
+        assert_eq!(reading.log.text().contains("AlteredTables: public.t"), warns);
+    }
+    Ok(())
+}

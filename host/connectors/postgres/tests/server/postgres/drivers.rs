@@ -9,8 +9,8 @@ use anyhow::{Result, anyhow, bail};
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{
-    AccessPolicy, CollectSender, ConnectorError, PollStatus, RestoredSink, Sink, SinkContext, SourceConnector,
-    SourceContext, SourceReader, TaskLog,
+    AccessPolicy, CollectSender, ConnectorError, DataCounter, PollStatus, RestoredSink, Sink, SinkContext,
+    SourceConnector, SourceContext, SourceReader, TaskLog,
 };
 use millrace_connector_postgres::CONNECTORS;
 use millrace_test_servers::{PostgresServer, Psql};
@@ -58,6 +58,10 @@ impl Log {
 }
 
 impl TaskLog for Log {
+    fn count(&self, counter: DataCounter, detail: &str, _count: u64) {
+        self.line(&format!("{counter:?}: {detail}"));
+    }
+
     fn line(&self, text: &str) {
         *self.0.lock().unwrap() += &format!("{text}\n");
     }

@@ -160,6 +160,10 @@ fn about_columns(counter: DataCounter, detail: &str, count: u64) -> Option<Wordi
             "Remove 'ignore-parse-errors' to see the first one and the option that reads it. If a DECIMAL overflows, \
              increase its precision",
         ),
+        DataCounter::AlteredTables => (
+            format!("A column of {detail} was dropped, renamed or otherwise changed, so earlier rows may be outdated"),
+            "PostgreSQL sends no events for this. Alter the target in the same way, or take a new snapshot",
+        ),
         DataCounter::ColumnMisses => (
             format!("The column `{detail}` is NULL in every row, because no record that was read has a value for it"),
             "Check the spelling and the letter case of its name. Declare a nested field inside a ROW column, and a \
