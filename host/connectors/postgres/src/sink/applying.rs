@@ -11,7 +11,7 @@ use super::repairs::{self, MATCH_SOURCE};
 use super::table_errors::in_statement;
 use super::target::MISFIT;
 use crate::catalog::{Table, TableName};
-use crate::client::{Connection, Encoding, Outcome, Pipeline};
+use crate::client::{Connection, Encoding, Outcome, Pipeline, number_array};
 use crate::error::{Error, Result, ServerError, shortened};
 use crate::from_json::text_array;
 use crate::types::Kinds;
@@ -99,12 +99,13 @@ impl<'a> Prepared<'a> {
             };
             texts.push(statement.sql(table, 1).map_err(|error| in_statement(at, error))?);
             positions.push(at);
-            pipeline.prepare(&statement_name(at, false), &texts[at])?;
+            pipeline.prepare(&statement_name(at, false), &with_types(&texts[at], table))?;
             let rows = statement.combined_width(table).map(|width| VALUES_PER_STATEMENT.div_ceil(width));
             combined.push(rows.filter(|rows| *rows <= longest_runs[at]).unwrap_or(1));
             if combined[at] > 1 {
                 positions.push(at);
-                pipeline.prepare(&statement_name(at, true), &statement.sql(table, combined[at])?)?;
+                pipeline
+                    .prepare(&statement_name(at, true), &with_types(&statement.sql(table, combined[at])?, table))?;
             }
         }
 
@@ -284,6 +285,11 @@ impl<'a> Prepared<'a> {
         let sql = shortened(&self.texts[change.statement]);
         format!("a change of {table} failed: {reason}. The statement was {sql} with {values}")
     }
+}
+
+/// A pooler may reuse a prepared statement with the same text, whose parameters have the types from before an `ALTER TABLE`.
+fn with_types(sql: &str, table: &Table) -> String {
+    format!("{sql} /* {} */", number_array(table.columns.iter().map(|column| column.type_oid)))
 }
 
 /// The prefix keeps the name apart from those that other clients have left in a pooled session.
