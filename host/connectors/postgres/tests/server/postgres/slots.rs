@@ -135,3 +135,23 @@ async fn a_failover_that_undoes_rows_of_the_snapshot_is_refused() -> Result<()> 
     assert!(errors(&mut reading, &offset).await?.contains("has undone changes that the job has seen"));
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+#[ignore = "acceptance"]
+async fn a_slot_that_was_idle_for_too_long_names_the_timeout() -> Result<()> {
+    let (server, mut psql) = server(&[], TABLES)?;
+    if psql.run("SELECT current_setting('idle_replication_slot_timeout', true)")?.is_empty() {
+        println!("skipped: the setting needs PostgreSQL 18");
+        return Ok(());
+    }
+
+    let mut reading = Reading::start(on(&server, json!({ "tables": ["t"] })))?;
+    reading.events(1).await?;
+    let offset = reading.checkpoint();
+    reading.restore(&offset)?;
+
+    psql.run("ALTER SYSTEM SET idle_replication_slot_timeout = '1s'; SELECT pg_reload_conf()")?;
+    until(&mut psql, "CHECKPOINT; SELECT wal_status = 'lost' FROM pg_replication_slots", async || Ok(())).await?;
+    assert!(errors(&mut reading, &offset).await?.contains("idle_replication_slot_timeout"));
+    Ok(())
+}
