@@ -195,7 +195,10 @@ impl TenantTables {
 
             let native = NativeConnector { connector: connector.clone(), options };
             let Ok(source) = millrace_connector_registry::source(&native) else { continue };
-            let asked = async { (source.input_ids(&policy).await, source.replay(&policy).await) };
+            let asked = async {
+                let ids = if source.is_endless() { source.input_ids(&policy).await } else { Ok(Vec::new()) };
+                (ids, source.replay(&policy).await)
+            };
             match tokio::time::timeout(REPLACED_SOURCE_TIMEOUT, asked).await {
                 Ok((Ok(ids), Ok(replay))) => inputs.push(EarlierInput { connector, ids, replay }),
                 _ => warnings.push(format!(
