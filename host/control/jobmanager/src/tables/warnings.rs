@@ -83,6 +83,7 @@ fn repair(counter: DataCounter, materialized: Option<&str>) -> Option<String> {
     let refresh = format!("ALTER MATERIALIZED TABLE `{name}` REFRESH");
     Some(match counter {
         DataCounter::FailedRecords
+        | DataCounter::AlteredTables
         | DataCounter::LostInput
         | DataCounter::RepeatedInput
         | DataCounter::RewrittenFiles => {

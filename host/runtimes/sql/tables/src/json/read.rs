@@ -152,9 +152,13 @@ fn unquoted(word: &str, ty: &Type, dialect: Dialect) -> Result<Value, String> {
             let with_fraction = || {
                 let truncates = dialect.coerces && !dialect.is_exact;
                 let scaled = numbers::parse_scaled(word, 0).filter(|scaled| scaled.is_exact || truncates)?;
-                i64::try_from(scaled.truncated).ok()
+                let value = text::integer(i64::try_from(scaled.truncated).ok()?, ty)?;
+                if !scaled.is_exact {
+                    sql_scalar::count(sql_scalar::Counter::RoundedValues, dialect.column());
+                }
+                Some(value)
             };
-            word.parse().ok().or_else(with_fraction).and_then(|number| text::integer(number, ty))
+            word.parse().ok().map_or_else(with_fraction, |number| text::integer(number, ty))
         }
         Type::Binary(_) | Type::Varbinary(_) => None,
         // A table's separators apply only to numbers in strings.

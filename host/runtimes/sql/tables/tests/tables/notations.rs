@@ -203,3 +203,11 @@ fn the_null_literal_applies_to_json_numbers() {
         assert_eq!(select(&table, r#"{"v":-999}"#).unwrap(), r#"{"after":[null]}"#, "{ty}");
     }
 }
+
+#[test]
+fn a_json_number_that_loses_its_fraction_is_counted() {
+    for record in [r#"{"v":1.9}"#, r#"{"v":2.0}"#] {
+        select(&declare("json", &Type::Int, ""), record).unwrap();
+    }
+    assert_eq!(sql_scalar::take_counts(), [("numValuesRounded.v".to_owned(), 1)]);
+}
