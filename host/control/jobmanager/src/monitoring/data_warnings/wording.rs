@@ -46,7 +46,7 @@ fn about_processing(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
             "Remove 'ignore-parse-errors' to see the position and the cause of the first one",
         ),
         DataCounter::UnreadableRecords => (
-            format!("{} skipped by a source", were(count, "unreadable record or file section")),
+            format!("{} skipped by a source, counting a lost part of a file as one", were(count, "unreadable record")),
             "`millrace logs` shows the causes. Repair the input, or correct the source's format options",
         ),
         DataCounter::FailedRecords => (
