@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::readers::Pinned;
 use super::service::TenantTables;
 use super::snapshot::TableSnapshot;
+use super::warnings;
 use crate::error::DispatcherError;
 
 /// The tables that had a checkpoint, by the names that readers use. Each comes with its name in the listing.
@@ -35,9 +36,11 @@ impl TenantTables {
     ) -> Result<Option<TableSnapshot>, DispatcherError> {
         let Some((listed, pinned)) = tables.0.get(name) else { return Ok(None) };
         let stats = self.stats().await;
-        let health = self.health(&self.catalog().listing()?, listed, &stats);
+        let listing = self.catalog().listing()?;
+        let health = self.health(&listing, listed, &stats);
 
         let snapshot = self.service.snapshots.open(&self.tenant, name, pinned.clone()).await?;
-        Ok(Some(snapshot.with_health(health)))
+        let warnings = warnings::for_readers(&listing, listed, snapshot.job_warnings());
+        Ok(Some(snapshot.with_health(health, warnings)))
     }
 }
