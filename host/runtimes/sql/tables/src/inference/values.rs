@@ -128,6 +128,11 @@ impl Column<'_> {
     }
 
     fn are_booleans(&self) -> bool {
+        // By itself, this is as likely the code of Norway.
+        if matches!(self.values[..], ["no" | "NO"]) {
+            return false;
+        }
+
         // One letter alone, such as F, is more likely a category.
         let has_letter = |letter: &str| self.any(|value| value.eq_ignore_ascii_case(letter));
         let are_letters = self.all(|value| matches!(value, "t" | "f" | "T" | "F"));

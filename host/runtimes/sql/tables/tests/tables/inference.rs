@@ -46,7 +46,7 @@ fn the_header_and_the_syntax_of_csv_are_detected() {
         ,a,a~0,1,2 => (column0 BIGINT, a BIGINT, a_1 BIGINT)
         Sales in May~a;b~x;1~y;2 => (a STRING, b BIGINT)
         Sales in May~a;b~x;y => 'csv.skip-lines'
-        land,2019,2020~no,1,2 => could be a header or data
+        land,2019,2020~de,1,2 => could be a header or data
         a,b~"x~y",1 => (a STRING, b BIGINT)
         a,b~"x\"y",1 => escape-character=\
         'x','1'~'y','2' => (column0 STRING, column1 BIGINT) AND quote-character='
@@ -66,6 +66,7 @@ fn a_type_holds_all_sampled_values() {
         r#"
         a,b,c,d~007,yes,F,~8,no,F, => (a STRING, b BOOLEAN, c STRING, d STRING)
         a,b~12345678901234567890,12345678901234567.89 => (a DECIMAL(38, 0), b DECIMAL(38, 2))
+        a~NO~NO => (a STRING)
         a~9007199254740993~0.5 => (a DECIMAL(38, 1))
         a,b~1,NA~NA,DE~?,FR => (a BIGINT, b STRING) AND fields.a.null-values=NA;?
         a~1~NA WITH csv.null-values= => (a STRING)
