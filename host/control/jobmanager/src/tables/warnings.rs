@@ -43,7 +43,8 @@ pub(super) fn for_readers(listing: &Listing, table: &str, of_job: &[DataWarning]
     let mut warnings = Vec::new();
     for warning in of_job {
         let Some((counter, _)) = DataCounter::parse(&warning.counter) else { continue };
-        if !counter.affects_rows() {
+        // A record from the future is kept, and makes no other record late.
+        if !counter.affects_rows() || counter == DataCounter::FutureTimestamps {
             continue;
         }
 
