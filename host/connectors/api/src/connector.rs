@@ -84,8 +84,9 @@ pub enum Replay {
     Truncated { reason: String, start: String },
     /// None of it, or an unknown part.
     Unavailable { reason: String },
-    /// Whatever its files contain now. An equal `fingerprint` means that they have not changed.
-    Files { fingerprint: Option<String> },
+    /// Whatever its files contain now. An equal `fingerprint` means that they are the same, although others
+    /// may have come and gone in a watched directory.
+    Files { fingerprint: String, is_watched: bool },
 }
 
 /// Something on a server that holds the position of one reader, such as a replication slot.

@@ -185,13 +185,9 @@ impl SourceConnector for FileSource {
     }
 
     async fn replay(&self, policy: &AccessPolicy) -> Result<Replay, ConnectorError> {
-        // In a watched directory, files may have come and gone between two equal listings.
-        if self.is_endless() {
-            return Ok(Replay::Files { fingerprint: None });
-        }
         let lister = self.lister(policy);
         let files = blocking(move || lister.find(Need::Nothing)).await?;
-        Ok(Replay::Files { fingerprint: Some(replay::fingerprint(&files)) })
+        Ok(Replay::Files { fingerprint: replay::fingerprint(&files), is_watched: self.is_endless() })
     }
 
     async fn current_end(&self, policy: &AccessPolicy) -> Result<Vec<u8>, ConnectorError> {

@@ -87,6 +87,17 @@ pub struct TableVersion {
     /// Why its last job has ended unexpectedly. This outlasts the record of that job.
     #[serde(default)]
     pub ending: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file_checks: Option<FileChecks>,
+}
+
+/// The leader's checks for a corrected file, after a version has failed without a checkpoint.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct FileChecks {
+    pub count: u64,
+    pub due_at: Timestamp,
+    /// Whether the files have changed since the version's last job.
+    pub has_seen_change: bool,
 }
 
 /// Everything that the rows of a version depend on.
@@ -165,6 +176,7 @@ impl TableVersion {
             owned_objects: Vec::new(),
             error: None,
             ending: None,
+            file_checks: None,
         }
     }
 

@@ -27,8 +27,8 @@ mod states;
 mod tests;
 
 pub use catalog::{
-    Catalog, Discarded, Leftover, Materialized, Object, OwnedObject, TableCheckpoint, TableQuery, TableVersion,
-    is_version,
+    Catalog, Discarded, FileChecks, Leftover, Materialized, Object, OwnedObject, TableCheckpoint, TableQuery,
+    TableVersion, is_version,
 };
 pub use listing::{ListedTable, Listing, TableSink};
 pub use messages::{Command, DeclarationStatus, Input, Obstacle, SourceEnds, Target};

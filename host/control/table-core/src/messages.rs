@@ -1,6 +1,6 @@
 //! The commands that a pass gives to its shell, and the inputs that answer them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_types::JobId;
 
@@ -44,6 +44,8 @@ pub enum Command<'a> {
     CheckReplay { next: &'a TableVersion, current: &'a TableVersion },
     /// Check whether the beginning of any input is gone: [`Input::Replayable`] or [`Input::Refused`].
     FindMissingInput(&'a TableVersion),
+    /// List the files of a version: [`Input::Marks`], or [`Input::Done`] if it reads none.
+    CheckFiles(&'a TableVersion),
     /// Describe the sources of a version: [`Input::Sources`].
     DescribeSources(&'a TableVersion),
     /// Read a job's watermark, and then ask the sources where their input ends now: [`Input::Target`].
@@ -90,6 +92,8 @@ pub enum Input {
         is_changing: bool,
     },
     Replayable,
+    /// What [`TableVersion::input_marks`] would be for a new version.
+    Marks(BTreeSet<String>),
     /// Whether any source is unbounded, and whether any has an idle timeout.
     Sources {
         is_unbounded: bool,

@@ -9,6 +9,7 @@
 mod checking;
 mod cleaning;
 mod declaring;
+mod retrying;
 mod swapping;
 
 use std::collections::VecDeque;
@@ -29,7 +30,7 @@ use crate::messages::{Command, Input};
 pub enum Phase {
     /// Starts, reconfigures and stops the jobs of versions.
     Declare,
-    /// Finds the input that new tables have missed.
+    /// Finds the input that new tables have missed, and the corrected files of those that have failed.
     CheckInputs,
     /// Forgets the swaps that are complete, cancelled or overdue, and thaws their tables.
     EndSwaps,
@@ -60,6 +61,7 @@ impl Phase {
 enum Task<'a> {
     Declare(Declaring<'a>),
     CheckInput(&'a TableVersion),
+    CheckFiles(&'a TableVersion),
     EndSwap(String),
     AdvanceSwap(Rebuild<'a>),
     Retire(&'a str),
@@ -85,7 +87,10 @@ impl<'a> Pass<'a> {
         let catalog = &*listing.catalog;
         let mut waiting: VecDeque<_> = match phase {
             Phase::Declare => Declaring::all(listing).into_iter().map(Task::Declare).collect(),
-            Phase::CheckInputs => checking::unchecked(listing).map(Task::CheckInput).collect(),
+            Phase::CheckInputs => {
+                let failed = retrying::failed(listing).map(Task::CheckFiles);
+                checking::unchecked(listing).map(Task::CheckInput).chain(failed).collect()
+            }
             Phase::EndSwaps => swaps.next_tables().map(Task::EndSwap).collect(),
             Phase::AdvanceSwaps => Rebuild::all(listing).map(Task::AdvanceSwap).collect(),
             Phase::Retire => catalog.retired.iter().map(|table| Task::Retire(table)).collect(),
@@ -134,6 +139,7 @@ impl<'a> Pass<'a> {
         match task {
             Task::Declare(declaring) => Some(declaring.begin()),
             Task::CheckInput(version) => Some(Command::FindMissingInput(version)),
+            Task::CheckFiles(version) => retrying::begin(now, version),
             Task::EndSwap(next) => self.swaps.review(now, next, &self.listing.catalog),
             Task::AdvanceSwap(rebuild) => rebuild.begin(),
             Task::Retire(table) => Some(Command::ReadDeclaration(table)),
@@ -155,6 +161,10 @@ impl<'a> Pass<'a> {
             (Task::Declare(declaring), input) => declaring.resume(input, draft, &mut self.warnings),
             (Task::CheckInput(version), input) => {
                 checking::record(&version.table, input, draft);
+                None
+            }
+            (Task::CheckFiles(version), input) => {
+                retrying::record(now, &version.table, input, draft);
                 None
             }
             (Task::EndSwap(next), Input::WritesSettled) => self.swaps.end(next),

@@ -113,6 +113,7 @@ impl Catalog {
         table.activity = activity;
         for version in table.versions_mut() {
             version.declaration.invalidate();
+            version.file_checks = None;
         }
         Ok(())
     }
@@ -223,6 +224,7 @@ impl TableVersion {
             self.options = wanted.options;
             self.parallelism = wanted.parallelism;
             self.declaration.invalidate();
+            self.file_checks = None;
         }
     }
 }

@@ -187,6 +187,19 @@ def test_a_table_on_changed_files_says_how_to_refresh_it(sql: Sql) -> None:
     user.run("DROP MATERIALIZED TABLE copied")
 
 
+def test_a_new_table_starts_again_when_its_bad_file_is_fixed(sql: Sql) -> None:
+    user = Tenant(sql.address)
+    path = sql.folder / "headed.csv"
+    path.write_text("other\n1\n")
+    source = table("headed", "n INT", f"connector=filesystem path={path} format=csv csv.header=true")
+    user.run(source + model("retried", "SELECT n FROM headed"))
+    until(lambda: "RESUME" in str(user.table("retried")["job"]["error"]))
+
+    path.write_text("n\n2\n")
+    reaches(user, "retried", 2)
+    user.run("DROP MATERIALIZED TABLE retried")
+
+
 def test_a_setting_that_would_change_existing_rows_says_to_refresh(sql: Sql) -> None:
     user = Tenant(sql.address)
     path = sql.folder / "unsorted.csv"

@@ -180,6 +180,7 @@ impl Shell {
 
             Command::CheckReplay { .. } if cluster.setup.has_expired_input => Input::Refused("expired".to_owned()),
             Command::CheckReplay { .. } | Command::FindMissingInput(_) => Input::Replayable,
+            Command::CheckFiles(_) => Input::Done,
             Command::DescribeSources(_) => {
                 Input::Sources { is_unbounded: true, can_be_idle: cluster.setup.can_be_idle }
             }

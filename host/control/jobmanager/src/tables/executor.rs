@@ -75,6 +75,13 @@ impl<'a> Executor<'a> {
                 let graph = self.graph(version).await?;
                 return Ok(tables.survey(&graph).await?.truncation().map_or(Input::Replayable, Input::Refused));
             }
+            Command::CheckFiles(version) => {
+                let graph = self.graph(version).await?;
+                let inputs = tables.survey(&graph).await?;
+                if inputs.has_files()? {
+                    return Ok(Input::Marks(inputs.marks()));
+                }
+            }
             Command::DescribeSources(version) => return self.describe_sources(version).await,
             Command::ReadTarget { next, watermark_of } => return self.read_target(next, watermark_of).await,
             Command::CheckProgress { next, checkpoint, target } => {

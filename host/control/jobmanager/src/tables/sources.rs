@@ -42,10 +42,19 @@ impl Inputs {
     pub fn marks(&self) -> BTreeSet<String> {
         let mark = |replay: &Replay| match replay {
             Replay::Truncated { start, .. } => Some(start.clone()),
-            Replay::Files { fingerprint } => fingerprint.clone(),
+            Replay::Files { fingerprint, .. } => Some(fingerprint.clone()),
             Replay::Complete | Replay::Partial { .. } | Replay::Unavailable { .. } => None,
         };
         self.replays.iter().filter_map(|(_, replay)| mark(replay.as_ref().ok()?)).collect()
+    }
+
+    /// Returns whether any source reads files. Fails unless all sources have answered.
+    pub fn has_files(&self) -> Result<bool, Failure> {
+        let mut has_files = false;
+        for (_, replay) in &self.replays {
+            has_files |= matches!(replay.clone()?, Replay::Files { .. });
+        }
+        Ok(has_files)
     }
 
     /// Describes the input that a version has read, and that a new job would miss.
@@ -119,8 +128,8 @@ impl Inputs {
     pub fn changed_files(&self, current: &TableVersion) -> Vec<String> {
         let mut found = Vec::new();
         for (source, replay) in &self.replays {
-            if let Ok(Replay::Files { fingerprint }) = replay
-                && fingerprint.as_ref().is_none_or(|files| !current.input_marks.contains(files))
+            if let Ok(Replay::Files { fingerprint, is_watched }) = replay
+                && (*is_watched || !current.input_marks.contains(fingerprint))
             {
                 found.push(format!(
                     "it is rebuilt from the current files of \"{source}\", and loses the rows of any file that was \
@@ -222,7 +231,7 @@ impl TenantTables {
             }
 
             let change = match source.replay(&policy).await {
-                Ok(Replay::Files { fingerprint: Some(files) }) if version.input_marks.contains(&files) => continue,
+                Ok(Replay::Files { fingerprint, .. }) if version.input_marks.contains(&fingerprint) => continue,
                 Ok(Replay::Files { .. }) if !version.input_marks.is_empty() => "its files have changed",
                 _ => "that input may have changed",
             };

@@ -10,7 +10,7 @@ use super::catalogs::TenantCatalog;
 use crate::job::interface::Interface;
 use crate::job::views::current_view;
 
-const HOW_TO_RESTART: &str = "The table's job has ended. After you fix the cause, run ALTER MATERIALIZED TABLE … \
+const HOW_TO_RESTART: &str = "After you fix the cause, run ALTER MATERIALIZED TABLE … \
                               RESUME, or REFRESH to read all input again";
 
 /// The newest checkpoint that has a table's rows.
@@ -46,11 +46,13 @@ pub(super) fn recent_failure(view: &JobView, rows: Option<Confirmation>) -> Opti
 impl TenantCatalog {
     /// Returns why the job of a table was refused, or has failed for good.
     pub(super) fn failure_of(&self, listing: &Listing, table: &str) -> Option<String> {
-        listing
-            .catalog
-            .version(table)
-            .and_then(|version| version.error.clone())
-            .or_else(|| self.ending_of(listing, table))
+        let Some(error) = listing.catalog.version(table).and_then(|version| version.error.clone()) else {
+            return self.ending_of(listing, table);
+        };
+
+        let job = listing.tables.get(table).and_then(|listed| listed.job.as_ref());
+        let has_failed = job.is_none_or(|job| job.status == JobStatus::Failed);
+        Some(if has_failed { format!("{error}\n{HOW_TO_RESTART}") } else { error })
     }
 
     /// Returns why the last job of a table has ended, unless it was meant to.
