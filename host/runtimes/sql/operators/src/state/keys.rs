@@ -36,7 +36,9 @@ pub(crate) fn wide(hash: u32) -> u64 {
 
 #[inline(always)]
 pub(crate) fn are_equal(a: &[u8], b: &[u8]) -> bool {
-    a.len() == b.len() && last_word(a) == last_word(b) && words(a).zip(words(b)).all(|(a, b)| a == b)
+    a.len() == b.len()
+        && last_word(a) == last_word(b)
+        && (a.len() <= size_of::<u64>() || words(a).zip(words(b)).all(|(a, b)| a == b))
 }
 
 #[inline(always)]

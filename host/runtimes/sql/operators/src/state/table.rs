@@ -144,6 +144,12 @@ impl Table {
             #[inline(always)]
             |address| scope.is_in(rest, self.key_at(address)),
         )?;
+        Some(self.hit(address))
+    }
+
+    /// Notes that a look-up has found an entry.
+    #[inline(always)]
+    fn hit(&mut self, address: u32) -> Slot {
         self.has_hit = true;
         if !self.arena.is_young(address) {
             self.change_flags(address, USED, 0);
@@ -151,7 +157,7 @@ impl Table {
         if self.has_expired(Slot(address)) {
             write(self.arena.get_mut(address), Word::ValueLen, 0);
         }
-        Some(Slot(address))
+        Slot(address)
     }
 
     /// A value must always be addressed with the same split between the scope and the rest.

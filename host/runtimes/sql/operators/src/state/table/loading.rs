@@ -46,13 +46,22 @@ fn parts<'a>(bytes: &'a [u8], ends: &'a [[usize; 3]]) -> impl Iterator<Item = (S
 
 impl Table {
     /// Reads the places of many keys in steps, so that the processor waits for their memory at the same time.
+    /// Returns the likely address of each key or 0, or nothing if the table is small.
     #[inline(never)]
-    fn warm(&self, hashes: &[u32]) {
-        if hashes.len() > 1 && self.arena.bytes > SMALL_BYTES {
-            let addresses: Vec<u32> = hashes.iter().map(|hash| self.index.guess(*hash)).collect();
-            let entries = addresses.iter().filter(|address| **address != 0).map(|address| self.arena.get(*address));
-            std::hint::black_box(entries.fold(0, |all, entry| all ^ entry[0] ^ entry.get(LINE_BYTES).unwrap_or(&0)));
+    fn warm(&self, hashes: &[u32]) -> Vec<u32> {
+        if hashes.len() <= 1 || self.arena.bytes <= SMALL_BYTES {
+            return Vec::new();
         }
+
+        // The fewer instructions lie between two reads, the more of them overlap.
+        let touch = |all: u64, hash: &u32| all ^ self.index.touch(*hash);
+        let (fours, _) = hashes.as_chunks::<4>();
+        std::hint::black_box(fours.iter().fold(0, |all, four| four.iter().fold(all, touch)));
+
+        let addresses: Vec<u32> = hashes.iter().map(|hash| self.index.guess(*hash)).collect();
+        let entries = addresses.iter().filter(|address| **address != 0).map(|address| self.arena.get(*address));
+        std::hint::black_box(entries.fold(0, |all, entry| all ^ entry[0] ^ entry.get(LINE_BYTES).unwrap_or(&0)));
+        addresses
     }
 
     /// Loads the values of keys that may be asked for one by one.
@@ -117,18 +126,22 @@ impl Table {
         Ok(slot)
     }
 
-    /// Calls `look_up` with each record's key and its hash, and loads what that has reserved.
+    /// Finds each record's entry at its likely address, or else with `look_up`, and loads what that has reserved.
     #[inline(always)]
-    fn load_keys<T>(
+    fn load_keys<T: From<Slot>>(
         &mut self,
         records: &[Record<'_>],
         look_up: impl Fn(&mut Self, Scope<'_>, u32) -> T,
     ) -> Result<Vec<T>> {
         let hashes: Vec<_> = records.iter().map(|record| Scope::of(record.key).hash(&[])).collect();
-        self.warm(&hashes);
+        let guesses = self.warm(&hashes);
+
         let mut slots = Vec::with_capacity(records.len());
         for (record, hash) in records.iter().zip(hashes) {
-            slots.push(look_up(self, Scope::of(record.key), hash));
+            let scope = Scope::of(record.key);
+            let guess = guesses.get(slots.len()).copied().unwrap_or(0);
+            let is_right = guess != 0 && scope.is_in(&[], self.key_at(guess));
+            slots.push(if is_right { self.hit(guess).into() } else { look_up(self, scope, hash) });
         }
         self.load().map(|()| slots)
     }
