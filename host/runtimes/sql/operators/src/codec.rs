@@ -1,7 +1,7 @@
 //! The bytes of rows and changes, in keys, in state and between nodes. Equal rows have equal bytes.
 
-use millrace::batch::BatchWriter;
-use millrace::{Error, Result};
+use millrace::batch::{BatchReader, BatchWriter};
+use millrace::{Error, Result, raw};
 use millrace_inspect::sql_tags::{
     BYTES, FALSE, FLOAT, INT_32, INT_64, LIST, LONG, MILLIS, NANOS, NULL, STR, TRUE, WIDE,
 };
@@ -12,6 +12,9 @@ const DELETE: u8 = 1;
 const UPDATE: u8 = 2;
 /// An aggregate of several inserts.
 pub(crate) const PARTIAL: u8 = 3;
+
+/// See [`NarrowInts`].
+const NARROW_COLUMNS_MAX: usize = 4;
 
 #[cold]
 pub(crate) fn damaged() -> Error {
@@ -62,12 +65,18 @@ fn encode_other_cell(column: &Column, row: usize, out: &mut Vec<u8>) {
     put_other(&column.value(row), out);
 }
 
-/// Has no branch on the number's size, which may be random.
+/// Returns the tag of an integer, and its size with that tag. Has no branch on the size, which may be random.
+#[inline(always)]
+fn int_layout(number: i64) -> (u8, usize) {
+    let is_long = i64::from(number as i32) != number;
+    (INT_32 + u8::from(is_long), 5 + 4 * usize::from(is_long))
+}
+
 #[inline(always)]
 fn put_int(number: i64, out: &mut Vec<u8>) {
-    let is_long = i64::from(number as i32) != number;
-    let end = out.len() + 5 + 4 * usize::from(is_long);
-    put(out, INT_32 + u8::from(is_long), number.to_le_bytes());
+    let (tag, size) = int_layout(number);
+    let end = out.len() + size;
+    put(out, tag, number.to_le_bytes());
     out.truncate(end);
 }
 
@@ -298,6 +307,12 @@ pub(crate) fn encode_keyed_inserts<'a>(
     batch: &mut BatchWriter,
     bytes_max: usize,
 ) -> &'a [usize] {
+    if let Some(payload) = narrow_ints(columns)
+        && let Some(key) = narrow_ints(key)
+    {
+        return encode_narrow_inserts(key, payload, rows, batch, bytes_max);
+    }
+
     while let Some(&row) = rows.split_off_first() {
         batch.key(|out| {
             for column in key {
@@ -319,6 +334,65 @@ pub(crate) fn encode_keyed_inserts<'a>(
     rows
 }
 
+/// A few columns of integers without nulls, followed by empty slices. Their fixed number lets the compiler unroll loops over
+/// them, and omit the bounds checks of the output.
+type NarrowInts<'a> = [&'a [i64]; NARROW_COLUMNS_MAX];
+
+fn narrow_ints(columns: &[Column]) -> Option<NarrowInts<'_>> {
+    let mut narrow = NarrowInts::default();
+    for (ints, column) in narrow.get_mut(..columns.len())?.iter_mut().zip(columns) {
+        *ints = column.as_ints()?;
+    }
+    Some(narrow)
+}
+
+/// Like [`encode_keyed_inserts`], but grows the batch once for each row, instead of once for each value.
+#[inline(never)]
+fn encode_narrow_inserts<'a>(
+    key: NarrowInts<'_>,
+    payload: NarrowInts<'_>,
+    mut rows: &'a [usize],
+    batch: &mut BatchWriter,
+    bytes_max: usize,
+) -> &'a [usize] {
+    const KEY_START: usize = size_of::<u32>();
+    const ROW_BYTES_MAX: usize = KEY_START + 1 + 2 * NARROW_COLUMNS_MAX * (1 + size_of::<i64>());
+
+    // The compiler would turn known zeros into `memory.fill`, which is a call of the host.
+    let blank_row = std::hint::black_box(&[0; ROW_BYTES_MAX]);
+    while let Some(&row) = rows.split_off_first() {
+        let bytes = batch.payload();
+        let start = bytes.len();
+        raw::append(bytes, blank_row);
+
+        let out = &mut bytes[start..][..ROW_BYTES_MAX];
+        let key_end = write_narrow_row(&key, row, out, KEY_START);
+        out[..KEY_START].copy_from_slice(&((key_end - KEY_START) as u32).to_le_bytes());
+        out[key_end] = INSERT;
+        let end = write_narrow_row(&payload, row, out, key_end + 1);
+
+        bytes.truncate(start + end);
+        batch.end_row();
+        if batch.size_bytes() >= bytes_max {
+            break;
+        }
+    }
+    rows
+}
+
+/// Writes a row at an offset, and returns its end.
+#[inline(always)]
+fn write_narrow_row(columns: &NarrowInts<'_>, row: usize, out: &mut [u8], mut offset: usize) -> usize {
+    for column in columns {
+        let Some(&number) = column.get(row) else { break };
+        let (tag, size) = int_layout(number);
+        out[offset] = tag;
+        out[offset + 1..][..size_of::<i64>()].copy_from_slice(&number.to_le_bytes());
+        offset += size;
+    }
+    offset
+}
+
 /// A change whose rows are still encoded, with its key.
 #[derive(Clone, Copy)]
 pub struct Record<'a> {
@@ -333,6 +407,19 @@ impl<'a> Record<'a> {
     #[inline]
     pub(crate) fn new(key: &'a [u8], before: Option<&'a [u8]>, after: Option<&'a [u8]>) -> Self {
         Self { key, before, after, is_partial: false }
+    }
+
+    /// Inserts bypass [`Self::parse`], whose result is copied through memory.
+    #[inline(never)]
+    pub(crate) fn parse_all(batch: &BatchReader<'a>) -> Result<Vec<Self>> {
+        let mut records = Vec::with_capacity(batch.len());
+        for row in batch.rows() {
+            match row.payload {
+                [INSERT, inserted @ ..] => records.push(Self::new(row.key, None, Some(inserted))),
+                payload => records.push(Self::parse(row.key, payload)?),
+            }
+        }
+        Ok(records)
     }
 
     #[inline]
@@ -415,4 +502,38 @@ pub(crate) fn overwrite(mut bytes: &[u8], row: &mut [Value]) -> Result<()> {
         take_value(&mut bytes, true, value).ok_or_else(damaged)?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keyed_inserts_have_the_same_bytes_as_single_changes() {
+        let ints = Column::of(&[0, -1, 7, i32::MAX.into(), 1 << 31, i64::MIN].map(Value::Int));
+        let nulls = Column::of(&vec![Value::Null; 6]);
+        let rows = [0, 1, 3, 4, 5];
+
+        for width in 0..=NARROW_COLUMNS_MAX {
+            for last in [&ints, &nulls] {
+                let mut columns = vec![ints.clone(); width];
+                columns.push(last.clone());
+
+                for key in [&columns[..width], &columns[..]] {
+                    let mut expected = BatchWriter::new(false, true);
+                    for row in rows {
+                        expected.key(|out| encode_row(key, row, out));
+                        encode_change(&columns, [None, Some(row)], expected.payload());
+                        expected.end_row();
+                    }
+
+                    let mut batch = BatchWriter::new(false, true);
+                    let rest = encode_keyed_inserts(key, &columns, &rows, &mut batch, 0);
+                    assert_eq!(rest, &rows[1..]);
+                    assert!(encode_keyed_inserts(key, &columns, rest, &mut batch, usize::MAX).is_empty());
+                    assert_eq!(batch.finish(), expected.finish());
+                }
+            }
+        }
+    }
 }

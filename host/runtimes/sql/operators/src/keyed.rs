@@ -321,10 +321,7 @@ impl Keyed {
 impl RawOperator for Keyed {
     fn process(&mut self, port: u32, batch: &BatchReader<'_>) -> Result<()> {
         self.begin_call()?;
-        let mut records = Vec::with_capacity(batch.len());
-        for row in batch.rows() {
-            records.push(Record::parse(row.key, row.payload)?);
-        }
+        let records = Record::parse_all(batch)?;
         if self.skipper.is_active() && records.iter().any(|record| record.before.is_some()) {
             self.skipper.require_record();
         }

@@ -149,7 +149,7 @@ impl Type {
     }
 
     /// Returns how many bits of an `i64` this integer type does not use.
-    pub fn spare_bits(&self) -> u32 {
+    pub(crate) fn spare_bits(&self) -> u32 {
         match self {
             Self::TinyInt => 56,
             Self::SmallInt => 48,

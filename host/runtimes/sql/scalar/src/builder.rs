@@ -87,6 +87,13 @@ impl Builder {
         self.set_word(row, Tag::Int, number);
     }
 
+    /// Makes some rows integers, and returns them for the caller to set.
+    #[inline]
+    pub fn ints_mut(&mut self, rows: Range<usize>) -> &mut [i64] {
+        self.tags[rows.clone()].fill(Tag::Int);
+        &mut self.words[rows]
+    }
+
     /// [`Self::finish`] checks that the bytes are UTF-8.
     #[inline(always)]
     pub fn set_text(&mut self, row: usize, text: Span<'_>) {

@@ -123,6 +123,12 @@ impl Column {
         self.tags & !(tag as u8) == 0
     }
 
+    /// Returns the rows if all are integers, and none is null.
+    pub fn as_ints(&self) -> Option<&[i64]> {
+        let has_nulls = || self.tags().iter().fold(Tag::Int as u8, |common, tag| common & *tag as u8) == 0;
+        (self.has_only(Tag::Int) && !has_nulls()).then(|| self.words())
+    }
+
     /// Returns whether each row's word is its whole value.
     pub(crate) fn has_only_words(&self) -> bool {
         self.tags < Tag::Text as u8

@@ -18,6 +18,10 @@ pub type Tags = [Tag; 3];
 
 pub const INTS: Tags = [Tag::Int; 3];
 
+/// The rows of one iteration. Each iteration checks whether the guest has to yield, which costs more than most operations, and
+/// the host does not unroll the loops of a module as large as this one.
+pub const BLOCK_ROWS: usize = 8;
+
 #[inline(always)]
 pub fn float(word: i64) -> f64 {
     f64::from_bits(word as u64)
@@ -41,7 +45,20 @@ fn operands(inputs: &[Column], rows: usize, [first, last, result]: Tags) -> Opti
 #[inline(always)]
 pub fn on_all_rows(inputs: &[Column], chunk: Chunk<'_>, tags: Tags, body: impl Fn(i64, i64) -> i64) -> Option<Column> {
     let ([a, b], tags) = operands(inputs, chunk.end(), tags)?;
-    Some(Column::of_words(tags, a.iter().zip(b).map(|(a, b)| body(*a, *b)).collect()))
+    let mut words = vec![0; a.len()];
+    let (blocks, rest) = words.as_chunks_mut::<BLOCK_ROWS>();
+    let (a_blocks, a_rest) = a.as_chunks::<BLOCK_ROWS>();
+    let (b_blocks, b_rest) = b.as_chunks::<BLOCK_ROWS>();
+
+    for ((block, &a), &b) in blocks.iter_mut().zip(a_blocks).zip(b_blocks) {
+        for (row, word) in block.iter_mut().enumerate() {
+            *word = body(a[row], b[row]);
+        }
+    }
+    for ((word, a), b) in rest.iter_mut().zip(a_rest).zip(b_rest) {
+        *word = body(*a, *b);
+    }
+    Some(Column::of_words(tags, words))
 }
 
 #[inline(always)]

@@ -67,8 +67,6 @@ pub(crate) struct Accumulator {
     pub keeps_values: bool,
     /// Whether the state is a count, an exact sum, and for a deviation that of the squares.
     is_exact: bool,
-    /// The upper bits of an `i64` that the type of the result lacks.
-    spare_bits: u32,
 }
 
 #[inline(always)]
@@ -97,8 +95,7 @@ impl Accumulator {
         };
         let is_exact = takes_deletes
             && matches!((function, ty), (Function::Sum | Function::Deviation(_), Type::Float | Type::Double));
-        let spare_bits = if ty.is_integer() { ty.spare_bits() } else { 0 };
-        Self { function, ty: ty.clone(), keeps_values, is_exact, spare_bits }
+        Self { function, ty: ty.clone(), keeps_values, is_exact }
     }
 
     /// Returns the number of values in the state.
@@ -302,30 +299,41 @@ impl Accumulator {
 
     #[inline(always)]
     fn wrapped(&self, sum: i64) -> i64 {
-        (sum << self.spare_bits) >> self.spare_bits
+        match self.ty {
+            Type::TinyInt => (sum as i8).into(),
+            Type::SmallInt => (sum as i16).into(),
+            Type::Int => (sum as i32).into(),
+            _ => sum,
+        }
     }
 
     #[inline(always)]
     pub fn result(&self, state: &[Value]) -> Value {
-        match self.integer_result(state) {
-            Some(number) => Value::Int(number),
-            None => self.any_result(state),
+        match (self.function, state, &self.ty) {
+            (Function::Count, [count, ..], _) => Value::Int(int(count)),
+            (Function::Sum, [Value::Int(1..), Value::Int(sum), ..], Type::BigInt | Type::Decimal(..)) => {
+                Value::Int(*sum)
+            }
+            _ => self.any_result(state),
         }
     }
 
-    /// Returns the most common results. Unlike a value, a number stays in a register.
-    #[inline(always)]
-    pub(super) fn integer_result(&self, state: &[Value]) -> Option<i64> {
-        match (self.function, state) {
-            (Function::Count, [count, ..]) => Some(int(count)),
-            (Function::Sum, [Value::Int(1..), Value::Int(sum), ..]) if !self.is_exact => Some(self.wrapped(*sum)),
-            (Function::Min | Function::Max, [Value::Int(number), ..]) if !self.keeps_values => Some(*number),
+    /// Returns the position in the state of a value that is the result if it is an integer that [fits](Self::range_fits).
+    pub(super) fn integer_result_position(&self) -> Option<usize> {
+        match self.function {
+            _ if self.keeps_values || self.is_exact => None,
+            Function::Count | Function::Min | Function::Max | Function::First | Function::Last => Some(0),
+            Function::Sum => Some(1),
             _ => None,
         }
     }
 
-    /// Returns a result for which [`Self::integer_result`] has returned `None`.
-    pub(super) fn any_result(&self, state: &[Value]) -> Value {
+    /// Returns whether the type of the result has all integers from `-magnitude - 1` to `magnitude`.
+    pub(super) fn range_fits(&self, magnitude: i64) -> bool {
+        self.wrapped(magnitude) == magnitude
+    }
+
+    fn any_result(&self, state: &[Value]) -> Value {
         match (self.function, &self.ty) {
             (Function::Distribution, _) if self.has_tree(state) => state[0].clone(),
             (Function::Multiset, _) if self.has_tree(state) => {

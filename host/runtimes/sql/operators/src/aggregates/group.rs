@@ -110,7 +110,7 @@ impl GroupAggregate {
     fn update(&mut self, records: &[Record<'_>], context: &mut Context) -> Result<()> {
         let groups = self.groups.slots(records)?;
         let mut changed = self.changed_groups(records, &groups);
-        self.results.remember(&changed, &self.groups);
+        self.results.remember(&mut changed, &self.groups);
         if self.groups.expires() {
             for group in &changed {
                 self.generations().watch(group.key, group.slot, context)?;
@@ -122,12 +122,19 @@ impl GroupAggregate {
         } else {
             self.add_changes(records, &groups, context)?;
         }
-        if self.members.is_some() && self.aggregator.collects() {
-            changed.iter().for_each(|group| self.aggregator.apply_removals(self.groups.get_mut(group.slot)));
+        let takes_deletes = self.members.is_some();
+        if !takes_deletes {
+            return self.results.emit(&mut changed, &self.groups, &mut self.withheld, context);
         }
 
-        self.note_outcomes(&mut changed);
-        self.results.emit(&changed, &self.groups, &mut self.withheld, context)?;
+        let collects = self.aggregator.collects();
+        for group in &mut changed {
+            group.has_rows = Aggregator::has_rows(self.groups.get(group.slot));
+            if collects {
+                self.aggregator.apply_removals(self.groups.get_mut(group.slot));
+            }
+        }
+        self.results.emit(&mut changed, &self.groups, &mut self.withheld, context)?;
         for group in changed.iter().filter(|group| !group.has_rows) {
             *self.groups.get_mut(group.slot) = Vec::new();
         }
@@ -143,23 +150,12 @@ impl GroupAggregate {
                 continue;
             }
 
-            let state = self.groups.get(slot);
-            let had_rows = Aggregator::has_rows(state);
+            let had_rows = Aggregator::has_rows(self.groups.get(slot));
             if !(self.is_distinct && had_rows) {
-                let did_fit = !had_rows || self.aggregator.sums_fit(state);
-                changed.push(Changed { slot, key: record.key, had_rows, did_fit, has_rows: true, fits: true });
+                changed.push(Changed::new(slot, record.key, had_rows));
             }
         }
         changed
-    }
-
-    #[inline(never)]
-    fn note_outcomes(&self, changed: &mut [Changed<'_>]) {
-        for group in changed {
-            let state = self.groups.get(group.slot);
-            group.has_rows = Aggregator::has_rows(state);
-            group.fits = !group.has_rows || self.aggregator.sums_fit(state);
-        }
     }
 
     /// Adds records to groups that have no other states. Nothing has to be loaded, so each is added as soon as it is decoded.

@@ -1,5 +1,7 @@
 //! Collects the changes that an operator makes one by one in columns, and passes them to its steps in chunks.
 
+use std::ops::Range;
+
 use millrace::Result;
 use millrace::batch::Rows;
 use sql_scalar::{Builder, Change, Chunk, ChunkBuilder, Evaluator, Value};
@@ -145,17 +147,14 @@ impl Output {
         self.chunk.room().div_ceil(2).max(1)
     }
 
-    /// Passes on several changes, each of which says whether it has a row before and after. `write` sets those rows in that
-    /// order, beginning at the chunk's next row.
+    /// Passes on several changes, each of which says whether it has a row before and after. `write` gets the positions of all
+    /// those rows, and sets them.
     #[inline(always)]
     pub fn push_by_column(
         &mut self,
         changes: impl Iterator<Item = [bool; 2]>,
-        write: impl FnOnce(&mut ChunkBuilder) -> Result<()>,
+        write: impl FnOnce(&mut ChunkBuilder, Range<usize>) -> Result<()>,
     ) -> Result<()> {
-        self.chunk.columns(0);
-        write(&mut self.chunk)?;
-
         for change in changes {
             match change {
                 [true, true] => self.kinds.extend_from_slice(&[Kind::Replaced, Kind::Insert]),
@@ -164,6 +163,10 @@ impl Output {
                 [false, false] => {}
             }
         }
+
+        let rows = self.chunk.rows..self.kinds.len();
+        self.chunk.columns(0);
+        write(&mut self.chunk, rows)?;
         self.chunk.rows = self.kinds.len();
         if self.chunk.room() == 0 { self.send() } else { Ok(()) }
     }

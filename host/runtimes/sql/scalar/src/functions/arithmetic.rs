@@ -131,8 +131,8 @@ fn on_integers(operation: Operation, site: Site) -> Node {
         Add => on_all_rows(inputs, chunk, INTS, |a, b| result(Add, a, b).unwrap_or(0)),
         Subtract => on_all_rows(inputs, chunk, INTS, |a, b| result(Subtract, a, b).unwrap_or(0)),
         Multiply => on_all_rows(inputs, chunk, INTS, |a, b| result(Multiply, a, b).unwrap_or(0)),
-        Divide if division::suits(inputs, chunk) => division::quotients(inputs, chunk, spare_bits),
-        Remainder if division::suits(inputs, chunk) => division::remainders(inputs, chunk),
+        Divide if let Some(quotients) = division::quotients(inputs, chunk, spare_bits) => Some(quotients),
+        Remainder if let Some(remainders) = division::remainders(inputs, chunk) => Some(remainders),
         Divide => on_selected_rows(inputs, chunk, INTS, |a, b| result(Divide, a, b)),
         Remainder => on_selected_rows(inputs, chunk, INTS, |a, b| result(Remainder, a, b)),
     })

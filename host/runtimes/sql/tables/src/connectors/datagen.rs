@@ -315,9 +315,8 @@ impl Decoder for Rows {
         self.add_rows(&numbers, chunk);
         let added = first_row..chunk.rows;
         for &(at, start) in &self.sequences {
-            let column = chunk.column(at);
-            for (row, number) in added.clone().zip(&numbers) {
-                column.set_int(row, start.wrapping_add_unsigned(*number));
+            for (value, number) in chunk.column(at).ints_mut(added.clone()).iter_mut().zip(&numbers) {
+                *value = start.wrapping_add_unsigned(*number);
             }
         }
 
