@@ -88,20 +88,25 @@ impl KeyedBackend {
                 return backend.grow(growth);
             }
             backend.prefetch_appended(at, changes)?;
-            let mut ahead = read_changes(changes)?;
+
+            let space = backend.states[at].space;
+            let mut rows = read_changes(changes)?;
             let mut keys = Vec::with_capacity(WARMED_KEYS);
-            read_changes(changes)?.enumerate().try_for_each(|(position, change)| {
-                if position % WARMED_KEYS == 0
-                    && let State { space, place: Place::Memory(table), .. } = &backend.states[at]
-                {
-                    keys.clear();
-                    let next = ahead.by_ref().take(WARMED_KEYS).flatten();
-                    keys.extend(next.filter_map(|(key, _)| Some((space.own_slot(key)?, key))));
+            let mut pending = Vec::with_capacity(WARMED_KEYS);
+            for _ in 0..changes.len().div_ceil(WARMED_KEYS) {
+                for row in rows.by_ref().take(WARMED_KEYS) {
+                    let (key, change) = row?;
+                    keys.push((space.slot_of(key)?, key));
+                    pending.push(change);
+                }
+                if let Some(table) = backend.states[at].table() {
                     table.warm(&keys);
                 }
-                let (key, change) = change?;
-                backend.change(at, key, change, tracked)
-            })
+                for ((slot, key), change) in keys.drain(..).zip(pending.drain(..)) {
+                    backend.change(at, slot, key, change, tracked)?;
+                }
+            }
+            Ok(())
         })
     }
 
@@ -118,9 +123,15 @@ impl KeyedBackend {
     }
 
     #[inline(always)]
-    pub(super) fn change(&mut self, at: usize, key: &[u8], change: Change<'_>, tracked: bool) -> Result<(), Refusal> {
-        let (State { space, place, .. }, limits) = (&mut self.states[at], &self.options.limits);
-        let slot = space.slot_of(key)?;
+    pub(super) fn change(
+        &mut self,
+        at: usize,
+        slot: usize,
+        key: &[u8],
+        change: Change<'_>,
+        tracked: bool,
+    ) -> Result<(), Refusal> {
+        let (State { place, .. }, limits) = (&mut self.states[at], &self.options.limits);
         match place {
             Place::Memory(table) => {
                 table.change(slot, key, change, limits, tracked).and_then(|growth| self.grow(growth))

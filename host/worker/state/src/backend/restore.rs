@@ -133,7 +133,11 @@ impl KeyedBackend {
         for (name, state) in &state.states {
             let id = self.register_restored(uid, name, fingerprints, state.kind, state.expires)?;
             for (sub_key, value) in &state.entries {
-                self.call(id, |backend, at| backend.change(at, &state_key(&[], sub_key), Change::Set(value), false))?;
+                let key = state_key(&[], sub_key);
+                self.call(id, |backend, at| {
+                    let slot = backend.states[at].space.slot_of(&key)?;
+                    backend.change(at, slot, &key, Change::Set(value), false)
+                })?;
             }
         }
         Ok(())

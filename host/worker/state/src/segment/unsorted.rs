@@ -9,7 +9,7 @@ use super::footer::Block;
 use super::reader::Segment;
 use crate::address::Space;
 use crate::limits::StateLimits;
-use crate::store::arena::{Arena, Run};
+use crate::store::arena::Run;
 use crate::store::batches::Batches;
 
 /// The changes in the unsorted blocks of one state. Yields a sorted block for each key group that has any, in order.
@@ -18,7 +18,7 @@ pub(super) struct Unsorted {
     /// The first unsorted block, whose offset errors name.
     first: Block,
     space: Space,
-    slots: std::iter::Enumerate<std::vec::IntoIter<Arena>>,
+    slots: std::iter::Enumerate<std::vec::IntoIter<Run>>,
 }
 
 impl Unsorted {
@@ -37,7 +37,13 @@ impl Unsorted {
             batches.append(&changes.ok_or(SegmentFault::Malformed { part: "block", offset: block.offset, reason })?);
         }
         let space = Space::Keyed { range, max_parallelism };
-        Ok(Self { first, space, slots: batches.by_slot(space).into_iter().enumerate() })
+        let mut runs = Vec::new();
+        for changes in batches.by_slot(space) {
+            let mut run = Run::default();
+            changes.copy_to(&mut run);
+            runs.push(run);
+        }
+        Ok(Self { first, space, slots: runs.into_iter().enumerate() })
     }
 }
 
@@ -45,8 +51,7 @@ impl Iterator for Unsorted {
     type Item = (Block, Bytes);
 
     fn next(&mut self) -> Option<(Block, Bytes)> {
-        let (slot, changes) = self.slots.find(|(_, changes)| !changes.is_empty())?;
-        let run = Run::new(changes);
+        let (slot, run) = self.slots.find(|(_, run)| run.changes().next().is_some())?;
         let entries = run.sorted();
         let mut bytes = Vec::with_capacity(entries.iter().map(|entry| entry.bytes.len()).sum());
         entries.iter().for_each(|entry| bytes.extend_from_slice(entry.bytes));

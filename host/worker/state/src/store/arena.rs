@@ -35,10 +35,10 @@ impl Arena {
     }
 }
 
-/// Immutable entries. If a key has several changes, the last change wins.
+/// A list of changes. If a key has several changes, the last change wins.
 ///
 /// The reader of a run sorts the entries. That reader is usually a background thread, not the task.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Run {
     entries: Arena,
     /// Whether the entries are in order and have different keys.
@@ -54,6 +54,16 @@ impl Run {
     pub(crate) fn in_order(mut entries: Arena) -> Self {
         entries.bytes.shrink_to_fit();
         Self { entries, is_sorted: true }
+    }
+
+    /// Removes all entries but keeps their memory. Returns the arena, with room for at least this many bytes.
+    pub(crate) fn reset(&mut self, bytes: usize) -> &mut Arena {
+        self.is_sorted = false;
+        self.entries.bytes.clear();
+        self.entries.bytes.reserve(bytes);
+        self.entries.len = 0;
+        self.entries.cost = 0;
+        &mut self.entries
     }
 
     /// Returns all changes in the order in which they were added.

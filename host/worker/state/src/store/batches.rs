@@ -7,7 +7,10 @@ use millrace_wire::{BatchView, Change, read_changes};
 use crate::address::Space;
 use crate::error::Refusal;
 use crate::limits::StateLimits;
-use crate::store::arena::Arena;
+use crate::store::arena::Run;
+
+/// The number of rows whose cache misses overlap.
+const PRELOADED_ROWS: usize = 64;
 
 /// Batches, in the order in which they were written. A clone shares their bytes.
 #[derive(Debug, Clone, Default)]
@@ -70,12 +73,49 @@ impl Batches {
         }
     }
 
-    /// Copies the changes of each slot, in order. Skips the keys of other key groups.
-    pub(crate) fn by_slot(&self, space: Space) -> Vec<Arena> {
-        // Keys are spread almost evenly, so few arenas have to grow.
-        let expected = self.byte_len() / space.slots();
-        let mut slots: Vec<_> = (0..space.slots()).map(|_| Arena::with_capacity(expected + expected / 8)).collect();
-        self.for_each(space, |slot, key, value| slots[slot].push(key, value));
+    /// Returns the changes of each slot, in order, without copying them. Skips the keys of other key groups.
+    pub(crate) fn by_slot(&self, space: Space) -> Vec<SlotChanges<'_>> {
+        // Keys are spread almost evenly, so few lists have to grow.
+        let expected = self.batches.iter().map(BatchView::len).sum::<usize>() / space.slots();
+        let mut slots: Vec<_> =
+            (0..space.slots()).map(|_| SlotChanges { rows: Vec::with_capacity(expected + expected / 8) }).collect();
+
+        for batch in &self.batches {
+            for row in batch {
+                if let Some(slot) = space.own_slot(row.key.unwrap_or_default()) {
+                    slots[slot].rows.push(row.bytes);
+                }
+            }
+        }
         slots
     }
+}
+
+/// The changes of one slot, which are scattered over the batches.
+pub(crate) struct SlotChanges<'a> {
+    rows: Vec<&'a [u8]>,
+}
+
+impl SlotChanges<'_> {
+    /// Replaces a run's entries with these changes. Use one run for all slots: getting new memory from the system takes
+    /// longer than the copy.
+    pub(crate) fn copy_to(&self, run: &mut Run) {
+        // Unlike a row, an entry has the length of its value.
+        let entries = run.reset(self.rows.iter().map(|row| row.len() + size_of::<u32>()).sum());
+        for rows in self.rows.chunks(PRELOADED_ROWS) {
+            std::hint::black_box(rows.iter().fold(0, |all, row| all ^ row[0] ^ row[row.len() - 1]));
+            for (key, value) in rows.iter().filter_map(|row| split_row(row)) {
+                entries.push(key, value);
+            }
+        }
+    }
+}
+
+/// Returns the key and the value in a checked row, which has the key's length, the key, and 0 for a delete or 1 and the value.
+#[inline(always)]
+fn split_row(row: &[u8]) -> Option<(&[u8], Option<&[u8]>)> {
+    let (key_len, rest) = row.split_first_chunk()?;
+    let (key, payload) = rest.split_at_checked(u32::from_le_bytes(*key_len) as usize)?;
+    let (operation, value) = payload.split_first()?;
+    Some((key, (*operation != 0).then_some(value)))
 }

@@ -39,9 +39,12 @@ impl Entries {
                 batches.as_slice().iter().try_for_each(|batch| writer.push_batch(state, batch))
             }
             Self::Logged(space, batches) => {
-                batches.by_slot(*space).into_iter().enumerate().try_for_each(|(slot, changes)| {
-                    writer.push_all(state, space.group(slot).0, &Run::new(changes).sorted())
-                })
+                let mut run = Run::default();
+                for (slot, changes) in batches.by_slot(*space).into_iter().enumerate() {
+                    changes.copy_to(&mut run);
+                    writer.push_all(state, space.group(slot).0, &run.sorted())?;
+                }
+                Ok(())
             }
         }
     }

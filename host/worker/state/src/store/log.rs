@@ -8,7 +8,7 @@
 use std::sync::{Arc, OnceLock};
 
 use crate::address::Space;
-use crate::store::arena::{Arena, Run};
+use crate::store::arena::Run;
 use crate::store::batches::Batches;
 
 /// When memory is short, the log is merged once the newer changes exceed the merged entries' size divided by this.
@@ -39,9 +39,12 @@ impl LogMerge {
 
     fn result(&self) -> &Arc<Merged> {
         self.result.get_or_init(|| {
-            let newer = self.newer.by_slot(self.space).into_iter().enumerate();
-            let merge = |(slot, newer): (usize, Arena)| Run::merged(self.older.runs.get(slot), &Run::new(newer));
-            let runs: Vec<_> = newer.map(merge).collect();
+            let mut newer = Run::default();
+            let mut runs = Vec::new();
+            for (slot, changes) in self.newer.by_slot(self.space).into_iter().enumerate() {
+                changes.copy_to(&mut newer);
+                runs.push(Run::merged(self.older.runs.get(slot), &newer));
+            }
             Arc::new(Merged { cost: runs.iter().map(Run::cost).sum(), runs })
         })
     }
@@ -124,9 +127,11 @@ impl Log {
         };
         merged.runs.iter().enumerate().for_each(|(slot, run)| apply(slot, run, true));
         let merging = merge.as_ref().map(|merge| (&merge.newer, true));
+        let mut run = Run::default();
         for (changes, is_sealed) in merging.into_iter().chain([(&sealed, true), (&recent, false)]) {
             for (slot, changes) in changes.by_slot(space).into_iter().enumerate() {
-                apply(slot, &Run::new(changes), is_sealed);
+                changes.copy_to(&mut run);
+                apply(slot, &run, is_sealed);
             }
         }
     }
