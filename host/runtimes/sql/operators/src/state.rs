@@ -10,6 +10,7 @@ mod overflow;
 mod packed;
 mod page;
 mod paged;
+mod preload;
 mod sorted;
 mod summaries;
 mod table;

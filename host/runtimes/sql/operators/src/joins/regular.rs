@@ -137,7 +137,9 @@ impl RegularJoin {
             let other = &self.sides[1 - own];
             if let Some(entries) = other.rows.small(slot) {
                 for (key, value) in entries {
-                    push_joined(own, [None, Some(row)], other.parse_parts(key, value)?.row, &mut context.output)?;
+                    let partner = other.parse_parts(key, value)?.row;
+                    let [left, right] = if own == 0 { [row, partner] } else { [partner, row] };
+                    context.output.insert_pair(left, right)?;
                 }
                 continue;
             }

@@ -174,7 +174,7 @@ impl Backend {
         expiry > self.progress.wall_clock_ms.get()
     }
 
-    #[inline]
+    #[inline(always)]
     fn change(&mut self, state_key: &[u8], operation: u8, write: impl FnOnce(&mut Vec<u8>)) {
         self.pending.key(|out| millrace::raw::append(out, state_key));
         self.pending.payload().push(operation);
@@ -185,6 +185,7 @@ impl Backend {
         }
     }
 
+    #[inline(always)]
     pub fn set(&mut self, state_key: &[u8], expiry: i64, write: impl FnOnce(&mut Vec<u8>)) {
         let expires = self.ttl_ms.is_some();
         self.change(state_key, SET, |out| {

@@ -24,6 +24,12 @@ impl Filter {
         self.0[word] |= bits;
     }
 
+    /// Returns the word that decides about a hash.
+    #[inline(always)]
+    pub fn touch(&self, hash: u32) -> u64 {
+        self.0.get(bits(hash).0).copied().unwrap_or(0)
+    }
+
     #[inline]
     pub fn may_contain(&self, hash: u32) -> bool {
         let (word, bits) = bits(hash);

@@ -62,7 +62,12 @@ impl RowWriter<'_> {
         self.column
     }
 
-    pub fn encoded(&mut self, mut bytes: &[u8]) -> Result<()> {
+    pub fn encoded(&mut self, bytes: &[u8]) -> Result<()> {
+        self.decode(bytes)
+    }
+
+    #[inline(always)]
+    fn decode(&mut self, mut bytes: &[u8]) -> Result<()> {
         let mut writer = RowWriter { chunk: self.chunk, column: self.column };
         while !bytes.is_empty() {
             let (row, column) = writer.next();
@@ -112,6 +117,19 @@ impl Output {
             return Ok(());
         }
         self.push_with([before, after], |row, out| out.encoded(row).map(|()| out.values(rest)))
+    }
+
+    /// Inserts two encoded rows side by side.
+    #[inline(never)]
+    pub fn insert_pair(&mut self, left: &[u8], right: &[u8]) -> Result<()> {
+        self.chunk.columns(0);
+        let mut writer = RowWriter { chunk: &mut self.chunk, column: 0 };
+        writer.decode(left)?;
+        writer.decode(right)?;
+
+        self.chunk.rows += 1;
+        self.kinds.push(Kind::Insert);
+        if self.chunk.room() == 0 { self.send() } else { Ok(()) }
     }
 
     /// Like [`Self::push`] for encoded rows, each of which is followed by a value of its own.

@@ -23,7 +23,7 @@ impl Table {
     }
 
     /// Sends an entry to the host if it has changed, and returns its flags.
-    #[inline]
+    #[inline(always)]
     fn write_back(&mut self, address: u32) -> u32 {
         let flags = read(self.arena.get(address), Word::Flags);
         if flags & CHANGED == 0 {
@@ -50,8 +50,9 @@ impl Table {
     /// Frees the oldest block. Unless it `evicts`, it keeps all entries that have a value.
     fn free_block(&mut self, evicts: bool) {
         let entries = self.arena.oldest();
-        let touched = entries.iter().map(|address| self.index.touch(read(self.arena.get(*address), Word::Hash)));
-        std::hint::black_box(touched.fold(0, |all, word| all ^ word));
+        let hashes: Vec<u32> = entries.iter().map(|address| read(self.arena.get(*address), Word::Hash)).collect();
+        self.preload_places(&hashes);
+
         for address in entries {
             let flags = self.change_flags(address, 0, USED | EMPTIED);
             let entry = self.arena.get(address);

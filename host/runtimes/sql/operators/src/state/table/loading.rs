@@ -5,10 +5,13 @@ use millrace::Result;
 use super::{SMALL_BYTES, Slot, Table};
 use crate::codec::Record;
 use crate::state::backend::Scope;
+use crate::state::preload::preload;
 
 /// The values that an operator gets at once, in bytes.
 const COPIED_BYTES_MAX: usize = 8 << 20;
 const LINE_BYTES: usize = 64;
+/// If none of this many first keys is cached, a batch probably consists of new keys.
+const SAMPLED_KEYS: usize = 16;
 
 /// State keys that are loaded together.
 #[derive(Default)]
@@ -46,22 +49,36 @@ fn parts<'a>(bytes: &'a [u8], ends: &'a [[usize; 3]]) -> impl Iterator<Item = (S
 
 impl Table {
     /// Reads the places of many keys in steps, so that the processor waits for their memory at the same time.
-    /// Returns the likely address of each key or 0, or nothing if the table is small.
+    /// Returns the likely address of each key or 0, or nothing if the table is small or the keys seem to be new.
     #[inline(never)]
     fn warm(&self, hashes: &[u32]) -> Vec<u32> {
         if hashes.len() <= 1 || self.arena.bytes <= SMALL_BYTES {
             return Vec::new();
         }
 
-        // The fewer instructions lie between two reads, the more of them overlap.
-        let touch = |all: u64, hash: &u32| all ^ self.index.touch(*hash);
-        let (fours, _) = hashes.as_chunks::<4>();
-        std::hint::black_box(fours.iter().fold(0, |all, four| four.iter().fold(all, touch)));
+        self.preload_places(hashes);
+        if hashes.iter().take(SAMPLED_KEYS).all(|hash| self.index.guess(*hash) == 0) {
+            return Vec::new();
+        }
 
         let addresses: Vec<u32> = hashes.iter().map(|hash| self.index.guess(*hash)).collect();
-        let entries = addresses.iter().filter(|address| **address != 0).map(|address| self.arena.get(*address));
-        std::hint::black_box(entries.fold(0, |all, entry| all ^ entry[0] ^ entry.get(LINE_BYTES).unwrap_or(&0)));
+        let first_lines = |address: &u32| {
+            // The address 0 may be in a block that was freed, which is empty.
+            let entry = self.arena.get(*address);
+            [entry.first().unwrap_or(&0), entry.get(LINE_BYTES).unwrap_or(&0)]
+        };
+        let lines: Vec<[&u8; 2]> = addresses.iter().map(first_lines).collect();
+        preload(&lines, |[first, second]| u64::from(**first ^ **second));
         addresses
+    }
+
+    /// Reads the places of hashes in the index, and in the filter of evicted keys.
+    #[inline(never)]
+    pub(super) fn preload_places(&self, hashes: &[u32]) {
+        preload(hashes, |hash| self.index.touch(*hash));
+        if !self.evicted.is_empty() {
+            preload(hashes, |hash| self.evicted.touch(*hash));
+        }
     }
 
     /// Loads the values of keys that may be asked for one by one.
