@@ -93,14 +93,14 @@ impl Csv {
         }
     }
 
-    pub fn parser(&self) -> CsvParser {
+    pub fn syntax(&self) -> Syntax {
         let Self { delimiter, quote, escape, allows_comments: has_comments, .. } = *self;
         let null_literal = self.null_literal.clone();
-        CsvParser::new(
-            Syntax { delimiter, quote, escape, null_literal, has_comments, is_strict: true },
-            true,
-            usize::MAX,
-        )
+        Syntax { delimiter, quote, escape, null_literal, has_comments, is_strict: true }
+    }
+
+    pub fn parser(&self) -> CsvParser {
+        CsvParser::new(self.syntax(), true, usize::MAX)
     }
 
     /// Tells the host's source about quotes, escapes and comments.

@@ -56,7 +56,7 @@ pub fn infer(draft: &mut Draft, sample: &[SampledFile]) -> Result<Vec<Field>, Ta
 }
 
 fn top_records(draft: &Draft, file: &SampledFile) -> Result<Vec<Record>, TableError> {
-    Ok(records(draft, &file.text)?.flatten().take(TOP_RECORDS_MAX).collect())
+    Ok(records(draft, &file.text)?.take(TOP_RECORDS_MAX).collect())
 }
 
 fn count_values(record: &[String]) -> usize {
@@ -86,13 +86,15 @@ fn begins_with_header(records: &[Record]) -> Option<bool> {
 /// Returns the number of records above the header, such as a title. The file source finds the header by its names.
 fn title_length(top: &[Record]) -> usize {
     let (width, _) = usual_width(top);
-    let is_title = |record: &&Record| count_values(record) <= 1 || 2 * record.len() <= width;
+    let is_title =
+        |record: &&Record| count_values(record) <= 1 || 2 * record.len() <= width || record[0].starts_with('#');
     let length = top.iter().take_while(is_title).count();
 
     // A header with only one name looks like a title too, so the line below must prove to be the header.
     let is_comment = |record: &Record| count_values(record) == 0 || record[0].starts_with('#') && record.len() < width;
     let is_proved = begins_with_header(&top[length..]).unwrap_or_else(|| top[..length].iter().all(is_comment));
-    if is_proved { length } else { 0 }
+    let has_number = |record: &Record| record.iter().any(|field| Class::of(field) == Class::Number);
+    if is_proved && !top.get(length).is_some_and(has_number) { length } else { 0 }
 }
 
 fn detect_header(draft: &Draft, file: &SampledFile) -> Result<bool, TableError> {
@@ -169,9 +171,12 @@ impl Columns {
             return failure("shares no column with the files before it; choose a 'path' with files of one kind");
         }
 
+        // With one column, an empty line is the only way to write a missing value.
+        self.has_empty_rows |= width == 1 && file.text.trim().lines().any(str::is_empty);
+
         let targets = self.add_names(names);
         let skipped = if has_header { title_length + 1 + draft.line_count("skip-lines-after-header")? } else { 0 };
-        for record in records(draft, &file.text)?.flatten().skip(skipped) {
+        for record in records(draft, &file.text)?.skip(skipped) {
             // The job reports such a record. Its values may be in the wrong columns.
             if (record.len() < width && !allows_short) || (is_long(&record) && !allows_long) {
                 continue;

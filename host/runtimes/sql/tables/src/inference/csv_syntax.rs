@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use millrace_formats::csv::Fed;
+use millrace_formats::csv::{CsvParser, Fed, Syntax};
 use millrace_formats::line::{Line, LineEnd};
 
 use super::draft::Draft;
@@ -19,9 +19,19 @@ pub const TOP_RECORDS_MAX: usize = 200;
 
 pub type Record = Vec<String>;
 
-/// Splits a file into records with trimmed fields. A malformed record is `None`.
-pub fn records<'a>(draft: &'a Draft, text: &'a str) -> Result<impl Iterator<Item = Option<Record>>, TableError> {
-    let mut parser = Csv::from_options(&Options::new(&draft.table), &draft.prefix)?.parser();
+/// Splits a file as the file source does, and trims the fields. Malformed records are left out.
+pub fn records<'a>(draft: &'a Draft, text: &'a str) -> Result<impl Iterator<Item = Record>, TableError> {
+    Ok(parse(draft, text, false)?.flatten())
+}
+
+/// A malformed record is `None`. With `is_strict`, that includes one with a stray quote.
+fn parse<'a>(
+    draft: &'a Draft,
+    text: &'a str,
+    is_strict: bool,
+) -> Result<impl Iterator<Item = Option<Record>>, TableError> {
+    let syntax = Csv::from_options(&Options::new(&draft.table), &draft.prefix)?.syntax();
+    let mut parser = CsvParser::new(Syntax { is_strict, ..syntax }, true, usize::MAX);
     parser.skips_spaces = draft.flag("trim-spaces")? == Some(true);
     let skip_prefix = draft.get("skip-prefix");
 
@@ -67,7 +77,7 @@ struct Fit {
 
 /// Returns `None` if most records are not split at all.
 fn fit(draft: &Draft, text: &str) -> Result<Option<Fit>, TableError> {
-    let top: Vec<Record> = records(draft, text)?.take(TOP_RECORDS_MAX).flatten().collect();
+    let top: Vec<Record> = parse(draft, text, true)?.take(TOP_RECORDS_MAX).flatten().collect();
     let (width, regular_records) = usual_width(&top);
     if width < 2 {
         return Ok(None);
@@ -89,7 +99,7 @@ pub fn detect(draft: &mut Draft, text: &str) -> Result<(), TableError> {
     }
     draft.set("field-delimiter", best.1);
 
-    let is_well_formed = |trial: &Draft| records(trial, text).map(|mut all| all.all(|record| record.is_some()));
+    let is_well_formed = |trial: &Draft| parse(trial, text, true).map(|mut all| all.all(|record| record.is_some()));
     if text.contains("\\\"") && !is_well_formed(draft)? && is_well_formed(&draft.with("escape-character", "\\"))? {
         draft.set("escape-character", "\\");
     }
@@ -102,7 +112,7 @@ pub fn detect(draft: &mut Draft, text: &str) -> Result<(), TableError> {
 
 /// Returns whether most records have a field in single quotes.
 fn has_single_quotes(draft: &Draft, text: &str) -> Result<bool, TableError> {
-    let top: Vec<Record> = records(draft, text)?.take(TOP_RECORDS_MAX).flatten().collect();
+    let top: Vec<Record> = records(draft, text)?.take(TOP_RECORDS_MAX).collect();
     let is_quoted = |record: &&Record| {
         record.iter().any(|field| field.starts_with('\'')) && record.iter().any(|field| field.ends_with('\''))
     };

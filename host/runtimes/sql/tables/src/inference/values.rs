@@ -2,7 +2,7 @@
 
 use millrace_formats::json::shown;
 use millrace_formats::sample::NULL_MARKS;
-use sql_scalar::Type;
+use sql_scalar::{Type, Value};
 
 use super::draft::Draft;
 use super::spelling::{date_patterns, is_boolean, is_code};
@@ -123,8 +123,16 @@ impl Column<'_> {
     /// Returns the first type that reads all values.
     fn first_fitting(&self, options: &Draft, types: &[Type]) -> Guess {
         let dialect = options.dialect()?;
-        let fits = |ty: &&Type| self.all(|value| text::parse(value, ty, dialect).is_ok_and(|read| !read.is_null()));
-        Ok(types.iter().find(fits).cloned())
+        // A value that rules out one type often rules out the next, so it is tried first.
+        let mut misfit: Option<&str> = None;
+        for ty in types {
+            let mut values = misfit.into_iter().chain(self.values.iter().copied());
+            misfit = values.find(|value| matches!(text::parse(value, ty, dialect), Err(_) | Ok(Value::Null)));
+            if misfit.is_none() {
+                return Ok(Some(ty.clone()));
+            }
+        }
+        Ok(None)
     }
 
     fn are_booleans(&self) -> bool {

@@ -46,6 +46,11 @@ fn the_header_and_the_syntax_of_csv_are_detected() {
         ,a,a~0,1,2 => (column0 BIGINT, a BIGINT, a_1 BIGINT)
         Sales in May~a;b~x;1~y;2 => (a STRING, b BIGINT)
         Sales in May~a;b~x;y => 'csv.skip-lines'
+        # by Ann, Bo~a,b~1,2~3,4 => (a BIGINT, b BIGINT)
+        #id,name~1,x~2,y => (#id BIGINT, name STRING)
+        x,,~y,1,late~z,2,3~w,3,4 => (x STRING, column1 BIGINT, column2 STRING)
+        a~1~~2 => empty-rows=keep
+        a,b~"5" pipe",x~6,1 => (a STRING, b STRING)
         land,2019,2020~de,1,2 => could be a header or data
         a,b~"x~y",1 => (a STRING, b BIGINT)
         a,b~"x\"y",1 => escape-character=\
