@@ -114,16 +114,27 @@ class SqlFunction:
         batch = _parse(text)
         kinds = batch["types"]
         columns = [batch["arguments"][first :: len(kinds)] for first in range(len(kinds))]
-        calls = zip(*map(_read_column, columns, kinds), strict=True) if kinds else repeat((), batch["count"])
 
-        function, write, unconverted = self._function, self._write, self._unconverted
-        results = []
+        results: list[Any] = []
         try:
-            for arguments in calls:
-                result = function(*arguments)
-                results.append(result if type(result) in unconverted else write(result))
+            self._call_each(list(map(_read_column, columns, kinds)), batch["count"], results)
         except Exception as error:
             error.add_note(f"In the SQL function {self._name}")
-            blame(error, function, "arguments", [column[len(results)] for column in columns])
+            blame(error, self._function, "arguments", [column[len(results)] for column in columns])
             raise
         return JSON.write_lines(results)
+
+    def _call_each(self, columns: list[Iterable[Any]], count: int, results: list[Any]) -> None:
+        """Appends the result of each call. ``map`` would take a function's ``StopIteration`` for the end of the batch."""
+        function, write, unconverted = self._function, self._write, self._unconverted
+
+        # Packing and unpacking a tuple costs more than a simple function.
+        if len(columns) == 1:
+            for argument in columns[0]:
+                result = function(argument)
+                results.append(result if type(result) in unconverted else write(result))
+            return
+
+        for arguments in zip(*columns, strict=True) if columns else repeat((), count):
+            result = function(*arguments)
+            results.append(result if type(result) in unconverted else write(result))
