@@ -70,9 +70,9 @@ def test_avro_in_a_file_and_in_a_registry(sql: Sql, kafka: Kafka, site: str) -> 
 
 
 def test_csv_in_another_notation_encoding_and_compression(sql: Sql) -> None:
-    (sql.folder / "in.gz").write_bytes(gzip.compress(";día;n;n\r\n0;1.2.2026;1,5;NA\r\n1;13.2.2026;2;7\r\n".encode("utf-16")))
+    (sql.folder / "in.gz").write_bytes(gzip.compress(";día;n;n\r\n0;1.2.2026;1,5;NA\r\n1;13.2.2026;2,5;7\r\n".encode("utf-16")))
     rows = sql.rows(declared("connector=filesystem path=in.gz format=csv") + "SELECT column0, `día`, n, n_1 FROM t")
-    assert rows == [[0, "2026-02-01", "1.5", None], [1, "2026-02-13", "2.0", 7]]
+    assert rows == [[0, "2026-02-01", "1.5", None], [1, "2026-02-13", "2.5", 7]]
 
 
 def test_a_value_beyond_the_sample_is_not_rounded(sql: Sql) -> None:
