@@ -132,6 +132,14 @@ def test_formats_with_a_registry(sql: Sql, kafka: Kafka, site: str) -> None:
         assert [it.value() for it in kafka.read(name)] == [record, record]
 
 
+def test_a_field_that_no_avro_schema_has_is_reported(sql: Sql, kafka: Kafka, site: str) -> None:
+    options = kafka.options("lacking") + f"format=avro-confluent avro-confluent.url={site}"
+    sql.run(table("t", "cart ROW<n INT>, note INT", options) + "INSERT INTO t SELECT ROW(1), CAST(NULL AS INT)")
+
+    result = json.loads(sql.run(table("t", "cart ROW<n INT, typo INT>, note INT", options) + "TABLE t", "--json"))
+    assert [warning["counter"] for warning in result["data-warnings"]] == ["numColumnMisses.cart.typo"]
+
+
 def test_avro_keys_and_values_need_no_schema_beforehand(sql: Sql, kafka: Kafka, site: str) -> None:
     columns = "id INT NOT NULL, tags ARRAY<ROW<s STRING>>, price DECIMAL(5, 2), seen TIMESTAMP(3)"
     insert = "INSERT INTO t VALUES (7, ARRAY[ROW('é')], 1.50, TIMESTAMP '1969-01-02 03:04:05.678')"
