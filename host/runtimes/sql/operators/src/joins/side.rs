@@ -3,6 +3,7 @@
 //! A row of a side without deletes is stored under a sequence number. Otherwise the row is the entry's key. The value has the
 //! number of its copies and of its matches.
 
+use std::borrow::Cow;
 use std::rc::Rc;
 
 use millrace::Result;
@@ -145,7 +146,15 @@ impl Side {
     /// Adds the rows of inserts to a side that has no deletes and counts no matches.
     #[inline(never)]
     pub fn append_all(&mut self, records: &[Record<'_>], context: &Context) -> Result<()> {
-        for (record, slot) in records.iter().zip(self.rows.slots(records)?) {
+        let mut remaining = Cow::Borrowed(records);
+        if self.by_range.is_none() {
+            remaining = self.rows.create_maps(records, |record| {
+                let stored = Stored { copies: 1, matches: 0, row: record.inserted()? };
+                Ok((context.next_sequence().to_be_bytes(), stored.counts(), stored.row))
+            })?;
+        }
+
+        for (record, slot) in remaining.iter().zip(self.rows.slots(&remaining)?) {
             let stored = Stored { copies: 1, matches: 0, row: record.inserted()? };
             self.append(Scope::of(record.key), Some(slot), &stored, context)?;
         }

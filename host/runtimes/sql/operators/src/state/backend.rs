@@ -175,10 +175,18 @@ impl Backend {
     }
 
     #[inline(always)]
-    fn change(&mut self, state_key: &[u8], operation: u8, write: impl FnOnce(&mut Vec<u8>)) {
-        self.pending.key(|out| millrace::raw::append(out, state_key));
-        self.pending.payload().push(operation);
-        write(self.pending.payload());
+    fn begin_change(&mut self, state_key: &[u8], operation: u8) -> &mut Vec<u8> {
+        self.pending.key(
+            #[inline(always)]
+            |out| millrace::raw::append(out, state_key),
+        );
+        let payload = self.pending.payload();
+        payload.push(operation);
+        payload
+    }
+
+    #[inline(always)]
+    fn end_change(&mut self) {
         self.pending.end_row();
         if self.pending.size_bytes() >= PENDING_BYTES_MAX {
             self.send();
@@ -188,20 +196,22 @@ impl Backend {
     #[inline(always)]
     pub fn set(&mut self, state_key: &[u8], expiry: i64, write: impl FnOnce(&mut Vec<u8>)) {
         let expires = self.ttl_ms.is_some();
-        self.change(state_key, SET, |out| {
-            if expires {
-                out.extend_from_slice(&expiry.to_le_bytes());
-            }
-            write(out);
-        });
+        let out = self.begin_change(state_key, SET);
+        if expires {
+            out.extend_from_slice(&expiry.to_le_bytes());
+        }
+        write(out);
+        self.end_change();
     }
 
     pub fn delete(&mut self, state_key: &[u8]) {
-        self.change(state_key, DELETE, |_| {});
+        self.begin_change(state_key, DELETE);
+        self.end_change();
     }
 
     pub fn delete_all(&mut self, prefix: &[u8]) {
-        self.change(prefix, DELETE_ALL, |_| {});
+        self.begin_change(prefix, DELETE_ALL);
+        self.end_change();
     }
 
     pub fn send(&mut self) {

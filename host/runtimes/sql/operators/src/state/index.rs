@@ -81,6 +81,31 @@ impl Index {
         self.words[place] = word(hash, address);
     }
 
+    /// Returns the free place for a hash, unless the index has that hash or would have to grow.
+    #[inline(always)]
+    pub fn vacancy(&self, hash: u32) -> Option<usize> {
+        if 2 * self.len >= self.words.len() {
+            return None;
+        }
+
+        let wanted = word(hash, 0);
+        let mut place = self.home(wanted);
+        while self.words[place] != 0 {
+            if self.words[place] >> 32 == wanted >> 32 {
+                return None;
+            }
+            place = self.after(place);
+        }
+        Some(place)
+    }
+
+    /// Fills the place that [`Self::vacancy`] has just returned.
+    #[inline(always)]
+    pub fn occupy(&mut self, place: usize, hash: u32, address: u32) {
+        self.words[place] = word(hash, address);
+        self.len += 1;
+    }
+
     #[inline]
     pub fn replace(&mut self, hash: u32, old: u32, new: u32) {
         let place = self.place_of(word(hash, old));

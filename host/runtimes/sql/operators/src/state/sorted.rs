@@ -3,6 +3,7 @@
 //! Most maps are small, and are one cached value: the host then keeps and finds one entry instead of many. A map that outgrows
 //! its value moves to a second state, and stays there until it is empty.
 
+use std::borrow::Cow;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -28,6 +29,15 @@ fn is_large(map: &[u8]) -> bool {
 fn two_parts<'a>(value: &[&'a [u8]]) -> [&'a [u8]; 2] {
     debug_assert!(value.len() <= 2);
     [value.first().copied().unwrap_or_default(), value.get(1).copied().unwrap_or_default()]
+}
+
+/// Without a loop over the parts, those of a constant length take one store each.
+#[inline(always)]
+fn write_entry(out: &mut [u8], [header, key, first, second]: [&[u8]; 4]) {
+    let out = fill(out, header);
+    let out = fill(out, key);
+    let out = fill(out, first);
+    fill(out, second);
 }
 
 /// A position in a scope. Entries that it has passed may be changed while it is in use.
@@ -145,13 +155,39 @@ impl SortedState {
             return Ok(());
         };
 
-        // Without a loop over the parts, those of a constant length take one store each.
         let map = self.maps.change(slot, end, end + header.len() + key.len() + first.len() + second.len());
-        let out = fill(&mut map[end..], &header);
-        let out = fill(out, key);
-        let out = fill(out, first);
-        fill(out, second);
+        write_entry(&mut map[end..], [&header, key, first, second]);
         Ok(())
+    }
+
+    /// Creates maps of one entry for most records with new keys, which is faster than reserving a slot and appending to it.
+    /// Returns the other records, which come after those with the same key. `entry_of` returns a key and a value's two parts.
+    #[inline(never)]
+    pub fn create_maps<'a, 'r>(
+        &mut self,
+        records: &'a [Record<'r>],
+        entry_of: impl Fn(&Record<'r>) -> Result<([u8; 8], [u8; 8], &'r [u8])>,
+    ) -> Result<Cow<'a, [Record<'r>]>> {
+        if !self.maps.can_create() {
+            return Ok(Cow::Borrowed(records));
+        }
+        let hashes: Vec<u32> = records.iter().map(|record| Scope::of(record.key).hash(&[])).collect();
+        self.maps.preload_places(&hashes);
+
+        let mut others = Vec::with_capacity(records.len());
+        for (position, (record, hash)) in records.iter().zip(hashes).enumerate() {
+            let (key, first, second) = entry_of(record)?;
+            let Some(header) = packed::header(0, &key, &[&first, second], i64::MAX) else {
+                // A later record with the same key must not overtake this long one.
+                others.extend_from_slice(&records[position..]);
+                break;
+            };
+            match self.maps.create(record.key, hash, header.len() + key.len() + first.len() + second.len()) {
+                Some(map) => write_entry(map, [&header, &key, &first, second]),
+                None => others.push(*record),
+            }
+        }
+        Ok(Cow::Owned(others))
     }
 
     fn drop_expired(&mut self, slot: Slot) {

@@ -196,6 +196,34 @@ impl Table {
         Slot(address)
     }
 
+    /// Returns whether [`Self::create`] may be called. A restored state cannot tell which keys are new.
+    pub(super) fn can_create(&self) -> bool {
+        self.is_new == Some(true) && !self.expires()
+    }
+
+    /// Adds a value that is not empty for the caller to fill, if the hash alone shows that its key is new.
+    #[inline(always)]
+    pub(super) fn create(&mut self, key: &[u8], hash: u32, len: usize) -> Option<&mut [u8]> {
+        debug_assert!(self.can_create() && len > 0);
+        let place = self.index.vacancy(hash)?;
+        if self.evicted.may_contain(hash) {
+            return None;
+        }
+
+        let key_len = 4 + key.len();
+        let (address, _) = self.arena.add(HEADER_BYTES + key_len + len);
+        self.index.occupy(place, hash, address);
+        self.backend.progress.value_bytes_max.update(|most| most.max(len));
+
+        let entry = self.arena.change(address, true);
+        write(entry, Word::Flags, CHANGED);
+        write(entry, Word::Hash, hash);
+        write(entry, Word::KeyLen, key_len as u32);
+        write(entry, Word::ValueLen, len as u32);
+        let out = fill(&mut entry[HEADER_BYTES..], &(key.len() as u32).to_le_bytes());
+        Some(&mut fill(out, key)[..len])
+    }
+
     #[inline]
     pub fn load(&mut self) -> Result<()> {
         if self.missing.is_empty() { Ok(()) } else { self.load_missing() }

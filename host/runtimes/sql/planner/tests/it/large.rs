@@ -55,6 +55,20 @@ fn an_outer_join_finds_all_pairs() {
     check(query, |k, values| values.iter().flat_map(|a| pairs(k, *a, values)).collect()).unwrap();
 }
 
+/// A key comes twice in a row, and twice more after it may have been evicted. Some rows are too long for a packed map.
+#[test]
+fn an_inner_join_stores_the_rows_of_new_and_known_keys() {
+    let side = "(SELECT n / 2 % 225 AS k, REPEAT('x', IF(n % 100 = 0, 5000, 1)) AS s FROM t)";
+    let query = format!("SELECT COUNT(*), SUM(CHAR_LENGTH(a.s || b.s)) FROM {side} a JOIN {side} b ON a.k = b.k");
+    let length: i64 = (0..ROWS).map(|n| if n % 100 == 0 { 5000 } else { 1 }).sum();
+    let expected = format!("[{},{}]", 4 * ROWS, 8 * length);
+    for (cache, seed) in [("20 kb", None), ("20 kb", Some(3)), ("64 mb", None), ("64 mb", Some(4))] {
+        let text = format!("SET 'table.exec.state.cache-size' = '{cache}'; {TABLES} {query}");
+        let rows = run(&[File { name: String::new(), text }], None, 1, seed).unwrap();
+        assert_eq!(rows.lines().nth(1), Some(&*expected), "{cache} with the seed {seed:?}");
+    }
+}
+
 #[test]
 fn top_n_ranks_all_rows() {
     for last in [4, 260] {

@@ -40,7 +40,12 @@ impl Table {
 
         let (key, rest) = entry[self.key_offset..].split_at(key_len);
         if value_len > 0 {
-            self.backend.set(key, expiry, |out| append(out, &rest[..value_len]));
+            self.backend.set(
+                key,
+                expiry,
+                #[inline(always)]
+                |out| append(out, &rest[..value_len]),
+            );
         } else if flags & STORED != 0 {
             self.backend.delete(key);
         }

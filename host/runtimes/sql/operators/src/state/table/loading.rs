@@ -74,7 +74,7 @@ impl Table {
 
     /// Reads the places of hashes in the index, and in the filter of evicted keys.
     #[inline(never)]
-    pub(super) fn preload_places(&self, hashes: &[u32]) {
+    pub(in crate::state) fn preload_places(&self, hashes: &[u32]) {
         preload(hashes, |hash| self.index.touch(*hash));
         if !self.evicted.is_empty() {
             preload(hashes, |hash| self.evicted.touch(*hash));
