@@ -269,9 +269,15 @@ impl PartialDecoder {
         self.0.len()
     }
 
+    pub fn read(&self, bytes: &[u8], row: &mut [Value]) -> Result<()> {
+        self.read_from(0, bytes, row)
+    }
+
+    /// Like [`Self::read`], for bytes that begin at the column `first`.
     #[inline(always)]
-    pub fn read(&self, mut bytes: &[u8], row: &mut [Value]) -> Result<()> {
-        for (is_needed, value) in self.0.iter().zip(row) {
+    pub fn read_from(&self, first: usize, mut bytes: &[u8], row: &mut [Value]) -> Result<()> {
+        let (Some(needed), Some(values)) = (self.0.get(first..), row.get_mut(first..)) else { return Ok(()) };
+        for (is_needed, value) in needed.iter().zip(values) {
             take_value(&mut bytes, *is_needed, value).ok_or_else(damaged)?;
         }
         Ok(())

@@ -83,6 +83,17 @@ pub(crate) fn null_arrays() -> (Vec<Tag>, Vec<i64>) {
     (tags, words)
 }
 
+/// Returns at least this many words, for the caller to overwrite.
+#[inline(never)]
+pub(crate) fn spare_words(rows: usize) -> Vec<i64> {
+    if !(CHUNK_ROOM / 4..=CHUNK_ROOM).contains(&rows) {
+        return vec![0; rows];
+    }
+    let (_, mut words) = SPARE.with_borrow_mut(Vec::pop).unwrap_or_default();
+    words.resize(CHUNK_ROOM, 0);
+    words
+}
+
 #[derive(Clone)]
 pub struct Column {
     arrays: Rc<Arrays>,

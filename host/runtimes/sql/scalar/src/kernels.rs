@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use crate::builder::Builder;
 use crate::chunk::Chunk;
-use crate::column::{Cell, Column, Tag, text_word};
+use crate::column::{Cell, Column, Tag, spare_words, text_word};
 use crate::span::Span;
 
 /// Gets the columns of a call's arguments.
@@ -45,8 +45,8 @@ fn operands(inputs: &[Column], rows: usize, [first, last, result]: Tags) -> Opti
 #[inline(always)]
 pub fn on_all_rows(inputs: &[Column], chunk: Chunk<'_>, tags: Tags, body: impl Fn(i64, i64) -> i64) -> Option<Column> {
     let ([a, b], tags) = operands(inputs, chunk.end(), tags)?;
-    let mut words = vec![0; a.len()];
-    let (blocks, rest) = words.as_chunks_mut::<BLOCK_ROWS>();
+    let mut words = spare_words(a.len());
+    let (blocks, rest) = words[..a.len()].as_chunks_mut::<BLOCK_ROWS>();
     let (a_blocks, a_rest) = a.as_chunks::<BLOCK_ROWS>();
     let (b_blocks, b_rest) = b.as_chunks::<BLOCK_ROWS>();
 

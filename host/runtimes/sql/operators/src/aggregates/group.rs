@@ -22,17 +22,27 @@ pub struct GroupAggregate {
     /// Whether a group's first row is all that counts. Later ones do not prolong its life, since they are not passed on.
     is_distinct: bool,
     decoder: PartialDecoder,
+    /// The number of the key's columns if no call reads them, or else 0.
+    skipped_columns: usize,
     /// The values of a batch's rows.
     rows: Buffer,
     results: Results,
 }
 
 impl GroupAggregate {
-    pub fn open(states: &mut States<'_, '_>, calls: &[Call], input: Option<&Changing>) -> Box<dyn Operator> {
+    /// The first `key_width` columns of the input are its key.
+    pub fn open(
+        states: &mut States<'_, '_>,
+        key_width: usize,
+        calls: &[Call],
+        input: Option<&Changing>,
+    ) -> Box<dyn Operator> {
         let aggregator = Aggregator::new(states, calls, input.is_some()).deferring_removals();
+        let reads_key = aggregator.columns().any(|column| column < key_width);
         let operator = Box::new(Self {
             groups: ValueState::new(states, "groups"),
             decoder: PartialDecoder::new(aggregator.columns()),
+            skipped_columns: if reads_key { 0 } else { key_width },
             results: Results::new(&aggregator),
             aggregator,
             members: input.map(|input| Members::new(states, input)),
@@ -174,7 +184,9 @@ impl GroupAggregate {
                 codec::overwrite(row, &mut values[..width])?;
                 self.aggregator.merge(state, values)?;
             } else {
-                self.decoder.read(row, values)?;
+                let skipped_bytes = if self.skipped_columns > 0 { record.key.len() } else { 0 };
+                let arguments = row.get(skipped_bytes..).ok_or_else(codec::damaged)?;
+                self.decoder.read_from(self.skipped_columns, arguments, values)?;
                 self.aggregator.insert(state, values)?;
             }
         }

@@ -246,6 +246,14 @@ impl ResultColumn {
 
 #[inline(never)]
 fn write_integers(groups: &[Changed<'_>], earlier: &[i64], later: &[i64], out: &mut [i64]) {
+    let has_only_updates = out.len() == 2 * groups.len();
+    if has_only_updates {
+        for ((pair, earlier), later) in out.as_chunks_mut::<2>().0.iter_mut().zip(earlier).zip(later) {
+            *pair = [*earlier, *later];
+        }
+        return;
+    }
+
     let mut row = 0;
     for ((group, earlier), later) in groups.iter().zip(earlier).zip(later) {
         // If the group is new, its later result overwrites this. A branch would be hard to predict.

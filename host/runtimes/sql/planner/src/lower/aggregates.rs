@@ -162,6 +162,7 @@ impl Lowering<'_> {
         let Some((window, time)) = timed else {
             // Without calls this is a DISTINCT, which never updates a row that it has emitted.
             let own_updates = if calls.is_empty() { None } else { Some(rel.at) };
+            let key_width = key.len();
             let mut grouped = self.stateful(Stateful {
                 name: "GroupAggregate",
                 details,
@@ -169,7 +170,7 @@ impl Lowering<'_> {
                 inputs: vec![(&flow, input_port(&flow, &key, &calls, None))],
                 updates: flow.updates.or(own_updates),
                 factory: Rc::new(move |states| {
-                    Ok(GroupAggregate::open(states, &final_limits.applied_to(&calls), changing.as_ref()))
+                    Ok(GroupAggregate::open(states, key_width, &final_limits.applied_to(&calls), changing.as_ref()))
                 }),
                 expires: true,
                 fields,

@@ -296,13 +296,20 @@ impl Rows {
 /// Reads up to `count` records, and stops after one that is not a number.
 #[inline(never)]
 fn read_numbers(records: &mut batch::Rows<'_>, count: usize) -> Vec<u64> {
-    let mut numbers = Vec::with_capacity(count);
-    while numbers.len() < count
-        && let Some(record) = records.next()
+    // Unlike the caller's iterator and a growing vector, these stay in registers.
+    let mut rest = records.clone();
+    let mut numbers = vec![0; count];
+    let mut length = 0;
+    while length < count
+        && let Some(record) = rest.next()
         && let Some(number) = sequence_number(&record)
     {
-        numbers.push(number);
+        numbers[length] = number;
+        length += 1;
     }
+
+    *records = rest;
+    numbers.truncate(length);
     numbers
 }
 
