@@ -143,11 +143,22 @@ impl Schema {
 
     /// Reads a value, and appends it as JSON.
     pub fn read(&self, value: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+        self.read_counting(value, out, &mut Vec::new())
+    }
+
+    /// As [`Self::read`], and appends the value's [rounded fields](Chunk::rounded_values) to `rounded`.
+    pub fn read_counting(
+        &self,
+        value: &[u8],
+        out: &mut Vec<u8>,
+        rounded: &mut Vec<(String, u64)>,
+    ) -> Result<(), String> {
         match &self.codec {
             Codec::Avro(schema) if let Some(rows) = &self.rows => {
                 let (mut chunk, mut rest) = (Chunk::new(Arc::clone(rows)), value);
                 schema.read_row(&mut rest, &mut chunk)?;
                 chunk.put_json(0, out);
+                rounded.extend(chunk.rounded_values());
                 if rest.is_empty() {
                     check_length(out, "JSON")
                 } else {

@@ -209,12 +209,25 @@ impl Decoder {
             declared.add_missing_fields(&Kind::Row(stored), "", &mut missing);
         }
 
-        let row_prefix = if self.format == ValueFormat::DebeziumAvroConfluent { "after." } else { "" };
+        let row_prefix = self.row_prefix();
         let paths = missing.iter().filter_map(|path| path.strip_prefix(row_prefix));
         let misses = paths.map(|path| DataCounter::ColumnMisses.about(path));
         for name in misses.chain([DataCounter::ColumnChecks.about("")]) {
             *self.counts.entry(name).or_default() += 1;
         }
+    }
+
+    fn count_rounded(&mut self, rounded: &[(String, u64)]) {
+        for (path, count) in rounded {
+            if let Some(column) = path.strip_prefix(self.row_prefix()) {
+                *self.counts.entry(DataCounter::RoundedValues.about(column)).or_default() += *count;
+            }
+        }
+    }
+
+    /// Returns what the paths of the table's columns begin with in a value.
+    fn row_prefix(&self) -> &'static str {
+        if self.format == ValueFormat::DebeziumAvroConfluent { "after." } else { "" }
     }
 
     /// Returns what to add to the source's accumulators since the last call.
@@ -290,6 +303,7 @@ impl Decoder {
     #[inline]
     pub fn decode<'a>(&'a mut self, topic: &Arc<str>, value: &'a [u8]) -> Result<&'a [u8], String> {
         self.text.clear();
+        let mut rounded = Vec::new();
         match self.format {
             ValueFormat::Raw => Ok(value),
             ValueFormat::Json => checked(value).map(str::as_bytes).map_err(|reason| not_json(value, reason)),
@@ -303,7 +317,9 @@ impl Decoder {
             ValueFormat::DebeziumJson => change(value, self.options.form, self.declared.as_ref(), &mut self.text)
                 .map_err(|reason| not_json(value, reason)),
             ValueFormat::Avro => {
-                self.own_schema.as_ref().ok_or("the format has no schema")?.read(value, &mut self.text)?;
+                let schema = self.own_schema.as_ref().ok_or("the format has no schema")?;
+                schema.read_counting(value, &mut self.text, &mut rounded)?;
+                self.count_rounded(&rounded);
                 Ok(&self.text)
             }
             ValueFormat::AvroConfluent
@@ -313,7 +329,8 @@ impl Decoder {
                 let (id, value) = split_schema_id(value).ok_or("it does not begin with a schema id")?;
                 let schema = self.schemas.get(&(id, Arc::clone(topic)));
                 let schema = schema.ok_or_else(|| format!("the schema registry has no schema {id}"))?.as_ref()?;
-                schema.read(value, &mut self.text)?;
+                schema.read_counting(value, &mut self.text, &mut rounded)?;
+                self.count_rounded(&rounded);
                 if self.format == ValueFormat::DebeziumAvroConfluent {
                     check_change(&self.text)?;
                 }

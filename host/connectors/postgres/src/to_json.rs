@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use millrace_connector_api::change_events::tell_from_unavailable;
-use millrace_formats::numbers::write_plain;
+use millrace_formats::numbers::{parse_scaled, write_plain};
 use millrace_formats::text::{label, quoted, write_string};
 use millrace_formats::typed::{self, Cell, Digits, RowType, convert_scalar, parse_text};
 
@@ -19,6 +19,7 @@ const BAD_ARRAY: Error = Error::Protocol("an array is damaged");
 /// A column as a member of JSON objects.
 #[derive(Debug, Clone)]
 pub struct Member {
+    pub name: String,
     /// The name in quotes, and a colon.
     label: Vec<u8>,
     kind: Kind,
@@ -30,7 +31,7 @@ impl Member {
     /// With a `row_type` that has the column, its values are converted to that type.
     pub fn new(name: &str, kind: Kind, row_type: Option<&RowType>) -> Self {
         let declared = row_type.and_then(|row| row.kind_of(name)).cloned();
-        Self { label: label(name), kind, declared, keeps_bounds: false }
+        Self { name: name.to_owned(), label: label(name), kind, declared, keeps_bounds: false }
     }
 
     /// A list cannot say where its indexes begin. If that is not at 1, this writes the server's text of an untyped
@@ -51,6 +52,23 @@ impl Member {
         let label = String::from_utf8_lossy(&self.label);
         let message = format!("a value of the column {} cannot be converted to UTF-8", label.trim_end_matches(':'));
         Error::unusable(message, "correct the row; if it came from the WAL, also take a new snapshot")
+    }
+
+    /// Returns how many numbers in a value have more decimal places than the declared type.
+    pub fn count_rounded(&self, value: &[u8]) -> u64 {
+        let Some(scale) = self.declared.as_ref().and_then(decimal_scale) else { return 0 };
+        let text = str::from_utf8(value).unwrap_or_default();
+        let is_rounded = |number: &str| parse_scaled(number.trim_ascii(), scale).is_some_and(|scaled| !scaled.is_exact);
+
+        match &self.kind {
+            Kind::Array { .. } => text.split(['{', ',', '}']).map(is_rounded).map(u64::from).sum(),
+            Kind::Money(money) => {
+                let mut amount = Vec::new();
+                write_amount(*money, text, &mut amount);
+                u64::from(str::from_utf8(&amount).is_ok_and(is_rounded))
+            }
+            _ => u64::from(is_rounded(text)),
+        }
     }
 
     /// Returns the JSON of one value.
@@ -78,6 +96,15 @@ impl Member {
             None => out.extend_from_slice(b"null"),
         }
         Ok(())
+    }
+}
+
+/// Returns the scale of a decimal, or of the decimals in an array.
+fn decimal_scale(declared: &typed::Kind) -> Option<u8> {
+    match declared {
+        typed::Kind::Decimal { scale, .. } => Some(*scale),
+        typed::Kind::Array(item) => decimal_scale(&item.kind),
+        _ => None,
     }
 }
 
@@ -230,6 +257,21 @@ fn take_quoted(rest: &mut &str) -> Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_numbers_that_lose_digits_count_as_rounded() {
+        let declared = "a DECIMAL(9, 2), b ARRAY<DECIMAL(9, 2)>, c STRING".parse::<RowType>().ok();
+        let count = |name: &str, kind: Kind, text: &str| {
+            Member::new(name, kind, declared.as_ref()).count_rounded(text.as_bytes())
+        };
+        let array = Kind::Array { element: Box::new(Kind::Numeric), delimiter: ',' };
+
+        assert_eq!(count("a", Kind::Numeric, "-1.255"), 1);
+        assert_eq!(count("a", Kind::Numeric, "1.2500"), 0);
+        assert_eq!(count("a", Kind::Float, "1e-05"), 1);
+        assert_eq!(count("b", array, "{0.001,NULL,2,0.999}"), 2);
+        assert_eq!(count("c", Kind::Numeric, "1.255"), 0);
+    }
 
     proptest::proptest! {
         #[test]

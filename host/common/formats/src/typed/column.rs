@@ -107,6 +107,8 @@ pub struct Column {
     pub offsets: Vec<u32>,
     pub values: Vec<u8>,
     pub children: Vec<Column>,
+    /// How many numbers were rounded when they were converted into this column. It is not encoded.
+    pub rounded: u64,
 }
 
 #[inline]
@@ -133,7 +135,7 @@ impl Column {
 
     pub fn with_children(layout: Layout, children: Vec<Self>) -> Self {
         let offsets = if layout.has_offsets() { vec![0] } else { Vec::new() };
-        Self { layout, len: 0, validity: Vec::new(), offsets, values: Vec::new(), children }
+        Self { layout, len: 0, validity: Vec::new(), offsets, values: Vec::new(), children, rounded: 0 }
     }
 
     #[inline]

@@ -99,9 +99,10 @@ pub fn convert_scalar<'a>(
     digits: Digits,
     text: &'a mut Vec<u8>,
 ) -> Result<Cell<'a>, String> {
-    if cell == Cell::Null { Ok(cell) } else { apply(rule(from, to)?, cell, (from, to), digits, text) }
+    if cell == Cell::Null { Ok(cell) } else { apply(rule(from, to)?, cell, (from, to), digits, text, &mut 0) }
 }
 
+/// Adds 1 to `rounded` if a number is rounded to the scale of a decimal.
 #[inline]
 fn apply<'a>(
     rule: Rule,
@@ -109,11 +110,12 @@ fn apply<'a>(
     (from, to): (&Kind, &Kind),
     digits: Digits,
     text: &'a mut Vec<u8>,
+    rounded: &mut u64,
 ) -> Result<Cell<'a>, String> {
     let converted = match (rule, cell, to) {
         (Rule::Same, ..) => Some(cell),
-        (Rule::Exact, ..) => exact(cell, from, to).or_else(|| decimal(&text_of(cell, from), to, digits)),
-        (Rule::Approximate, ..) => approximate(cell, from, to, digits),
+        (Rule::Exact, ..) => exact(cell, from, to).or_else(|| decimal(&text_of(cell, from), to, digits, rounded)),
+        (Rule::Approximate, ..) => approximate(cell, from, to, digits, rounded),
         (Rule::Instant, Cell::Instant(seconds, nanos), _) => instant((seconds, nanos), to, digits),
         (Rule::Bytes, Cell::Bytes(bytes), Kind::String) => {
             return str::from_utf8(bytes)
@@ -129,7 +131,7 @@ fn apply<'a>(
         }
         (Rule::FromText, Cell::Bytes(bytes), _) => match str::from_utf8(bytes.trim_ascii()) {
             Ok(given) if to.is_temporal() => temporal(given, to, digits),
-            Ok(given) if matches!(to, Kind::Decimal { .. }) => decimal(given, to, digits),
+            Ok(given) if matches!(to, Kind::Decimal { .. }) => decimal(given, to, digits, rounded),
             Ok(given) => return parse_text(to, given, text),
             Err(_) => None,
         },
@@ -170,13 +172,15 @@ fn exact(cell: Cell<'_>, from: &Kind, to: &Kind) -> Option<Cell<'static>> {
 }
 
 /// Reads the text of a number, if the new type is a decimal.
-fn decimal(number: &str, to: &Kind, digits: Digits) -> Option<Cell<'static>> {
+fn decimal(number: &str, to: &Kind, digits: Digits, rounded: &mut u64) -> Option<Cell<'static>> {
     let Kind::Decimal { precision, scale } = to else { return None };
     let scaled = parse_scaled(number, *scale).filter(|scaled| scaled.is_exact || digits == Digits::Drop)?;
-    (scaled.rounded.unsigned_abs() < 10_u128.pow((*precision).into())).then_some(Cell::Decimal(scaled.rounded))
+    let fits = scaled.rounded.unsigned_abs() < 10_u128.pow((*precision).into());
+    *rounded += u64::from(fits && !scaled.is_exact);
+    fits.then_some(Cell::Decimal(scaled.rounded))
 }
 
-fn approximate(cell: Cell<'_>, from: &Kind, to: &Kind, digits: Digits) -> Option<Cell<'static>> {
+fn approximate(cell: Cell<'_>, from: &Kind, to: &Kind, digits: Digits, rounded: &mut u64) -> Option<Cell<'static>> {
     let whole = match cell {
         Cell::Float(number) if *to == Kind::Double => return Some(Cell::Double(number.into())),
         Cell::Double(number) if *to == Kind::Float => {
@@ -196,7 +200,7 @@ fn approximate(cell: Cell<'_>, from: &Kind, to: &Kind, digits: Digits) -> Option
     match (whole, to) {
         (Some(number), Kind::Float) => Some(Cell::Float(number as f32)),
         (Some(number), _) => Some(Cell::Double(number as f64)),
-        (None, Kind::Decimal { .. }) => decimal(&text_of(cell, from), to, digits),
+        (None, Kind::Decimal { .. }) => decimal(&text_of(cell, from), to, digits, rounded),
         (None, _) => match parse_text(to, &text_of(cell, from), &mut Vec::new()).ok()? {
             Cell::Float(number) => Some(Cell::Float(number)),
             Cell::Double(number) => Some(Cell::Double(number)),
@@ -233,7 +237,8 @@ impl Column {
         let (Cell::Nested(column, row), Ok(Rule::Nested)) = (cell, rule(from, &to.kind)) else {
             return match cell {
                 Cell::Null if !to.is_nullable => Err(IS_NULL.to_owned()),
-                _ => self.push(convert_scalar(cell, (from, &to.kind), digits, &mut Vec::new())?),
+                Cell::Null => self.push(cell),
+                _ => self.push_scalar(rule(from, &to.kind)?, cell, (from, &to.kind), digits, &mut Vec::new()),
             };
         };
         let (parts, own) = (&column.children, &mut self.children);
@@ -272,6 +277,23 @@ impl Column {
         Ok(())
     }
 
+    #[inline]
+    fn push_scalar(
+        &mut self,
+        rule: Rule,
+        cell: Cell<'_>,
+        kinds: (&Kind, &Kind),
+        digits: Digits,
+        text: &mut Vec<u8>,
+    ) -> Result<(), String> {
+        let converted = apply(rule, cell, kinds, digits, text, &mut self.rounded)?;
+        self.push(converted)
+    }
+
+    fn rounded_at_any_depth(&self) -> u64 {
+        self.rounded + self.children.iter().map(Self::rounded_at_any_depth).sum::<u64>()
+    }
+
     fn convert(&self, from: &Type, to: &Type, digits: Digits) -> Result<Self, String> {
         let (mut converted, mut text) = (Self::new(&to.kind), Vec::new());
         // A column of nulls fits any type: writers make one up for it.
@@ -279,14 +301,34 @@ impl Column {
         for row in 0..self.len {
             match self.get(row) {
                 cell @ (Cell::Null | Cell::Nested(..)) => converted.push_from(cell, &from.kind, to, digits)?,
-                cell => converted.push(apply(rule, cell, (&from.kind, &to.kind), digits, &mut text)?)?,
+                cell => converted.push_scalar(rule, cell, (&from.kind, &to.kind), digits, &mut text)?,
             }
         }
         Ok(converted)
     }
 }
 
+fn rounded_fields(schema: &RowType, rows: &Column) -> Vec<(String, u64)> {
+    let mut found = Vec::new();
+    for (field, column) in schema.fields().iter().zip(&rows.children) {
+        match (&field.of.kind, column.rounded_at_any_depth()) {
+            (_, 0) => {}
+            (Kind::Row(inner), _) => {
+                let nested = rounded_fields(inner, column).into_iter();
+                found.extend(nested.map(|(path, count)| (format!("{}.{path}", field.name), count)));
+            }
+            (_, count) => found.push((field.name.clone(), count)),
+        }
+    }
+    found
+}
+
 impl Chunk {
+    /// Returns the path of each field in which conversions have rounded numbers, and how many.
+    pub fn rounded_values(&self) -> Vec<(String, u64)> {
+        rounded_fields(&self.schema, &self.rows)
+    }
+
     /// As [`Self::decode`], for a sink: converts the rows to its schema, and refuses what that cannot hold.
     pub fn decode_as(record: &[u8], schema: &Arc<RowType>) -> Result<Self, String> {
         let chunk = Self::decode(record, schema)?;

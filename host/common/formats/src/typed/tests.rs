@@ -7,7 +7,7 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::{Chunk, RowType};
+use super::{Chunk, Digits, RowType};
 
 const SCHEMA: &str =
     "b BOOLEAN, n TINYINT, s STRING, d DECIMAL(3, 1), t TIME(3), l ARRAY<ROW<a INT>>, m MAP<STRING, BIGINT>";
@@ -86,4 +86,17 @@ fn the_bytes_of_a_chunk_are_those_of_the_manual() {
     };
     let buffers = [chunk.schema.text().as_bytes(), &[1], &[0, 0, 0, 0, 2, 0, 0, 0, 2, 0, 0, 0], b"ab"].map(buffer);
     assert_eq!(record, [b"\0MC1\x02\0\0\0", &buffers.concat()[..]].concat());
+}
+
+#[test]
+fn a_conversion_counts_the_numbers_that_it_rounds() {
+    let with_scale = |scale: u8| -> Arc<RowType> {
+        let decimal = format!("DECIMAL(9, {scale})");
+        Arc::new(format!("a {decimal}, b {decimal}, r ROW<c ARRAY<{decimal}>>").parse().unwrap())
+    };
+    let mut stored = Chunk::new(with_scale(3));
+    stored.push_json(br#"{"a":"1.255","b":"1.250","r":{"c":["0.001",null,"2.000","0.999"]}}"#).unwrap();
+
+    let converted = stored.convert(&with_scale(2), Digits::Drop, &|_| None).unwrap();
+    assert_eq!(converted.rounded_values(), [("a".to_owned(), 1), ("r.c".to_owned(), 2)]);
 }

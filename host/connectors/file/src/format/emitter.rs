@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use millrace_connector_api::{BadRecords, ConnectorError};
+use millrace_connector_api::{BadRecords, ConnectorError, DataCounter, TaskLog};
 use millrace_formats::typed::{Chunk, Column, Digits, Kind, RowType};
 use millrace_types::RECORD_BYTES_MAX;
 use millrace_wire::BatchBuilder;
@@ -21,6 +21,8 @@ pub struct Wanted {
     pub filter: Option<Filter>,
     pub chunks: bool,
     pub bad_records: BadRecords,
+    /// Counts the numbers that are rounded to their declared types.
+    pub log: Option<Arc<dyn TaskLog>>,
 }
 
 impl Wanted {
@@ -95,7 +97,14 @@ impl Emitter {
             (0..rows).for_each(|_| column.extend(value, 0..1));
             Some((of.clone(), column))
         };
-        stored.convert(declared, Digits::Drop, &of_path)
+        let converted = stored.convert(declared, Digits::Drop, &of_path)?;
+
+        if let Some(log) = &self.wanted.log {
+            for (column, count) in converted.rounded_values() {
+                log.count(DataCounter::RoundedValues, &column, count);
+            }
+        }
+        Ok(converted)
     }
 
     /// Takes all loaded rows, with their declared types.

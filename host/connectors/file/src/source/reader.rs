@@ -50,6 +50,7 @@ pub fn wanted(options: &FileSourceOptions, path: &str) -> Result<Option<Wanted>,
         filter: options.filter.clone(),
         chunks: options.chunks,
         bad_records: BadRecords::default(),
+        log: None,
     }))
 }
 
@@ -168,6 +169,7 @@ impl FileReader {
             // A record that is skipped must be one row.
             wanted.chunks &= !self.passes_undecodable && !bad_records.are_skipped();
             wanted.bad_records = bad_records;
+            wanted.log = Some(Arc::clone(&self.log));
             let file = split.once.ok_or_else(|| unreadable(()))?;
             let (path, resumed) = (file.path.clone(), (!offset.is_empty()).then(|| decode(offset)).transpose()?);
             let reader =

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use millrace_connector_api::change_events::Description;
-use millrace_connector_api::{Arrived, ConnectorError};
+use millrace_connector_api::{Arrived, ConnectorError, DataCounter, TaskLog};
 use millrace_types::RECORD_BYTES_MAX;
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use tokio::sync::mpsc;
@@ -14,7 +14,7 @@ use super::events::{Events, Operation, Origin};
 use super::offset::Offset;
 use super::pgoutput::Value;
 use crate::error::{Error, Result};
-use crate::to_json::write_row;
+use crate::to_json::{Member, write_row};
 
 /// Maximum size of a chunk, in bytes. Only a run of equal rows in a table without a key makes a chunk this large.
 const CHUNK_BYTES_MAX: usize = 256 * 1024 * 1024;
@@ -29,6 +29,7 @@ pub struct Chunk {
 pub struct Chunks {
     sender: mpsc::Sender<Result<Chunk, ConnectorError>>,
     arrived: Arrived,
+    log: Arc<dyn TaskLog>,
     /// The size that the task has asked for in its last poll.
     wanted_bytes: Arc<AtomicUsize>,
     /// The chunks before `rows` that can still be discarded. `transaction_room` limits their size.
@@ -53,11 +54,13 @@ impl Chunks {
         arrived: Arrived,
         wanted_bytes: Arc<AtomicUsize>,
         may_combine: bool,
+        log: Arc<dyn TaskLog>,
     ) -> Self {
         let rows = BatchBuilder::new(BatchFlags::default());
         Self {
             sender,
             arrived,
+            log,
             wanted_bytes,
             held: Vec::new(),
             rows,
@@ -77,6 +80,14 @@ impl Chunks {
         rows: (Option<&[Value<'_>]>, Option<&[Value<'_>]>),
         origin: Origin,
     ) -> Result<()> {
+        // The old row was counted when it was new.
+        let (_, new_row) = rows;
+        for (member, value) in events.members.iter().zip(new_row.unwrap_or_default()) {
+            if let Value::Text(text) = value {
+                self.count_rounded(member, text);
+            }
+        }
+
         self.event.clear();
         events.write(operation, rows, origin, &mut self.event)?;
         self.push_event(events)
@@ -90,6 +101,12 @@ impl Chunks {
 
     /// Appends a row without an event around it.
     pub fn push_row(&mut self, events: &Events, values: &[Option<&[u8]>]) -> Result<()> {
+        for (member, value) in events.members.iter().zip(values) {
+            if let Some(text) = value {
+                self.count_rounded(member, text);
+            }
+        }
+
         let is_in_columns = self.columns.as_mut().is_some_and(|columns| columns.push(values));
         if let Some(columns) = self.columns.as_mut().filter(|columns| !is_in_columns || columns.is_full()) {
             columns.take().into_iter().for_each(|record| self.rows.push(None, None, &record));
@@ -100,6 +117,13 @@ impl Chunks {
         self.event.clear();
         write_row(&events.members, values, &mut self.event)?;
         self.push_event(events)
+    }
+
+    fn count_rounded(&self, member: &Member, value: &[u8]) {
+        let count = member.count_rounded(value);
+        if count > 0 {
+            self.log.count(DataCounter::RoundedValues, &member.name, count);
+        }
     }
 
     fn push_event(&mut self, events: &Events) -> Result<()> {

@@ -81,7 +81,8 @@ impl Reader {
 
     fn start(&self, offset: &[u8]) -> Result<Running, ConnectorError> {
         let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD);
-        let out = Chunks::new(sender, Arc::clone(&self.arrived), Arc::clone(&self.wanted_bytes), self.may_combine);
+        let log = Arc::clone(&self.reading.context.log);
+        let out = Chunks::new(sender, Arc::clone(&self.arrived), Arc::clone(&self.wanted_bytes), self.may_combine, log);
         let mut task = JoinSet::new();
         let reading = Arc::clone(&self.reading);
         if reading.options.has_independent_tables() {
