@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use millrace_connector_api::options::parse_options;
-use millrace_connector_api::{AccessPolicy, ConnectorError, Permit, SecretName, TaskLog, blocking};
+use millrace_connector_api::{AccessPolicy, ConnectorError, DataCounter, Permit, SecretName, TaskLog, blocking};
 use millrace_connector_net::tls_options::{TlsOptions, unusable};
 use millrace_sandbox::{ConnectorHost, GuestEnvironment, LogLevel, Network, Transport};
 use rustls::pki_types::ServerName;
@@ -22,6 +22,10 @@ use crate::spec::{Place, Spec};
 /// An included connector asks for this to get its options with the current values of their secrets. No secret can have
 /// this name.
 const CURRENT_OPTIONS: &str = ".options";
+
+/// An included connector adds to a data counter by asking for `.count NUMBER ACCUMULATOR`. The contract has no function
+/// for counters, and the log drops lines when there are too many.
+const COUNT_PREFIX: &str = ".count ";
 
 /// Time limit for resolving a name, for connecting to each address, and for TLS's handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -43,6 +47,13 @@ fn explained(error: &ConnectorError) -> String {
 
 fn without_brackets(host: &str) -> &str {
     host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host)
+}
+
+/// Returns the counter, the detail and the number in a request that begins with [`COUNT_PREFIX`].
+fn parse_count(request: &str) -> Option<(DataCounter, &str, u64)> {
+    let (count, accumulator) = request.strip_prefix(COUNT_PREFIX)?.split_once(' ')?;
+    let (counter, detail) = DataCounter::parse(accumulator)?;
+    Some((counter, detail, count.parse().ok()?))
 }
 
 impl Outside {
@@ -126,6 +137,12 @@ impl ConnectorHost for Outside {
         if name == CURRENT_OPTIONS && self.spec.place == Place::Included {
             return self.spec.options_for_guest(&self.policy).await.map_err(|error| explained(&error));
         }
+        if self.spec.place == Place::Included
+            && let Some((counter, detail, count)) = parse_count(name)
+        {
+            self.log.count(counter, detail, count);
+            return Ok(String::new());
+        }
 
         let name = SecretName::new(name)?;
         self.check_listed(&name).map_err(|error| explained(&error))?;
@@ -137,5 +154,18 @@ impl ConnectorHost for Outside {
             LogLevel::Error | LogLevel::Warn => self.log.warn(line),
             LogLevel::Info | LogLevel::Debug => self.log.line(line),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_count_names_a_data_counter_and_its_detail() {
+        assert_eq!(parse_count(".count 3 numRecordsRejectedBySink"), Some((DataCounter::RejectedOutput, "", 3)));
+        assert_eq!(parse_count(".count 1 numInputGaps.the stream"), Some((DataCounter::LostInput, "the stream", 1)));
+        assert_eq!(parse_count(".count 1 other"), None);
+        assert_eq!(parse_count("password"), None);
     }
 }

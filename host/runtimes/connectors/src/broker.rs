@@ -8,6 +8,8 @@ use millrace::{Error, Level, Result};
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::counters;
+
 /// How long a broker may be silent while a connector waits for its answer.
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -41,7 +43,7 @@ pub enum Lost {
 }
 
 impl Lost {
-    pub fn report(self, context: &ConnectorContext, what: &str) -> Result<()> {
+    pub fn report(self, context: &ConnectorContext, input: &str, what: &str) -> Result<()> {
         if self == Self::Fail {
             return Err(Error::msg(format_args!(
                 "{what}. To continue without the lost messages, set \"lost-messages\" to \"skip\" (SQL: \
@@ -49,6 +51,7 @@ impl Lost {
             )));
         }
         context.log(Level::Warn, what);
+        counters::add_lost_input(context, input);
         Ok(())
     }
 }

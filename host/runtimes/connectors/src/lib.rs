@@ -8,6 +8,7 @@
 #[path = "../../../common/types/src/backoff.rs"]
 mod backoff;
 mod broker;
+mod counters;
 mod envelope;
 pub mod mqtt;
 pub mod nats;

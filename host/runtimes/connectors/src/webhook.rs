@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::backoff::Backoff;
+use crate::counters;
 use crate::envelope::{id_of, shown};
 use crate::rotation::current_options;
 
@@ -77,7 +78,7 @@ impl Webhook {
         })
     }
 
-    fn post(&mut self, transaction: &str, body: &[u8]) -> Result<()> {
+    fn post(&mut self, transaction: &str, body: &[u8], record_count: usize) -> Result<()> {
         self.requests += 1;
         let key = match &self.options.id_field {
             Some(field) => id_of(body, field)?,
@@ -93,7 +94,10 @@ impl Webhook {
         }
         let refusal = format!("the webhook has answered {} with {status} {}", shown(body), shown(&answer));
         match (REJECTIONS.contains(&status), &self.options.rejected) {
-            (true, Rejected::Skip) => self.context.log(Level::Warn, &format!("{refusal}; the request is skipped")),
+            (true, Rejected::Skip) => {
+                self.context.log(Level::Warn, &format!("{refusal}; the request is skipped"));
+                counters::add(&self.context, counters::REJECTED_OUTPUT, record_count);
+            }
             (true, Rejected::Fail) => {
                 return Err(Error::msg(
                     refusal + ". To drop such requests, set \"rejected\" to \"skip\" (SQL: 'sink.rejected')",
@@ -183,11 +187,11 @@ impl SinkWriter for Webhook {
 
     fn write(&mut self, transaction: &str, records: Vec<Vec<u8>>) -> Result<()> {
         if !self.options.is_batched {
-            return records.into_iter().try_for_each(|record| self.post(transaction, &record));
+            return records.into_iter().try_for_each(|record| self.post(transaction, &record, 1));
         }
         if let Some(record) = records.iter().find(|record| !is_json(record)) {
             return Err(Error::msg(format_args!("\"batch\" requires JSON records, but got {}", shown(record))));
         }
-        self.post(transaction, &[b"[", records.join(&b',').as_slice(), b"]"].concat())
+        self.post(transaction, &[b"[", records.join(&b',').as_slice(), b"]"].concat(), records.len())
     }
 }

@@ -15,6 +15,7 @@ use super::packet::{self, Message, Version};
 use super::session::{self, Login, Session};
 use super::subscription::{Subscription, size};
 use crate::broker::{Broker, IDLE, Lost};
+use crate::counters;
 use crate::envelope;
 use crate::rotation::current_options;
 
@@ -78,7 +79,7 @@ impl Subscriber {
         let session = Session::open(&self.context, current.as_ref().unwrap_or(broker), &login)?;
         if !offset.is_empty() && !session.is_resumed {
             let lost = format!("the broker has lost the session of {client_id:?}, so messages may be missing");
-            if let Err(error) = lost_messages.report(&self.context, &lost) {
+            if let Err(error) = lost_messages.report(&self.context, "the MQTT session", &lost) {
                 // Otherwise the next attempt would resume this session, and see no loss.
                 session.forget(broker, &login)?;
                 return Err(error);
@@ -115,6 +116,7 @@ impl Subscriber {
                 let warning = "the broker has skipped messages; reconnecting to fetch them. They are lost if the \
                                broker's queue was full (max_queued_messages in Mosquitto)";
                 self.context.log(Level::Warn, warning);
+                counters::add(&self.context, counters::MQTT_GAPS, 1);
                 // The old connection stays open meanwhile, so that the broker never takes the client for absent.
                 self.subscribe(offset, old.is_granted())
             }
@@ -165,6 +167,7 @@ impl SourceReader for Subscriber {
                 || message.subscriptions.contains(&own_id)
                 || self.options.topics.iter().any(|filter| filters::matches(filter, &message.topic));
             if !is_wanted {
+                counters::add(&self.context, counters::OTHER_TOPICS, 1);
                 if subscription.unsubscribe(&message.topic)? {
                     let warning = format!(
                         "dropping the messages of {:?}, which matches no topic filter; set \"other-topics\" (SQL: \

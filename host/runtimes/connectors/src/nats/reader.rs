@@ -14,7 +14,7 @@ use super::client::Client;
 use super::consumer::{Consumer, Stored};
 use super::time::parse_ns;
 use crate::broker::{Broker, IDLE, Lost};
-use crate::envelope;
+use crate::{counters, envelope};
 
 /// The error of the API for a search without a result.
 const NO_MESSAGE: u32 = 10037;
@@ -136,6 +136,10 @@ impl Reader {
         })
     }
 
+    fn input_name(&self) -> String {
+        format!("the NATS stream {}", self.options.stream)
+    }
+
     fn stream(&mut self) -> Result<StreamInfo> {
         let name = &self.options.stream;
         let info = self.client.request::<StreamInfo>(&format!("STREAM.INFO.{name}"), &Value::Null)?;
@@ -158,7 +162,7 @@ impl Reader {
         }
         let (name, first, last) = (&place.stream, place.next, until - 1);
         let lost = format!("the stream {name} has dropped its messages {first} to {last} before the job read them");
-        self.options.lost_messages.report(&self.context, &lost)
+        self.options.lost_messages.report(&self.context, &self.input_name(), &lost)
     }
 
     /// Returns the sequence before which the source stops.
@@ -190,7 +194,7 @@ impl Reader {
         if stream.state.last_seq.saturating_add(1) < place.next || !place.is_in(&stream) {
             let lost =
                 format!("the stream {} was created again or rolled back, and may have lost messages", place.stream);
-            self.options.lost_messages.report(&self.context, &lost)?;
+            self.options.lost_messages.report(&self.context, &self.input_name(), &lost)?;
             *place = Place { read: None, next: 0, last: stream.state.last_seq, ..place.clone() };
         }
         place.created.clone_from(&stream.created);
@@ -233,6 +237,7 @@ impl Reader {
                     place.stream
                 );
                 self.context.log(Level::Warn, &warning);
+                counters::add_lost_input(&self.context, &self.input_name());
             }
             place.next = to;
         }

@@ -41,6 +41,10 @@ fn about_processing(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
             "If the primary key is DEFERRABLE, rows may be missing: keep `lsn` or `scn` and `txId` in each event's \
              `source`. Otherwise the result is correct, and 'changelog-mode' = 'upsert' avoids this warning",
         ),
+        DataCounter::SkippedRecords if detail == "other-topics" => (
+            format!("{} dropped for matching no topic filter", were(count, "MQTT message")),
+            "`millrace logs` names the topics. To keep such messages, set other-topics (SQL: 'scan.other-topics')",
+        ),
         DataCounter::SkippedRecords => (
             format!("{} skipped", were(count, "malformed record")),
             "Remove 'ignore-parse-errors' to see the position and the cause of the first one",
@@ -66,6 +70,10 @@ fn about_processing(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
             format!("The timestamps look like {detail} since 1970, but windows and timers take them as milliseconds"),
             "Convert them in the timestamp function. For a WASI program, correct --time-unit. In SQL, \
              TO_TIMESTAMP_LTZ takes seconds with the precision 0, and milliseconds with 3",
+        ),
+        DataCounter::LostInput if detail == "mqtt-queue" => (
+            "The MQTT broker skipped messages, which are lost if its queue was full".to_owned(),
+            "Check the broker's log. Enlarge its queue, or take checkpoints more often",
         ),
         DataCounter::LostInput => (
             format!("A part of {detail} was gone before it could be read"),
