@@ -4,6 +4,10 @@
 pub fn to_ascii_forms(text: &str) -> String {
     const FULL_WIDTH_OFFSET: u32 = 0xFEE0;
 
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+        return text.to_owned();
+    }
+
     let plain = |letter: char| match letter {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - FULL_WIDTH_OFFSET).unwrap_or(letter),
         '\u{2212}' | '\u{2013}' => '-',

@@ -32,8 +32,9 @@ pub fn split(text: &str) -> Option<(String, Option<Clock>)> {
     let (zone, year) = if year.len() == 4 && is_digits(year) { (zone, year) } else { (rest, "") };
     let offset_seconds = if zone.is_empty() { None } else { Some(offset(zone)?) };
 
-    let date = format!("{} {year}", without_joint(before));
-    Some((date.trim().to_owned(), Some(Clock { seconds, nanos, offset_seconds })))
+    let date = without_joint(before);
+    let date = if year.is_empty() { date.trim().to_owned() } else { format!("{date} {year}").trim().to_owned() };
+    Some((date, Some(Clock { seconds, nanos, offset_seconds })))
 }
 
 /// Adds the colons that the basic format of ISO 8601 leaves out, as in `20260131T080000Z`.

@@ -107,7 +107,9 @@ impl TimeNotation {
     pub(super) fn read(&self, text: &str, kind: &Kind) -> Result<Moment, Problem> {
         let plain = to_ascii_forms(text);
         let plain = plain.trim();
-        let read_with = |formats: &Formats| formats.read(&[text, plain], kind);
+        let both = [text, plain];
+        let spellings = if text == plain { &both[..1] } else { &both[..] };
+        let read_with = |formats: &Formats| formats.read(spellings, kind);
         let by_format = match kind {
             Kind::Time(_) => read_with(&self.times),
             Kind::Date => read_with(&self.dates),

@@ -75,6 +75,7 @@ impl Draft {
 
     pub fn dialect(&self) -> Result<Dialect, TableError> {
         let notation = Notation::from_options(&Options::new(&self.table), &self.prefix)?;
-        Ok(Dialect { notation: Some(notation), is_exact: true, ..Dialect::FLINK })
+        // Nobody reads the errors of a trial, and their advice is expensive to find.
+        Ok(Dialect { notation: Some(notation), is_exact: true, ignores_errors: true, ..Dialect::FLINK })
     }
 }

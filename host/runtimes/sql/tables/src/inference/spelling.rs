@@ -62,9 +62,16 @@ pub fn proves_decimal_separator(text: &str, separator: char) -> bool {
     !may_be_group && has_only_digits_and(whole, ".,") && has_only_digits_and(fraction, "")
 }
 
-/// If a text begins with a date whose spelling does not show the order of its parts, returns the possible patterns.
-pub fn date_patterns(text: &str) -> Option<Vec<String>> {
-    let date = text.split([' ', 'T', ',']).next()?;
+/// Returns the part of a timestamp before its time of day, if the date is written in digits.
+pub fn date_part(text: &str) -> &str {
+    let end = text.bytes().position(|byte| matches!(byte, b' ' | b'T' | b','));
+    &text[..end.unwrap_or(text.len())]
+}
+
+/// If a text begins with a date whose spelling does not show the order of its parts, returns its separator and the
+/// possible patterns, in which a slash stands for that separator.
+pub fn date_patterns(text: &str) -> Option<(char, &'static [&'static str])> {
+    let date = date_part(text);
     let sign = date.chars().find(|sign| "/-.".contains(*sign)).filter(|_| has_only_digits_and(date, "/-."))?;
     let lengths: Vec<usize> = date.split(sign).map(str::len).collect();
 
@@ -75,5 +82,5 @@ pub fn date_patterns(text: &str) -> Option<Vec<String>> {
         [1 | 2, 1 | 2, 2] if sign != '.' => &["d/M/yy", "M/d/yy"],
         _ => return None,
     };
-    Some(patterns.iter().map(|pattern| pattern.replace('/', &sign.to_string())).collect())
+    Some((sign, patterns))
 }

@@ -5,7 +5,7 @@ use millrace_formats::sample::NULL_MARKS;
 use sql_scalar::{Type, Value};
 
 use super::draft::Draft;
-use super::spelling::{date_patterns, is_boolean, is_code};
+use super::spelling::{date_part, date_patterns, is_boolean, is_code};
 use crate::table::TableError;
 use crate::text;
 
@@ -227,25 +227,37 @@ impl Column<'_> {
             return self.time_type(self.options);
         }
 
+        // The order depends only on the dates, which many timestamps share. Equal ones are adjacent in sorted values.
+        let mut dates =
+            Column { path: self.path, values: self.values.clone(), options: self.options, needed_option: None };
+        dates.values.dedup_by(|a, b| date_part(a) == date_part(b));
+
         // A value without leading zeros rules out that the year is first.
-        let unordered = self.values.iter().filter_map(|value| Some((*value, date_patterns(value)?)));
-        let Some((example, patterns)) = unordered.min_by_key(|(_, patterns)| patterns.len()) else {
+        let unordered = dates.values.iter().filter_map(|value| Some((*value, date_patterns(value)?)));
+        let Some((example, (sign, patterns))) = unordered.min_by_key(|(_, (_, patterns))| patterns.len()) else {
             return self.time_type(self.options);
         };
 
-        let mut readings = Vec::new();
-        for pattern in &patterns {
-            if let Some(ty) = self.time_type(&self.options.with("date-format", pattern))? {
-                readings.push((pattern.as_str(), ty));
+        let mut readings: Vec<(String, Type)> = Vec::new();
+        for pattern in patterns {
+            let pattern = pattern.replace('/', &sign.to_string());
+            if let Some(ty) = dates.time_type(&self.options.with("date-format", &pattern))? {
+                readings.push((pattern, ty));
             }
         }
+        let Some((pattern, mut ty)) = readings.first().cloned() else { return Ok(None) };
+
+        // The other times of day may be invalid, or need a higher precision.
+        if dates.values.len() < self.values.len() {
+            let Some(for_all) = self.time_type(&self.options.with("date-format", &pattern))? else { return Ok(None) };
+            ty = for_all;
+        }
         if readings.len() > 1 {
-            let choices: Vec<_> = readings.iter().map(|(pattern, _)| ("date-format", *pattern)).collect();
+            let choices: Vec<_> = readings.iter().map(|(pattern, _)| ("date-format", pattern.as_str())).collect();
             return Err(self.ambiguity("date", example, &choices));
         }
 
-        let Some((pattern, ty)) = readings.pop() else { return Ok(None) };
-        self.needed_option = Some(("date-format", pattern.to_owned()));
+        self.needed_option = Some(("date-format", pattern));
         Ok(Some(ty))
     }
 

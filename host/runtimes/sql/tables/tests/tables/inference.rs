@@ -92,6 +92,8 @@ fn a_column_has_one_notation_or_an_error_names_the_option() {
         a~13/2/2026~2/13/2026 => (a STRING)
         a~1/2/2026 8:00 => 'csv.fields.a.date-format' = 'd/M/yyyy' or 'csv.fields.a.date-format' = 'M/d/yyyy'
         a~1/2/2026 8:00 WITH csv.fields.a.date-format=d/M/yyyy => (a TIMESTAMP(3))
+        a~13/2/2026 08:00:00~13/2/2026 09:00:00.123456 => (a TIMESTAMP(6)) AND a.date-format=d/M/yyyy
+        a~1/2/2026 08:00~1/2/2026 99:00 => (a STRING)
         a~31-01-26 => 'd-M-yy' AND 'yy-MM-dd'
         a~"1,234" => 'csv.fields.a.decimal-separator' = ',' or 'csv.fields.a.thousands-separator' = ','
         a~"1,234" WITH csv.thousands-separator=, => (a BIGINT)
