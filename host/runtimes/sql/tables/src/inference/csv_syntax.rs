@@ -88,6 +88,19 @@ fn fit(draft: &Draft, text: &str) -> Result<Option<Fit>, TableError> {
     Ok(Some(Fit { regular_records, typed_percent: 100 * typed / fields.count(), width }))
 }
 
+/// If most rows have one field, only the header shows whether they are too short or the file has one column.
+fn delimiter_of_first_record(draft: &Draft, text: &str) -> Result<&'static str, TableError> {
+    let mut widest = (1, DELIMITERS[0]);
+    for delimiter in DELIMITERS {
+        let trial = draft.with("field-delimiter", delimiter);
+        let width = parse(&trial, text, true)?.next().flatten().map_or(0, |record| record.len());
+        if width > widest.0 {
+            widest = (width, delimiter);
+        }
+    }
+    Ok(widest.1)
+}
+
 /// Adds the options for whatever differs from RFC 4180.
 pub fn detect(draft: &mut Draft, text: &str) -> Result<(), TableError> {
     let mut best = (None, DELIMITERS[0]);
@@ -97,7 +110,8 @@ pub fn detect(draft: &mut Draft, text: &str) -> Result<(), TableError> {
             best = (own, delimiter);
         }
     }
-    draft.set("field-delimiter", best.1);
+    let delimiter = if best.0.is_some() { best.1 } else { delimiter_of_first_record(draft, text)? };
+    draft.set("field-delimiter", delimiter);
 
     let is_well_formed = |trial: &Draft| parse(trial, text, true).map(|mut all| all.all(|record| record.is_some()));
     if text.contains("\\\"") && !is_well_formed(draft)? && is_well_formed(&draft.with("escape-character", "\\"))? {

@@ -49,6 +49,10 @@ fn the_header_and_the_syntax_of_csv_are_detected() {
         # by Ann, Bo~a,b~1,2~3,4 => (a BIGINT, b BIGINT)
         #id,name~1,x~2,y => (#id BIGINT, name STRING)
         x,,~y,1,late~z,2,3~w,3,4 => (x STRING, column1 BIGINT, column2 STRING)
+        a;b~1~2~3~4;x => (a BIGINT, b STRING) AND delimiter=;
+        a|b~1~2 WITH csv.short-rows=pad => (a BIGINT, b STRING) AND delimiter=|
+        "a;b"~1~2 => (a;b BIGINT) AND delimiter=,
+        a~x;y~z => (a STRING) AND delimiter=,
         a~1~~2 => empty-rows=keep
         a,b~"5" pipe",x~6,1 => (a STRING, b STRING)
         land,2019,2020~de,1,2 => could be a header or data
