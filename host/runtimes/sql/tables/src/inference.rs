@@ -12,6 +12,8 @@ mod json_columns;
 mod spelling;
 mod values;
 
+use std::collections::BTreeSet;
+
 use millrace_formats::json::shown;
 use millrace_formats::sample::SampledFile;
 
@@ -70,6 +72,14 @@ pub fn infer(table: &Table, sample: &[SampledFile]) -> Result<Inferred, TableErr
     let schema = schema(&fields);
     if let Some(name) = schema.split('`').find(|name| name.contains("${")) {
         return Err(failure(&format!("the name {} contains '${{'; declare the columns that you need", shown(name))));
+    }
+
+    // A name with a dot has the same options as a nested field.
+    let mut keys = BTreeSet::new();
+    for (key, _) in &draft.column_options {
+        if !keys.insert(key.clone()) {
+            return Err(failure(&format!("two fields would share the option '{key}'; declare one of them as STRING")));
+        }
     }
 
     let mut options = draft.table.options.split_off(table.options.len());

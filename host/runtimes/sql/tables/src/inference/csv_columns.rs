@@ -86,6 +86,14 @@ fn begins_with_header(records: &[Record]) -> Option<bool> {
 /// Returns the number of records above the header, such as a title. The file source finds the header by its names.
 fn title_length(top: &[Record]) -> usize {
     let (width, _) = usual_width(top);
+    // A record of the full width may be a sparse header or row, so it is never skipped on a guess.
+    let possible = &top[..possible_title_length(top)];
+    possible.iter().take_while(|record| record.len() != width || count_values(record) == 0).count()
+}
+
+/// Returns the number of records that look like a title, and are followed by one that looks like a header.
+fn possible_title_length(top: &[Record]) -> usize {
+    let (width, _) = usual_width(top);
     let is_title =
         |record: &&Record| count_values(record) <= 1 || 2 * record.len() <= width || record[0].starts_with('#');
     let length = top.iter().take_while(is_title).count();
@@ -98,33 +106,57 @@ fn title_length(top: &[Record]) -> usize {
 }
 
 fn detect_header(draft: &Draft, file: &SampledFile) -> Result<bool, TableError> {
+    let failure = |why: &str| TableError::at("format", format!("the first line of \"{}\" could be {why}", file.path));
+
     let top = top_records(draft, file)?;
-    let top = &top[title_length(&top)..];
-    // If all columns are text, nothing tells, and most files have a header.
-    if begins_with_header(top) != Some(false) {
-        return Ok(true);
+    let title_length = title_length(&top);
+    if title_length < possible_title_length(&top) && draft.get("skip-lines").is_none() {
+        return Err(failure(
+            "a title or the header; set 'csv.skip-lines' to the number of lines above the header, or set \
+             'csv.header' = 'true' if there are none",
+        ));
     }
 
-    let count_years = |record: &Record| {
+    // If all columns are text, nothing tells, and most files have a header.
+    let top = &top[title_length..];
+    let has_header = begins_with_header(top) != Some(false);
+    let [first, second, ..] = top else { return Ok(has_header) };
+
+    let has_numeric_names = has_numeric_names(first, second);
+    let is_doubtful =
+        if has_header { resembles_rows(first, &top[1..]) && !has_numeric_names } else { has_numeric_names };
+    if is_doubtful {
+        return Err(failure("a header or data; set 'csv.header' = 'true' or 'csv.header' = 'false'"));
+    }
+    Ok(has_header)
+}
+
+/// Returns whether a record has a number, time or boolean where a row has one too.
+fn resembles_rows(first: &[String], rows: &[Record]) -> bool {
+    first.iter().enumerate().any(|(at, field)| {
+        let own = Class::of(field);
+        own.is_typed() && rows.iter().filter_map(|row| row.get(at)).any(|value| Class::of(value) == own)
+    })
+}
+
+/// Returns whether the numbers in the first record are years or positions, which may name columns.
+fn has_numeric_names(first: &[String], second: &[String]) -> bool {
+    let count_years = |record: &[String]| {
         record.iter().filter(|field| field.parse::<u16>().is_ok_and(|number| YEARS.contains(&number))).count()
     };
-    if let [first, second, ..] = top {
-        let typed = first.iter().filter(|field| Class::of(field).is_typed()).count();
-        let names_years = count_years(first) == typed && count_years(second) < typed;
-        // This is how pandas names the columns of an array.
-        let names = first.iter().skip_while(|field| field.is_empty());
-        let names_positions = typed > 1 && names.enumerate().all(|(at, field)| *field == at.to_string());
+    let typed = first.iter().filter(|field| Class::of(field).is_typed()).count();
+    let names_years = count_years(first) == typed && count_years(second) < typed;
 
-        if names_years || names_positions {
-            let path = &file.path;
-            let message = format!(
-                "the first line of \"{path}\" could be a header or data; set 'csv.header' = 'true' or 'csv.header' = \
-                 'false'"
-            );
-            return Err(TableError::at("format", message));
-        }
-    }
-    Ok(false)
+    // This is how pandas names the columns of an array.
+    let names = first.iter().skip_while(|field| field.is_empty());
+    let names_positions = typed > 1 && names.enumerate().all(|(at, field)| *field == at.to_string());
+    names_years || names_positions
+}
+
+/// Returns the number of fields in the longest record, without trailing delimiters.
+fn greatest_width(draft: &Draft, file: &SampledFile) -> Result<usize, TableError> {
+    let last_value = |record: Record| record.iter().rposition(|field| !field.is_empty());
+    Ok(records(draft, &file.text)?.filter_map(last_value).max().map_or(0, |at| at + 1))
 }
 
 /// The columns of all sampled files, in the order of their first appearance.
@@ -146,12 +178,19 @@ impl Columns {
         let title_length = if has_header { title_length(&top) } else { 0 };
         let Some(first) = top.get(title_length) else { return Ok(()) };
 
-        let (usual, _) = usual_width(&top);
-        let names = if has_header { column_names(first) } else { column_names(&vec![""; usual]) };
-        let width = names.len();
         let allows = |option: &str, word: &str| draft.get(option).is_some_and(|it| it.eq_ignore_ascii_case(word));
         let allows_short = allows("short-rows", "pad");
         let allows_long = allows("extra-fields", "ignore");
+
+        let (usual, _) = usual_width(&top);
+        let names = if has_header {
+            column_names(first)
+        } else if allows_short && !allows_long {
+            column_names(&vec![""; greatest_width(draft, file)?.max(usual)])
+        } else {
+            column_names(&vec![""; usual])
+        };
+        let width = names.len();
         let is_long = |record: &Record| record.iter().skip(width).any(|field| !field.is_empty());
 
         let failure = |why: &str| Err(TableError::at("path", format!("\"{}\" {why}", file.path)));
@@ -175,6 +214,13 @@ impl Columns {
         self.has_empty_rows |= width == 1 && file.text.trim().lines().any(str::is_empty);
 
         let targets = self.add_names(names);
+        if targets.iter().collect::<BTreeSet<_>>().len() < width {
+            return failure(
+                "has columns whose names differ only in letter case, and an earlier file has just one of them; \
+                 declare the columns, or choose a 'path' with files of one kind",
+            );
+        }
+
         let skipped = if has_header { title_length + 1 + draft.line_count("skip-lines-after-header")? } else { 0 };
         for record in records(draft, &file.text)?.skip(skipped) {
             // The job reports such a record. Its values may be in the wrong columns.

@@ -43,7 +43,8 @@ fn parse<'a>(
         }
 
         let content = line.trim_end_matches('\r').as_bytes();
-        match parser.feed(Line { content, position: 0, end: LineEnd::Newline }) {
+        let end = if line.ends_with('\r') { LineEnd::CarriageReturnNewline } else { LineEnd::Newline };
+        match parser.feed(Line { content, position: 0, end }) {
             Ok(Fed::Record(record)) if !record.is_blank() => {
                 let field = |at| String::from_utf8_lossy(record.field(at).trim_ascii()).into_owned();
                 Some(Some((0..record.len()).map(field).collect::<Record>()))

@@ -2,6 +2,9 @@
 
 use millrace_formats::sample::NULL_MARKS;
 
+/// Programs print a `DOUBLE` with at most this many digits. A longer number was meant to be exact.
+const DOUBLE_DIGITS_MAX: usize = 17;
+
 /// A rough class of values. It is enough to tell a header from the rows below it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Class {
@@ -60,6 +63,29 @@ pub fn proves_decimal_separator(text: &str, separator: char) -> bool {
     let Some((whole, fraction)) = text.trim_start_matches('-').split_once(separator) else { return false };
     let may_be_group = fraction.len() == 3 && whole.len() <= 3 && whole != "0";
     !may_be_group && has_only_digits_and(whole, ".,") && has_only_digits_and(fraction, "")
+}
+
+/// Returns whether a number without an exponent has the same digits after a round trip through `DOUBLE`.
+pub fn fits_double(text: &str, decimal_separator: char) -> bool {
+    if text.len() <= f64::DIGITS as usize {
+        return true;
+    }
+
+    let digits_of = |part: &str| part.chars().filter(char::is_ascii_digit).collect::<String>();
+    let all_digits = digits_of(text);
+    let significant = all_digits.trim_matches('0');
+    if significant.len() > DOUBLE_DIGITS_MAX {
+        return false;
+    }
+
+    let scale = text.split_once(decimal_separator).map_or(0, |(_, fraction)| digits_of(fraction).len());
+    let Ok(number) = format!("{all_digits}e-{scale}").parse::<f64>() else { return false };
+    let is_same =
+        |printed: &str| digits_of(printed.split('e').next().unwrap_or_default()).trim_matches('0') == significant;
+
+    // Programs print either the shortest text that identifies the number, or a fixed number of digits.
+    let places = significant.len().saturating_sub(1);
+    is_same(&format!("{number:e}")) || is_same(&format!("{number:.places$e}"))
 }
 
 /// Returns the part of a timestamp before its time of day, if the date is written in digits.

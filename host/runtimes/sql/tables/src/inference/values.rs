@@ -5,13 +5,11 @@ use millrace_formats::sample::NULL_MARKS;
 use sql_scalar::{Type, Value};
 
 use super::draft::Draft;
-use super::spelling::{date_part, date_patterns, is_boolean, is_code};
+use super::spelling::{date_part, date_patterns, fits_double, is_boolean, is_code};
 use crate::table::TableError;
 use crate::text;
 
 const DECIMAL_DIGITS_MAX: u8 = 38;
-/// Programs print a `DOUBLE` with at most this many digits. A longer number was meant to be exact.
-const DOUBLE_DIGITS_MAX: usize = 17;
 
 const TIME_OPTIONS: [&str; 3] = ["date-format", "timestamp-format", "time-format"];
 const SEPARATOR_OPTIONS: [&str; 2] = ["decimal-separator", "thousands-separator"];
@@ -166,7 +164,7 @@ impl Column<'_> {
 
         let scale = scale.min(DECIMAL_DIGITS_MAX.into()) as u8;
         let mut types = [Type::Double, Type::Decimal(DECIMAL_DIGITS_MAX, scale)];
-        if self.any(|value| digits(value.trim_matches(['-', '0', separator])) > DOUBLE_DIGITS_MAX) {
+        if !self.all(|value| fits_double(value, separator)) {
             types.reverse();
         }
         self.first_fitting(options, &types)

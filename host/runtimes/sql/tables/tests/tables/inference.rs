@@ -46,7 +46,14 @@ fn the_header_and_the_syntax_of_csv_are_detected() {
         ,a,a~0,1,2 => (column0 BIGINT, a BIGINT, a_1 BIGINT)
         Sales in May~a;b~x;1~y;2 => (a STRING, b BIGINT)
         Sales in May~a;b~x;y => 'csv.skip-lines'
-        # by Ann, Bo~a,b~1,2~3,4 => (a BIGINT, b BIGINT)
+        # by Ann, Bo, Cy~a,b~1,2~3,4 => (a BIGINT, b BIGINT)
+        Sales,~a,b~1,2~3,4 => could be a title or the header
+        Sales,~a,b~1,2~3,4 WITH csv.skip-lines=1 => (a BIGINT, b BIGINT)
+        ,score~ann,DNF~bob,3~cy,4 WITH csv.header=true => (column0 STRING, score STRING)
+        1,ann,unknown~2,bob,30~3,cy,40 => could be a header or data
+        land,2019,total~de,1,2 => (land STRING, 2019 BIGINT, total BIGINT)
+        1,2~3,4~5,6,7 WITH csv.short-rows=pad => (column0 BIGINT, column1 BIGINT, column2 BIGINT)
+        a,b~1,2&a,A,b~3,4,5 => differ only in letter case
         #id,name~1,x~2,y => (#id BIGINT, name STRING)
         x,,~y,1,late~z,2,3~w,3,4 => (x STRING, column1 BIGINT, column2 STRING)
         a;b~1~2~3~4;x => (a BIGINT, b STRING) AND delimiter=;
@@ -69,12 +76,18 @@ fn the_header_and_the_syntax_of_csv_are_detected() {
 }
 
 #[test]
+fn a_quoted_name_keeps_its_line_ending() {
+    assert!(infer("csv", "", "a,\"b\r~c\"\r~1,2\r~").contains("b\r\nc BIGINT"));
+}
+
+#[test]
 fn a_type_holds_all_sampled_values() {
     check(
         "csv",
         r#"
         a,b,c,d~007,yes,F,~8,no,F, => (a STRING, b BOOLEAN, c STRING, d STRING)
         a,b~12345678901234567890,12345678901234567.89 => (a DECIMAL(38, 0), b DECIMAL(38, 2))
+        a,b,c~99999999999999.99,0.10000000000000001,0.30000000000000004 => (a DECIMAL(38, 2), b DOUBLE, c DOUBLE)
         a~NO~NO => (a STRING)
         a~9007199254740993~0.5 => (a DECIMAL(38, 1))
         a,b~1,NA~NA,DE~?,FR => (a BIGINT, b STRING) AND fields.a.null-values=NA;?
@@ -119,6 +132,7 @@ fn json_fields_are_merged_at_every_depth() {
         {"a":1,"b":[],"c":{}}~{"a":[1]} => (a STRING, b ARRAY<STRING>, c MAP<STRING, STRING>)
         {"a":1,"b":1}~{"a":"N/A","b":"2"} => (a BIGINT, b STRING) AND a.null-values=N/A
         {"a":"1/2/2026"} => 'json.fields.a.date-format'
+        {"a.b":"13/01/2020","a":{"b":"01/13/2020"}} => share the option 'json.fields.a.b.date-format'
         [1,2] => not JSON objects
         "#,
     );
