@@ -113,7 +113,7 @@ impl NumberNotation {
         let thousands_point =
             |scope| format!("if the point separates thousands, set {}", names.setting(scope, THOUSANDS, "."));
         if is_number(self) {
-            let wider = "declare a type that holds it, such as BIGINT, DECIMAL or DOUBLE";
+            let wider = "declare a type that holds it, such as a DECIMAL with enough digits";
             if self.decimal == '.' && text.contains('.') && fits(',', Some('.')) {
                 return Some(format!("{}; otherwise {wider}", thousands_point(scope)));
             }

@@ -248,7 +248,7 @@ impl<'a> Scanner<'a> {
                     // Both operands are exact, so the division rounds correctly.
                     let size = digits as i64 as f64 / POWERS[scale] as i64 as f64;
                     if is_negative { -size } else { size }
-                } else if scale == 0 {
+                } else if digits.is_multiple_of(POWERS[scale]) {
                     // The dialect decides whether an integer may be rounded.
                     return None;
                 } else {

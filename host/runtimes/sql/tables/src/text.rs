@@ -56,6 +56,12 @@ pub fn parse(text: &str, ty: &Type, dialect: Dialect) -> Result<Value, String> {
     if notation.values.has_only_true && *ty == Type::Boolean {
         return Ok(Value::Bool(trimmed.eq_ignore_ascii_case("true")));
     }
+    if dialect.is_exact && ty.is_numeric() && is_code(trimmed) {
+        return Err(format!(
+            "{} would lose its leading zeros as {ty}; declare the column as STRING, or turn off 'exact-values'",
+            shown(text)
+        ));
+    }
     if !notation.is_custom(ty)
         && let Some(value) = parse_standard(trimmed, ty, dialect)
     {
@@ -73,6 +79,11 @@ pub fn parse(text: &str, ty: &Type, dialect: Dialect) -> Result<Value, String> {
         Some(hint) => format!("{} is not a valid {ty}; {hint}", shown(text)),
         None => misfit(text, ty),
     })
+}
+
+/// Recognises digits whose leading zeros may matter, as in a postal code.
+fn is_code(text: &str) -> bool {
+    text.len() > 1 && text.starts_with('0') && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 #[cold]
@@ -98,12 +109,20 @@ fn temporal(moment: Moment, ty: &Type, dialect: Dialect) -> Option<Value> {
     Some(times::from_moment(moment, ty))
 }
 
-/// Floats approximate fractions by nature, so only an overflow and a changed integer count as rounding.
 fn float(number: f64, text: &str, dialect: Dialect) -> Option<Value> {
-    let overflows = || number.is_infinite() && text.contains(char::is_numeric);
-    let changes_integer = || text.parse::<i128>().is_ok_and(|integer| integer != number as i128);
-    let is_rejected = dialect.is_exact && (overflows() || changes_integer());
+    let is_rejected = dialect.is_exact && is_rounded(number, text);
     (!is_rejected).then_some(Value::Float(number))
+}
+
+/// Floats approximate fractions by nature, so only an overflow, an underflow and a changed integer count.
+fn is_rounded(number: f64, text: &str) -> bool {
+    if number.is_infinite() || number == 0.0 {
+        let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
+        return mantissa.bytes().any(|byte| matches!(byte, b'1'..=b'9'));
+    }
+
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    fraction.bytes().all(|byte| byte == b'0') && whole.parse::<i128>().is_ok_and(|integer| integer != number as i128)
 }
 
 /// Reads the spelling that sinks write, whatever the column's notation is.

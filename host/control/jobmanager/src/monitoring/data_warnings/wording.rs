@@ -140,7 +140,7 @@ fn about_text_input(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
         ),
         DataCounter::PaddedRecords => (
             format!("{} padded with NULL for having too few fields", were(count, "CSV record")),
-            "Check 'csv.field-delimiter', and that the table declares only the columns of its input",
+            "If you expect no short records, look for a footer, a wrong delimiter or a column that the input lacks",
         ),
         DataCounter::TruncatedRecords => (
             format!("{} cut short for having too many fields", were(count, "CSV record")),
@@ -165,8 +165,8 @@ fn about_columns(counter: DataCounter, detail: &str, count: u64) -> Option<Wordi
     Some(match counter {
         DataCounter::NulledValues => (
             format!("{} read as NULL", were(count, "invalid value")),
-            "Remove 'ignore-parse-errors' to see the first one and the option that reads it. If a DECIMAL overflows, \
-             increase its precision",
+            "If a DECIMAL overflows, increase its precision. If the table has 'ignore-parse-errors', remove it to see \
+             the first such value and the option that reads it",
         ),
         DataCounter::AlteredTables => (
             format!("A column of {detail} was dropped, renamed or otherwise changed, so earlier rows may be outdated"),
@@ -184,7 +184,8 @@ fn about_columns(counter: DataCounter, detail: &str, count: u64) -> Option<Wordi
         DataCounter::AmbiguousValues => (
             format!("{} read into `{detail}` with the first of several formats that disagree", were(count, "value")),
             "Give the column its own format, with an option such as 'csv.fields.COLUMN.date-format' or \
-             'json.fields.COLUMN.timestamp-format'",
+             'json.fields.COLUMN.timestamp-format'. If the column itself mixes these formats, correct the input, or \
+             declare it as STRING and convert it in the query",
         ),
         DataCounter::RoundedValues => (
             format!("{} rounded to fit the column `{detail}`", were(count, "value")),
