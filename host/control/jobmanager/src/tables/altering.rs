@@ -142,7 +142,7 @@ fn outdated(catalog: &Catalog) -> BTreeSet<String> {
         let used = &version.query.entries.iter().find(is_changed)?.name;
         Some(format!(
             "the materialized table \"{name}\" still uses the earlier definition of \"{used}\": repeat its statement \
-             with CREATE OR ALTER to apply the new one"
+             with CREATE OR ALTER, or REFRESH it, to apply the new one"
         ))
     };
     newest.filter_map(warning).collect()

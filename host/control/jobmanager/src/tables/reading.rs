@@ -229,7 +229,14 @@ impl TenantTables {
         for ((name, wanted), pinned) in wanted.iter().zip(pinned) {
             let table = version_of(&listing, name, *wanted)?.map_or(*name, |version| &version.table);
             let health = self.health(&listing, table, &stats);
-            let snapshot = self.open_pinned(name, pinned).await?;
+            let mut snapshot = self.open_pinned(name, pinned).await?;
+
+            let next = listing.catalog.materialized(name).and_then(|it| it.next.as_ref());
+            if let Some(next) = next.filter(|next| next.table != table) {
+                let rebuild = self.health(&listing, &next.table, &stats);
+                snapshot.rebuild_error = rebuild.error.filter(|_| rebuild.status == api::TableStatus::Failed);
+            }
+
             let warnings = warnings::for_readers(&listing, table, snapshot.job_warnings());
             snapshots.push(snapshot.with_health(health, warnings));
         }

@@ -18,7 +18,7 @@ use tokio::sync::{OnceCell, Semaphore};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::health::TableHealth;
+use super::health::{TableHealth, error_line};
 use super::readers::Pinned;
 use super::warnings;
 use crate::checkpoints::checkpoint_files;
@@ -85,6 +85,8 @@ pub struct TableSnapshot {
     pinned: Arc<Pinned>,
     health: Option<Arc<TableHealth>>,
     warnings: Arc<[DataWarning]>,
+    /// Why the version that should replace these rows has failed.
+    pub(super) rebuild_error: Option<String>,
     /// The newest checkpoint with these rows. While the job is idle, it is later than the one that was written.
     confirmed_by: Option<Arc<CheckpointView>>,
 }
@@ -133,6 +135,7 @@ impl Snapshots {
             pinned: Arc::new(pinned),
             health: None,
             warnings: Arc::default(),
+            rebuild_error: None,
             confirmed_by: None,
         })
     }
@@ -241,7 +244,13 @@ impl TableSnapshot {
         let name = &self.table().name;
         let status = self.health().and_then(|health| health.notice(name));
         let warnings = self.warnings.iter().map(|warning| format!("the table \"{name}\" may be inaccurate. {warning}"));
-        status.into_iter().chain(warnings).collect()
+        let rebuild = self.rebuild_error.as_deref().map(|error| {
+            format!(
+                "the table \"{name}\" keeps its earlier version, because its rebuild has failed: {}",
+                error_line(error)
+            )
+        });
+        status.into_iter().chain(rebuild).chain(warnings).collect()
     }
 
     /// Returns how many failed records the table's jobs had skipped by this checkpoint.
