@@ -17,6 +17,7 @@ use crate::value::{Buffer, Value};
 
 /// How many arguments an error shows.
 const SHOWN_ARGUMENTS_MAX: usize = 4;
+const UNIT_SIGNS: [char; 5] = ['$', '€', '£', '¥', '%'];
 
 /// A result, or the reason why there is none. The caller adds the function and its arguments.
 pub type Outcome<T = Value> = Result<T, String>;
@@ -37,6 +38,11 @@ impl Context {
         let more = if self.types.len() > shown.len() { ", ..." } else { "" };
         let name = &*self.name;
         Error::msg(match shown.as_slice() {
+            [value] if name == "CAST" && self.result.is_numeric() && value.contains(UNIT_SIGNS) => format!(
+                "CAST({value} AS {}) failed: {reason}; remove the unit with REPLACE, or list it in the table's \
+                 'csv.number-units' or 'json.number-units' and give the column a numeric type",
+                self.result
+            ),
             [value] if name == "CAST" => {
                 format!("CAST({value} AS {}) failed: {reason}; TRY_CAST gives NULL instead", self.result)
             }
