@@ -57,7 +57,7 @@ thread_local! {
     static ATTEMPT: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Adds one to a counter. `detail` is empty or a name from the script, never a value from the input.
+/// Adds one to a counter. `detail` is empty or the name of a table or field, never a value from the input.
 #[cold]
 pub fn count(counter: Counter, detail: &str) {
     let attempt = ATTEMPT.get();

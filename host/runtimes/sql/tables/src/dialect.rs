@@ -33,6 +33,8 @@ pub struct Dialect {
     /// Whether a value that does not fit its type is null. A reader clears this at an error that must not be ignored.
     pub ignores_errors: bool,
     pub requires_fields: bool,
+    /// Whether an undeclared field is counted. The user of an inferred table has not chosen to leave it out.
+    pub counts_new_fields: bool,
     pub omits_nulls: bool,
     /// Whether Debezium's placeholder for a value that was not sent is an error. A reader clears this at that error.
     pub refuses_placeholders: bool,
@@ -54,6 +56,7 @@ impl Dialect {
         is_exact: false,
         ignores_errors: false,
         requires_fields: false,
+        counts_new_fields: false,
         omits_nulls: false,
         refuses_placeholders: false,
         has_errors: false,

@@ -141,6 +141,7 @@ pub fn json_dialect(options: &Options<'_>, prefix: &str) -> Result<Dialect, Tabl
         ignores_errors: options.is_on(&key("ignore-parse-errors"))?,
         is_exact: options.is_on(&key("exact-values"))?,
         requires_fields: options.is_on(&key("fail-on-missing-field"))?,
+        counts_new_fields: options.is_on(&key("inferred"))?,
         omits_nulls: options.is_on(&key("encode.ignore-null-fields"))?,
         notation: Some(Notation::from_options(options, prefix)?),
         ..Dialect::FLINK

@@ -142,6 +142,11 @@ fn about_text_input(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
             format!("{} padded with NULL for having too few fields", were(count, "CSV record")),
             "If you expect no short records, look for a footer, a wrong delimiter or a column that the input lacks",
         ),
+        DataCounter::TruncatedRecords if !detail.is_empty() => (
+            format!("{} ignored, because the inferred table has no field `{detail}`", were(count, "JSON value")),
+            "Add the field to the table. If it replaces another one, combine both with COALESCE. To ignore new fields, \
+             declare the columns without 'json.inferred'",
+        ),
         DataCounter::TruncatedRecords => (
             format!("{} cut short for having too many fields", were(count, "CSV record")),
             "Declare a column for each field, and quote the values that contain the delimiter",

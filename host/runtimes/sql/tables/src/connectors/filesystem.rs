@@ -245,7 +245,7 @@ fn text_files(options: &Options<'_>, format: &str, mut source: Native, mut sink:
         _ => ".json",
     };
     sink.set("suffix", suffix);
-    // Only the planner uses the mark of an inferred table.
+    // The host does not need the mark of an inferred table.
     options.choice(&format!("{format}.inferred"), &["true"])?;
     for native in [&mut source, &mut sink] {
         native.set("format", "lines");

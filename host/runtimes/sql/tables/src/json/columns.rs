@@ -30,7 +30,13 @@ impl ObjectReader {
                 members.push(Member::new(&field.ty, column, dialect.of_field(index, &field.name)));
             }
         }
-        Self { names: Names::new(names, fields.len() - members.len()), members }
+
+        let mut names = Names::new(names, fields.len() - members.len());
+        if dialect.counts_new_fields {
+            let unneeded = fields.iter().enumerate().filter(|(index, _)| target(*index).is_none());
+            names.close(unneeded.map(|(_, field)| field.name.as_str()));
+        }
+        Self { names, members }
     }
 
     pub fn takes(dialect: Dialect) -> bool {

@@ -92,6 +92,8 @@ pub struct Names {
     slots: Vec<usize>,
     /// How many more spellings it may learn.
     room: usize,
+    /// Whether reading fails at a name that is not in the table.
+    is_closed: bool,
 }
 
 impl Names {
@@ -100,16 +102,29 @@ impl Names {
         let room = unneeded + LEARNED_MAX;
         let slots = vec![START; (SLOTS_PER_NAME * (fields.len() + room)).next_power_of_two()];
         let entries = vec![Name::matching_nothing(), Name::matching_nothing()];
-        let mut names = Self { fields, entries, slots, room };
+        let mut names = Self { fields, entries, slots, room, is_closed: false };
 
         for field in 0..names.fields.len() {
-            let mut json = Vec::new();
-            millrace_formats::text::write_string(&names.fields[field], &mut json);
-            let end = json.len();
-            json.resize(end + PADDING_BYTES, 0);
-            names.insert(&json, 0, end, Some(field));
+            let name = names.fields[field].clone();
+            names.declare(&name, Some(field));
         }
         names
+    }
+
+    /// Adds the other declared names, and rejects all further ones.
+    pub fn close<'a>(&mut self, unneeded: impl Iterator<Item = &'a str>) {
+        for name in unneeded {
+            self.declare(name, None);
+        }
+        self.is_closed = true;
+    }
+
+    fn declare(&mut self, name: &str, field: Option<usize>) {
+        let mut json = Vec::new();
+        millrace_formats::text::write_string(name, &mut json);
+        let end = json.len();
+        json.resize(end + PADDING_BYTES, 0);
+        self.insert(&json, 0, end, field);
     }
 
     /// Returns the field of an entry, unless it is not needed.
@@ -152,7 +167,7 @@ impl Names {
             }
             slot = (slot + 1) % self.slots.len();
         }
-        if byte(json, at) != b'"' {
+        if self.is_closed || byte(json, at) != b'"' {
             return None;
         }
 

@@ -85,6 +85,9 @@ impl ReadValues for Reader<'_> {
         self.members(|reader, name| {
             // Members mostly come in the order of the fields.
             let Some(index) = (next..fields.len()).chain(0..next).find(|index| fields[*index].name == name) else {
+                if reader.dialect.counts_new_fields {
+                    sql_scalar::count(sql_scalar::Counter::TruncatedRecords, name);
+                }
                 return reader.skip().map(drop);
             };
             next = index + 1;

@@ -41,6 +41,21 @@ fn is_taken_by_fast_decoder(table: &Table, record: &str) -> bool {
 }
 
 #[test]
+fn an_inferred_table_counts_the_json_fields_that_it_lacks() {
+    let renamed = r#"{"Amount":4}"#;
+    let counted = (Counter::TruncatedRecords.about("Amount"), 1);
+
+    for is_inferred in [true, false] {
+        let table = stream(&[("amount", Type::Int)], &format!("format=json json.inferred={is_inferred}"));
+        assert!(is_taken_by_fast_decoder(&table, r#"{"amount":3}"#));
+        assert_eq!(is_taken_by_fast_decoder(&table, renamed), !is_inferred);
+
+        select(&table, renamed).unwrap();
+        assert_eq!(take_counts().contains(&counted), is_inferred);
+    }
+}
+
+#[test]
 fn following_the_advice_of_errors_ends_in_the_rows() {
     for (ty, records, standard) in [
         (Type::Int, "NA|- ?|1 NA|", "| |1 |"),
