@@ -22,6 +22,9 @@ const WARM_UP: Workload = Workload { query: "wc", records: 10, parallelism: 1, c
 
 const CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
 
+/// Otherwise the CPU time for compiling the built-in runtimes counts for the job during which that compilation ends.
+const NO_RUNTIMES: [&str; 2] = ["-D", "taskmanager.sandbox.compile.prepare-runtimes=false"];
+
 const HEADER: &str = "query  p  checkpoints  this ns/record  other ns/record  this ÷ other";
 
 /// Runs all workloads on this build and on another `millrace` binary with its nexmark bundle, and prints a table.
@@ -36,8 +39,12 @@ pub async fn measure(binary: &Path, bundle: &Path, options: &[String]) -> Result
     // A bare file name would be looked up in `PATH`.
     let binary = std::path::absolute(binary)?;
     let folder = tempfile::tempdir()?;
-    let this = Build::warm_up(Standalone::start(&folder.path().join("this"))?, &repository::bundle("nexmark")?).await?;
-    let other = Build::warm_up(Standalone::start_program(&binary, &folder.path().join("other"), &[])?, bundle).await?;
+
+    let this = Standalone::start_with(&folder.path().join("this"), &NO_RUNTIMES)?;
+    let this = Build::warm_up(this, &repository::bundle("nexmark")?).await?;
+    let other = Standalone::start_program(&binary, &folder.path().join("other"), &NO_RUNTIMES)?;
+    let other = Build::warm_up(other, bundle).await?;
+
     let processor = last_processor()?;
     this.cluster.pin(processor)?;
     other.cluster.pin(processor)?;
