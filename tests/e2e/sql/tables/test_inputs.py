@@ -197,6 +197,10 @@ def test_a_new_table_starts_again_when_its_bad_file_is_fixed(sql: Sql) -> None:
 
     path.write_text("n\n2\n")
     reaches(user, "retried", 2)
+
+    path.write_text("other\n3\n")
+    user.run("ALTER MATERIALIZED TABLE retried REFRESH")
+    until(lambda: "its rebuild has failed" in warnings(user, "TABLE retried"))
     user.run("DROP MATERIALIZED TABLE retried")
 
 
