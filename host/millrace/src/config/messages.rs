@@ -11,6 +11,9 @@ use proc_macro2::{TokenStream, TokenTree};
 use super::OPTIONS;
 use crate::cli::Cli;
 
+/// Options of connectors that begin like those of the cluster.
+const CONNECTOR_KEYS: [&str; 1] = ["s3.path-style"];
+
 /// Names that messages may use.
 struct Known {
     keys: BTreeSet<&'static str>,
@@ -21,7 +24,7 @@ impl Known {
     fn new() -> Self {
         let mut flags = BTreeSet::from(["--help".to_owned(), "--version".to_owned()]);
         collect_flags(&Cli::command(), &mut flags);
-        Self { keys: OPTIONS.iter().map(|spec| spec.key).chain(run_option_keys()).collect(), flags }
+        Self { keys: OPTIONS.iter().map(|spec| spec.key).chain(run_option_keys()).chain(CONNECTOR_KEYS).collect(), flags }
     }
 
     /// Returns whether a word begins like the key of an option.

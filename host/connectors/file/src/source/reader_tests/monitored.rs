@@ -134,9 +134,11 @@ fn new_files_and_whole_new_lines_are_read_once() {
     assert_eq!(job.scan_and_read(), ["33", "4", "5"]);
     job.remove("a");
     assert_eq!(job.scan_and_read(), NONE);
+    assert_eq!(job.case.logged(), NONE);
+
     job.append("a", "1\n2\n33\n");
     assert_eq!(job.scan_and_read(), ["1", "2", "33"], "it is another file");
-    assert_eq!(job.case.logged(), NONE);
+    assert!(job.case.logged()[0].contains("was rewritten"));
 }
 
 #[test]
