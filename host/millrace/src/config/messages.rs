@@ -24,7 +24,10 @@ impl Known {
     fn new() -> Self {
         let mut flags = BTreeSet::from(["--help".to_owned(), "--version".to_owned()]);
         collect_flags(&Cli::command(), &mut flags);
-        Self { keys: OPTIONS.iter().map(|spec| spec.key).chain(run_option_keys()).chain(CONNECTOR_KEYS).collect(), flags }
+        Self {
+            keys: OPTIONS.iter().map(|spec| spec.key).chain(run_option_keys()).chain(CONNECTOR_KEYS).collect(),
+            flags,
+        }
     }
 
     /// Returns whether a word begins like the key of an option.
