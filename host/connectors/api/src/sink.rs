@@ -38,6 +38,9 @@ pub trait TaskLog: Send + Sync {
     /// Reports the state of a replicated table, by its `SCHEMA.TABLE` in the source. `None` withdraws the report.
     fn table_status(&self, _table: &str, _status: Option<TableStatus>) {}
 
+    /// Sets a gauge, which users see among the operator's accumulators. The values of all subtasks are added up.
+    fn gauge(&self, _name: &'static str, _value: i64) {}
+
     /// Reports a failure between the task's calls, which ends the task even if it has no input.
     fn fail(&self, failure: Failure) {
         self.warn(&failure.message);

@@ -52,6 +52,7 @@ pub(crate) struct OperatorMetrics {
     accumulators: Mutex<Accumulators>,
     detailed_counts: Mutex<DetailedCounts>,
     backlog: OnceLock<Arc<dyn Backlog>>,
+    connector_gauges: Mutex<BTreeMap<&'static str, i64>>,
     pub tables: TableReports,
 }
 
@@ -69,6 +70,7 @@ impl OperatorMetrics {
             accumulators: Mutex::default(),
             detailed_counts: Mutex::default(),
             backlog: OnceLock::new(),
+            connector_gauges: Mutex::default(),
             tables: TableReports::default(),
         }
     }
@@ -111,6 +113,11 @@ impl OperatorMetrics {
         self.backlog.get_or_init(|| backlog);
     }
 
+    /// Sets a gauge of a native connector.
+    pub(crate) fn set_gauge(&self, name: &'static str, value: i64) {
+        self.connector_gauges.lock().unwrap_or_else(PoisonError::into_inner).insert(name, value);
+    }
+
     /// Adds to an accumulator that the operator maintains.
     pub(crate) fn accumulate(&self, name: &str, added: Accumulated) -> Result<(), AccumulatorError> {
         if let Accumulated::LongCounter(count @ 0..) = added
@@ -129,8 +136,10 @@ impl OperatorMetrics {
 
     fn accumulators(&self) -> Accumulators {
         let mut accumulators = self.accumulators.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        for (name, value) in self.backlog.get().into_iter().flat_map(|backlog| backlog.gauges()) {
-            // A native source has no accumulators of its own, so there is room.
+        let mut gauges = self.connector_gauges.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        gauges.extend(self.backlog.get().into_iter().flat_map(|backlog| backlog.gauges()));
+        for (name, value) in gauges {
+            // A native connector has no accumulators of its own, so there is room.
             let _ = accumulators.add(name, Accumulated::LongCounter(value));
         }
         self.detailed_counts.lock().unwrap_or_else(PoisonError::into_inner).report(&mut accumulators);

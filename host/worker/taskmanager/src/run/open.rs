@@ -109,6 +109,12 @@ impl TaskLog for ConnectorLog {
         }
     }
 
+    fn gauge(&self, name: &'static str, value: i64) {
+        if let Some(operator) = self.shared.metrics.operator(self.node) {
+            operator.set_gauge(name, value);
+        }
+    }
+
     fn fail(&self, failure: Failure) {
         self.shared.stopper.stop(Stop::Fail(failure.in_operator(&self.name)));
     }
