@@ -57,6 +57,8 @@ pub enum DataCounter {
     RepeatedInput,
     /// Schema changes that affect rows which a CDC source has already emitted. The table is the detail.
     AlteredTables,
+    /// Source transactions that a checkpoint has divided. The result is complete again after a later checkpoint.
+    SplitTransactions,
     /// Notices about speed, which reach the user in the same way. Each attempt of a task counts at most once.
     ReducedBatches,
     SlowStarts,
@@ -99,6 +101,7 @@ impl DataCounter {
         Self::LostInput,
         Self::RepeatedInput,
         Self::AlteredTables,
+        Self::SplitTransactions,
         Self::ReducedBatches,
         Self::SlowStarts,
     ];
@@ -140,6 +143,7 @@ impl DataCounter {
             Self::LostInput => "numInputGaps",
             Self::RepeatedInput => "numInputRepeats",
             Self::AlteredTables => "numTableAlterations",
+            Self::SplitTransactions => "numTransactionsSplit",
             Self::ReducedBatches => "numTasksWithReducedBatches",
             Self::SlowStarts => "numTasksWithSlowStarts",
         }
@@ -162,9 +166,9 @@ impl DataCounter {
         )
     }
 
-    /// Returns whether the counter says something about a job's result, rather than about its speed.
+    /// Returns whether the counter says something about a job's result, rather than about how it was delivered.
     pub fn affects_rows(self) -> bool {
-        !matches!(self, Self::ReducedBatches | Self::SlowStarts)
+        !matches!(self, Self::SplitTransactions | Self::ReducedBatches | Self::SlowStarts)
     }
 
     /// Returns the counter that an accumulator's name stands for, and its detail.

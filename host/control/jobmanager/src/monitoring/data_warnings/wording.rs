@@ -98,6 +98,12 @@ fn about_processing(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
             format!("{} written in a transaction that is lost, or may be", were(count, "record")),
             "`millrace logs` shows the offsets. To write them again, restore an earlier checkpoint or savepoint",
         ),
+        DataCounter::SplitTransactions => (
+            "A checkpoint split a source transaction, so readers of the target could see only part of it for a time"
+                .to_owned(),
+            "No change was lost. Raise the source's transaction-size (mirror: --source transaction-size=SIZE), or write \
+             smaller transactions. A checkpoint waits at most two minutes for a transaction of any size",
+        ),
         DataCounter::ReducedBatches => (
             "A batch failed and its parts succeeded, so the job continued with smaller batches".to_owned(),
             "No record was lost, and `millrace logs` shows the failure. For a WASI program, --batch-size avoids the retries",
