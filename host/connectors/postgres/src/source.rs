@@ -42,6 +42,7 @@ mod script;
 mod shapes;
 mod slot;
 mod source_table;
+mod split_transactions;
 mod status;
 
 use async_trait::async_trait;

@@ -11,8 +11,10 @@ use tokio::sync::mpsc;
 
 use super::columns::Columns;
 use super::events::{Events, Operation, Origin};
+use super::lsn::Lsn;
 use super::offset::Offset;
 use super::pgoutput::Value;
+use super::phase::Position;
 use crate::error::{Error, Result};
 use crate::to_json::{Member, write_row};
 
@@ -24,6 +26,10 @@ pub struct Chunk {
     pub offset: Vec<u8>,
     pub is_last: bool,
     pub is_within_transaction: bool,
+    /// The position of the stream in `offset`.
+    pub position: Option<Position>,
+    /// The commits of the transactions that have events in `rows`.
+    pub commits: Vec<Lsn>,
 }
 
 pub struct Chunks {
@@ -35,6 +41,7 @@ pub struct Chunks {
     /// The chunks before `rows` that can still be discarded. `transaction_room` limits their size.
     held: Vec<Chunk>,
     rows: BatchBuilder,
+    commits: Vec<Lsn>,
     event: Vec<u8>,
     /// Whether a record may have several rows. One that a job skips must not.
     pub may_combine: bool,
@@ -64,6 +71,7 @@ impl Chunks {
             wanted_bytes,
             held: Vec::new(),
             rows,
+            commits: Vec::new(),
             event: Vec::new(),
             may_combine,
             columns: None,
@@ -90,6 +98,9 @@ impl Chunks {
 
         self.event.clear();
         events.write(operation, rows, origin, &mut self.event)?;
+        if origin.transaction.is_some() && self.commits.last() != Some(&origin.lsn) {
+            self.commits.push(origin.lsn);
+        }
         self.push_event(events)
     }
 
@@ -139,6 +150,7 @@ impl Chunks {
     pub fn discard(&mut self) {
         self.held.clear();
         self.rows.finish_view();
+        self.commits.clear();
         self.columns = None;
     }
 
@@ -185,8 +197,14 @@ impl Chunks {
             self.rows.push(None, None, &record);
         }
 
-        let is_within_transaction = self.transaction_room.is_some();
-        Ok(Chunk { rows: self.rows.finish_view(), offset: offset.encode()?, is_last, is_within_transaction })
+        Ok(Chunk {
+            rows: self.rows.finish_view(),
+            offset: offset.encode()?,
+            is_last,
+            is_within_transaction: self.transaction_room.is_some(),
+            position: offset.position(),
+            commits: std::mem::take(&mut self.commits),
+        })
     }
 
     /// Ends the reading with an error, after the chunks that were sent.

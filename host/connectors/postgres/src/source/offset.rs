@@ -393,6 +393,11 @@ impl Offset {
         }
     }
 
+    /// Returns how far the stream was read.
+    pub fn position(&self) -> Option<Position> {
+        self.log.as_ref().map(Log::position)
+    }
+
     /// Returns whether the source reads a table with this name, or has done so.
     pub fn knows_name(&self, name: &TableName) -> bool {
         self.tables.iter().any(|table| table.name == *name)

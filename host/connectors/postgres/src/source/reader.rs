@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{
-    Arrived, Backlog, BadRecords, ConnectorError, PollStatus, Polled, SourceContext, SourceReader,
+    Arrived, Backlog, BadRecords, ConnectorError, DataCounter, PollStatus, Polled, SourceContext, SourceReader,
 };
 use millrace_wire::BatchBuilder;
 use tokio::sync::mpsc::error::TryRecvError;
@@ -20,6 +20,7 @@ use super::lsn::Lsn;
 use super::offset::Offset;
 use super::options::{Options, SnapshotMode};
 use super::reading::Reading;
+use super::split_transactions::SplitTransactions;
 use super::status::Status;
 
 /// The source's only split records whether the job has started with `trim-char`.
@@ -40,6 +41,7 @@ pub struct Reader {
     running: Option<Running>,
     /// The positions of the newest checkpoints, which are not confirmed yet.
     checkpointed: VecDeque<Lsn>,
+    split_transactions: SplitTransactions,
 }
 
 struct Running {
@@ -61,6 +63,7 @@ impl Reader {
             may_combine: true,
             running: None,
             checkpointed: VecDeque::new(),
+            split_transactions: SplitTransactions::default(),
         }
     }
 
@@ -76,6 +79,15 @@ impl Reader {
                 "any char(n) values are read {how} their trailing spaces, as in the restored state; to change that, \
                  run the job without its savepoint"
             ));
+        }
+    }
+
+    fn report_split_transaction(&mut self) {
+        let SourceContext { checkpointed, log, .. } = &self.reading.context;
+        // In a job without checkpoints, the reader treats each poll as one.
+        if *checkpointed && let Some(commit) = self.split_transactions.take_split() {
+            log.count(DataCounter::SplitTransactions, "", 1);
+            log.warn(&format!("a checkpoint has split the transaction that was committed at {commit}"));
         }
     }
 
@@ -125,8 +137,13 @@ impl SourceReader for Reader {
             // A resync may replace the slot. After a restore of the database, the old position may lie in its future.
             if !offset.awaits_resync(&self.reading.options) {
                 self.checkpointed.extend(offset.log.as_ref().map(|log| offset.retained(log).lsn));
+                if let Some(position) = offset.position() {
+                    self.split_transactions.checkpointed(position);
+                }
             }
         }
+        self.report_split_transaction();
+
         if self.checkpointed.len() >= self.reading.options.retained_checkpoints.get().into() {
             self.checkpointed.pop_front().into_iter().for_each(|lsn| self.reading.status.confirm(lsn));
         }
@@ -141,19 +158,25 @@ impl SourceReader for Reader {
     ) -> Result<Polled, ConnectorError> {
         self.keep_trimming_of(split);
         self.wanted_bytes.store(max_bytes, Ordering::Relaxed);
+        if self.running.is_none() {
+            self.split_transactions = SplitTransactions::restored(Offset::decode(offset)?.position());
+        }
+
         let mut running = match self.running.take().filter(|running| running.offset == offset) {
             Some(running) => running,
             None => self.start(offset)?,
         };
         let status = match running.chunks.try_recv() {
             Ok(chunk) => {
-                let Chunk { rows, offset, is_last, is_within_transaction } = chunk?;
+                let Chunk { rows, offset, is_last, is_within_transaction, position, commits } = chunk?;
                 // The room in the channel has woken the reading task, which Tokio would run only on this thread, after the
                 // operators. A newer task takes that place, so another thread can read ahead meanwhile.
                 tokio::spawn(async {});
                 out.append(&rows);
                 running.offset = offset;
                 running.is_within_transaction = is_within_transaction;
+                self.split_transactions.polled(&commits, position);
+                self.report_split_transaction();
                 match is_last {
                     true => PollStatus::Finished,
                     false if rows.is_empty() && running.chunks.is_empty() => IDLE,

@@ -16,5 +16,6 @@ mod sink_tables;
 mod sink_targets;
 mod sinks;
 mod slots;
+mod split_transactions;
 mod standby;
 mod values;
