@@ -10,6 +10,9 @@ const UNITS: &str = "number-units";
 /// Separators of thousands that are never a decimal separator.
 const SAFE_SEPARATORS: [char; 2] = [' ', '\''];
 
+/// Maximum length of a unit that advice quotes, in characters.
+const QUOTED_UNIT_CHARS_MAX: usize = 4;
+
 pub struct NumberNotation {
     decimal: char,
     thousands: Option<char>,
@@ -125,6 +128,9 @@ impl NumberNotation {
         let (decimal, thousands) =
             ['.', ','].into_iter().find_map(|decimal| Some((decimal, thousands_for(decimal)?)))?;
         if !unit.is_empty() && !self.units.iter().any(|known| known == unit) {
+            if !is_clearly_unit(unit, &plain) {
+                return Some(format!("if it has a unit, add that to {}", names.option(self.units_scope, UNITS)));
+            }
             let units: Vec<&str> = self.units.iter().map(String::as_str).chain([unit]).collect();
             return Some(format!(
                 "to ignore the unit, set {}",
@@ -151,6 +157,13 @@ impl NumberNotation {
             format!("the comma is ambiguous: set {set_thousands} if it separates thousands, or {decimal_comma}")
         })
     }
+}
+
+/// Returns whether the text around a number is a symbol, or a short separate word. Advice must not quote other text: the
+/// value may be a secret such as `hunter2`, and a secret is hidden in messages only where it appears in full.
+fn is_clearly_unit(unit: &str, value: &str) -> bool {
+    let is_symbol = !unit.contains(char::is_alphabetic);
+    unit.chars().count() <= QUOTED_UNIT_CHARS_MAX && (is_symbol || value.contains(' '))
 }
 
 /// Accountants write a negative number in parentheses, or with the minus sign last.
