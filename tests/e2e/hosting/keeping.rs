@@ -113,6 +113,11 @@ async fn a_cancel_says_that_it_keeps_the_checkpoint_of_a_restarting_job(hosted: 
     let well = user.start(Pipe::IDLE, with(&[CHECKPOINTS])).await?;
     checkpoints::wait_for(&user, &well, |stats| stats.completed > 0).await?;
     ensure!(user.command(&["cancel", &well]).await? == (true, format!("Job {well} is CANCELED.\n")));
+    // The files of a discarded checkpoint are deleted after its job has ended.
+    wait::until("the discarded checkpoint to be deleted", async || {
+        Ok(user.savepoints().await?.is_empty().then_some(()))
+    })
+    .await?;
     let job = copying(&user, &[CHECKPOINTS]).await?;
     user.delete("/streams/in").await?.ok()?;
     user.wait_for(&job, |job| job.state == JobStatus::Restarting).await?;
@@ -198,6 +203,28 @@ async fn failed_records_count_with_the_files(hosted: &Hosted) -> Result<()> {
     let failure = user.wait_failed(&job).await?;
     let used = user.used("file-bytes").await?;
     ensure!(failure.contains("file-bytes") && (20 << 10..=40 << 10).contains(&used), "{used} bytes: {failure}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_checkpoint_that_is_aborted_by_the_end_of_its_job_is_not_kept() -> Result<()> {
+    let hosted = Hosted::start(&[])?;
+    let user = hosted.tenant("acme").await?;
+    // These jobs write checkpoints all the time. If the storage is slow, some of them end during a write.
+    let pipe = Pipe { from: ("datagen", "rows-per-second = 1000"), ..Pipe::IDLE };
+    let last_checkpoint = async || {
+        let job = user.start(pipe, with(&[("execution.checkpointing.interval", "10 ms")])).await?;
+        checkpoints::wait_for(&user, &job, |stats| stats.completed > 0).await?;
+        user.client.cancel_keeping_checkpoints(&job).await?;
+        user.wait_for(&job, |job| job.state.is_terminal()).await?;
+        checkpoints::stats(&user.client, &job).await?.latest_path.context("no checkpoint is complete")
+    };
+    let mut completed = futures::future::try_join_all((0..16).map(|_| last_checkpoint())).await?;
+
+    let mut listed = Vec::from_iter(user.savepoints().await?.into_iter().map(|kept| kept.location));
+    completed.sort();
+    listed.sort();
+    ensure!(listed == completed, "{listed:#?} are listed instead of {completed:#?}");
     Ok(())
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod inbox;
 pub(crate) mod launcher;
 mod retries;
 pub(crate) mod splits;
+mod undecided;
 mod upgrades;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +39,7 @@ use deletions::Deletions;
 use deployer::{Deployer, Sending};
 use inbox::{Described, MasterInbox, MasterInput, PendingUpgrade};
 use splits::SplitLister;
+use undecided::Undecided;
 
 /// A command of a JobMaster.
 pub(crate) enum MasterCommand {
@@ -63,6 +65,7 @@ struct JobMaster {
     /// Upgrades without an outcome yet: the core handles one at a time.
     upgrades: BTreeMap<RequestId, PendingUpgrade>,
     environment_secrets: watch::Sender<BTreeSet<SecretName>>,
+    undecided: Undecided,
     deletions: Deletions,
     inbox: MasterInbox,
     /// Whether spare TaskManagers have been asked to compile the components of the running job.
@@ -176,6 +179,7 @@ impl JobMaster {
             }
             Command::Order { task_manager, attempt, order } => Some(deployer.order(task_manager, attempt, order)),
             Command::PersistStatus { write, status, view } => {
+                self.delete_undecided();
                 let deletions = std::mem::take(&mut self.deletions);
                 let persisting = persist(self.records.clone(), self.spec.clone(), write, status, view);
                 self.beside(async move {

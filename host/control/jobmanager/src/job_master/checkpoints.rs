@@ -17,6 +17,7 @@ use millrace_types::{
 use super::JobMaster;
 use super::inbox::{Described, MasterInput};
 use super::retries::keep_trying;
+use super::undecided::Write;
 use crate::checkpoints::checkpoint_files::{self, Written};
 use crate::checkpoints::description::Description;
 use crate::checkpoints::users::FolderUsers;
@@ -44,9 +45,15 @@ impl JobMaster {
         let spec = self.spec.clone();
         match command {
             Command::StoreCheckpoint { checkpoint } => {
-                self.store(checkpoint);
+                let (id, is_savepoint) = (checkpoint.id, checkpoint.kind.is_savepoint());
+                let write = self.store(checkpoint);
+                // A savepoint is valid without a pointer.
+                if !is_savepoint {
+                    self.undecided.add(id, write);
+                }
             }
             Command::PersistCheckpoint { write, checkpoint, location, retained, upgrade, is_move } => {
+                self.undecided.remove(checkpoint);
                 // Keep the entry: if the write's outcome is unknown, the same pointer may be written again.
                 let mut described = self.described.get(&checkpoint).cloned();
                 // The pointer shows that the tasks have stopped there. The description does not.
@@ -83,6 +90,7 @@ impl JobMaster {
                 tokio::spawn(readers_gone.then(|()| deletion));
             }
             Command::DeleteCheckpoint { checkpoint, location } => {
+                self.undecided.remove(checkpoint);
                 let readers_gone =
                     store.readers.departure(spec.job, self.newest_checkpoint().filter(|id| *id != checkpoint));
                 let deletion = keep_trying(spec.job, self.inbox.clone(), move || {
@@ -111,12 +119,27 @@ impl JobMaster {
         }
     }
 
+    /// Deletes the checkpoints that the job's end has aborted, as soon as their descriptions are written.
+    pub(super) fn delete_undecided(&mut self) {
+        let job = self.spec.job;
+        for write in self.undecided.take_all() {
+            let options = self.checkpoints.options.clone();
+            self.deletions.spawn(async move {
+                let Ok(Some(location)) = write.await else { return };
+                match checkpoint_files::parse(&location) {
+                    Ok(folder) => log(job, checkpoint_files::delete_folder(&options.storage, &folder).await),
+                    Err(failure) => log(job, Err(failure)),
+                }
+            });
+        }
+    }
+
     fn newest_checkpoint(&self) -> Option<CheckpointId> {
         Some(self.records.state().job(&self.spec.tenant, self.spec.job)?.checkpoints.last()?.id)
     }
 
     /// Writes a description in the background, without blocking the outbox.
-    fn store(&self, checkpoint: Arc<CompletedCheckpoint>) {
+    fn store(&self, checkpoint: Arc<CompletedCheckpoint>) -> Write {
         let store = self.checkpoints.clone();
         let spec = self.spec.clone();
         let inbox = self.inbox.clone();
@@ -124,7 +147,9 @@ impl JobMaster {
             let CompletedCheckpoint { id, kind, completed_at, .. } = *checkpoint;
             let description =
                 Description { tenant: spec.tenant.clone(), job: spec.job, checkpoint: (*checkpoint).clone() };
-            let outcome = match write(&store.options.storage, &spec, &description).await {
+            let written = write(&store.options.storage, &spec, &description).await;
+            let location = written.as_ref().ok().map(|written| written.folder.clone());
+            let outcome = match written {
                 Ok(written) => MasterInput::Described(Described { id, kind, completed_at, written }),
                 Err(failure) => {
                     tracing::warn!(job = %spec.job, checkpoint = %id, %failure, "cannot write checkpoint metadata");
@@ -133,7 +158,8 @@ impl JobMaster {
                 }
             };
             inbox.deliver(outcome).await;
-        });
+            location
+        })
     }
 
     /// Keeps the data for the pointer of a checkpoint whose description is durable.

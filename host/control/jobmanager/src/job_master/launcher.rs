@@ -18,6 +18,7 @@ use super::deletions::Deletions;
 use super::deployer::Deployer;
 use super::inbox::MasterInbox;
 use super::splits::{self, SplitLister};
+use super::undecided::Undecided;
 use crate::checkpoints::source_starts::SourceStarts;
 use crate::job::interface::Interface;
 use crate::job::operations::Operations;
@@ -88,6 +89,7 @@ impl Launcher {
             described: BTreeMap::new(),
             upgrades: BTreeMap::new(),
             environment_secrets,
+            undecided: Undecided::default(),
             deletions: Deletions::default(),
             inbox,
             warmed: false,
