@@ -53,9 +53,11 @@ impl TenantDispatcher {
 
     /// Returns the time after which something more may have to be deleted.
     pub(crate) async fn collect_leftovers(&self) -> Result<Option<Duration>, DispatcherError> {
-        let (options, state) = (&self.services.options, self.services.records.state());
+        let options = &self.services.options;
         self.note_kept_checkpoints().await?;
         let notes = Notes::of(options, &self.tenant).all().await?;
+        // In an older state, the job of a new note may still run. Its checkpoints would not be found, and the note deleted.
+        let state = self.services.records.state();
         let found = savepoint_list::find(options, &state, &self.tenant).await?;
         self.services.records.mirrors.note_listing(&state, &self.tenant, |job| found.may_have_state_of(job));
         let next = if state.is_suspended(&self.tenant) { None } else { next_expiry(&found, clock::now()) };

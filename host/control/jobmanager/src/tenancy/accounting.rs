@@ -90,12 +90,17 @@ impl TenantAccounting {
 
     /// Measures how much of each quota the tenant uses. Leaves out rates and shares.
     pub async fn quota_use(&self) -> BTreeMap<Quota, u64> {
-        self.measure_storage().await;
-        self.quota_use_of(&*self.service.dispatcher.cluster_stats().await)
+        let measured = self.measure_storage().await;
+        let mut used = self.quota_use_of(&*self.service.dispatcher.cluster_stats().await);
+        // A measurement that began earlier may have ended later, and replaced this one.
+        if let Some(Stored { file_bytes, savepoint_bytes }) = measured {
+            used.extend([(Quota::FileBytes, file_bytes), (Quota::SavepointBytes, savepoint_bytes)]);
+        }
+        used
     }
 
     /// Measures the tenant's files and savepoints. It is billed for them until the next measurement.
-    pub(crate) async fn measure_storage(&self) {
+    pub(crate) async fn measure_storage(&self) -> Option<Stored> {
         // Only open streams have a known size.
         self.service.streams.open_all(&self.tenant).await;
 
@@ -104,11 +109,14 @@ impl TenantAccounting {
         let measured = tokio::try_join!(self.service.files.measure(&self.tenant), quotas.savepoint_bytes());
         match measured {
             Ok((file_bytes, savepoint_bytes)) => {
-                meters.set_stored(&self.tenant, Some(Stored { file_bytes, savepoint_bytes }))
+                let stored = Some(Stored { file_bytes, savepoint_bytes });
+                meters.set_stored(&self.tenant, stored);
+                stored
             }
             Err(error) => {
                 tracing::warn!(tenant = %self.tenant, %error, "a tenant's storage could not be measured");
                 self.service.records.touch_storage(&self.tenant);
+                None
             }
         }
     }
