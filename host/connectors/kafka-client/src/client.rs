@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use millrace_types::Backoff;
@@ -17,12 +18,13 @@ use crate::error::{KafkaError, check};
 use crate::position::LogId;
 use crate::route::{address, log_id};
 use crate::settings::Settings;
+use crate::waits::Waits;
 
 /// The pauses between attempts.
 const BACKOFF: Backoff = Backoff::from_ms(50, 1_000);
 
 /// How long brokers must deny that a topic exists. They also do so while they create it, and just after their start.
-const TOPIC_WAIT: Duration = Duration::from_secs(20);
+pub const TOPIC_WAIT: Duration = Duration::from_secs(20);
 
 /// The shorter wait after one that was in vain, since a cluster that creates no topics may lack hundreds of them.
 const FURTHER_TOPIC_WAIT: Duration = Duration::from_secs(1);
@@ -68,6 +70,7 @@ struct Shared {
     known: Mutex<Known>,
     /// Open connections that are not in use.
     idle: Mutex<Vec<(String, Connection)>>,
+    waits: Waits,
 }
 
 /// Cached cluster metadata.
@@ -117,15 +120,30 @@ impl Client {
     /// # Errors
     /// Fails at once for wrong settings or credentials. Fails after [`Settings::patience`] if no broker can be reached.
     pub async fn connect(settings: Settings) -> Result<Self, KafkaError> {
-        if settings.bootstrap.is_empty() {
-            return Err(KafkaError::Settings("no Kafka broker is configured".to_owned()));
-        }
-        let client = Self(Arc::new(Shared { settings, known: Mutex::default(), idle: Mutex::default() }));
-        let mut patience = client.patience("list the cluster's brokers");
-        while let Err(error) = client.refresh_brokers().await {
+        let client = Self::new(settings);
+        client.discover_brokers().await?;
+        Ok(client)
+    }
+
+    /// Creates a client without connecting. Call [`Self::discover_brokers`] before any request but a ping.
+    pub fn new(settings: Settings) -> Self {
+        Self(Arc::new(Shared { settings, known: Mutex::default(), idle: Mutex::default(), waits: Waits::default() }))
+    }
+
+    /// Asks one of the brokers in the settings for the others.
+    ///
+    /// # Errors
+    /// As for [`Self::connect`].
+    pub async fn discover_brokers(&self) -> Result<(), KafkaError> {
+        let mut patience = self.patience("list the cluster's brokers");
+        while let Err(error) = self.refresh_brokers().await {
             patience.after(error).await?;
         }
-        Ok(client)
+        Ok(())
+    }
+
+    pub(crate) fn waits(&self) -> &Waits {
+        &self.0.waits
     }
 
     pub(crate) fn settings(&self) -> &Settings {
@@ -215,6 +233,18 @@ impl Client {
         }
     }
 
+    /// Returns each of these topics or its own error, by name. Makes a single attempt, and creates no topic.
+    ///
+    /// # Errors
+    /// If no broker answers.
+    pub async fn describe_each(
+        &self,
+        names: Vec<String>,
+    ) -> Result<BTreeMap<String, Result<Topic, KafkaError>>, KafkaError> {
+        let answer = self.ask_metadata(Some(names), false).await?;
+        Ok(answer.topics.iter().map(|topic| (name_of(topic), topic_of(&answer, topic))).collect())
+    }
+
     /// Refreshes the list of brokers.
     pub(crate) async fn refresh_brokers(&self) -> Result<(), KafkaError> {
         self.ask_metadata(Some(Vec::new()), false).await.map(drop)
@@ -267,6 +297,10 @@ impl Client {
                 Err(KafkaError::refused(action(), ResponseError::UnknownTopicOrPartition))
             }
             Err(error) => Err(error),
+            // The topic may have been created again with fewer partitions.
+            Ok(topics) if !topics.iter().any(|topic| topic.partitions.contains(&partition.partition)) => {
+                Err(KafkaError::refused(action(), ResponseError::UnknownTopicOrPartition))
+            }
             Ok(_) => self
                 .known_leader(partition)
                 .ok_or_else(|| KafkaError::refused(action(), ResponseError::LeaderNotAvailable)),
@@ -305,6 +339,7 @@ impl Client {
         request: &C,
         code: fn(&C::Response) -> i16,
     ) -> Result<C::Response, KafkaError> {
+        let _wait = self.waits().begin();
         let mut patience = self.patience(action);
         loop {
             let answer = match self.coordinator(of).await {
@@ -414,17 +449,22 @@ impl Client {
 }
 
 fn topics_of(answer: &MetadataResponse) -> Result<Vec<Topic>, KafkaError> {
-    let mut topics = Vec::new();
-    for topic in &answer.topics {
-        let name = topic.name.as_ref().map(|name| name.to_string()).unwrap_or_default();
-        match ResponseError::try_from_code(topic.error_code) {
-            Some(ResponseError::UnknownTopicOrPartition) => return Err(KafkaError::NoTopic { topic: name }),
-            Some(code) => return Err(KafkaError::refused(format!("describe topic \"{name}\""), code)),
-            None => {}
-        }
-        let mut partitions: Vec<i32> = topic.partitions.iter().map(|partition| partition.partition_index).collect();
-        partitions.sort_unstable();
-        topics.push(Topic { name, is_internal: topic.is_internal, partitions, log: log_id(answer, topic) });
+    answer.topics.iter().map(|topic| topic_of(answer, topic)).collect()
+}
+
+fn topic_of(answer: &MetadataResponse, topic: &MetadataResponseTopic) -> Result<Topic, KafkaError> {
+    let name = name_of(topic);
+    match ResponseError::try_from_code(topic.error_code) {
+        Some(ResponseError::UnknownTopicOrPartition) => return Err(KafkaError::NoTopic { topic: name }),
+        Some(code) => return Err(KafkaError::refused(format!("describe topic \"{name}\""), code)),
+        None => {}
     }
-    Ok(topics)
+
+    let mut partitions: Vec<i32> = topic.partitions.iter().map(|partition| partition.partition_index).collect();
+    partitions.sort_unstable();
+    Ok(Topic { name, is_internal: topic.is_internal, partitions, log: log_id(answer, topic) })
+}
+
+fn name_of(topic: &MetadataResponseTopic) -> String {
+    topic.name.as_ref().map(|name| name.to_string()).unwrap_or_default()
 }

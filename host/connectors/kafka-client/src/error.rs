@@ -65,6 +65,9 @@ pub enum KafkaError {
     /// The topic does not exist.
     #[error("there is no topic \"{topic}\" in the Kafka cluster")]
     NoTopic { topic: String },
+    /// The topic lacks the records that a writer has stored under its name.
+    #[error("the topic \"{topic}\" was deleted and created again, or has lost records in another way")]
+    TopicReplaced { topic: String },
     /// An action did not succeed in time.
     #[error("Kafka did not {action} within {} s{}", after.as_secs(), because(last))]
     Timeout {
@@ -155,6 +158,7 @@ impl KafkaError {
         matches!(
             self,
             Self::NoTopic { .. }
+                | Self::TopicReplaced { .. }
                 | Self::Refused {
                     code: ResponseError::UnknownTopicOrPartition
                         | ResponseError::TopicAuthorizationFailed

@@ -25,8 +25,9 @@ mod settings;
 mod stream;
 mod topics;
 mod transactions;
+mod waits;
 
-pub use client::{Client, Topic, TopicPartition};
+pub use client::{Client, TOPIC_WAIT, Topic, TopicPartition};
 pub use credentials::{Credentials, Login, Sasl, ScramHash, Secret};
 pub use error::KafkaError;
 pub use fetcher::Fetcher;

@@ -1,12 +1,14 @@
 //! What a writer asks about a topic before it uses it.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
 
-use crate::client::{Client, TopicPartition};
+use crate::client::{Client, Topic, TopicPartition};
 use crate::error::{KafkaError, check};
 use crate::offsets::{Isolation, Place};
 
@@ -38,6 +40,27 @@ impl Client {
         let starts = self.offsets(&partitions, Place::Earliest, Isolation::ReadUncommitted).await?;
         let ends = self.offsets(&partitions, Place::Latest, Isolation::ReadUncommitted).await?;
         Ok(starts != ends)
+    }
+
+    /// Returns the sum of the end offsets of each topic's partitions, in the order of `topics`.
+    ///
+    /// # Errors
+    /// If a leader does not answer.
+    pub async fn end_sums(&self, topics: &[Topic]) -> Result<Vec<i64>, KafkaError> {
+        let mut partitions = Vec::new();
+        for topic in topics {
+            let name: Arc<str> = Arc::from(topic.name.as_str());
+            for &partition in &topic.partitions {
+                partitions.push(TopicPartition { topic: Arc::clone(&name), partition });
+            }
+        }
+
+        let mut sums: BTreeMap<Arc<str>, i64> = BTreeMap::new();
+        for (partition, end) in self.offsets(&partitions, Place::Latest, Isolation::ReadUncommitted).await? {
+            let sum = sums.entry(partition.topic).or_default();
+            *sum = sum.saturating_add(end);
+        }
+        Ok(topics.iter().map(|topic| sums.get(topic.name.as_str()).copied().unwrap_or(0)).collect())
     }
 
     /// Returns whether a topic's `cleanup.policy` includes `compact`.

@@ -17,6 +17,7 @@ mod group_offsets;
 mod jaas;
 mod last_poll;
 mod losses;
+mod outage_watch;
 mod pasted;
 mod plan;
 #[cfg(test)]
@@ -37,11 +38,15 @@ mod source_options;
 mod split;
 mod table;
 mod table_states;
+#[cfg(test)]
+mod table_tests;
 mod tables;
+mod topic_check;
 mod topic_name;
 mod transactional_ids;
 mod transactions;
 mod writer;
+mod written_topic;
 
 use millrace_connector_api::{Connectors, Entry};
 

@@ -210,6 +210,11 @@ impl Properties {
         Client::connect(self.settings(policy)?).await.map_err(explain)
     }
 
+    /// Returns a client that has not connected yet.
+    pub fn client(&self, policy: &AccessPolicy) -> Result<Client, ConnectorError> {
+        Ok(Client::new(self.settings(policy)?))
+    }
+
     /// Connects to the cluster while a user waits.
     pub async fn probe(&self, policy: &AccessPolicy) -> Result<Client, ConnectorError> {
         let mut settings = self.settings(policy)?;

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use millrace_connector_api::change_events::{Change, UNAVAILABLE, has_unavailable};
 use millrace_connector_api::{TableState, TableStatus, TaskLog};
-use millrace_kafka::{Client, KafkaError, Producer, ResponseError, TopicPartition};
+use millrace_kafka::{Client, KafkaError, LogId, Producer, ResponseError, TOPIC_WAIT, Topic, TopicPartition};
 use tokio::time::Instant;
 
 use crate::change_topics::Route;
 use crate::remedies::explain;
 use crate::table_states::{Problems, SavedTable};
+use crate::written_topic::{FoundTopic, WrittenTopic};
 
 /// How long the partitions of a topic are cached; Kafka's `metadata.max.age.ms`.
 pub const PARTITIONS_KNOWN_FOR: Duration = Duration::from_secs(300);
@@ -23,6 +24,10 @@ pub struct Table {
     known: Option<KnownTopic>,
     /// Whether partitions were added to the topic after the table's first record.
     has_unused_partitions: bool,
+    /// Whether the topic may have records of the table that `saved` does not mention, as after release 0.4.
+    may_have_unlisted_records: bool,
+    /// Since when every answer of the brokers has said that the topic does not exist.
+    missing_since: Option<Instant>,
     client: Client,
     log: Arc<dyn TaskLog>,
     reported: Option<TableStatus>,
@@ -37,18 +42,74 @@ struct KnownTopic {
 
 impl Table {
     pub fn new(saved: SavedTable, topic: String, client: Client, log: Arc<dyn TaskLog>) -> Self {
-        Self { saved, key: None, topic, known: None, has_unused_partitions: false, client, log, reported: None }
+        Self {
+            saved,
+            key: None,
+            topic,
+            known: None,
+            has_unused_partitions: false,
+            may_have_unlisted_records: true,
+            missing_since: None,
+            client,
+            log,
+            reported: None,
+        }
     }
 
     pub fn is_paused(&self) -> bool {
         self.saved.problems.pause.is_some()
     }
 
-    /// Forgets all problems, because the rows that follow replace the earlier ones.
+    /// Forgets all problems and accepts any topic, because the rows that follow replace the earlier ones.
     pub fn begin_snapshot(&mut self) {
         self.saved.problems = Problems::default();
+        self.saved.topic = None;
         self.known = None;
+        self.may_have_unlisted_records = false;
+        self.missing_since = None;
         self.report();
+    }
+
+    /// Returns whether the loss of the topic would matter. A table that the source has not described to this attempt
+    /// was dropped or excluded, so its topic may be deleted.
+    pub fn watches_topic(&self) -> bool {
+        let may_have_records = self.saved.topic.is_some() || self.may_have_unlisted_records;
+        may_have_records && self.key.is_some() && !self.is_paused()
+    }
+
+    /// Returns whether [`Self::note_found`] needs the offsets of the topic with these ids.
+    pub fn needs_offsets(&self, log: &LogId) -> bool {
+        self.saved.topic.as_ref().is_none_or(|written| written.needs_offsets(log))
+    }
+
+    /// Pauses the table if the topic that the brokers have found is not the one with its records.
+    pub fn note_found(&mut self, found: &FoundTopic) {
+        self.missing_since = None;
+        let is_adoptable = std::mem::take(&mut self.may_have_unlisted_records) && found.end_sum > Some(0);
+
+        match &mut self.saved.topic {
+            Some(written) if written.is_replaced_by(found) => {
+                self.pause_for(&KafkaError::TopicReplaced { topic: self.topic.clone() });
+            }
+            Some(written) => written.update(found),
+            None if is_adoptable => self.saved.topic = Some(WrittenTopic::new(found)),
+            None => {}
+        }
+    }
+
+    /// Pauses the table once the brokers have denied its topic for longer than they do after their start.
+    pub fn note_missing(&mut self, now: Instant) {
+        self.may_have_unlisted_records = false;
+
+        let missing_for = now - *self.missing_since.get_or_insert(now);
+        if self.saved.topic.is_some() && missing_for >= TOPIC_WAIT {
+            self.pause_for(&KafkaError::NoTopic { topic: self.topic.clone() });
+        }
+    }
+
+    /// Restarts the wait for a missing topic, because the brokers may be restarting.
+    pub fn note_no_answer(&mut self) {
+        self.missing_since = None;
     }
 
     /// Checks that the topic is empty, for a snapshot that no truncate precedes.
@@ -97,6 +158,9 @@ impl Table {
             ));
         } else {
             route.append(&mut producer.writer(), &known.partitions, now, event);
+            if let Some(written) = &mut self.saved.topic {
+                written.count_record();
+            }
             if has_placeholder && !self.saved.problems.has_placeholders {
                 self.saved.problems.has_placeholders = true;
                 self.report();
@@ -106,8 +170,11 @@ impl Table {
     }
 
     async fn look_up(&mut self, producer: &Producer) -> Result<KnownTopic, KafkaError> {
-        // Creating a topic again would hide that its records were deleted.
-        let found = self.client.await_topic(&self.topic, self.known.is_none()).await?;
+        // Only the first record may create the topic. Later, a missing topic means that records were deleted.
+        let is_first_record = self.saved.topic.is_none();
+        let found = self.client.await_topic(&self.topic, is_first_record).await?;
+        self.identify(&found).await?;
+
         let is_compacted = match self.client.is_compacted(&self.topic).await {
             // Writing needs no permission to read the configuration. Without it, the user gets only warnings.
             Err(KafkaError::Refused { .. } | KafkaError::Unsupported { .. }) => false,
@@ -116,7 +183,11 @@ impl Table {
 
         // With more partitions, a key's changes and tombstone would no longer follow its earlier records.
         let available = found.partitions.len();
-        let used = self.saved.partitions.unwrap_or(available).min(available);
+        let mut used = self.saved.partitions.unwrap_or(available).min(available);
+        // A snapshot into an empty topic, such as a recreated one, has no earlier records to follow.
+        if is_first_record && used < available && !self.client.has_records(&self.topic).await? {
+            used = available;
+        }
         self.saved.partitions = Some(used);
         self.has_unused_partitions = used < available;
         self.report();
@@ -128,8 +199,31 @@ impl Table {
         Ok(KnownTopic { partitions, is_compacted, since: Instant::now() })
     }
 
+    /// Remembers the topic that gets the table's first record, and fails if a later record would go to another one.
+    async fn identify(&mut self, topic: &Topic) -> Result<(), KafkaError> {
+        let mut found = FoundTopic { log: topic.log.clone(), end_sum: None };
+
+        // Once this attempt has written records, some of them may not have their offsets yet.
+        let has_written = self.known.is_some();
+        if !has_written && self.saved.topic.as_ref().is_some_and(|written| written.needs_offsets(&topic.log)) {
+            found.end_sum = self.client.end_sums(std::slice::from_ref(topic)).await?.pop();
+        }
+
+        let written = self.saved.topic.get_or_insert_with(|| WrittenTopic::new(&found));
+        if written.is_replaced_by(&found) {
+            return Err(KafkaError::TopicReplaced { topic: self.topic.clone() });
+        }
+        written.update(&found);
+        Ok(())
+    }
+
     /// Pauses the table for an error that [concerns only its topic](KafkaError::is_about_topic).
     pub fn pause_for(&mut self, error: &KafkaError) {
+        if matches!(error, KafkaError::TopicReplaced { .. }) {
+            self.pause_with(format!("{error}. To fill it again, resync the table (mirror: --resync)"));
+            return;
+        }
+
         let usual_remedy = explain(error.clone()).remedy().unwrap_or_default();
         let remedy = match error {
             KafkaError::NoTopic { .. } => {
@@ -145,8 +239,12 @@ impl Table {
     }
 
     pub fn pause(&mut self, reason: &str) {
+        self.pause_with(format!("{reason}. Then resync the table (mirror: --resync)"));
+    }
+
+    fn pause_with(&mut self, detail: String) {
         if !self.is_paused() {
-            self.saved.problems.pause = Some(format!("{reason}. Then resync the table (mirror: --resync)"));
+            self.saved.problems.pause = Some(detail);
             self.report();
         }
     }

@@ -4,8 +4,13 @@ use bytes::Bytes;
 use millrace_connector_api::ConnectorError;
 use serde::{Deserialize, Serialize};
 
+use crate::written_topic::WrittenTopic;
+
 /// Tells the states from the committables of transactions, which begin with a small version number.
-const MARKER: &[u8] = b"topics 1";
+const MARKER: &[u8] = b"topics 2";
+
+/// The marker of release 0.5.
+const MARKER_V1: &[u8] = b"topics 1";
 
 /// What has gone wrong since a table's last snapshot began.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +30,23 @@ pub struct SavedTable {
     pub problems: Problems,
     /// The number of partitions over which the keys are spread, from the table's first record on.
     pub partitions: Option<usize>,
+    /// The topic that has the table's records, from the first record of its last snapshot on.
+    pub topic: Option<WrittenTopic>,
+}
+
+#[derive(Deserialize)]
+struct SavedTableV1 {
+    schema: String,
+    table: String,
+    problems: Problems,
+    partitions: Option<usize>,
+}
+
+impl From<SavedTableV1> for SavedTable {
+    fn from(SavedTableV1 { schema, table, problems, partitions }: SavedTableV1) -> Self {
+        let topic = partitions.is_some().then(WrittenTopic::unidentified);
+        Self { schema, table, problems, partitions, topic }
+    }
 }
 
 fn bad_committable() -> ConnectorError {
@@ -46,23 +68,45 @@ pub fn take(committables: &mut Vec<Bytes>) -> Result<Vec<SavedTable>, ConnectorE
     for bytes in committables.extract_if(.., |bytes| bytes.starts_with(MARKER)) {
         tables.extend(postcard::from_bytes::<Vec<SavedTable>>(&bytes[MARKER.len()..]).map_err(|_| bad_committable())?);
     }
+    for bytes in committables.extract_if(.., |bytes| bytes.starts_with(MARKER_V1)) {
+        let old: Vec<SavedTableV1> = postcard::from_bytes(&bytes[MARKER_V1.len()..]).map_err(|_| bad_committable())?;
+        tables.extend(old.into_iter().map(SavedTable::from));
+    }
     Ok(tables)
 }
 
 #[cfg(test)]
 mod tests {
+    use millrace_kafka::LogId;
+
     use super::*;
+    use crate::written_topic::FoundTopic;
 
-    #[test]
-    fn the_first_version_keeps_its_bytes() {
+    fn saved_with(topic: WrittenTopic) -> SavedTable {
         let problems = Problems { pause: Some("p".to_owned()), has_older_records: false, has_placeholders: true };
-        let saved = SavedTable { schema: "s".to_owned(), table: "t".to_owned(), problems, partitions: Some(3) };
-        let bytes = Bytes::from_static(b"topics 1\x01\x01s\x01t\x01\x01p\x00\x01\x01\x03");
-        assert_eq!(encode(&[&saved]).unwrap(), Some(bytes.clone()));
+        SavedTable { schema: "s".to_owned(), table: "t".to_owned(), problems, partitions: Some(3), topic: Some(topic) }
+    }
 
+    fn assert_restores(bytes: Bytes, saved: SavedTable) {
         let transaction = Bytes::from_static(b"\x00\x01a\x0e\x06\x09");
         let mut committables = vec![transaction.clone(), bytes];
         assert_eq!(take(&mut committables).unwrap(), [saved]);
         assert_eq!(committables, [transaction]);
+    }
+
+    #[test]
+    fn the_first_version_is_still_read() {
+        let bytes = Bytes::from_static(b"topics 1\x01\x01s\x01t\x01\x01p\x00\x01\x01\x03");
+        assert_restores(bytes, saved_with(WrittenTopic::unidentified()));
+    }
+
+    #[test]
+    fn the_second_version_keeps_its_bytes() {
+        let log = LogId { cluster: Some("c".into()), topic: Some(*b"0123456789abcdef") };
+        let saved = saved_with(WrittenTopic::new(&FoundTopic { log, end_sum: Some(4) }));
+        let bytes = b"topics 2\x01\x01s\x01t\x01\x01p\x00\x01\x01\x03\x01\x01\x01c\x010123456789abcdef\x08";
+
+        assert_eq!(encode(&[&saved]).unwrap().unwrap(), &bytes[..]);
+        assert_restores(Bytes::from_static(bytes), saved);
     }
 }

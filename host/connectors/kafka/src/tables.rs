@@ -17,11 +17,13 @@ use crate::change_topics::{NOT_DESCRIBED, TABLES_MAX, check_description};
 use crate::remedies::explain;
 use crate::table::Table;
 use crate::table_states::{self, Problems, SavedTable};
+use crate::topic_check::TopicCheck;
 use crate::topic_name::topic_of_table;
 
 pub struct Tables {
     prefix: String,
     by_topic: HashMap<String, Table>,
+    topic_check: TopicCheck,
     client: Client,
     log: Arc<dyn TaskLog>,
 }
@@ -39,7 +41,13 @@ impl Tables {
             return Err(ConnectorError::Options { kind: "sink", connector: "kafka", reason });
         }
 
-        let mut tables = Self { prefix, by_topic: HashMap::new(), client, log: Arc::clone(&context.log) };
+        let mut tables = Self {
+            prefix,
+            by_topic: HashMap::new(),
+            topic_check: TopicCheck::default(),
+            client,
+            log: Arc::clone(&context.log),
+        };
         for saved in restored {
             tables.find_or_add(saved).report();
         }
@@ -97,6 +105,7 @@ impl Tables {
             table: source.table.to_string(),
             problems: Problems::default(),
             partitions: None,
+            topic: None,
         });
         if !check_owner(table, source) {
             return Ok(());
@@ -157,10 +166,17 @@ impl Tables {
         Ok(())
     }
 
+    /// Pauses the tables whose topics were deleted or replaced, if a check is due. Call [`Self::flush`] first.
+    pub async fn check_topics(&mut self) {
+        self.topic_check.run_if_due(&self.client, &mut self.by_topic).await;
+    }
+
     /// Returns the states for a checkpoint. Call [`Self::flush`] first.
     pub fn committable(&self) -> Result<Option<Bytes>, ConnectorError> {
         let all = self.by_topic.values().map(|table| &table.saved);
-        let has_state = |saved: &&SavedTable| saved.partitions.is_some() || saved.problems != Problems::default();
+        let has_state = |saved: &&SavedTable| {
+            saved.partitions.is_some() || saved.topic.is_some() || saved.problems != Problems::default()
+        };
         table_states::encode(&all.filter(has_state).collect::<Vec<_>>())
     }
 }

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use crate::change_topics::ChangeTopics;
 use crate::columns::{self, Parts};
 use crate::losses::Loss;
+use crate::outage_watch::OutageWatch;
 use crate::remedies::explain;
 use crate::rewriting::rewrite;
 use crate::sink_options::{Guarantee, Partitioner, SinkOptions};
@@ -50,6 +51,7 @@ pub struct KafkaWriter {
     tables: Option<Tables>,
     bad_records: BadRecords,
     log: Arc<dyn TaskLog>,
+    _outage_watch: Option<OutageWatch>,
 }
 
 impl KafkaWriter {
@@ -61,7 +63,13 @@ impl KafkaWriter {
         let context = &context;
 
         let encoders = options.encoders(&context.policy, true).await?;
-        let client = options.properties.connect(&context.policy).await?;
+        let client = options.properties.client(&context.policy)?;
+
+        // The watch starts before the first request, since a restart during an outage waits for that request. Only one
+        // subtask reports, because the gauges of all subtasks are added up.
+        let reports_outages = options.topic_prefix.is_some() && context.subtask == 0;
+        let outage_watch = reports_outages.then(|| OutageWatch::start(&client, &context.log));
+        client.discover_brokers().await.map_err(explain)?;
         let producer = Producer::new(client.clone(), options.producer_settings());
 
         // Turning the option off must not resume a table that has missed changes.
@@ -111,6 +119,7 @@ impl KafkaWriter {
             tables,
             bad_records: BadRecords::default(),
             log: Arc::clone(&context.log),
+            _outage_watch: outage_watch,
         };
         if let Err(error) = writer.write_again(&aborted).await {
             writer.abort().await;
@@ -365,7 +374,8 @@ impl Sink for KafkaWriter {
             transactions.sweep(false).await;
             committables = transactions.prepare(self.producer.spans()).await?;
         }
-        if let Some(tables) = &self.tables {
+        if let Some(tables) = &mut self.tables {
+            Box::pin(tables.check_topics()).await;
             committables.extend(tables.committable()?);
         }
         Ok(committables)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from clients import Kafka, Postgres
+from clients import PARTITIONS, Kafka, Postgres
 from confluent_kafka.admin import AclBinding, AclBindingFilter, AdminClient
 from mirrors import Cluster
 from services import WAIT_S_MAX, run, server, until
@@ -95,6 +95,55 @@ def test_unusable_topics_pause_only_their_tables(postgres: Postgres, strict: Kaf
         until(lambda: [mirror.ids(table) for table in troubled] == expected)
         until(mirror.paused, set())
         mirror.run("--remove")
+
+
+@pytest.mark.parametrize("guarantee", ["exactly-once", "at-least-once"])
+def test_a_topic_that_returns_with_fewer_partitions_pauses_only_its_table(
+    postgres: Postgres, strict: Kafka, tmp_path: Path, guarantee: str
+) -> None:
+    shop = database(postgres, "shrunk_" + guarantee.replace("-", "_"))
+    create_tables(shop, ["healthy", "shrunk"])
+    psql(shop, "INSERT INTO shrunk VALUES (0)")
+
+    with Cluster(tmp_path, [], {}) as cluster:
+        mirror = Mirror(cluster.sql, shop, strict, (f"--sink=guarantee={guarantee}",))
+        mirror.create_topics(["healthy", "shrunk"], {})
+        mirror.run("-d")
+        until(lambda: mirror.ids("shrunk"), [0])
+
+        mirror.recreate_topic("shrunk", 1)
+        psql(shop, "INSERT INTO shrunk SELECT generate_series(1, 40); INSERT INTO healthy VALUES (1)")
+        until(mirror.paused, {"shrunk"})
+        until(lambda: mirror.ids("healthy"), [1])
+        assert mirror.failures() == []
+
+        # A snapshot into an empty topic uses all of its partitions.
+        mirror.recreate_topic("shrunk", PARTITIONS + 1)
+        mirror.run("--resync=shrunk")
+        until(lambda: mirror.ids("shrunk") != [])
+        until(lambda: mirror.detail("shrunk"), "")
+        mirror.run("--remove")
+
+
+def test_an_idle_mirror_reports_an_outage(postgres: Postgres, tmp_path: Path) -> None:
+    shop = database(postgres, "outage")
+    create_tables(shop, ["t"])
+    psql(shop, "INSERT INTO t VALUES (1)")
+
+    def unavailable_ms() -> int:
+        gauges = {gauge["name"]: gauge["value"] for gauge in cluster.get("/accumulators")["user-task-accumulators"]}
+        return int(gauges.get("targetUnavailableMs", 0))
+
+    with Cluster(tmp_path, [], {}) as cluster:
+        with server("kafka") as broker:
+            mirror = Mirror(cluster.sql, shop, Kafka(broker["address"]))
+            mirror.create_topics(["t"], {})
+            mirror.run("-d")
+            until(lambda: mirror.ids("t"), [1])
+            until(unavailable_ms, 0)
+
+        until(lambda: unavailable_ms() > 0)
+        assert mirror.failures() == []
 
 
 def test_a_mirror_of_the_previous_release_resumes(postgres: Postgres, strict: Kafka, tmp_path: Path) -> None:

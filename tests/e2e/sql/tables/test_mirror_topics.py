@@ -63,6 +63,12 @@ class Mirror:
         for created in admin.create_topics(topics).values():
             created.result(WAIT_S_MAX)
 
+    def recreate_topic(self, table: str, partitions: int) -> None:
+        admin = AdminClient({"bootstrap.servers": self.kafka.address})
+        topic = self.topic(table)
+        admin.delete_topics([topic])[topic].result(WAIT_S_MAX)
+        admin.create_topics([NewTopic(topic, partitions)])[topic].result(WAIT_S_MAX)
+
     def ids(self, table: str) -> list[int]:
         """Replays inserts and truncates as the manual says. A repeated insert shows twice."""
         rows: dict[int, list[int]] = {}
@@ -119,6 +125,33 @@ def test_problem_tables_pause_alone_until_they_are_resynced(sql: Sql, postgres: 
     mirror.run(*(f"--resync={table}" for table in advice))
     until(lambda: [mirror.ids(table) for table in ["large", "keyless", "reused", "healthy"]], [[2], [1], [], [1, 2, 3]])
     until(lambda: [name for name, table in mirror.tables().items() if table.get("detail")], ["Order Details"])
+    mirror.run("--remove")
+
+
+def test_a_recreated_topic_pauses_its_table_until_it_is_resynced(sql: Sql, postgres: Postgres, kafka: Kafka) -> None:
+    shop = database(postgres, "recreated")
+    tables = ["healthy", "idle", "stopped"]
+    create_tables(shop, tables)
+    psql(shop, "".join(f"INSERT INTO {table} VALUES (1);" for table in tables))
+    mirror = Mirror(sql, shop, kafka)
+    mirror.create_topics(tables, {})
+    mirror.run("-d")
+    until(lambda: [mirror.ids(table) for table in tables], [[1]] * len(tables))
+
+    mirror.recreate_topic("idle", clients.PARTITIONS)
+    until(mirror.paused, {"idle"})
+
+    mirror.run("--stop")
+    mirror.recreate_topic("stopped", clients.PARTITIONS)
+    psql(shop, "".join(f"INSERT INTO {table} VALUES (2);" for table in tables))
+    mirror.run("-d")
+    until(lambda: mirror.ids("healthy"), [1, 2])
+    until(mirror.paused, {"idle", "stopped"})
+    assert mirror.ids("stopped") == [] and "created again" in mirror.detail("stopped")
+
+    mirror.run("--resync=idle", "--resync=stopped")
+    until(lambda: [mirror.ids(table) for table in tables], [[1, 2]] * len(tables))
+    until(mirror.paused, set())
     mirror.run("--remove")
 
 

@@ -222,15 +222,23 @@ impl Outgoing {
     ///
     /// # Errors
     /// If the offset shows that the partition has lost earlier records of the transaction. Its commit would succeed.
+    /// If topics are isolated, only this topic is refused instead.
     pub(super) fn stored(&mut self, batch: Sent, first: i64) -> Result<(), KafkaError> {
         let is_transactional = self.identity.as_ref().is_some_and(|identity| identity.transactional_id.is_some());
         let Partition { of, stored, .. } = &mut self.partitions[batch.number];
         if is_transactional && stored.as_ref().is_some_and(|span| (0..=span.last).contains(&first)) {
-            let action = format!(
-                "continue the transaction in partition {} of \"{}\", which was recreated or truncated",
-                of.partition, of.topic
-            );
-            return Err(KafkaError::refused(action, ResponseError::OutOfOrderSequenceNumber));
+            if !self.isolates_topics {
+                let action = format!(
+                    "continue the transaction in partition {} of \"{}\", which was recreated or truncated",
+                    of.partition, of.topic
+                );
+                return Err(KafkaError::refused(action, ResponseError::OutOfOrderSequenceNumber));
+            }
+
+            let error = KafkaError::TopicReplaced { topic: of.topic.to_string() };
+            self.refused.entry(Arc::clone(&of.topic)).or_insert(error);
+            // The earlier offsets belong to the old topic.
+            *stored = None;
         }
         let span = stored.get_or_insert_with(|| Span { of: of.clone(), first, last: first, records: 0 });
         span.last = first.saturating_add(i64::from(batch.count) - 1);

@@ -110,15 +110,19 @@ impl Sender {
             }
         }
         let mut request_bytes = self.settings.request_bytes;
+        let mut wait = self.client.waits().begin();
         loop {
             let last = match self.send(identity, &mut batches, request_bytes).await {
                 Ok(()) if batches.is_empty() => return Ok(()),
                 Ok(()) => None,
                 Err(error) if isolates_topics && error.is_about_topic() => {
+                    // The brokers have answered, so the wait for a missing topic is not an outage.
+                    drop(wait);
                     let topics: BTreeSet<_> = batches.keys().map(|of| Arc::clone(&of.topic)).collect();
                     for topic in topics {
                         self.drop_if_unusable(&topic, &mut batches).await?;
                     }
+                    wait = self.client.waits().begin();
                     Some(Box::new(error))
                 }
                 Err(error) if error.is_transient() => Some(Box::new(error)),
@@ -160,10 +164,17 @@ impl Sender {
         Ok(())
     }
 
-    /// Drops the batches of a topic that is deleted or forbidden, rather than unknown to one broker for a moment.
+    /// Drops the batches of a topic that is deleted, replaced or forbidden, rather than unknown to one broker for a
+    /// moment.
     async fn drop_if_unusable(&self, topic: &str, batches: &mut Unstored) -> Result<(), KafkaError> {
         match self.client.await_topic(topic, false).await {
-            Ok(_) => {}
+            Ok(found) => {
+                // A topic never loses partitions.
+                let is_gone = |of: &TopicPartition| *of.topic == *topic && !found.partitions.contains(&of.partition);
+                if batches.keys().any(is_gone) {
+                    self.drop_topic(topic, KafkaError::TopicReplaced { topic: topic.to_owned() }, batches);
+                }
+            }
             Err(error) if error.is_about_topic() => self.drop_topic(topic, error, batches),
             Err(error) => return Err(error),
         }
