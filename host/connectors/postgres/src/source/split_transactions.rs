@@ -14,8 +14,8 @@ const REMEMBERED_MAX: usize = 16_384;
 
 #[derive(Default)]
 pub struct SplitTransactions {
-    /// Where the last poll has ended, if that is after some events of an open transaction.
-    open: Option<Position>,
+    /// Where the polls have ended since the first event of the open transaction.
+    open: Option<RangeInclusive<Position>>,
     /// For each transaction whose events took several polls, the positions at which a checkpoint would split it.
     interiors: VecDeque<RangeInclusive<Position>>,
     /// The position of the newest completed checkpoint.
@@ -26,25 +26,28 @@ pub struct SplitTransactions {
 
 impl SplitTransactions {
     pub fn restored(checkpoint: Option<Position>) -> Self {
-        Self { open: checkpoint.filter(|position| position.changes > 0), checkpoint, ..Self::default() }
+        let open = checkpoint.filter(|position| position.changes > 0).map(|position| position..=position);
+        Self { open, checkpoint, ..Self::default() }
     }
 
     /// Records a poll that has emitted events of the transactions with these commits.
     pub fn polled(&mut self, commits: &[Lsn], end: Option<Position>) {
-        let previous_end = self.open.take();
-        if let Some(last) = previous_end
-            && commits.contains(&last.lsn)
+        let earlier = self.open.take();
+        if let Some(interior) = &earlier
+            && commits.contains(&interior.start().lsn)
         {
-            let known = self.interiors.pop_back_if(|interior| interior.start().lsn == last.lsn);
-            let first = known.map_or(last, |interior| *interior.start());
-            self.interiors.push_back(first..=last);
+            self.interiors.pop_back_if(|known| known.start() == interior.start());
+            self.interiors.push_back(interior.clone());
             if self.interiors.len() > REMEMBERED_MAX {
                 self.interiors.pop_front();
             }
         }
 
-        let has_events = |commit| commits.contains(&commit) || previous_end.is_some_and(|end| end.lsn == commit);
-        self.open = end.filter(|end| end.changes > 0 && has_events(end.lsn));
+        let Some(end) = end.filter(|end| end.changes > 0) else { return };
+        self.open = match earlier {
+            Some(earlier) if earlier.start().lsn == end.lsn => Some(*earlier.start()..=end),
+            _ => commits.contains(&end.lsn).then_some(end..=end),
+        };
     }
 
     pub fn checkpointed(&mut self, position: Position) {
