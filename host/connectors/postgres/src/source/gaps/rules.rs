@@ -1,7 +1,7 @@
 //! Decides whether a change in a table's storage is a gap. Each rule names the statements that it catches or excuses.
 //!
-//! In the examples, `t` is a published table and `p` is one of its partitions. `tests/server/postgres/gaps.rs` runs
-//! such statements against a real server.
+//! In the examples, `t` is a published table and `p` is one of its partitions. `tests/server/postgres/gaps/cases.rs`
+//! has such statements, which the tests run against a real server.
 //!
 //! Invariant: if the evidence is inconclusive, there is a gap. A false alarm costs a copy, but a missed gap loses data.
 

@@ -1,290 +1,60 @@
 //! A database's owner changes tables in ways that send no rows, while a mirror fails at random places. `MILLRACE_SEED=N` repeats
 //! the plan.
 
-use std::collections::BTreeSet;
+mod cases;
+mod mirror;
 
-use anyhow::{Result, ensure};
-use bytes::Bytes;
+use anyhow::{Context, Result};
 use millrace_test_servers::{PostgresServer, Psql};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
-use tokio::time::Instant;
 
-use super::drivers::{PATIENCE, Reading, Writing, error, first_seed, on, server, until};
-
-/// `@` is the name of a case's table. Only a wide one has a table for large values.
-const PLAIN: &str =
-    "CREATE TABLE @ (k int PRIMARY KEY, v int); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
-const WIDE: &str =
-    "CREATE TABLE @ (k int PRIMARY KEY, v int, t text); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
-const LABELLED: &str = "CREATE TYPE @_label AS ENUM ('a'); CREATE TABLE @ (k int PRIMARY KEY, v int, t @_label);
-    INSERT INTO @ SELECT k, k, 'a' FROM generate_series(1, 30) k";
-const COMPOSED: &str = "CREATE TYPE @_label AS ENUM ('a'); CREATE TYPE @_pair AS (n int, label @_label);
-    CREATE TABLE @ (k int PRIMARY KEY, v int, t @_pair); INSERT INTO @ SELECT k, k, '(1,a)' FROM generate_series(1, 30) k";
-const GENERATED: &str = "CREATE TABLE @ (k int PRIMARY KEY, v int, t text GENERATED ALWAYS AS ('a') STORED);
-    INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
-const PARTED: &str = "CREATE TABLE @ (k int PRIMARY KEY, v int) PARTITION BY RANGE (k);
-    CREATE TABLE @_a PARTITION OF @ FOR VALUES FROM (0) TO (20); CREATE TABLE @_b PARTITION OF @ FOR VALUES FROM (20) TO (100);
-    CREATE TABLE @_empty PARTITION OF @ FOR VALUES FROM (100) TO (200); INSERT INTO @ SELECT k, k FROM generate_series(1, 30) k";
-
-const BULK_LOAD: &str = "ALTER TABLE @ SET UNLOGGED; INSERT INTO @ VALUES (50, 1); ALTER TABLE @ SET LOGGED";
-const NEW: &str = "CREATE TABLE @_new (LIKE @ INCLUDING ALL)";
-const ATTACH: &str = "ALTER TABLE @ ATTACH PARTITION @_new FOR VALUES FROM (200) TO (300)";
-const DETACH: &str = "ALTER TABLE @ DETACH PARTITION @_new";
-const FILL: &str = "INSERT INTO @_new VALUES (201, 1)";
-const UPDATE: &str = "UPDATE @ SET v = 2";
-const CREATE_PARTITION: &str =
-    "CREATE TABLE @_new PARTITION OF @ FOR VALUES FROM (200) TO (300); INSERT INTO @ VALUES (200, 1)";
-
-/// A table, what its owner does, and whether that leaves a gap.
-const CASES: &[(&str, &[&str], bool)] = &[
-    (PLAIN, &["BEGIN", BULK_LOAD, "COMMIT", "INSERT INTO @ VALUES (51, 1)"], true),
-    (WIDE, &["BEGIN", BULK_LOAD, "COMMIT", "VACUUM FULL @"], true),
-    (PLAIN, &["BEGIN; TRUNCATE @", BULK_LOAD, "INSERT INTO @ VALUES (51, 1); COMMIT"], true),
-    (PLAIN, &["BEGIN; ALTER TABLE @ SET UNLOGGED; DELETE FROM @; ALTER TABLE @ SET LOGGED; COMMIT"], true),
-    (
-        PLAIN,
-        &[
-            "TRUNCATE @; INSERT INTO @ VALUES (1, 1); BEGIN; ALTER TABLE @ SET UNLOGGED; UPDATE @ SET v = 2; ALTER TABLE @ SET LOGGED; COMMIT",
-        ],
-        true,
-    ),
-    (
-        PLAIN,
-        &[
-            "TRUNCATE @; INSERT INTO @ VALUES (1, 1); BEGIN; ALTER TABLE @ SET UNLOGGED; DELETE FROM @; ALTER TABLE @ SET LOGGED; COMMIT",
-        ],
-        true,
-    ),
-    (PLAIN, &["BEGIN; TRUNCATE @; INSERT INTO @ VALUES (1, 7); COMMIT"], false),
-    (PLAIN, &["BEGIN; TRUNCATE @; INSERT INTO @ VALUES (1, 7); COMMIT; BEGIN; DELETE FROM @; ROLLBACK"], false),
-    (WIDE, &["ALTER TABLE @ ALTER v TYPE int USING v * 2"], true),
-    (PARTED, &["ALTER TABLE @ ALTER v TYPE int USING v * 2"], true),
-    (PARTED, &["TRUNCATE @_a"], true),
-    (PARTED, &["TRUNCATE @_a; ANALYZE @_a"], true),
-    (PARTED, &["TRUNCATE @_a; INSERT INTO @ VALUES (1, 7)"], true),
-    (PARTED, &["TRUNCATE @; INSERT INTO @ VALUES (1, 7), (21, 7); TRUNCATE @_a"], true),
-    (PARTED, &["INSERT INTO @ VALUES (100, 1); TRUNCATE @_empty"], true),
-    (PARTED, &["DROP TABLE @_a"], true),
-    (PARTED, &["ALTER TABLE @ DETACH PARTITION @_b"], true),
-    (PARTED, &[CREATE_PARTITION, "DROP TABLE @_new"], true),
-    (PARTED, &[CREATE_PARTITION, "TRUNCATE @_new"], true),
-    (PARTED, &[CREATE_PARTITION, DETACH, "DELETE FROM @_new", ATTACH], true),
-    (PARTED, &[NEW, FILL, ATTACH, UPDATE, DETACH], true),
-    (PARTED, &[NEW, FILL, ATTACH, UPDATE, "DROP TABLE @_new"], true),
-    (PARTED, &[NEW, FILL, ATTACH, UPDATE, "TRUNCATE @_new"], true),
-    (PARTED, &[NEW, FILL, ATTACH, UPDATE, DETACH, "DELETE FROM @_new", ATTACH], true),
-    (PARTED, &[NEW, FILL, ATTACH, "INSERT INTO @ VALUES (200, 1); DELETE FROM @ WHERE k = 201", DETACH], true),
-    (PARTED, &[NEW, ATTACH, FILL, UPDATE, "DELETE FROM @_new"], false),
-    (PARTED, &[NEW, ATTACH, UPDATE, DETACH], false),
-    (
-        PARTED,
-        &["ALTER TABLE @ DETACH PARTITION @_empty; ALTER TABLE @_empty RENAME TO @_new", FILL, ATTACH, UPDATE, DETACH],
-        true,
-    ),
-    (
-        PLAIN,
-        &[
-            "CREATE TABLE @_parent (LIKE @ INCLUDING ALL) PARTITION BY RANGE (k)",
-            "BEGIN; ALTER TABLE @_parent ATTACH PARTITION @ DEFAULT",
-            UPDATE,
-            "ALTER TABLE @_parent DETACH PARTITION @; COMMIT",
-        ],
-        true,
-    ),
-    (
-        PARTED,
-        &["BEGIN", NEW, "INSERT INTO @_new VALUES (201, 1)", ATTACH, "COMMIT; INSERT INTO @ VALUES (200, 1)"],
-        true,
-    ),
-    (PARTED, &["BEGIN; ALTER TABLE @_a SET UNLOGGED; UPDATE @_a SET v = 0; ALTER TABLE @_a SET LOGGED; COMMIT"], true),
-    (
-        PARTED,
-        &[
-            "ALTER TABLE @ DETACH PARTITION @_a; UPDATE @_a SET v = 0; ALTER TABLE @ ATTACH PARTITION @_a FOR VALUES FROM (0) TO (20)",
-        ],
-        true,
-    ),
-    (PARTED, &["TRUNCATE @_a", "VACUUM FULL @_a"], true),
-    (
-        PARTED,
-        &[
-            "BEGIN",
-            NEW,
-            "SAVEPOINT s; INSERT INTO @_new VALUES (201, 1); RELEASE s",
-            ATTACH,
-            "COMMIT; INSERT INTO @ VALUES (200, 1)",
-        ],
-        true,
-    ),
-    (PARTED, &[NEW, "INSERT INTO @_new SELECT k + 200, v FROM @_a; BEGIN; DROP TABLE @_a", ATTACH, "COMMIT"], true),
-    (
-        PLAIN,
-        &[
-            "TRUNCATE @; INSERT INTO @ VALUES (1, 1); ALTER TABLE @ ALTER v TYPE int USING 5; ALTER TABLE @ ALTER v SET NOT NULL",
-        ],
-        true,
-    ),
-    (PLAIN, &["ALTER TABLE @ DROP v, ADD v int"], true),
-    (PARTED, &["ALTER TABLE @ DROP v, ADD v int DEFAULT 3"], true),
-    (PLAIN, &["ALTER TABLE @ ADD t text DEFAULT 'a'; ALTER TABLE @ ALTER t DROP DEFAULT"], true),
-    (LABELLED, &["ALTER TYPE @_label RENAME VALUE 'a' TO 'b'"], true),
-    (PLAIN, &["ALTER TABLE @ ADD t text DEFAULT 'a'; ALTER TABLE @ ALTER t DROP DEFAULT; VACUUM FULL @"], true),
-    (LABELLED, &["ALTER TYPE @_label RENAME VALUE 'a' TO 'b'; ALTER TYPE @_label RENAME VALUE 'b' TO 'a'"], true),
-    (
-        PLAIN,
-        &[
-            "BEGIN; ALTER TABLE @ REPLICA IDENTITY FULL, DROP CONSTRAINT @_pkey; INSERT INTO @ VALUES (1, -1)",
-            "DELETE FROM @ WHERE v = -1; ALTER TABLE @ ADD PRIMARY KEY (k); COMMIT",
-        ],
-        true,
-    ),
-    (PLAIN, &["REINDEX TABLE @"], false),
-    (PLAIN, &["ALTER TABLE @ ALTER k TYPE int"], false),
-    (COMPOSED, &["ALTER TYPE @_label RENAME VALUE 'a' TO 'b'"], true),
-    (COMPOSED, &["ALTER TYPE @_pair DROP ATTRIBUTE n"], true),
-    (COMPOSED, &["ALTER TYPE @_pair RENAME ATTRIBUTE n TO m"], false),
-    (LABELLED, &["ALTER TYPE @_label ADD VALUE 'b' BEFORE 'a'"], true),
-    (PLAIN, &["CREATE TYPE @_one AS (n int); ALTER TABLE @ ADD t @_one"], true),
-    (GENERATED, &["ALTER TABLE @ ALTER t DROP EXPRESSION"], true),
-    (PARTED, &[CREATE_PARTITION, "ALTER TABLE @ DETACH PARTITION @_new; UPDATE @_new SET v = 2", ATTACH], true),
-    (PLAIN, &["ALTER TABLE @ ADD t varchar(3)", "ALTER TABLE @ ALTER t TYPE text"], false),
-    (PARTED, &["DELETE FROM @ WHERE k < 20", "DROP TABLE @_a"], false),
-    (PARTED, &["DELETE FROM @ WHERE k < 20", "VACUUM (FULL, ANALYZE) @"], false),
-    (PARTED, &["TRUNCATE @", "DROP TABLE @_a"], false),
-    (PLAIN, &["VACUUM FULL @", "CLUSTER @ USING @_pkey"], false),
-    (PLAIN, &["DELETE FROM @", "VACUUM FULL @"], false),
-    (WIDE, &["UPDATE @ SET v = 0", "VACUUM FULL @"], false),
-    (PLAIN, &["TRUNCATE @; INSERT INTO @ VALUES (1, 7), (2, 7); DELETE FROM @ WHERE k = 2"], false),
-    (PARTED, &["VACUUM FULL @"], false),
-    (PARTED, &["TRUNCATE @; INSERT INTO @ VALUES (1, 7)"], false),
-    (PARTED, &["TRUNCATE @_empty", "DROP TABLE @_empty"], false),
-    (PARTED, &["BEGIN", CREATE_PARTITION, "COMMIT"], false),
-    (PARTED, &[NEW, ATTACH, "INSERT INTO @ VALUES (200, 1)"], false),
-];
-
-const SETUP: &str = "CREATE TABLE last (k int PRIMARY KEY, v int); INSERT INTO last VALUES (1, 1);
-    CREATE PUBLICATION everything FOR ALL TABLES WITH (publish_via_partition_root = true)";
-
-struct Mirror {
-    reading: Reading,
-    writing: Writing,
-    sink: Value,
-    checkpoint: (Vec<u8>, Vec<Bytes>),
-}
-
-impl Mirror {
-    async fn copy(&mut self) -> Result<()> {
-        let events = self.reading.next_texts().await?;
-        self.writing.write(&events).await
-    }
-
-    async fn checkpoint(&mut self) -> Result<()> {
-        let committables = self.writing.prepare().await?;
-        self.writing.sink.commit(&committables).await?;
-        self.checkpoint = (self.reading.checkpoint(), committables);
-        Ok(())
-    }
-
-    async fn fail(&mut self) -> Result<()> {
-        self.reading.context.attempt += 1;
-        self.reading.restore(&self.checkpoint.0)?;
-        self.writing = Writing::open(&self.sink, &self.checkpoint.1).await?;
-        Ok(())
-    }
-
-    /// Copies until a condition holds.
-    async fn until(&mut self, from: &mut Psql, mut holds: impl FnMut(&Self, &mut Psql) -> Result<bool>) -> Result<()> {
-        let deadline = Instant::now() + PATIENCE;
-        while !holds(self, from)? {
-            ensure!(Instant::now() < deadline, "the mirror does not catch up:\n{}", self.reading.log.text());
-            // The log has to move, or the source would have nothing to say.
-            from.run("SELECT pg_logical_emit_message(true, '', ''), pg_sleep(0.01)")?;
-            self.copy().await?;
-            self.checkpoint().await?;
-        }
-        Ok(())
-    }
-}
-
-/// Creates both databases with a table for each definition, and returns sessions, the mirror and the tables' names.
-async fn start(
-    server: &PostgresServer,
-    seed: u64,
-    tables: &[&str],
-    guarantee: &str,
-) -> Result<([Psql; 2], Mirror, Vec<String>)> {
-    let from = format!("from_{seed}");
-    let to = format!("to_{seed}");
-    server.psql("postgres")?.run(&format!(
-        "CREATE DATABASE {from}; CREATE DATABASE {to}; CREATE USER {from} REPLICATION; CREATE USER {to}"
-    ))?;
-    let [mut source, mut copy] = [server.psql(&from)?, server.psql(&to)?];
-    let mut names: Vec<_> = (0..tables.len()).map(|number| format!("t{number}")).collect();
-    for (name, table) in names.iter().zip(tables) {
-        source.run(&table.replace('@', name))?;
-        copy.run(&format!("CREATE TABLE {name} (k int PRIMARY KEY, v int, t text)"))?;
-    }
-    names.push("last".to_owned());
-    source.run(&format!("{SETUP}; GRANT SELECT ON {} TO {from}", names.join(", ")))?;
-    copy.run("CREATE TABLE last (k int PRIMARY KEY, v int)")?;
-    copy.run(&format!("GRANT SELECT, INSERT, UPDATE, DELETE ON {} TO {to}", names.join(", ")))?;
-    copy.run(&format!("GRANT CREATE ON SCHEMA public TO {to}"))?;
-    // These users have only the rights that the manual lists.
-    let login = |name: &str| server.url(name).replace("://test@", &format!("://{name}@"));
-    let url = login(&from);
-    ensure!(url != server.url(&from));
-    let mut reading =
-        Reading::start(json!({ "url": url, "tables": names, "publication": "everything", "gaps": "copy" }))?;
-    reading.context.has_at_least_once_sink = guarantee == "at-least-once";
-    reading.restore(&[])?;
-    let sink = json!({ "url": login(&to), "format": "debezium-json", "guarantee": guarantee });
-    let mirror = Mirror { reading, writing: Writing::open(&sink, &[]).await?, sink, checkpoint: Default::default() };
-    Ok(([source, copy], mirror, names))
-}
-
-/// Returns the rows that only the source has, and those that only the copy has.
-fn differences(from: &mut Psql, to: &mut Psql, tables: &[String]) -> Result<[Vec<String>; 2]> {
-    let rows = tables
-        .iter()
-        .map(|table| format!("SELECT '{table}', k, v FROM {table}"))
-        .collect::<Vec<_>>()
-        .join(" UNION ALL ");
-    let [source, copy] = [from.run(&rows)?, to.run(&rows)?];
-    let [source, copy]: [BTreeSet<_>; 2] = [source.lines().collect(), copy.lines().collect()];
-    Ok([&source - &copy, &copy - &source].map(|rows| rows.into_iter().map(Into::into).collect()))
-}
-
-fn are_equal(from: &mut Psql, to: &mut Psql, tables: &[String]) -> Result<bool> {
-    Ok(differences(from, to, tables)?.iter().all(Vec::is_empty))
-}
-
-fn act(from: &mut Psql, table: &str, statements: &[&str]) -> Result<()> {
-    statements.iter().try_for_each(|sql| from.run(&sql.replace('@', table)).map(drop))
-}
+use self::cases::{CASES, Case, PARTED, PLAIN, WIDE, act};
+use self::mirror::{COMMON_COLUMNS, Mirror, Setup, are_equal, differences, start};
+use super::drivers::{Reading, Writing, error, first_seed, on, server, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn each_gap_is_copied_again_and_maintenance_is_none() -> Result<()> {
-    try_all_cases(false).await
+    try_all_cases(Setup::ExactlyOnce, false).await
 }
 
 /// The source then looks at the tables before its stream has brought what happened to them.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn so_it_is_if_the_job_was_away() -> Result<()> {
-    try_all_cases(true).await
+    try_all_cases(Setup::ExactlyOnce, true).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn table_states_find_each_gap_while_the_job_runs() -> Result<()> {
+    try_all_cases(Setup::TableStates, false).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn table_states_find_each_gap_after_a_restart() -> Result<()> {
+    try_all_cases(Setup::TableStates, true).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn table_states_with_their_own_publication_find_each_gap_while_the_job_runs() -> Result<()> {
+    try_all_cases(Setup::OwnPublication, false).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn table_states_with_their_own_publication_find_each_gap_after_a_restart() -> Result<()> {
+    try_all_cases(Setup::OwnPublication, true).await
 }
 
 /// Without a snapshot the source runs without that right. It may then see more gaps, but no fewer.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_user_without_select_misses_no_gap() -> Result<()> {
     let server = PostgresServer::start(&["autovacuum=off"])?;
-    let harmless: [(&str, &[&str], bool); 2] =
+    let harmless: [Case; 2] =
         [(PLAIN, &["TRUNCATE @"], false), (WIDE, &["TRUNCATE @; INSERT INTO @ VALUES (1, 7)"], false)];
     let cases: Vec<_> = CASES.iter().filter(|(.., is_gap)| *is_gap).chain(&harmless).collect();
     let tables: Vec<_> = cases.iter().map(|(table, ..)| *table).chain([PLAIN]).collect();
-    let ([mut from, _], mut mirror, names) = start(&server, 0, &tables, "exactly-once").await?;
+    let ([mut from, _], mut mirror, names) = start(&server, 0, &tables, Setup::ExactlyOnce).await?;
     from.run(&format!("REVOKE SELECT ON {} FROM from_0", names.join(", ")))?;
     mirror.reading.options["gaps"] = json!("ignore");
     mirror.reading.options["snapshot"] = json!("never");
@@ -311,8 +81,8 @@ async fn a_user_without_select_misses_no_gap() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_key_that_changed_under_another_replica_identity_is_a_gap() -> Result<()> {
     let server = PostgresServer::start(&[])?;
-    let ([mut from, mut to], mut mirror, names) = start(&server, 0, &[PLAIN], "exactly-once").await?;
-    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await?;
+    let ([mut from, mut to], mut mirror, names) = start(&server, 0, &[PLAIN], Setup::ExactlyOnce).await?;
+    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names, COMMON_COLUMNS)).await?;
     from.run(
         "BEGIN; ALTER TABLE t0 ALTER v SET NOT NULL, ADD UNIQUE (v); ALTER TABLE t0 REPLICA IDENTITY USING INDEX t0_v_key;
          UPDATE t0 SET k = 99 WHERE k = 1; DELETE FROM t0 WHERE k = 2; ALTER TABLE t0 REPLICA IDENTITY DEFAULT; COMMIT",
@@ -322,39 +92,50 @@ async fn a_key_that_changed_under_another_replica_identity_is_a_gap() -> Result<
     assert!(error(mirror.reading.events(1).await).contains("it had another replica identity"));
     mirror.reading.options["gaps"] = json!("copy");
     mirror.fail().await?;
-    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await
+    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names, COMMON_COLUMNS)).await
 }
 
-async fn try_all_cases(is_away: bool) -> Result<()> {
+async fn try_all_cases(setup: Setup, is_away: bool) -> Result<()> {
     let server = PostgresServer::start(&["autovacuum=off"])?;
-    let tables: Vec<_> = CASES.iter().map(|(table, ..)| *table).collect();
-    let ([mut from, mut to], mut mirror, names) = start(&server, 0, &tables, "exactly-once").await?;
-    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await?;
+    let cases = setup.cases();
+    let tables: Vec<_> = cases.iter().map(|(table, ..)| *table).collect();
+    let ([mut from, mut to], mut mirror, names) = start(&server, 0, &tables, setup).await?;
+    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names, COMMON_COLUMNS)).await?;
     if is_away {
         mirror.fail().await?;
     }
-    CASES.iter().zip(&names).try_for_each(|((_, statements, _), name)| act(&mut from, name, statements))?;
-    // The look that finds this gap has seen all the others.
+    cases.iter().zip(&names).try_for_each(|((_, statements, _), name)| act(&mut from, name, statements))?;
+
+    // The probe that finds this gap has seen all the others.
     from.run("ALTER TABLE last ALTER v TYPE int USING 2")?;
-    mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await?;
+    until_equal(&mut mirror, [&mut from, &mut to], &names, setup).await?;
+
     let log = mirror.reading.log.text();
-    for ((_, statements, is_gap), name) in CASES.iter().zip(&names) {
-        assert_eq!(
-            log.contains(&format!("public.{name} has changed without")),
-            *is_gap,
-            "{name}: {statements:?}\n{log}"
-        );
+    let mut wrong = Vec::new();
+    for (case @ (_, statements, _), name) in cases.iter().zip(&names) {
+        let was_copied = log.contains(&format!("public.{name} has changed without"));
+        if setup.copies_again(*case).is_some_and(|expected| expected != was_copied) {
+            wrong.push(format!("{name} was copied again: {was_copied}, after {statements:?}"));
+        }
     }
+    assert!(wrong.is_empty(), "{wrong:#?}\n{log}");
     Ok(())
 }
 
-async fn round(server: &PostgresServer, seed: u64) -> Result<()> {
+async fn until_equal(mirror: &mut Mirror, [from, to]: [&mut Psql; 2], names: &[String], setup: Setup) -> Result<()> {
+    let Err(error) = mirror.until(from, |_, from| are_equal(from, to, names, setup.compared())).await else {
+        return Ok(());
+    };
+    let [missing, extra] = differences(from, to, names, setup.compared())?;
+    Err(error.context(format!("the copy lacks {missing:?} and has {extra:?}")))
+}
+
+async fn round(server: &PostgresServer, seed: u64, setup: Setup) -> Result<()> {
     let rng = &mut StdRng::seed_from_u64(seed);
-    let eligible: Vec<_> = CASES.iter().filter(|(.., is_gap)| seed % 4 >= 2 || !is_gap).collect();
+    let eligible: Vec<_> = setup.cases().into_iter().filter(|(.., is_gap)| seed % 4 >= 2 || !is_gap).collect();
     let cases: Vec<_> = eligible.sample(rng, 4).copied().collect();
     let tables: Vec<_> = cases.iter().map(|(table, ..)| *table).collect();
-    let guarantee = ["at-least-once", "exactly-once"][seed as usize % 2];
-    let ([mut from, mut to], mut mirror, names) = start(server, seed, &tables, guarantee).await?;
+    let ([mut from, mut to], mut mirror, names) = start(server, seed, &tables, setup).await?;
     if cases.iter().all(|(.., is_gap)| !is_gap) {
         mirror.reading.options["gaps"] = json!("ignore");
         mirror.reading.restore(&[])?;
@@ -390,23 +171,31 @@ async fn round(server: &PostgresServer, seed: u64) -> Result<()> {
             mirror.fail().await?;
         }
     }
-    if let Err(error) = mirror.until(&mut from, |_, from| are_equal(from, &mut to, &names)).await {
-        let [missing, extra] = differences(&mut from, &mut to, &names)?;
-        let statements: Vec<_> = cases.iter().map(|(_, statements, _)| statements).zip(&steps).collect();
-        return Err(error.context(format!("after {statements:?}, the copy lacks {missing:?} and has {extra:?}")));
-    }
+    let statements: Vec<_> = cases.iter().map(|(_, statements, _)| statements).zip(&steps).collect();
+    let waited = until_equal(&mut mirror, [&mut from, &mut to], &names, setup).await;
+    waited.with_context(|| format!("after {statements:?}"))?;
+
     drop(mirror);
     until(&mut from, "SELECT bool_and(NOT active) FROM pg_replication_slots", async || Ok(())).await?;
     from.run("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots").map(drop)
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn a_mirror_ends_equal_with_both_guarantees_whatever_the_owner_does_between_failures() -> Result<()> {
+async fn alternate_rounds(setups: [Setup; 2]) -> Result<()> {
     let server = PostgresServer::start(&[])?;
     for seed in (first_seed()..).take(if std::env::var_os("MILLRACE_ACCEPTANCE").is_some() { 40 } else { 2 }) {
-        round(&server, seed).await.map_err(|error| error.context(format!("MILLRACE_SEED={seed}")))?;
+        round(&server, seed, setups[seed as usize % 2]).await.with_context(|| format!("MILLRACE_SEED={seed}"))?;
     }
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_mirror_ends_equal_with_both_guarantees_whatever_the_owner_does_between_failures() -> Result<()> {
+    alternate_rounds([Setup::AtLeastOnce, Setup::ExactlyOnce]).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_mirror_ends_equal_with_table_states_whatever_the_owner_does_between_failures() -> Result<()> {
+    alternate_rounds([Setup::TableStates, Setup::OwnPublication]).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
