@@ -196,6 +196,8 @@ pub struct Connection {
     pub(super) logged_in_at: String,
     /// The server's major version.
     pub version: u32,
+    /// The server's `server_version_num`.
+    pub exact_version: u32,
     pub money: Money,
     /// Whether the database can store every character.
     pub is_utf8: bool,
@@ -218,6 +220,7 @@ impl Connection {
             process_id: 0,
             logged_in_at: String::new(),
             version: 0,
+            exact_version: 0,
             money: Money::CENTS,
             is_utf8: false,
             is_linux: false,

@@ -15,7 +15,7 @@ const SYNTAX_ERROR: &str = "42601";
 
 const FACTS: &str = "\
     SET LOCAL statement_timeout = 0; \
-    SELECT current_setting('server_version_num')::int / 10000, scale(0::money::numeric), (1.1::money)::text, \
+    SELECT current_setting('server_version_num')::int, scale(0::money::numeric), (1.1::money)::text, \
         current_setting('server_encoding') = 'UTF8', version() LIKE '%linux%', pg_backend_pid(), \
         extract(epoch FROM now()), current_setting('synchronous_commit')";
 
@@ -45,7 +45,8 @@ const FIXED: &[&str] = &[
 pub async fn apply(connection: &mut Connection, url: &Url, replicates: bool) -> Result<()> {
     let facts =
         connection.execute(FACTS).await?.pop().ok_or(Error::Protocol("the server did not report its version"))?;
-    connection.version = facts.get(0)?;
+    connection.exact_version = facts.get(0)?;
+    connection.version = connection.exact_version / 10_000;
     if connection.version < VERSION_MIN {
         let message = format!("the server has version {}", connection.version);
         return Err(Error::unusable(message, "use PostgreSQL 15 or newer"));

@@ -1,7 +1,6 @@
 //! Turns the replication stream into events, and moves the offset along.
 
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use millrace_connector_api::{DataCounter, TaskLog};
 use tokio::time::Instant;
@@ -10,14 +9,14 @@ use super::chunks::Chunks;
 use super::copying;
 use super::describing::Describer;
 use super::discovery::{self, Match};
-use super::events::{Events, Operation, Origin};
-use super::gaps::{GapDetector, PAUSE_FACTOR, PAUSE_MIN};
+use super::events::Operation;
+use super::gaps::{self, GapDetector, OTHER_COLUMNS, OTHER_IDENTITY, next_catalog_poll};
 use super::lsn::Lsn;
 use super::monitor::Gauges;
 use super::offset::{Log, Offset, START_ANEW};
 use super::options::{OnGap, Options};
 use super::overlap::Overlap;
-use super::pgoutput::{self, Change, Frame, Transaction, Tuple, Value};
+use super::pgoutput::{self, Change, Frame, Transaction};
 use super::relations::{Relation, Relations};
 use super::shapes::{self, Reshaped};
 use super::source_table::{SourceTable, columns_hash};
@@ -29,15 +28,7 @@ const GAP_REMEDY: &str = "run the job from its checkpoint with gaps = \"copy\" t
                           table, or with \"ignore\" if the target is already correct (mirror: --source gaps=copy). In \
                           SQL, start a new job, or set 'scan.gaps' = 'ignore'";
 
-pub const OTHER_COLUMNS: &str = "its columns were temporarily different";
-pub const OTHER_IDENTITY: &str = "it had another replica identity, under which key changes are not logged";
-
-const CATALOG_PAUSE_MAX: Duration = Duration::from_secs(30);
-
-/// Returns when to poll the catalog again after a poll that began at this time.
-pub fn next_catalog_poll(began: Instant) -> Instant {
-    Instant::now() + (began.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, CATALOG_PAUSE_MAX)
-}
+const OMITTED_VALUE: &str = "an update omits a large (TOAST) value, which REPLICA IDENTITY FULL would include";
 
 pub struct Changes<'a> {
     options: &'a Options,
@@ -102,29 +93,30 @@ impl<'a> Changes<'a> {
                 self.chunks.send(&self.offset, false).await?;
                 self.has_moved = false;
             }
-            match message {
-                None => {
-                    // With a backlog, reads never wait. They would use up the task's budget in each turn, so that no
-                    // status is sent, and the server would close the connection.
-                    tokio::task::yield_now().await;
-                    input.fill().await?;
-                }
-                Some(message) if message.tag == b'd' => {
-                    let frame = pgoutput::decode(&message.body)?;
-                    if self.must_begin_again(&frame).await? {
-                        self.chunks.transaction_room = None;
-                        return self.chunks.send(&self.offset, false).await.map(|()| self.offset);
-                    }
-                    self.handle(frame, status).await?;
-                    if let Some((at, gap)) = self.unfit.take() {
-                        self.handle_gap(at, gap).await?;
-                        self.chunks.transaction_room = None;
-                        return self.chunks.send(&self.offset, false).await.map(|()| self.offset);
-                    }
-                }
-                Some(_) => return Err(std::io::Error::other("the server closed the replication stream").into()),
+
+            let Some(message) = message else {
+                // With a backlog, reads never wait. They would use up the task's budget in each turn, so that no
+                // status is sent, and the server would close the connection.
+                tokio::task::yield_now().await;
+                input.fill().await?;
+                continue;
+            };
+
+            let bytes = pgoutput::frame_of(message)?;
+            let frame = pgoutput::decode(&bytes)?;
+            if self.must_begin_again(&frame).await? {
+                break;
+            }
+            self.handle(frame, status).await?;
+            if let Some((at, gap)) = self.unfit.take() {
+                self.handle_gap(at, gap).await?;
+                break;
             }
         }
+
+        self.chunks.transaction_room = None;
+        self.chunks.send(&self.offset, false).await?;
+        Ok(self.offset)
     }
 
     /// Looks for gaps and new tables, usually between two transactions.
@@ -201,24 +193,19 @@ impl<'a> Changes<'a> {
 
     async fn handle_gap(&mut self, at: usize, gap: &str) -> Result<()> {
         let name = &self.tables[at].table.name;
-        let message = format!("the table {name} has changed without sending its rows: {gap}");
         match self.options.gaps {
-            OnGap::Fail => return Err(Error::unusable(message, GAP_REMEDY)),
-            OnGap::Ignore => {
-                self.log.warn(&message);
-                self.log.count(DataCounter::LostInput, &format!("the changes of {name}"), 1);
-            }
+            OnGap::Fail => return Err(Error::unusable(gaps::message(name, gap), GAP_REMEDY)),
+            OnGap::Ignore => gaps::report_ignored(self.log, name, gap),
             OnGap::Copy => {
                 // The copy should not be empty while the snapshot waits.
                 copying::await_running_transactions(self.session.connection().await?, self.options.timeout.0).await?;
-                self.log.warn(&format!("{message}. The table is copied again"));
+                gaps::report_copied(self.log, name, gap);
                 if self.options.describe {
                     // The truncate follows the new description, which the sink may refuse.
                     self.offset.note_stale(name);
                 } else {
-                    let events = Events::new(&self.options.url.database, name, Vec::new(), Vec::new());
-                    let origin = Origin::of_snapshot(self.position()?.lsn);
-                    self.chunks.push(&events, Operation::Truncate, (None, None), origin)?;
+                    let lsn = self.position()?.lsn;
+                    self.chunks.push_marker(self.options, name, Operation::Truncate, lsn)?;
                 }
                 self.offset.tables[at].is_copied = false;
                 self.offset.tables[at].ranges.clear();
@@ -273,95 +260,79 @@ impl<'a> Changes<'a> {
                     self.handle_gap(*at, OTHER_IDENTITY).await?;
                 }
             }
-            Frame::Change(change) => {
-                let (transaction, count) =
-                    self.open.ok_or(Error::Protocol("a change arrived outside a transaction"))?;
-                self.open = Some((transaction, count + 1));
-                let partition = self.relations.take_partition(change.table_of_row());
-                if count >= self.position()?.changes {
-                    self.note(transaction, &change, partition);
-                    match change {
-                        Change::Row { oid, old, new, is_insert } => {
-                            self.row(transaction, oid, (old, new), is_insert).await?
-                        }
-                        Change::Truncate(oids) => {
-                            oids.into_iter().try_for_each(|oid| self.truncate(transaction, oid))?
-                        }
-                    }
-                    self.position()?.changes = count + 1;
-                    self.has_moved = true;
-                }
-            }
+            Frame::Change(change) => self.handle_change(change).await?,
             Frame::Other => {}
         }
         Ok(())
     }
 
-    /// Tells the search for gaps what the stream accounts for.
-    fn note(&mut self, transaction: Transaction, change: &Change<'_>, partition: Option<u32>) {
+    async fn handle_change(&mut self, mut change: Change<'_>) -> Result<()> {
+        let (transaction, count) = self.open.ok_or(Error::Protocol("a change arrived outside a transaction"))?;
+        self.open = Some((transaction, count + 1));
+        let partition = self.relations.take_partition(change.table_of_row());
+        if count < self.position()?.changes {
+            return Ok(());
+        }
+
         if let Some(at) = self.gaps.table_of_partition(partition)
             && !Overlap::of(self.tables, &self.offset, at, transaction).had_all()
         {
             self.gaps.record_diverted_change(at, &mut self.offset.tables[at]);
         }
 
-        for at in change.tables().iter().filter_map(|oid| Some(self.relations.get(*oid)?.at)) {
-            if !Overlap::of(self.tables, &self.offset, at, transaction).had_all() {
-                self.gaps.record_change(at, &mut self.offset.tables[at], transaction, change, partition);
+        for relation in change.tables().iter().filter_map(|oid| self.relations.get(*oid)) {
+            if Overlap::of(self.tables, &self.offset, relation.at, transaction).had_all() {
+                continue;
+            }
+            self.gaps.record_change(relation.at, &mut self.offset.tables[relation.at], transaction, &change, partition);
+            if matches!(change, Change::Truncate(_)) {
+                relation.emit_truncate(transaction, &mut self.offset, self.chunks)?;
             }
         }
+
+        self.unfit = self.deliver_row(transaction, &mut change).await?;
+        self.position()?.changes = count + 1;
+        self.has_moved = true;
+        Ok(())
     }
 
-    async fn row(
+    /// Emits the change of a row, or returns its table and why it cannot be applied to a copy.
+    async fn deliver_row(
         &mut self,
         transaction: Transaction,
-        oid: u32,
-        (mut old, mut new): (Option<Tuple<'_>>, Option<Tuple<'_>>),
-        is_insert: bool,
-    ) -> Result<()> {
-        let Some(relation) = self.relations.complete(oid, &mut old, &mut new) else { return Ok(()) };
-        let (old, new) = (old.as_deref(), new.as_deref());
-        let overlap = Overlap::of(self.tables, &self.offset, relation.at, transaction);
-        let had = overlap.had_rows(&mut self.session, &relation.names, (old, new)).await?;
+        change: &mut Change<'_>,
+    ) -> Result<Option<(usize, &'static str)>> {
+        let Some(row) = self.relations.decode(change, transaction) else { return Ok(None) };
+        let relation = row.relation;
+        let had = row.had(&mut self.session, self.tables, &self.offset).await?;
         if had.old && had.new {
-            return Ok(());
+            return Ok(None);
         }
-        if relation.has_other_identity && !is_insert && self.options.gaps != OnGap::Ignore {
-            self.unfit = Some((relation.at, OTHER_IDENTITY));
-            return Ok(());
+
+        if row.may_hide_key_change() && self.options.gaps != OnGap::Ignore {
+            return Ok(Some((relation.at, OTHER_IDENTITY)));
         }
         if self.options.describe && self.options.gaps == OnGap::Copy {
-            let now = self.tables[relation.at].columns.iter();
             let is_added = |name: &String| self.added.iter().any(|(at, added)| *at == relation.at && added == name);
-            if !relation.names.iter().skip(now.len()).all(is_added)
-                || now.zip(&relation.names).any(|(now, then)| now.name != *then)
-                || relation.has_other_types
-            {
-                self.unfit = Some((relation.at, OTHER_COLUMNS));
-            } else if self.options.typed && new.is_some_and(|new| new.contains(&Value::Unchanged)) {
-                self.unfit = Some((
-                    relation.at,
-                    "an update omits a large (TOAST) value, which REPLICA IDENTITY FULL would include",
-                ));
+            if !relation.fits(&self.tables[relation.at], is_added) {
+                return Ok(Some((relation.at, OTHER_COLUMNS)));
             }
-            if self.unfit.is_some() {
-                return Ok(());
+            if self.options.typed && row.lacks_values() {
+                return Ok(Some((relation.at, OMITTED_VALUE)));
             }
         }
-        let name = &relation.events.name;
-        if !is_insert {
-            relation.check_whole(old, self.options)?;
-        }
+        row.check_whole(self.options)?;
+
         let names = relation.names.iter().map(String::as_str);
         self.offset.tables[relation.at].follow(relation.hash, names, self.options, self.log)?;
         if let Some(description) = &relation.description
             && std::mem::replace(&mut self.described[relation.at], relation.hash) != relation.hash
         {
-            self.chunks.push_description(&relation.events, description)?;
+            self.chunks.push_description(self.options, &relation.events.name, description)?;
         }
 
-        let lacks_values = new.is_some_and(|new| new.contains(&Value::Unchanged)) && !had.new;
-        if lacks_values && old.is_some() && had.old {
+        if row.lacks_values() && had.old && !had.new {
+            let name = &relation.events.name;
             let message = format!(
                 "while the snapshot of {name} was interrupted, a row has moved to a key that was copied already, and \
                  the server does not send its TOAST values without REPLICA IDENTITY FULL"
@@ -369,18 +340,7 @@ impl<'a> Changes<'a> {
             return Err(Error::unusable(message, START_ANEW));
         }
 
-        let added_rows = relation.emit((old, new), is_insert, had, transaction, self.chunks)?;
-        self.offset.tables[relation.at].add_rows(added_rows);
-        Ok(())
-    }
-
-    fn truncate(&mut self, transaction: Transaction, oid: u32) -> Result<()> {
-        let Some(Relation { at, events, .. }) = self.relations.get(oid) else { return Ok(()) };
-        if Overlap::of(self.tables, &self.offset, *at, transaction).had_all() {
-            return Ok(());
-        }
-        // This removes the copied rows, also those that are newer. The changes that follow create them again.
-        self.offset.tables[*at].ranges.clear();
-        self.chunks.push(events, Operation::Truncate, (None, None), transaction.into())
+        row.emit(had, &mut self.offset, self.chunks)?;
+        Ok(None)
     }
 }

@@ -13,8 +13,10 @@ use super::columns::Columns;
 use super::events::{Events, Operation, Origin};
 use super::lsn::Lsn;
 use super::offset::Offset;
+use super::options::Options;
 use super::pgoutput::Value;
 use super::phase::Position;
+use crate::catalog::TableName;
 use crate::error::{Error, Result};
 use crate::to_json::{Member, write_row};
 
@@ -104,10 +106,17 @@ impl Chunks {
         self.push_event(events)
     }
 
-    pub fn push_description(&mut self, events: &Events, description: &Description) -> Result<()> {
+    /// Appends an event about a whole table that belongs to no transaction.
+    pub fn push_marker(&mut self, options: &Options, table: &TableName, operation: Operation, lsn: Lsn) -> Result<()> {
+        let events = Events::new(&options.url.database, table, Vec::new(), Vec::new());
+        self.push(&events, operation, (None, None), Origin::of_snapshot(lsn))
+    }
+
+    pub fn push_description(&mut self, options: &Options, table: &TableName, description: &Description) -> Result<()> {
+        let events = Events::new(&options.url.database, table, Vec::new(), Vec::new());
         self.event.clear();
         events.write_description(description, &mut self.event)?;
-        self.push_event(events)
+        self.push_event(&events)
     }
 
     /// Appends a row without an event around it.

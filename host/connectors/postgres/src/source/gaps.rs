@@ -13,7 +13,7 @@ mod rules;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use millrace_connector_api::TaskLog;
+use millrace_connector_api::{DataCounter, TaskLog};
 use tokio::time::Instant;
 
 use self::rules::{ORDINARY_TABLE, StorageChange};
@@ -24,6 +24,7 @@ use super::pgoutput::{Change, Transaction};
 use super::phase::Phase;
 use super::source_table::SourceTable;
 use super::{copying, files, locks};
+use crate::catalog::TableName;
 use crate::client::{Connection, Session};
 use crate::error::{Error, Result};
 
@@ -31,7 +32,9 @@ use crate::error::{Error, Result};
 pub const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The pause is also at least this many times as long as the last probe, which limits the load on the server.
-pub const PAUSE_FACTOR: u32 = 20;
+const PAUSE_FACTOR: u32 = 20;
+
+const CATALOG_PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// The source fails after this many consecutive failed probes, and warns after as many have found a table locked.
 const FAILURES_MAX: u32 = 60;
@@ -41,6 +44,27 @@ const FIRST_COUNT_MAX: i64 = 1_000_000;
 
 /// The stream is blocked during a probe, so the probe must not wait for a locked table.
 const SETTINGS: &str = "SET LOCAL lock_timeout = 100; SET LOCAL row_security = off";
+
+pub const OTHER_COLUMNS: &str = "its columns were temporarily different";
+pub const OTHER_IDENTITY: &str = "it had another replica identity, under which key changes are not logged";
+
+/// Returns when to poll the catalog again after a poll that began at this time.
+pub fn next_catalog_poll(began: Instant) -> Instant {
+    Instant::now() + (began.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, CATALOG_PAUSE_MAX)
+}
+
+pub fn message(table: &TableName, cause: &str) -> String {
+    format!("the table {table} has changed without sending its rows: {cause}")
+}
+
+pub fn report_ignored(log: &dyn TaskLog, table: &TableName, cause: &str) {
+    log.warn(&message(table, cause));
+    log.count(DataCounter::LostInput, &format!("the changes of {table}"), 1);
+}
+
+pub fn report_copied(log: &dyn TaskLog, table: &TableName, cause: &str) {
+    log.warn(&format!("{}. The table is copied again", message(table, cause)));
+}
 
 /// The storage changes that were visible in one transaction snapshot.
 struct StorageProbe {

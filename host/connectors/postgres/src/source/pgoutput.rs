@@ -1,9 +1,9 @@
 //! Decodes the replication stream: its frames, and version 1 of the messages of `pgoutput` in them.
 
-use bytes::{Buf, BufMut};
+use bytes::{Buf, BufMut, Bytes};
 
 use super::lsn::Lsn;
-use crate::client::{take, take_text};
+use crate::client::{Message, take, take_text};
 use crate::error::{Error, Result};
 
 /// PostgreSQL counts time from the year 2000.
@@ -88,6 +88,14 @@ pub enum Value<'a> {
     Unchanged,
     /// A column of an old row that is not part of the replica identity.
     NotSent,
+}
+
+/// Returns the frame in a message of the replication connection.
+pub fn frame_of(message: Message) -> Result<Bytes> {
+    if message.tag != b'd' {
+        return Err(std::io::Error::other("the server closed the replication stream").into());
+    }
+    Ok(message.body)
 }
 
 pub fn decode(mut rest: &[u8]) -> Result<Frame<'_>> {

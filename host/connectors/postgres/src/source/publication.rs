@@ -10,6 +10,7 @@ use super::identity::{self, GENERATED_VERSION};
 use super::locks::{GIVE_WAY_AFTER, LOCK_NOT_AVAILABLE};
 use super::offset::Membership;
 use super::options::Options;
+use super::slot;
 use super::source_table::Selection;
 use crate::catalog::Table;
 use crate::client::{Connection, Row, identifier};
@@ -21,9 +22,6 @@ const LOCK_PAUSE: Duration = Duration::from_millis(500);
 const NOT_OWNER_REMEDY: &str = "\
     to create a publication, the user must own the tables and have CREATE on the database. Alternatively, have the owner \
     create one, and set \"publication\" (SQL: 'debezium.publication.name'; mirror: --source publication=NAME)";
-
-const SLOT_AND_VERSION: &str =
-    "SELECT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1), current_setting('server_version_num')";
 
 const IS_COMPLETE: &str =
     "SELECT pubinsert AND pubupdate AND pubdelete AND pubtruncate FROM pg_publication WHERE pubname = $1";
@@ -85,9 +83,7 @@ pub async fn publish(
     slot: &str,
     timeout: Duration,
 ) -> Result<()> {
-    let server = connection.query_one(SLOT_AND_VERSION, &[slot]).await?;
-    let has_slot = server.is(0);
-    if !has_slot || !needs_idle_tables(server.get(1)?) {
+    if !needs_idle_tables(connection) || !slot::exists(connection, slot).await? {
         let added = add_tables(connection, name, tables, Writers::Allowed).await;
         return added.map_err(|error| error.if_denied(NOT_OWNER_REMEDY));
     }
@@ -103,7 +99,7 @@ pub async fn publish(
 async fn add_when_idle(connection: &mut Connection, name: &str, table: &Table, timeout: Duration) -> Result<()> {
     let deadline = Instant::now() + timeout;
     while Instant::now() < deadline {
-        match add_tables(connection, name, &[table], Writers::LockedOut).await {
+        match add_tables(connection, name, &[table], Writers::LockedOut { wait: GIVE_WAY_AFTER }).await {
             Err(error) if error.has_code(LOCK_NOT_AVAILABLE) => connection.execute("ROLLBACK").await?,
             added => return added.map_err(|error| error.if_denied(NOT_OWNER_REMEDY)),
         };
@@ -118,10 +114,10 @@ async fn add_when_idle(connection: &mut Connection, name: &str, table: &Table, t
     Err(Error::unusable(message, "let those transactions finish, or update the server to at least 15.13, 16.9 or 17.5"))
 }
 
-/// Returns whether a server with this `server_version_num` can silently omit the later changes of a table that is
-/// published while a transaction is writing to it. This affects only slots that exist already.
-pub fn needs_idle_tables(exact_version: u32) -> bool {
-    matches!(exact_version, ..150_013 | 160_000..160_009 | 170_000..170_005)
+/// Returns whether the server can silently omit the later changes of a table that is published while a transaction is
+/// writing to it. This affects only slots that exist already.
+pub fn needs_idle_tables(connection: &Connection) -> bool {
+    matches!(connection.exact_version, ..150_013 | 160_000..160_009 | 170_000..170_005)
 }
 
 /// Returns the parameters of a publication that has all changes, in SQL.
@@ -131,10 +127,24 @@ pub fn settings(version: u32) -> String {
 }
 
 /// Whether transactions may write to a table while it is added to the publication.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Writers {
+#[derive(Clone, Copy)]
+pub enum Writers {
     Allowed,
-    LockedOut,
+    /// The addition fails if they have not finished within this time.
+    LockedOut {
+        wait: Duration,
+    },
+}
+
+/// Returns the statements that add a list of tables to a publication. They have to run in one transaction.
+pub fn addition(name: &str, list: &str, writers: Writers) -> String {
+    let alter = format!("ALTER PUBLICATION {} ADD TABLE {list}", identifier(name));
+    match writers {
+        Writers::Allowed => alter,
+        Writers::LockedOut { wait } => {
+            format!("{alter}; SET LOCAL lock_timeout = {}; LOCK TABLE {list} IN SHARE MODE", wait.as_millis())
+        }
+    }
 }
 
 async fn add_tables(connection: &mut Connection, name: &str, tables: &[&Table], writers: Writers) -> Result<()> {
@@ -151,15 +161,7 @@ async fn add_tables(connection: &mut Connection, name: &str, tables: &[&Table], 
         connection.query(MEMBERS, &[name]).await?.iter().map(|row| row.get(0)).collect::<Result<_>>()?;
     let added: Vec<String> = tables.iter().filter(|it| !members.contains(&it.oid)).map(|it| it.alone()).collect();
     if !added.is_empty() {
-        let list = added.join(", ");
-        connection.execute(&format!("ALTER PUBLICATION {quoted} ADD TABLE {list}")).await?;
-
-        if writers == Writers::LockedOut {
-            let limit_ms = GIVE_WAY_AFTER.as_millis();
-            connection
-                .execute(&format!("SET LOCAL lock_timeout = {limit_ms}; LOCK TABLE {list} IN SHARE MODE"))
-                .await?;
-        }
+        connection.execute(&addition(name, &added.join(", "), writers)).await?;
     }
     connection.execute("COMMIT").await.map(drop)
 }

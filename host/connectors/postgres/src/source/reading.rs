@@ -9,7 +9,7 @@ use super::changes::Changes;
 use super::chunks::Chunks;
 use super::describing::Describer;
 use super::discovery::{self, Match};
-use super::events::{Events, Operation, Origin};
+use super::events::Operation;
 use super::identity::is_publishable;
 use super::lsn::Lsn;
 use super::monitor::{Gauges, no_longer_published};
@@ -231,8 +231,7 @@ impl Reading {
             return Ok(Log { timeline, ..log.clone() });
         }
         context.log.line(&format!("opening the replication slot \"{slot}\", which waits for running transactions"));
-        let was_there =
-            !connection.query("SELECT FROM pg_replication_slots WHERE slot_name = $1", &[&slot]).await?.is_empty();
+        let was_there = slot::exists(connection, &slot).await?;
         let mut lsn = slot::open(replication, connection, &slot, !context.checkpointed).await?;
         if options.snapshot == SnapshotMode::Initial {
             // A slot that existed may be older than the publication. The snapshot has all changes so far.
@@ -325,14 +324,13 @@ impl Reading {
                 matches!(shapes.get(at), Some(Some((_, Some(Reshaped::Altered(_) | Reshaped::Revalued(_))))));
             let begins = !progress.is_copied && progress.ranges.is_empty();
             let truncates = begins && (self.options.truncate_first || offset.stale.contains(&progress.name));
-            let events = Events::new(&self.options.url.database, &progress.name, Vec::new(), Vec::new());
             if let Some(mut description) = table.description.clone() {
                 description.first = begins && !truncates;
                 description.continues &= !begins && !is_altered;
                 for column in description.columns.iter_mut().take(table.leading_columns(progress.columns)) {
                     column.continues = description.continues;
                 }
-                chunks.push_description(&events, &description)?;
+                chunks.push_description(&self.options, &progress.name, &description)?;
 
                 if let Some(warning) = table.missing_columns_warning() {
                     self.context.log.warn(&format!("{}: {warning}", progress.name));
@@ -340,7 +338,7 @@ impl Reading {
             }
             if truncates {
                 let lsn = offset.log.as_ref().map(|log| log.lsn).unwrap_or_default();
-                chunks.push(&events, Operation::Truncate, (None, None), Origin::of_snapshot(lsn))?;
+                chunks.push_marker(&self.options, &progress.name, Operation::Truncate, lsn)?;
             }
             if chunks.is_full() {
                 chunks.send(offset, false).await?;

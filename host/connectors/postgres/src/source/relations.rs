@@ -1,4 +1,5 @@
-//! The tables as the replication stream has last described them.
+//! The tables as the replication stream has last described them, and the steps that turn their changes into events.
+//! The stream loops share these steps, and differ in what they do with a change that fails a check.
 
 use std::collections::{HashMap, HashSet};
 
@@ -7,9 +8,10 @@ use millrace_connector_api::change_events::Description;
 use super::chunks::Chunks;
 use super::describing::Describer;
 use super::events::{Events, Operation};
+use super::offset::Offset;
 use super::options::{OnGap, Options};
-use super::overlap::Had;
-use super::pgoutput::{RelationColumn, Rows, Transaction, Tuple, Value};
+use super::overlap::{Had, Overlap};
+use super::pgoutput::{Change, RelationColumn, Transaction, Tuple, Value};
 use super::source_table::{SourceTable, columns_hash};
 use crate::catalog::Column;
 use crate::client::Session;
@@ -30,12 +32,21 @@ pub struct Relation {
     /// Whether the replica identity lacked a column of the key, so that a change of the key does not show.
     pub has_other_identity: bool,
     /// Whether a column had another type than the table has, other than another one for text.
-    pub has_other_types: bool,
+    has_other_types: bool,
     /// The positions of the excluded columns in the server's rows. All other fields ignore those columns.
     excluded: Vec<usize>,
     pub hash: u64,
     pub events: Events,
     pub description: Option<Description>,
+}
+
+/// An insert, update or delete in a table that the source reads, without the excluded columns.
+pub struct RowChange<'a> {
+    pub relation: &'a Relation,
+    pub old: Option<&'a [Value<'a>]>,
+    pub new: Option<&'a [Value<'a>]>,
+    pub is_insert: bool,
+    pub transaction: Transaction,
 }
 
 /// A description of a table or a partition.
@@ -137,21 +148,18 @@ impl<'a> Relations<'a> {
         self.known.get(&oid)
     }
 
-    /// Returns the table of a change. Marks what the old row lacks, and fills in what the new one does.
-    pub fn complete<'v>(
-        &self,
-        oid: u32,
-        old: &mut Option<Tuple<'v>>,
-        new: &mut Option<Tuple<'v>>,
-    ) -> Option<&Relation> {
-        let relation = self.get(oid)?;
+    /// Marks what the old row lacks, and fills in what the new one does. Returns `None` for a truncate, and for a table
+    /// that the source does not read.
+    pub fn decode<'c>(&'c self, change: &'c mut Change<'_>, transaction: Transaction) -> Option<RowChange<'c>> {
+        let Change::Row { oid, old, new, is_insert } = change else { return None };
+        let relation = self.get(*oid)?;
         for position in relation.excluded.iter().rev() {
             for row in old.iter_mut().chain(new.iter_mut()).filter(|row| *position < row.len()) {
                 row.remove(*position);
             }
         }
 
-        if self.doubtful.contains(&oid)
+        if self.doubtful.contains(oid)
             && let Some(old) = old
             && (0..).zip(&*old).all(|(at, value)| *value == Value::Null || relation.key.contains(&at))
         {
@@ -162,7 +170,7 @@ impl<'a> Relations<'a> {
                 *new = *old;
             }
         }
-        Some(relation)
+        Some(RowChange { relation, old: old.as_deref(), new: new.as_deref(), is_insert: *is_insert, transaction })
     }
 }
 
@@ -180,27 +188,11 @@ fn has_whole_key(table: &SourceTable, sent: &[RelationColumn<'_>]) -> bool {
 }
 
 impl Relation {
-    /// Returns the key that a delete or an update removes, as a row without other values. Those may not fit the table
-    /// any more.
-    pub fn removed_key<'v>(&self, (old, new): Rows<'v>) -> Option<Tuple<'v>> {
-        let old = old?;
-        let is_logged = self.has_whole_key && self.key.iter().all(|at| matches!(old.get(*at), Some(Value::Text(_))));
-        let is_kept = new.is_some_and(|new| self.key.iter().all(|at| old.get(*at) == new.get(*at)));
-        if !is_logged || is_kept {
-            return None;
-        }
-
-        let mut row = vec![Value::NotSent; old.len()];
-        for at in &self.key {
-            row[*at] = old[*at];
-        }
-        Some(row)
-    }
-
-    /// Returns whether its columns are the table's, except for some that were added later.
-    pub fn fits(&self, table: &SourceTable) -> bool {
-        let leading = table.columns.iter().take(self.names.len()).map(|column| &column.name);
-        !self.has_other_types && leading.eq(&self.names)
+    /// Returns whether its columns are the table's, except for some that were added later. It may have further columns
+    /// only if `is_added` accepts their names.
+    pub fn fits(&self, table: &SourceTable, is_added: impl Fn(&String) -> bool) -> bool {
+        let has_same_names = table.columns.iter().zip(&self.names).all(|(column, name)| column.name == *name);
+        has_same_names && !self.has_other_types && self.names.iter().skip(table.columns.len()).all(is_added)
     }
 
     /// Returns whether its rows may have an excluded column under another name. The stream has no column numbers.
@@ -210,45 +202,83 @@ impl Relation {
         table.excluded.iter().any(|(position, _)| is_kept(*position))
     }
 
-    /// Emits the part of a row's change that the snapshot did not have. Returns by how much the row count grows.
-    pub fn emit(
-        &self,
-        (old, new): Rows<'_>,
-        is_insert: bool,
-        had: Had,
-        transaction: Transaction,
-        chunks: &mut Chunks,
-    ) -> Result<i64> {
-        let has_new_key = old.zip(new).is_some_and(|(old, new)| self.key.iter().any(|at| old.get(*at) != new.get(*at)));
-        // Without its large values, the row can only be moved to the new key, not created there. That also holds for
-        // the insert that the server makes of an update into a row filter.
-        let lacks_values = new.is_some_and(|new| new.contains(&Value::Unchanged));
-        let is_plain_update = !is_insert && !had.old && !has_new_key;
-        if !had.new && (lacks_values || is_plain_update) {
-            chunks.push(&self.events, Operation::Update, (old, new), transaction.into())?;
-            return Ok(is_insert.into());
+    pub fn emit_truncate(&self, transaction: Transaction, offset: &mut Offset, chunks: &mut Chunks) -> Result<()> {
+        // This removes the copied rows, also those that are newer. The changes that follow create them again.
+        offset.tables[self.at].ranges.clear();
+        chunks.push(&self.events, Operation::Truncate, (None, None), transaction.into())
+    }
+}
+
+impl<'a> RowChange<'a> {
+    /// Returns the key that a delete or an update removes, as a row without other values. Those may not fit the table
+    /// any more.
+    pub fn removed_key(&self) -> Option<Tuple<'a>> {
+        let Relation { key, has_whole_key, .. } = self.relation;
+        let old = self.old?;
+        let is_logged = *has_whole_key && key.iter().all(|at| matches!(old.get(*at), Some(Value::Text(_))));
+        let is_kept = self.new.is_some_and(|new| key.iter().all(|at| old.get(*at) == new.get(*at)));
+        if !is_logged || is_kept {
+            return None;
         }
 
-        let mut added = 0;
-        if old.is_some() && !had.old {
-            chunks.push(&self.events, Operation::Delete, (old, None), transaction.into())?;
-            added -= 1;
+        let mut row = vec![Value::NotSent; old.len()];
+        for at in key {
+            row[*at] = old[*at];
         }
-        if !had.new {
-            chunks.push(&self.events, Operation::Create, (None, new), transaction.into())?;
-            added += 1;
-        }
-        Ok(added)
+        Some(row)
     }
 
-    /// Returns whether the old row of an update or a delete is whole, and fails if the options ask for that in vain.
-    pub fn check_whole(&self, old: Option<&[Value<'_>]>, options: &Options) -> Result<bool> {
-        let is_whole = old.is_some_and(|old| !old.contains(&Value::NotSent));
+    /// Returns whether the key may have changed without the server logging that.
+    pub fn may_hide_key_change(&self) -> bool {
+        self.relation.has_other_identity && !self.is_insert
+    }
+
+    /// Returns whether the server has left out unchanged large (TOAST) values.
+    pub fn lacks_values(&self) -> bool {
+        self.new.is_some_and(|new| new.contains(&Value::Unchanged))
+    }
+
+    /// Returns whether the old row is whole, and fails if the options ask for that in vain.
+    pub fn check_whole(&self, options: &Options) -> Result<bool> {
+        let is_whole = self.is_insert || self.old.is_some_and(|old| !old.contains(&Value::NotSent));
         if options.full_rows && !is_whole {
             let remedy = "set \"full-rows\" to false until the job is past these changes. In SQL, start a new job";
-            let name = &self.events.name;
+            let name = &self.relation.events.name;
             return Err(Error::unusable(format!("{name} was changed while its replica identity was not FULL"), remedy));
         }
         Ok(is_whole)
+    }
+
+    /// Returns which part of the change the table's snapshot already had.
+    pub async fn had(&self, session: &mut Session, tables: &[SourceTable], offset: &Offset) -> Result<Had> {
+        let overlap = Overlap::of(tables, offset, self.relation.at, self.transaction);
+        overlap.had_rows(session, &self.relation.names, (self.old, self.new)).await
+    }
+
+    /// Emits the part of the change that the snapshot did not have, and keeps the table's row count.
+    pub fn emit(&self, had: Had, offset: &mut Offset, chunks: &mut Chunks) -> Result<()> {
+        let Self { relation, old, new, is_insert, transaction } = *self;
+        let progress = &mut offset.tables[relation.at];
+        let has_new_key =
+            old.zip(new).is_some_and(|(old, new)| relation.key.iter().any(|at| old.get(*at) != new.get(*at)));
+        let is_plain_update = !is_insert && !had.old && !has_new_key;
+
+        // Without its large values, the row can only be moved to the new key, not created there. That also holds for
+        // the insert that the server makes of an update into a row filter.
+        if !had.new && (self.lacks_values() || is_plain_update) {
+            chunks.push(&relation.events, Operation::Update, (old, new), transaction.into())?;
+            progress.add_rows(is_insert.into());
+            return Ok(());
+        }
+
+        let deletes = old.is_some() && !had.old;
+        if deletes {
+            chunks.push(&relation.events, Operation::Delete, (old, None), transaction.into())?;
+        }
+        if !had.new {
+            chunks.push(&relation.events, Operation::Create, (None, new), transaction.into())?;
+        }
+        progress.add_rows(i64::from(!had.new) - i64::from(deletes));
+        Ok(())
     }
 }

@@ -26,8 +26,7 @@ const SERVER: &str = "\
             WHEN to_regrole('rds_replication') IS NULL THEN format('ALTER ROLE %I REPLICATION;', rolname) \
             WHEN NOT pg_has_role(to_regrole('rds_replication'), 'USAGE') THEN format('GRANT rds_replication TO %I;', rolname) END, \
         CASE WHEN NOT has_database_privilege(current_database(), 'CREATE') \
-            THEN format('GRANT CREATE ON DATABASE %I TO %I;', current_database(), rolname) END, \
-        current_setting('server_version_num') \
+            THEN format('GRANT CREATE ON DATABASE %I TO %I;', current_database(), rolname) END \
     FROM pg_roles WHERE rolname = current_user";
 
 pub const EXCLUDED_KEY: identity::Fault = ("has an excluded column in its key", "do not exclude that column");
@@ -106,7 +105,7 @@ pub async fn survey(connection: &mut Connection, options: &Options, publication:
         options,
         publication,
         publishes_partitions_singly: server.is(2),
-        needs_idle_tables: may_have_slot && publication::needs_idle_tables(server.get(7)?),
+        needs_idle_tables: may_have_slot && publication::needs_idle_tables(connection),
         user: server.get(0)?,
         version: connection.version,
     };

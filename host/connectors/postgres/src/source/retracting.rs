@@ -8,13 +8,13 @@ use millrace_connector_api::TaskLog;
 
 use super::chunks::Chunks;
 use super::describing::Describer;
-use super::events::{Events, Operation, Origin};
+use super::events::Operation;
 use super::lsn::Lsn;
 use super::offset::Offset;
 use super::options::{OnGap, Options};
 use super::overlap::Overlap;
 use super::pgoutput::{self, Change, Frame, Transaction, Value};
-use super::relations::Relations;
+use super::relations::{Relations, RowChange};
 use super::source_table::SourceTable;
 use super::status::Status;
 use crate::client::{Input, Session};
@@ -38,8 +38,7 @@ impl Retracting<'_> {
             self.tables.iter().zip(&self.offset.tables).filter(|(_, it)| !it.is_copied && it.ranges.is_empty());
         for (SourceTable { table, .. }, _) in unknown {
             if self.options.gaps == OnGap::Copy {
-                let events = Events::new(&self.options.url.database, &table.name, Vec::new(), Vec::new());
-                self.chunks.push(&events, Operation::Truncate, (None, None), Origin::of_snapshot(end))?;
+                self.chunks.push_marker(self.options, &table.name, Operation::Truncate, end)?;
             } else if self.options.gaps == OnGap::Fail && table.kind == 'p' {
                 self.log.warn(&format!(
                     "restarting the snapshot of {}. If a partition was dropped or truncated since the job started, a \
@@ -51,11 +50,8 @@ impl Retracting<'_> {
         let mut relations = Relations::new(self.options, self.tables, Describer::default());
         let mut open = None;
         loop {
-            let message = input.next().await?;
-            if message.tag != b'd' {
-                return Err(std::io::Error::other("the server closed the replication stream").into());
-            }
-            match pgoutput::decode(&message.body)? {
+            let frame = pgoutput::frame_of(input.next().await?)?;
+            match pgoutput::decode(&frame)? {
                 Frame::Keepalive(lsn) if lsn >= end && open.is_none() => return Ok(()),
                 Frame::Begin(transaction) if transaction.committed_at >= end => return Ok(()),
                 Frame::Begin(transaction) => open = Some(transaction),
@@ -68,12 +64,8 @@ impl Retracting<'_> {
                 }
                 Frame::Change(change) => {
                     relations.take_partition(change.table_of_row());
-                    self.retract(
-                        &relations,
-                        open.ok_or(Error::Protocol("a change arrived outside a transaction"))?,
-                        change,
-                    )
-                    .await?;
+                    let transaction = open.ok_or(Error::Protocol("a change arrived outside a transaction"))?;
+                    self.retract(&relations, transaction, change).await?;
                 }
                 Frame::Keepalive(_) | Frame::Other => {}
             }
@@ -85,29 +77,32 @@ impl Retracting<'_> {
         }
     }
 
-    async fn retract(&mut self, relations: &Relations<'_>, transaction: Transaction, change: Change<'_>) -> Result<()> {
-        let Offset { tables: progress, snapshots, .. } = self.offset;
-        let (oid, mut old, mut new) = match change {
-            Change::Row { is_insert: true, .. } => return Ok(()),
-            Change::Row { oid, old, new, .. } => (oid, old, new),
-            // If a part of the table is copied, the stream passes the truncate on later.
-            Change::Truncate(oids) => {
-                let is_empty = |at: usize| !progress[at].is_copied && progress[at].ranges.is_empty();
-                let mut emptied = oids.iter().filter_map(|oid| relations.get(*oid)).filter(|it| is_empty(it.at));
-                return emptied.try_for_each(|it| {
-                    self.chunks.push(&it.events, Operation::Truncate, (None, None), transaction.into())
-                });
+    async fn retract(
+        &mut self,
+        relations: &Relations<'_>,
+        transaction: Transaction,
+        mut change: Change<'_>,
+    ) -> Result<()> {
+        // If a part of the table is copied, the stream passes the truncate on later.
+        if let Change::Truncate(oids) = &change {
+            let is_empty = |at: usize| !self.offset.tables[at].is_copied && self.offset.tables[at].ranges.is_empty();
+            for relation in oids.iter().filter_map(|oid| relations.get(*oid)).filter(|it| is_empty(it.at)) {
+                self.chunks.push(&relation.events, Operation::Truncate, (None, None), transaction.into())?;
             }
-        };
-        let Some(relation) = relations.complete(oid, &mut old, &mut new) else { return Ok(()) };
+        }
+
+        let Some(row) = relations.decode(&mut change, transaction).filter(|row| !row.is_insert) else { return Ok(()) };
+        let relation = row.relation;
         let only_key = |(at, value)| if relation.key.contains(&at) { value } else { Value::NotSent };
-        let old = old.unwrap_or_else(|| new.into_iter().flatten().enumerate().map(only_key).collect());
-        let overlap =
-            Overlap { table: &self.tables[relation.at], progress: &progress[relation.at], snapshots, transaction };
+        let old: Vec<_> = match row.old {
+            Some(old) => old.to_vec(),
+            None => row.new.into_iter().flatten().copied().enumerate().map(only_key).collect(),
+        };
+        let overlap = Overlap::of(self.tables, self.offset, relation.at, transaction);
         if !overlap.is_uncopied(&mut self.session, &relation.names, &old).await? {
             return Ok(());
         }
-        if relation.check_whole(Some(&old), self.options)? {
+        if (RowChange { old: Some(&old), ..row }).check_whole(self.options)? {
             self.chunks.push(&relation.events, Operation::Create, (None, Some(&old)), transaction.into())?;
         }
         self.chunks.push(&relation.events, Operation::Delete, (Some(&old), None), transaction.into())

@@ -123,6 +123,10 @@ pub async fn identify(replication: &mut Connection) -> Result<(u64, u32, Lsn)> {
     Ok((row.get(0)?, row.get(1)?, row.get(2)?))
 }
 
+pub async fn exists(connection: &mut Connection, slot: &str) -> Result<bool> {
+    Ok(!connection.query("SELECT FROM pg_replication_slots WHERE slot_name = $1", &[slot]).await?.is_empty())
+}
+
 /// Checks that the server's history includes all that was read. Returns its timeline.
 pub async fn check_history(replication: &mut Connection, log: &Log, snapshots: &[Snapshot]) -> Result<u32> {
     let (system, timeline, mut end) = identify(replication).await?;

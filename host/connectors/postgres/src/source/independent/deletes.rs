@@ -16,9 +16,8 @@ use crate::error::{Error, Result};
 use crate::source::events::Operation;
 use crate::source::offset::Offset;
 use crate::source::overlap::Overlap;
-use crate::source::pgoutput::{Change, Transaction};
 use crate::source::phase::{Phase, Position};
-use crate::source::relations::Relations;
+use crate::source::relations::RowChange;
 use crate::source::source_table::SourceTable;
 
 /// Decides whether a table gets deletes in the round that is being planned.
@@ -72,16 +71,13 @@ impl Receivers {
 
 /// Emits a delete if a change removes a key that has not been copied yet.
 pub async fn emit(
-    change: &mut Change<'_>,
-    transaction: Transaction,
-    relations: &Relations<'_>,
+    row: &RowChange<'_>,
     tables: &[SourceTable],
     session: &mut Session,
     output: &mut Output<'_>,
 ) -> Result<()> {
-    let Change::Row { oid, old, new, .. } = change else { return Ok(()) };
-    let Some(relation) = relations.complete(*oid, old, new) else { return Ok(()) };
-    let Some(key) = relation.removed_key((old.as_deref(), new.as_deref())) else { return Ok(()) };
+    let RowChange { relation, transaction, .. } = *row;
+    let Some(key) = row.removed_key() else { return Ok(()) };
 
     let overlap = Overlap::of(tables, &output.offset, relation.at, transaction);
     if !overlap.is_uncopied(session, &relation.names, &key).await? {

@@ -4,13 +4,14 @@ use std::collections::HashMap;
 use std::sync::atomic::Ordering;
 
 use millrace_connector_api::change_events::SnapshotPhase;
-use millrace_connector_api::{DataCounter, TableState, TableStatus};
+use millrace_connector_api::{TableState, TableStatus};
 
 use super::transcoding::Transcoder;
 use crate::catalog::TableName;
 use crate::error::{Error, Result};
 use crate::source::chunks::Chunks;
-use crate::source::events::{Events, Operation, Origin};
+use crate::source::events::Operation;
+use crate::source::gaps;
 use crate::source::offset::{Fill, Log, Offset};
 use crate::source::options::OnGap;
 use crate::source::phase::{Command, Input, Phase, Position};
@@ -164,15 +165,10 @@ impl<'a> Output<'a> {
     /// Reacts to a gap as the options say.
     pub fn handle_gap(&mut self, table: usize, cause: &str) {
         let name = &self.offset.tables[table].name;
-        let message = format!("the table {name} has changed without sending its rows: {cause}");
         match self.reading.options.gaps {
             OnGap::Copy => self.copy_again(table, cause),
-            OnGap::Fail => self.pause_because(table, message),
-            OnGap::Ignore => {
-                let log = &self.reading.context.log;
-                log.warn(&message);
-                log.count(DataCounter::LostInput, &format!("the changes of {name}"), 1);
-            }
+            OnGap::Fail => self.pause_because(table, gaps::message(name, cause)),
+            OnGap::Ignore => gaps::report_ignored(&*self.reading.context.log, name, cause),
         }
     }
 
@@ -183,8 +179,7 @@ impl<'a> Output<'a> {
         }
 
         let name = self.offset.tables[table].name.clone();
-        let log = &self.reading.context.log;
-        log.warn(&format!("the table {name} has changed without sending its rows: {cause}. The table is copied again"));
+        gaps::report_copied(&*self.reading.context.log, &name, cause);
         if self.offset.tables[table].has_visible_rows() {
             self.offset.note_stale(&name);
         }
@@ -210,10 +205,10 @@ impl<'a> Output<'a> {
             if options.mark_snapshots {
                 description.snapshot = SnapshotPhase::Begins;
             }
-            self.chunks.push_description(&self.events(name), &description)?;
+            self.chunks.push_description(options, name, &description)?;
         }
         if replaces && !options.mark_snapshots {
-            self.push_marker(name, Operation::Truncate)?;
+            self.chunks.push_marker(options, name, Operation::Truncate, self.log.lsn)?;
         }
         Ok(())
     }
@@ -223,7 +218,7 @@ impl<'a> Output<'a> {
         let name = progress.name.clone();
         progress.ranges.clear();
         if std::mem::take(&mut progress.tracking.is_marked) {
-            self.push_marker(&name, Operation::SnapshotEnd)?;
+            self.chunks.push_marker(&self.reading.options, &name, Operation::SnapshotEnd, self.log.lsn)?;
         }
 
         self.offset.stale.retain(|stale| *stale != name);
@@ -246,14 +241,6 @@ impl<'a> Output<'a> {
                 described.fill = Some(table.member(column, &self.reading.options).json(&fill.value)?);
             }
         }
-        self.chunks.push_description(&self.events(&table.table.name), &description)
-    }
-
-    fn push_marker(&mut self, name: &TableName, operation: Operation) -> Result<()> {
-        self.chunks.push(&self.events(name), operation, (None, None), Origin::of_snapshot(self.log.lsn))
-    }
-
-    fn events(&self, name: &TableName) -> Events {
-        Events::new(&self.reading.options.url.database, name, Vec::new(), Vec::new())
+        self.chunks.push_description(&self.reading.options, &table.table.name, &description)
     }
 }

@@ -1,13 +1,14 @@
 //! Keeps the source's own publication to the tables that it reads, without waiting for locks.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::client::{Connection, identifier};
 use crate::error::{Error, Result};
 use crate::source::identity::Fault;
 use crate::source::locks::{self, Lock};
 use crate::source::offset::START_ANEW;
-use crate::source::publication;
+use crate::source::publication::{self, Writers};
 use crate::source::requirements::{Candidate, Obstacle};
 
 /// The user cannot name, and so cannot remove, a table in a schema without `USAGE`.
@@ -15,9 +16,7 @@ const MEMBERS: &str = "\
     SELECT prrelid, 'ONLY ' || prrelid::regclass FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid \
     JOIN pg_class c ON c.oid = prrelid WHERE pubname = $1 AND has_schema_privilege(relnamespace, 'USAGE')";
 
-const OWNERSHIP_AND_VERSION: &str = "\
-    SELECT EXISTS (SELECT FROM pg_publication WHERE pubname = $1 AND pg_has_role(pubowner, 'USAGE')), \
-        current_setting('server_version_num')";
+const IS_OWNER: &str = "SELECT FROM pg_publication WHERE pubname = $1 AND pg_has_role(pubowner, 'USAGE')";
 
 const OTHER_OWNER: Fault = (
     "cannot be added to the source's publication, which belongs to another role",
@@ -25,7 +24,7 @@ const OTHER_OWNER: Fault = (
 );
 
 /// The statement holds the locks of earlier tables while it waits for the next one.
-const SET_LOCK_TIMEOUT: &str = "SET LOCAL lock_timeout = '10ms'";
+const LOCK_TIMEOUT: Duration = Duration::from_millis(10);
 
 pub async fn exists(connection: &mut Connection, publication: &str) -> Result<bool> {
     Ok(!connection.query("SELECT FROM pg_publication WHERE pubname = $1", &[publication]).await?.is_empty())
@@ -50,11 +49,8 @@ pub struct Difference {
 impl Difference {
     /// Gives an obstacle to the candidates that the user may not add.
     pub async fn find(connection: &mut Connection, publication: &str, candidates: &mut [Candidate]) -> Result<Self> {
-        let server = connection.query_one(OWNERSHIP_AND_VERSION, &[publication]).await?;
-        let is_owner = server.is(0);
-        let needs_idle_tables = publication::needs_idle_tables(server.get(1)?);
-
-        let mut difference = Self { needs_idle_tables, ..Self::default() };
+        let is_owner = !connection.query(IS_OWNER, &[publication]).await?.is_empty();
+        let mut difference = Self { needs_idle_tables: publication::needs_idle_tables(connection), ..Self::default() };
         if is_owner {
             for row in connection.query(MEMBERS, &[publication]).await? {
                 difference.removed.insert(row.get(0)?, row.get(1)?);
@@ -105,20 +101,18 @@ impl Difference {
             let names: Vec<&str> = unlocked.iter().filter_map(|oid| tables.get(oid)).map(String::as_str).collect();
             names.join(", ")
         };
-        let alter = format!("ALTER PUBLICATION {}", identifier(publication));
 
         let removed = list(&self.removed);
         if !removed.is_empty() {
-            run_unless_locked(connection, &format!("{alter} DROP TABLE {removed}")).await?;
+            let removal = format!("ALTER PUBLICATION {} DROP TABLE {removed}", identifier(publication));
+            run_unless_locked(connection, &removal).await?;
         }
 
         let added = list(&self.added);
         if !added.is_empty() {
-            let mut statements = format!("{alter} ADD TABLE {added}");
-            if self.needs_idle_tables {
-                statements += &format!("; LOCK TABLE {added} IN SHARE MODE");
-            }
-            run_unless_locked(connection, &statements).await?;
+            let writers =
+                if self.needs_idle_tables { Writers::LockedOut { wait: LOCK_TIMEOUT } } else { Writers::Allowed };
+            run_unless_locked(connection, &publication::addition(publication, &added, writers)).await?;
         }
         Ok(())
     }
@@ -126,7 +120,7 @@ impl Difference {
 
 async fn run_unless_locked(connection: &mut Connection, statements: &str) -> Result<()> {
     // Statements that are sent together form a transaction.
-    match connection.execute(&format!("{SET_LOCK_TIMEOUT}; {statements}")).await {
+    match connection.execute(&format!("SET LOCAL lock_timeout = {}; {statements}", LOCK_TIMEOUT.as_millis())).await {
         Err(error) if locks::TABLE_UNAVAILABLE.iter().any(|code| error.has_code(code)) => Ok(()),
         outcome => outcome.map(drop),
     }

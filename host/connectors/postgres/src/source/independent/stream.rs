@@ -18,15 +18,13 @@ use super::output::Output;
 use super::planning::Plan;
 use crate::client::{self, MESSAGE_BYTES_MAX, Session};
 use crate::error::{Error, Result};
-use crate::source::changes::{OTHER_COLUMNS, OTHER_IDENTITY, next_catalog_poll};
 use crate::source::describing::Describer;
-use crate::source::events::Operation;
-use crate::source::gaps::{GapDetector, PAUSE_MIN};
+use crate::source::gaps::{GapDetector, OTHER_COLUMNS, OTHER_IDENTITY, PAUSE_MIN, next_catalog_poll};
 use crate::source::lsn::Lsn;
 use crate::source::offset::{Range, Snapshot, Storage};
 use crate::source::options::OnGap;
 use crate::source::overlap::Overlap;
-use crate::source::pgoutput::{self, Change, Frame, Transaction, Value};
+use crate::source::pgoutput::{self, Change, Frame, Transaction};
 use crate::source::phase::{Command, Input, Phase, Position};
 use crate::source::reading::Reading;
 use crate::source::relations::Relations;
@@ -139,10 +137,7 @@ impl<'a, 'o> Stream<'a, 'o> {
                 }
             }
             if let Some(message) = message {
-                if message.tag != b'd' {
-                    return Err(std::io::Error::other("the server closed the replication stream").into());
-                }
-                let frame = self.output.transcoder.convert(self.session, message.body).await?;
+                let frame = self.output.transcoder.convert(self.session, pgoutput::frame_of(message)?).await?;
                 self.handle_frame(pgoutput::decode(&frame)?).await?;
                 continue;
             }
@@ -392,13 +387,11 @@ impl<'a, 'o> Stream<'a, 'o> {
         for number in 0..change.tables().len() {
             let oid = change.tables()[number];
             let Some(table) = self.relations.get(oid).map(|relation| relation.at) else { continue };
-            if self.deletes.accept(table, position, &mut self.output.offset) {
-                let Self { relations, plan, session, output, .. } = self;
-                if let Err(error) =
-                    deletes::emit(&mut change, transaction, relations, &plan.tables, session, output).await
-                {
-                    return self.pause(table, error);
-                }
+            if self.deletes.accept(table, position, &mut self.output.offset)
+                && let Some(row) = self.relations.decode(&mut change, transaction)
+                && let Err(error) = deletes::emit(&row, &self.plan.tables, self.session, self.output).await
+            {
+                return self.pause(table, error);
             }
 
             if self.output.step(table, Input::Change(position)) != Some(Command::Deliver)
@@ -432,40 +425,30 @@ impl<'a, 'o> Stream<'a, 'o> {
         change: &mut Change<'_>,
     ) -> Result<Option<&'static str>> {
         let Output { offset, chunks, .. } = &mut *self.output;
-        let Change::Row { old, new, is_insert, .. } = change else {
+        let Some(row) = self.relations.decode(change, transaction) else {
             if let Some(relation) = self.relations.get(oid) {
-                // This removes the copied rows, also those that are newer. The changes that follow create them again.
-                offset.tables[relation.at].ranges.clear();
-                chunks.push(&relation.events, Operation::Truncate, (None, None), transaction.into())?;
+                relation.emit_truncate(transaction, offset, chunks)?;
             }
             return Ok(None);
         };
 
-        let Some(relation) = self.relations.complete(oid, old, new) else { return Ok(None) };
-        let table = &self.plan.tables[relation.at];
+        let table = &self.plan.tables[row.relation.at];
         let accepts_other_columns = self.reading.options.gaps == OnGap::Ignore && table.excluded.is_empty();
-        if !relation.fits(table) && !accepts_other_columns || relation.may_reveal_excluded(table) {
+        if !row.relation.fits(table, |_| false) && !accepts_other_columns || row.relation.may_reveal_excluded(table) {
             return Ok(Some(OTHER_COLUMNS));
         }
-        if relation.has_other_identity && !*is_insert {
+        if row.may_hide_key_change() {
             return Ok(Some(OTHER_IDENTITY));
         }
-
-        let rows = (old.as_deref(), new.as_deref());
-        if !*is_insert {
-            relation.check_whole(rows.0, &self.reading.options)?;
-        }
-        let overlap = Overlap::of(&self.plan.tables, offset, relation.at, transaction);
-        let had = overlap.had_rows(self.session, &relation.names, rows).await?;
+        row.check_whole(&self.reading.options)?;
 
         // The sink has no earlier version of such a row from which it could take the value.
-        let lacks_values = rows.1.is_some_and(|new| new.contains(&Value::Unchanged));
-        if lacks_values && !had.new && (*is_insert || had.old) {
+        let had = row.had(self.session, &self.plan.tables, offset).await?;
+        if row.lacks_values() && !had.new && (row.is_insert || had.old) {
             return Ok(Some("an update moved a row without sending its large (TOAST) values"));
         }
 
-        let added_rows = relation.emit(rows, *is_insert, had, transaction, chunks)?;
-        offset.tables[relation.at].add_rows(added_rows);
+        row.emit(had, offset, chunks)?;
         Ok(None)
     }
 
