@@ -1,4 +1,7 @@
 //! What a sink with `pause-tables` remembers about each table across restarts, and its stored form in a checkpoint.
+//!
+//! The tables' topics follow the list of tables. Release 0.5 ignores those further bytes, so its TaskManagers can
+//! restore the state during a rolling upgrade.
 
 use bytes::Bytes;
 use millrace_connector_api::ConnectorError;
@@ -7,10 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::written_topic::WrittenTopic;
 
 /// Tells the states from the committables of transactions, which begin with a small version number.
-const MARKER: &[u8] = b"topics 2";
-
-/// The marker of release 0.5.
-const MARKER_V1: &[u8] = b"topics 1";
+const MARKER: &[u8] = b"topics 1";
 
 /// What has gone wrong since a table's last snapshot began.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,22 +31,8 @@ pub struct SavedTable {
     /// The number of partitions over which the keys are spread, from the table's first record on.
     pub partitions: Option<usize>,
     /// The topic that has the table's records, from the first record of its last snapshot on.
+    #[serde(skip)]
     pub topic: Option<WrittenTopic>,
-}
-
-#[derive(Deserialize)]
-struct SavedTableV1 {
-    schema: String,
-    table: String,
-    problems: Problems,
-    partitions: Option<usize>,
-}
-
-impl From<SavedTableV1> for SavedTable {
-    fn from(SavedTableV1 { schema, table, problems, partitions }: SavedTableV1) -> Self {
-        let topic = partitions.is_some().then(WrittenTopic::unidentified);
-        Self { schema, table, problems, partitions, topic }
-    }
 }
 
 fn bad_committable() -> ConnectorError {
@@ -58,7 +44,8 @@ pub fn encode(tables: &[&SavedTable]) -> Result<Option<Bytes>, ConnectorError> {
     if tables.is_empty() {
         return Ok(None);
     }
-    let bytes = postcard::to_extend(tables, MARKER.to_vec()).map_err(|_| bad_committable())?;
+    let topics: Vec<_> = tables.iter().map(|table| &table.topic).collect();
+    let bytes = postcard::to_extend(&(tables, topics), MARKER.to_vec()).map_err(|_| bad_committable())?;
     Ok(Some(bytes.into()))
 }
 
@@ -66,13 +53,26 @@ pub fn encode(tables: &[&SavedTable]) -> Result<Option<Bytes>, ConnectorError> {
 pub fn take(committables: &mut Vec<Bytes>) -> Result<Vec<SavedTable>, ConnectorError> {
     let mut tables = Vec::new();
     for bytes in committables.extract_if(.., |bytes| bytes.starts_with(MARKER)) {
-        tables.extend(postcard::from_bytes::<Vec<SavedTable>>(&bytes[MARKER.len()..]).map_err(|_| bad_committable())?);
-    }
-    for bytes in committables.extract_if(.., |bytes| bytes.starts_with(MARKER_V1)) {
-        let old: Vec<SavedTableV1> = postcard::from_bytes(&bytes[MARKER_V1.len()..]).map_err(|_| bad_committable())?;
-        tables.extend(old.into_iter().map(SavedTable::from));
+        tables.extend(decode(&bytes[MARKER.len()..]).ok_or_else(bad_committable)?);
     }
     Ok(tables)
+}
+
+fn decode(bytes: &[u8]) -> Option<Vec<SavedTable>> {
+    let (mut tables, rest): (Vec<SavedTable>, _) = postcard::take_from_bytes(bytes).ok()?;
+    let topics: Vec<Option<WrittenTopic>> = if rest.is_empty() {
+        tables.iter().map(|table| table.partitions.is_some().then(WrittenTopic::unidentified)).collect()
+    } else {
+        postcard::from_bytes(rest).ok()?
+    };
+    if topics.len() != tables.len() {
+        return None;
+    }
+
+    for (table, topic) in tables.iter_mut().zip(topics) {
+        table.topic = topic;
+    }
+    Some(tables)
 }
 
 #[cfg(test)]
@@ -95,18 +95,21 @@ mod tests {
     }
 
     #[test]
-    fn the_first_version_is_still_read() {
+    fn states_without_topics_are_still_read() {
         let bytes = Bytes::from_static(b"topics 1\x01\x01s\x01t\x01\x01p\x00\x01\x01\x03");
         assert_restores(bytes, saved_with(WrittenTopic::unidentified()));
     }
 
     #[test]
-    fn the_second_version_keeps_its_bytes() {
+    fn topics_follow_the_bytes_that_release_0_5_reads() {
         let log = LogId { cluster: Some("c".into()), topic: Some(*b"0123456789abcdef") };
         let saved = saved_with(WrittenTopic::new(&FoundTopic { log, end_sum: Some(4) }));
-        let bytes = b"topics 2\x01\x01s\x01t\x01\x01p\x00\x01\x01\x03\x01\x01\x01c\x010123456789abcdef\x08";
+        let bytes = b"topics 1\x01\x01s\x01t\x01\x01p\x00\x01\x01\x03\x01\x01\x01\x01c\x010123456789abcdef\x08";
 
         assert_eq!(encode(&[&saved]).unwrap().unwrap(), &bytes[..]);
-        assert_restores(Bytes::from_static(bytes), saved);
+        assert_restores(Bytes::from_static(bytes), saved.clone());
+
+        let as_released: Vec<SavedTable> = postcard::from_bytes(&bytes[MARKER.len()..]).unwrap();
+        assert_eq!(as_released, [SavedTable { topic: None, ..saved }]);
     }
 }
