@@ -16,6 +16,7 @@ mod frame;
 pub mod fuzzing;
 mod offsets;
 mod partitioner;
+mod ping;
 mod position;
 mod producer;
 mod records;
