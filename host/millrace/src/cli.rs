@@ -39,7 +39,9 @@ pub(crate) use hidden::parse;
 pub(crate) use hosted::{Files, FilesAction, Savepoints, SavepointsAction, Secret, SecretAction};
 pub(crate) use manual::{Completions, Man};
 #[cfg(feature = "postgres")]
-pub(crate) use mirror::Mirror;
+pub(crate) use mirror::{
+    AlterMirror, CreateMirror, Mirror, MirrorAction, MirrorFlags, MirrorOptions, MirrorSelection, NamedMirror,
+};
 pub(crate) use program::{Check, ProgramArgs};
 pub(crate) use project::{Build, BuildWheels, Dev, Language, New, UpdateSdk};
 pub(crate) use run::Run;
@@ -93,7 +95,7 @@ pub(crate) enum Command {
     Sql(Sql),
     /// Replicate a PostgreSQL database to Iceberg, PostgreSQL or Kafka with change data capture (CDC).
     #[cfg(feature = "postgres")]
-    Mirror(Mirror),
+    Mirror(Box<Mirror>),
     /// List the jobs and the bundles of a cluster.
     List(List),
     /// Show a bundle's manifest and plan, or describe a WASI program, without running it.

@@ -32,7 +32,7 @@ fn main() -> ExitCode {
         Command::Check(options) => commands::block_on(commands::check::run(options)),
         Command::Sql(options) => commands::block_on(commands::sql::run(options)),
         #[cfg(feature = "postgres")]
-        Command::Mirror(options) => commands::block_on(commands::mirror::run(options)),
+        Command::Mirror(options) => commands::block_on(commands::mirror::run(*options)),
         Command::List(options) => commands::block_on(commands::list::run(options)),
         Command::Info(options) => commands::block_on(commands::info::run(options)),
         Command::Cancel(options) => commands::block_on(commands::cancel::run(options)),

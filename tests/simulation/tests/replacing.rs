@@ -25,6 +25,8 @@ enum Verb {
     ApplyAtBarrier,
     ApplyByRestart,
     ApplyToFailingJob,
+    /// A mirror gets a further exclusion.
+    OneWay,
     UpgradeAtBarrier,
     RollBack,
     Pause,
@@ -52,12 +54,13 @@ enum Fault {
 }
 
 /// The verbs that bring new code, and those that do not.
-const VERBS: [Verb; 7] = [
+const VERBS: [Verb; 8] = [
     Verb::Upgrade,
     Verb::FromCheckpoint,
     Verb::ApplyAtBarrier,
     Verb::ApplyByRestart,
     Verb::ApplyToFailingJob,
+    Verb::OneWay,
     Verb::UpgradeAtBarrier,
     Verb::RollBack,
 ];
@@ -78,6 +81,7 @@ fn version(code: Code, parallelism: u32) -> Version {
         start_from: None,
         allow_non_restored_state: false,
         timeout_ms: 20_000,
+        definition: None,
     }
 }
 
@@ -110,6 +114,7 @@ struct Cluster {
     is_way_back_refused: bool,
     /// Whether the current leader has passed an upgrade to the JobMaster.
     is_upgrade_requested: bool,
+    is_released: bool,
     is_removed: bool,
 }
 
@@ -172,6 +177,10 @@ impl Cluster {
     fn execute(&mut self, step: &Step) -> Result<(), &'static str> {
         match step {
             Step::Store | Step::Remove | Step::Wait => {}
+            Step::Release => {
+                assert_eq!(self.running(), [], "a running job would lose its slot");
+                self.is_released = true;
+            }
             Step::Check { to, .. } | Step::Upgrade { to, .. } if code_of(to) == Code::Unfit => {
                 return Err("the state does not fit");
             }
@@ -251,7 +260,8 @@ fn begin(verb: Verb, code: Code) -> (Cluster, Declaration) {
     };
     let to = declaration.version_for(&goal).unwrap();
     let stage = if verb == Verb::UpgradeAtBarrier { Stage::Upgrading } else { Stage::Accepted };
-    let change = Change { id: NEW, spare: SPARE, to, was_running, removes: verb == Verb::Remove, stage };
+    let removes = verb == Verb::Remove;
+    let change = Change { id: NEW, spare: SPARE, to, was_running, removes, is_one_way: verb == Verb::OneWay, stage };
     declaration.begin(change, (!is_upgrade).then(Origin::default));
     (cluster, declaration)
 }
@@ -302,8 +312,14 @@ fn replace(
 fn judge(cluster: &Cluster, stored: &Declaration, verb: Verb, code: Code) -> Option<String> {
     let (_, error) = stored.concluded.clone().unwrap();
     assert_eq!(cluster.is_removed, verb == Verb::Remove && error.is_none());
+    assert!(cluster.is_released || !cluster.is_removed, "a removal has left something behind");
 
     match verb {
+        Verb::Remove if error.is_some() && cluster.running().is_empty() => {
+            let run = stored.current.as_ref().unwrap();
+            assert_eq!(run.saved_state(), Some(&format!("at-{}", cluster.committed)));
+        }
+        Verb::OneWay => judge_one_way(cluster, stored, code, error.as_deref()),
         Verb::Pause | Verb::Resume | Verb::Remove => judge_stop_or_resume(cluster, stored, verb, error.is_none()),
         Verb::UpgradeAtBarrier => {
             assert_eq!(cluster.running(), [OLD]);
@@ -348,6 +364,24 @@ fn judge_replacement(cluster: &Cluster, stored: &Declaration, code: Code, error:
     assert!(error.is_some() || code == Code::Good, "bad code has passed");
 }
 
+/// Checks that the old version never runs again once its job has ended, and that no state is lost.
+fn judge_one_way(cluster: &Cluster, stored: &Declaration, code: Code, error: Option<&str>) {
+    if cluster.running() == [OLD] {
+        return judge_replacement(cluster, stored, code, error);
+    }
+
+    let run = stored.current.as_ref().unwrap();
+    assert_eq!(code_of(&run.version), code);
+    judge_history(cluster, stored, error);
+
+    if error.is_none() {
+        judge_replacement(cluster, stored, code, error);
+    } else {
+        assert_eq!(cluster.running(), []);
+        assert_eq!(run.saved_state(), Some(&format!("at-{}", cluster.committed)));
+    }
+}
+
 /// Checks that a change has added one version, and that the history says what has happened.
 fn judge_history(cluster: &Cluster, stored: &Declaration, error: Option<&str>) {
     let history = &stored.history;
@@ -378,6 +412,7 @@ fn good_code_replaces_a_job_and_other_code_leaves_the_old_running() {
             Code::Unfit => Some("was not changed"),
             // An upgrade by the job's id ends at its barrier.
             _ if verb == Verb::UpgradeAtBarrier => None,
+            _ if verb == Verb::OneWay => Some("no job is running"),
             _ => Some("rolling back"),
         };
         let (error, _) = replace(verb, code, usize::MAX, |_| None);

@@ -765,12 +765,77 @@ export type components = {
         MetricsQuery: {
             get?: string | null;
         };
+        MirrorChange: {
+            addTables?: string[];
+            dropTables?: string[];
+            exclude?: string[];
+            excludeColumns?: string[];
+            forgetRenames?: boolean;
+            from?: string | null;
+            include?: string[];
+            includeColumns?: string[];
+            options?: {
+                [key: string]: string | null;
+            };
+            overwrite?: boolean;
+            resync?: string[];
+            sink?: {
+                [key: string]: unknown;
+            };
+            source?: {
+                [key: string]: unknown;
+            };
+            to?: string | null;
+        };
+        MirrorDefinition: {
+            exclude?: string[];
+            excludeColumns?: string[];
+            from: string;
+            options?: {
+                [key: string]: string;
+            };
+            sink?: {
+                [key: string]: unknown;
+            };
+            source?: {
+                [key: string]: unknown;
+            };
+            tables?: string[];
+            to: string;
+        };
         /** @enum {string} */
         MirroredState: "snapshotting" | "streaming" | "paused";
         MirroredTable: {
             detail: string;
             name: string;
             state: components["schemas"]["MirroredState"];
+        };
+        MirrorInfo: {
+            change?: string | null;
+            definition?: components["schemas"]["MirrorDefinition"] | null;
+            error?: string | null;
+            failure?: string | null;
+            jobId?: string | null;
+            jobStatus?: components["schemas"]["JobStatus"] | null;
+            lagMs?: number | null;
+            lastChange?: string | null;
+            name: string;
+            retainedWalBytes?: number | null;
+            savepoint?: string | null;
+            status: components["schemas"]["DeploymentStatus"];
+            tables: components["schemas"]["MirroredTable"][];
+            targetUnavailableMs?: number | null;
+            warnings: string[];
+        };
+        MirrorList: {
+            mirrors: components["schemas"]["MirrorInfo"][];
+        };
+        MirrorResync: {
+            tables: string[];
+        };
+        MirrorStart: {
+            overwrite?: boolean;
+            "start-from"?: string | null;
         };
         MonthUsage: {
             month: string;
@@ -961,6 +1026,9 @@ export type components = {
             format: string;
             printable?: string | null;
             record: string;
+        };
+        RemovalQuery: {
+            forget?: boolean;
         };
         RemovedTenant: {
             name: string;
@@ -1861,8 +1929,14 @@ export type MemberInfo = components['schemas']['MemberInfo'];
 export type MemoryConfiguration = components['schemas']['MemoryConfiguration'];
 export type Metric = components['schemas']['Metric'];
 export type MetricsQuery = components['schemas']['MetricsQuery'];
+export type MirrorChange = components['schemas']['MirrorChange'];
+export type MirrorDefinition = components['schemas']['MirrorDefinition'];
 export type MirroredState = components['schemas']['MirroredState'];
 export type MirroredTable = components['schemas']['MirroredTable'];
+export type MirrorInfo = components['schemas']['MirrorInfo'];
+export type MirrorList = components['schemas']['MirrorList'];
+export type MirrorResync = components['schemas']['MirrorResync'];
+export type MirrorStart = components['schemas']['MirrorStart'];
 export type MonthUsage = components['schemas']['MonthUsage'];
 export type NameUsage = components['schemas']['NameUsage'];
 export type NewAddresses = components['schemas']['NewAddresses'];
@@ -1902,6 +1976,7 @@ export type QuotaUse = components['schemas']['QuotaUse'];
 export type ReadQuery = components['schemas']['ReadQuery'];
 export type ReadQuery2 = components['schemas']['ReadQuery2'];
 export type RecordContent = components['schemas']['RecordContent'];
+export type RemovalQuery = components['schemas']['RemovalQuery'];
 export type RemovedTenant = components['schemas']['RemovedTenant'];
 export type RemoveQuery = components['schemas']['RemoveQuery'];
 export type RemoveQuery2 = components['schemas']['RemoveQuery2'];

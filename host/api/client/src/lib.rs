@@ -13,6 +13,7 @@ mod draining;
 mod error;
 mod files;
 mod inspection;
+mod mirrors;
 mod names;
 mod savepoints;
 mod secrets;

@@ -20,6 +20,7 @@ mod job_details;
 mod jobs;
 mod logs;
 mod metrics;
+mod mirrors;
 mod peek;
 mod plan;
 mod previews;
@@ -76,6 +77,7 @@ pub use metrics::{
     MirroredTable, SubtaskAccumulators, SubtaskBackpressure, SubtasksAccumulators, UserAccumulator, VertexAccumulators,
     VertexBackpressure,
 };
+pub use mirrors::{MirrorChange, MirrorDefinition, MirrorInfo, MirrorList, MirrorResync, MirrorStart};
 pub use peek::{PeekedRecord, PeekedRecords};
 pub use plan::{JobPlan, OperatorKind, PlanChain, PlanInput, PlanNode, PlanOperator, PlanResponse};
 pub use previews::{OutputDifference, PreviewVerdict, SinkOutput, SourceSample, TestResult, VersionPreview};

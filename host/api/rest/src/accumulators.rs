@@ -132,7 +132,16 @@ async fn job(
     Path(id): Path<String>,
     Query(query): Query<JobQuery>,
 ) -> Answer<JobAccumulators> {
-    let (job, stats) = look(&state, &tenant, &id).await?;
+    of_job(&state, &tenant, &id, query.serialized).await.map(Json)
+}
+
+pub(crate) async fn of_job(
+    state: &RestState,
+    tenant: &TenantDispatcher,
+    id: &str,
+    is_serialized: bool,
+) -> Result<JobAccumulators, RestError> {
+    let (job, stats) = look(state, tenant, id).await?;
     let mut merged = Merged::default();
     let mut counts: BTreeMap<NodeId, DataCounts> = BTreeMap::new();
     for vertex in 0..job.view.graph.vertices.len() {
@@ -142,13 +151,13 @@ async fn job(
             counts.entry(node).or_default().add_accumulators(accumulators);
         }
     }
-    Ok(Json(JobAccumulators {
+    Ok(JobAccumulators {
         data_warnings: data_warnings(counts.into_values()),
         mirrored_tables: stats.tables(&job.view).into_iter().map(mirrored_table).collect(),
         job_accumulators: Vec::new(),
         user_task_accumulators: merged.shown(),
-        serialized_user_task_accumulators: if query.serialized { merged.serialized() } else { BTreeMap::new() },
-    }))
+        serialized_user_task_accumulators: if is_serialized { merged.serialized() } else { BTreeMap::new() },
+    })
 }
 
 fn mirrored_table((name, status): (&str, TableStatus)) -> MirroredTable {

@@ -1,7 +1,7 @@
 //! `/deployments`: named jobs with a history of versions. A Millrace extension.
 
-mod outcome;
-mod views;
+pub(crate) mod outcome;
+pub(crate) mod views;
 
 use aide::axum::ApiRouter;
 use axum::Json;
@@ -91,9 +91,9 @@ async fn deploy(
     drop(sent.permit);
     audit.name("bundle", change.declaration.history.pending().map(|entry| &entry.version.bundle));
 
-    let Changed(mut changed) = Changed::of(&tenant, &name, change, query).await?;
-    changed.warnings.extend(warnings);
-    Ok(Changed(changed))
+    let mut changed = Changed::of(&tenant, &name, change, query).await?;
+    changed.answer.warnings.extend(warnings);
+    Ok(changed)
 }
 
 /// `POST /deployments/:name/rollback`.

@@ -38,6 +38,7 @@ mod jobs;
 mod limits;
 mod logs;
 mod metrics;
+mod mirrors;
 mod oidc;
 mod open_ended;
 mod openapi;

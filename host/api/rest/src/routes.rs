@@ -18,9 +18,9 @@ use crate::state::RestState;
 use crate::tenant::authenticate;
 use crate::{
     access, accumulators, alerts, applications, backpressure, bundles, checkpoints, cluster, deployments, events,
-    failed_records, files, flame_graphs, formalities, group, jobs, logs, metrics, operator_state, peek, previews,
-    processes, prometheus, rescaling, results, runtimes, savepoints, secrets, sql, stored_savepoints, streams, tables,
-    upgrades, usage, vertices,
+    failed_records, files, flame_graphs, formalities, group, jobs, logs, metrics, mirrors, operator_state, peek,
+    previews, processes, prometheus, rescaling, results, runtimes, savepoints, secrets, sql, stored_savepoints,
+    streams, tables, upgrades, usage, vertices,
 };
 
 pub(crate) fn router(state: RestState) -> Router {
@@ -38,7 +38,7 @@ pub(crate) fn router(state: RestState) -> Router {
 /// Returns all paths without their version prefix, with their descriptions.
 pub(crate) fn api(options: &RestOptions) -> ApiRouter<RestState> {
     let code = bundles::routes().merge(upgrades::routes()).merge(sql::routes()).merge(runtimes::routes());
-    let code = code.merge(deployments::routes()).merge(previews::routes());
+    let code = code.merge(deployments::routes()).merge(previews::routes()).merge(mirrors::routes());
     let code = if options.submissions { code } else { code.layer(from_fn(no_submissions)) };
     code.merge(cluster::routes())
         .merge(events::routes())

@@ -8,6 +8,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+/// By default, a mirror's replication slot is named with this prefix and the mirror's name.
+pub const MIRROR_SLOT_PREFIX: &str = "millrace_mirror_";
+
 /// What Debezium writes in place of a large value that an update has left as it was.
 pub const UNAVAILABLE: &str = "__debezium_unavailable_value";
 

@@ -22,7 +22,7 @@ use millrace_connector_api::{Connectors, Entry};
 
 pub use self::sink::PostgresSink;
 pub use self::source::{PostgresSource, selects_table};
-pub use self::survey::{MIRROR_SLOT_PREFIX, Slot, Survey};
+pub use self::survey::{Slot, Survey};
 
 /// The connectors of this crate.
 pub const CONNECTORS: Connectors = Connectors {

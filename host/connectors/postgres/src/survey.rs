@@ -4,15 +4,13 @@
 
 use std::collections::{HashMap, HashSet};
 
+use millrace_connector_api::change_events::MIRROR_SLOT_PREFIX;
 use millrace_connector_api::{AccessPolicy, ConnectorError};
 
 use crate::catalog::TableName;
 use crate::client::{Connection, Database, Mode, Row};
 use crate::error::{Error, Result};
 use crate::standby;
-
-/// By default, a mirror's replication slot is named with this prefix and the mirror's name.
-pub const MIRROR_SLOT_PREFIX: &str = "millrace_mirror_";
 
 /// Maximum number of the sinks' own tables that are read, and of the rows from each.
 const SINK_TABLES_MAX: usize = 32;

@@ -61,6 +61,9 @@ pub struct Change {
     /// Whether the declaration is deleted once its job has stopped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub removes: bool,
+    /// Whether the new version becomes the current one even if it fails. The job then stays stopped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_one_way: bool,
     pub stage: Stage,
 }
 

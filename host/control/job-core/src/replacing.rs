@@ -10,6 +10,8 @@
 //! - A job is submitted only after the one before it has ended, and starts from that job's newest state. So no output
 //!   is committed twice.
 //! - The job goes back only if the new version has ended without a checkpoint, and so has committed nothing.
+//!   A one-way change never goes back.
+//! - A declaration is deleted only after its job has ended, and what that job has kept elsewhere is released.
 
 mod facts;
 
@@ -49,6 +51,8 @@ pub enum Handover {
 pub enum Step {
     /// Store the declaration. The replacement is over if it has no change any more.
     Store,
+    /// Release what an ended job keeps elsewhere, such as a replication slot. This may be repeated.
+    Release,
     /// Delete the declaration instead of storing it. Its job has ended.
     Remove,
     /// Let a moment pass.
@@ -188,7 +192,7 @@ impl Replacer {
             Stage::Starting(trial) => match turn.submit(trial) {
                 Ok(Some(step)) => Next::Do(step),
                 Ok(None) => enter(Stage::Trying(trial.clone())),
-                Err(why) => turn.go_back(&format!("the new version could not be started: {why}")),
+                Err(why) => turn.go_back(trial, &format!("the new version could not be started: {why}")),
             },
             Stage::Trying(trial) => {
                 jobs.job(trial.job).map_or_else(|| unknown(trial), |job| self.try_out(&turn, trial, &job))
@@ -313,7 +317,7 @@ impl Turn<'_> {
 
     /// Decides what starts, once no job of the declaration runs.
     fn begin(&self) -> Next {
-        let Some(to) = &self.change.to else { return Next::Over(None, None) };
+        let Some(to) = &self.change.to else { return self.finish_stop() };
         if let (Some(upgrade), Some(run)) = (&self.declared.upgrade, &self.declared.current) {
             // An upgrade must not bring back a job that its owner has ended, nor start code that has failed its check.
             let expected = if upgrade.is_from_checkpoint { JobStatus::Failed } else { JobStatus::Finished };
@@ -334,6 +338,16 @@ impl Turn<'_> {
             },
             |run| enter(Stage::Starting(run)),
         )
+    }
+
+    fn finish_stop(&self) -> Next {
+        if !self.change.removes {
+            return Next::Over(None, None);
+        }
+        if self.asked != Some(Step::Release) {
+            return Next::Do(Step::Release);
+        }
+        Next::Over(None, self.refusal.as_ref().map(|refusal| refusal.why.clone()))
     }
 
     /// Returns the step that submits a run; `None` once the cluster has its job.
@@ -365,14 +379,24 @@ impl Turn<'_> {
                 _ => Next::Over(Some(Box::new(trial)), None),
             };
         }
-        self.go_back(&format!(
+        if self.change.is_one_way {
+            return self.go_back(&trial, why);
+        }
+
+        let why = format!(
             "{why}\nOutput that the new version sent to non-transactional sinks is not rolled back, and may be \
              duplicated."
-        ))
+        );
+        self.go_back(&trial, &why)
     }
 
     /// Returns to what ran before a new version that has committed nothing.
-    fn go_back(&self, why: &str) -> Next {
+    fn go_back(&self, trial: &Run, why: &str) -> Next {
+        if self.change.is_one_way {
+            let error = format!("{why}\nThe new settings are kept, and no job is running.");
+            return Next::Over(Some(Box::new(failed_at_start(trial, self.now))), Some(error));
+        }
+
         let earlier = self.declared.current.as_ref().filter(|_| self.change.was_running);
         match earlier.and_then(|earlier| earlier.successor(self.change.spare, earlier.version.clone())) {
             Some(run) => {
@@ -399,9 +423,14 @@ fn unknown(trial: &Run) -> Next {
     Next::Over(Some(Box::new(Run { end: Some(End::Unknown), ..trial.clone() })), Some(error))
 }
 
-fn not_resumed(run: &Run, error: Option<&str>, why: &str, now: Timestamp) -> Next {
+/// Returns a run that has ended with the state that it started from.
+fn failed_at_start(run: &Run, now: Timestamp) -> Run {
     let end = End::Interrupted { status: JobStatus::Failed, state: run.from.clone() };
-    let run = Run { end: Some(end), ended_at: Some(now), ..run.clone() };
+    Run { end: Some(end), ended_at: Some(now), ..run.clone() }
+}
+
+fn not_resumed(run: &Run, error: Option<&str>, why: &str, now: Timestamp) -> Next {
+    let run = failed_at_start(run, now);
     let error = error.unwrap_or("The job had to restart.");
     let error = format!("{error}\nHowever, that job could not be started: {why}{}", nothing_runs(&run));
     Next::Over(Some(Box::new(run)), Some(error))

@@ -36,6 +36,7 @@ mod watermarks;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use millrace_connector_api::AccessPolicy;
 use millrace_graph::SlotSharing;
 use millrace_job_core::JobView;
 use millrace_resource_core::TaskManagerView;
@@ -133,6 +134,11 @@ impl TenantDispatcher {
     /// Returns the quotas and grants under which the tenant's jobs run.
     pub fn quotas(&self) -> TenantQuotas {
         Scoped::new(&self.services.quotas, &self.tenant)
+    }
+
+    /// Returns what the tenant's connectors may access.
+    pub(crate) fn access_policy(&self) -> AccessPolicy {
+        self.services.calls.policy_of(&self.tenant)
     }
 
     fn catalog(&self) -> TenantCatalog {

@@ -15,6 +15,5 @@ pub(crate) mod registry;
 pub(crate) mod results;
 pub(crate) mod run_settings;
 pub(crate) mod runtime_mode;
-pub(crate) mod stopped_mirrors;
 pub(crate) mod unready_jobs;
 pub(crate) mod views;

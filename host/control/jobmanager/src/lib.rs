@@ -29,6 +29,7 @@ mod inspection;
 mod job;
 mod job_master;
 mod leadership;
+mod mirrors;
 mod monitoring;
 mod options;
 mod planning;
@@ -77,6 +78,8 @@ pub use millrace_resource_core::{
     SLOTS_PER_TASK_MANAGER_MAX, WORKER_OPTIONS, WorkerId, WorkerOption, WorkerOptionError, WorkerOptions,
 };
 pub use millrace_streams::{Appended, Stream, StreamError};
+pub use mirrors::plan::{MirrorPlan, Snapshots, mirror_name};
+pub use mirrors::stored::Mirror;
 pub use monitoring::data_warnings::data_warnings;
 pub use monitoring::flame_graphs::{FlameGraph, FlameOptions, FlameSample, SubtaskSamples};
 pub use monitoring::stats::ClusterStats;

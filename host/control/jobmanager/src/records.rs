@@ -22,8 +22,8 @@ use tokio::time::Instant;
 use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::registry::JobRegistry;
-use crate::job::stopped_mirrors::StoppedMirrors;
 use crate::leadership::ledger::progress::LedgerProgress;
+use crate::mirrors::legacy::history::StoppedMirrors;
 use crate::tables::directory::Directory;
 
 /// How often an upload tries to begin while its blobs are marked for deletion.

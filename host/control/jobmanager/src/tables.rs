@@ -32,6 +32,6 @@ mod server_objects;
 pub(crate) mod service;
 mod showing;
 pub(crate) mod snapshot;
-mod sources;
+pub(crate) mod sources;
 mod status;
 mod warnings;

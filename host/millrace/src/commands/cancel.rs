@@ -54,6 +54,9 @@ pub(crate) async fn run(options: Cancel) -> Result<()> {
         println_stdout(&format!("To resume from the last checkpoint, run `millrace run -s {location} BUNDLE`."));
         println_stdout("If the job is declared in a jobs file, resume it with `millrace apply` instead.");
         println_stdout("If the job refreshes a materialized table, use `ALTER MATERIALIZED TABLE … RESUME`.");
+        println_stdout(
+            "If the job is a mirror, use `millrace mirror resume`, or `remove` to release its source's WAL.",
+        );
         println_stdout(&format!("To delete the checkpoint, run `millrace savepoints remove {id}`."));
     }
     Ok(())

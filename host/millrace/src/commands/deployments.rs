@@ -12,6 +12,8 @@ use millrace_client::api::RollbackRequest;
 use crate::cli::{Deployments, DeploymentsAction};
 use changing::change;
 pub(crate) use changing::deploy;
+#[cfg(feature = "postgres")]
+pub(super) use showing::api_name;
 
 pub(crate) async fn run(options: Deployments) -> Result<()> {
     match options.action {

@@ -125,7 +125,7 @@ def test_a_forgotten_or_wrong_flag_leaves_a_mirror_unchanged(sql: Sql, postgres:
         with pytest.raises(RuntimeError, match="slot belongs to the mirror flags"):
             mirror.run("--name=other", "--source=slot=millrace_mirror_flags", action)
     assert sql.jobs() == jobs
-    with pytest.raises(RuntimeError, match="the mirror has resumed"):
+    with pytest.raises(RuntimeError, match="(?s)typo.*(unchanged|was not changed)|unchanged.*typo"):
         mirror.run(selection, "--sink=timeout=50s", "--resync=typo*")
     until(mirror.states, {"t": "streaming"})
 

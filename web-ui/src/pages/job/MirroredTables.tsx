@@ -17,7 +17,7 @@ export function MirroredTables({ job }: { job: string }) {
     <>
       {inState("paused").length > 0 && (
         <p className="banner tone-warn" role="status">
-          <span>A paused table gets no changes. Fix the cause, then rerun the mirror command with <code>--resync TABLE</code>.</span>
+          <span>A paused table gets no changes. Fix the cause, then run <code>millrace mirror resync NAME TABLE</code>.</span>
         </p>
       )}
       <Panel title="Mirrored tables" aside={<span className="dim">{counts.join(", ")}</span>} flush>

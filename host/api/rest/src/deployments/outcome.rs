@@ -11,20 +11,29 @@ use axum::response::{IntoResponse, Response};
 use millrace_jobmanager::{AcceptedChange, DeclaredName, TenantDispatcher};
 use millrace_rest_api::{DeploymentChange, DeploymentStatus};
 use schemars::JsonSchema;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::views;
 use crate::answer::Accepted;
 use crate::error::RestError;
 
 #[derive(Deserialize, JsonSchema)]
-pub(super) struct WaitQuery {
+pub(crate) struct WaitQuery {
     /// Whether to wait up to two minutes for the outcome; `true` by default.
     wait: Option<bool>,
 }
 
+impl WaitQuery {
+    pub(crate) fn waits(&self) -> bool {
+        self.wait.unwrap_or(true)
+    }
+}
+
 /// Has the status 202 while the change is under way.
-pub(super) struct Changed(pub(super) DeploymentChange);
+pub(crate) struct Changed<T = DeploymentChange> {
+    pub(crate) answer: T,
+    pub(crate) status: DeploymentStatus,
+}
 
 impl Changed {
     /// Waits for a change unless the query says otherwise. A change that has failed is an error.
@@ -35,7 +44,7 @@ impl Changed {
         query: WaitQuery,
     ) -> Result<Self, RestError> {
         let removes = change.declaration.change.as_ref().is_some_and(|change| change.removes);
-        if query.wait.unwrap_or(true) {
+        if query.waits() {
             change.wait().await;
         }
 
@@ -54,9 +63,11 @@ impl Changed {
         if has_ended && let Some(run) = declaration.running() {
             warnings = tenant.warnings_after_change(run.job, id).unwrap_or_default();
         }
-        Ok(Self(DeploymentChange {
+
+        let status = if has_ended && removes { DeploymentStatus::Removed } else { info.status };
+        let answer = DeploymentChange {
             name: info.name,
-            status: if has_ended && removes { DeploymentStatus::Removed } else { info.status },
+            status,
             action: plan.action.name().to_owned(),
             version: new_version.or(info.version),
             url: url_of(name, new_version),
@@ -65,7 +76,8 @@ impl Changed {
             differences: plan.differences,
             unverified: if has_ended { declaration.unverified } else { Vec::new() },
             warnings,
-        }))
+        };
+        Ok(Self { answer, status })
     }
 }
 
@@ -75,20 +87,20 @@ fn url_of(name: &DeclaredName, version: Option<u32>) -> String {
     format!("/deployments/{}{version}{query}", name.name)
 }
 
-impl IntoResponse for Changed {
+impl<T: Serialize> IntoResponse for Changed<T> {
     fn into_response(self) -> Response {
-        if self.0.status == DeploymentStatus::Changing {
-            return Accepted(self.0).into_response();
+        if self.status == DeploymentStatus::Changing {
+            return Accepted(self.answer).into_response();
         }
-        Json(self.0).into_response()
+        Json(self.answer).into_response()
     }
 }
 
-impl OperationOutput for Changed {
-    type Inner = DeploymentChange;
+impl<T: JsonSchema> OperationOutput for Changed<T> {
+    type Inner = T;
 
     fn inferred_responses(context: &mut GenContext, operation: &mut Operation) -> Vec<(Option<u16>, Described)> {
-        let Some(answer) = Json::<DeploymentChange>::operation_response(context, operation) else { return Vec::new() };
+        let Some(answer) = Json::<T>::operation_response(context, operation) else { return Vec::new() };
         vec![(Some(StatusCode::OK.as_u16()), answer.clone()), (Some(StatusCode::ACCEPTED.as_u16()), answer)]
     }
 }

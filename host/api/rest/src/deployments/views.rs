@@ -9,7 +9,7 @@ use millrace_types::{JobId, JobStatus, Role};
 /// A job that has run this long since a failure counts as recovered, even without a checkpoint.
 const RECOVERED_AFTER_MS: u64 = 60_000;
 
-pub(super) fn deployment(tenant: &TenantDispatcher, name: &DeclaredName, declaration: &Declaration) -> DeploymentInfo {
+pub(crate) fn deployment(tenant: &TenantDispatcher, name: &DeclaredName, declaration: &Declaration) -> DeploymentInfo {
     let run = declaration.current.as_ref();
     let job_status = run.and_then(|run| match &run.end {
         None => tenant.job(run.job).ok().map(|job| job.view.status),

@@ -44,6 +44,7 @@ fn version_of(stated: DeclaredVersion) -> Result<Version, RestError> {
         start_from: stated.start_from,
         allow_non_restored_state: stated.allow_non_restored_state,
         timeout_ms: stated.timeout_ms,
+        definition: None,
     })
 }
 

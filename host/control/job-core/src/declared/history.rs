@@ -256,7 +256,7 @@ impl History {
 fn settings_bytes(version: &Version) -> usize {
     let args: usize = version.args.iter().map(String::len).sum();
     let pairs: usize = version.env.iter().chain(&version.options).map(|(key, value)| key.len() + value.len()).sum();
-    args + pairs
+    args + pairs + version.definition.as_ref().map_or(0, String::len)
 }
 
 /// Appends an item unless the list has it, and drops the oldest one if the list becomes too long.

@@ -19,6 +19,7 @@ fn version(file: u8, content: u8) -> Version {
         start_from: Some("/first".to_owned()),
         allow_non_restored_state: false,
         timeout_ms: 1,
+        definition: None,
     }
 }
 
@@ -80,8 +81,15 @@ fn the_autoscalers_parallelism_lasts_until_the_user_states_another() {
 /// Accepts a version and ends its change at once.
 fn deploy(declaration: &mut Declaration, to: Version, error: Option<&str>) {
     let origin = Origin { created: vec![Artifact::Bundle(to.bundle.clone())], ..Origin::default() };
-    let change =
-        Change { id: JOB, spare: JOB, to: Some(to.clone()), was_running: true, removes: false, stage: Stage::Accepted };
+    let change = Change {
+        id: JOB,
+        spare: JOB,
+        to: Some(to.clone()),
+        was_running: true,
+        removes: false,
+        is_one_way: false,
+        stage: Stage::Accepted,
+    };
     declaration.begin(change, Some(origin));
 
     if error.is_none() {

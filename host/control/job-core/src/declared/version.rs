@@ -33,6 +33,9 @@ pub struct Version {
     pub allow_non_restored_state: bool,
     /// The time in which the version has to complete a checkpoint, in milliseconds.
     pub timeout_ms: u64,
+    /// For a mirror: the JSON from which the leader has generated the bundle.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub definition: Option<String>,
 }
 
 impl Version {

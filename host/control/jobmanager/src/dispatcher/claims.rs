@@ -1,6 +1,6 @@
-//! Refuses a job whose sinks claim what a running job of the same tenant has claimed, or cannot work with its checkpoints.
+//! Refuses a job whose connectors claim what a running job of the same tenant has claimed, or cannot work with its checkpoints.
 //!
-//! Comparing claims catches a mistake while the user waits. No sink relies on it: jobs of other tenants and other clusters are not
+//! Comparing claims catches a mistake while the user waits. No connector relies on it: jobs of other tenants and other clusters are not
 //! compared, nor are two jobs that are submitted at the same moment.
 
 use std::collections::BTreeSet;
@@ -12,6 +12,7 @@ use millrace_types::{JobId, JobStatus};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
+use crate::mirrors::plan::slot_claim;
 
 /// How long a submission waits for the other job to end. A job that is stopped ends a moment after its savepoint.
 const ENDING: Duration = Duration::from_secs(3);
@@ -66,9 +67,13 @@ pub(super) fn check_alignment(graph: &StreamGraph, is_unaligned: bool) -> Result
 }
 
 fn claims(graph: &StreamGraph) -> BTreeSet<String> {
-    let sinks = graph.nodes.iter().filter_map(|node| match &node.kind {
-        NodeKind::NativeSink(connector) => sink(connector).ok(),
-        _ => None,
-    });
-    sinks.flat_map(|sink| sink.claims()).collect()
+    let mut claims = BTreeSet::new();
+    for node in &graph.nodes {
+        match &node.kind {
+            NodeKind::NativeSink(connector) => claims.extend(sink(connector).iter().flat_map(|sink| sink.claims())),
+            NodeKind::NativeSource(connector) => claims.extend(slot_claim(connector)),
+            _ => {}
+        }
+    }
+    claims
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use millrace_job_core::declared::{Action, Artifact, Change, Declaration, Goal, Origin, Plan, Stage, Version};
 use millrace_types::JobId;
-use tokio::sync::broadcast;
+use tokio::sync::{OwnedRwLockReadGuard, broadcast};
 
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
@@ -32,11 +32,15 @@ pub(crate) struct ChangeRequest {
     pub(crate) created: Vec<Artifact>,
     /// Whether to clean up after expired versions from now on; `None`: as before.
     pub(crate) cleans_up: Option<bool>,
+    /// See [`Change::is_one_way`].
+    pub(crate) is_one_way: bool,
+    /// The definition from which the new version of a mirror was derived. It must still be the current one.
+    pub(crate) replaces_definition: Option<String>,
 }
 
 impl ChangeRequest {
     pub(crate) fn new(goal: Goal) -> Self {
-        Self { goal, by: None, created: Vec::new(), cleans_up: None }
+        Self { goal, by: None, created: Vec::new(), cleans_up: None, is_one_way: false, replaces_definition: None }
     }
 }
 
@@ -65,7 +69,7 @@ impl TenantDispatcher {
         self.current_declaration(&DeclaredName::new(owner, name)?).await
     }
 
-    pub(super) async fn current_declaration(&self, name: &DeclaredName) -> Result<Declaration, DispatcherError> {
+    pub(crate) async fn current_declaration(&self, name: &DeclaredName) -> Result<Declaration, DispatcherError> {
         let (_, declaration) = self.read_declaration(name).await?;
         if declaration.change.is_some() {
             // Does nothing if the change is being carried out.
@@ -105,12 +109,12 @@ impl TenantDispatcher {
         Ok(self.request_change(&name, &request).await?.id)
     }
 
-    pub(super) async fn request_change(
+    pub(crate) async fn request_change(
         &self,
         name: &DeclaredName,
         request: &ChangeRequest,
     ) -> Result<AcceptedChange, DispatcherError> {
-        let _protection = self.services.changes.protect_artifacts(&self.tenant).await;
+        let _protection = self.protect_artifacts().await;
         let mut tries = 1;
         loop {
             match Box::pin(self.accept(name, request)).await {
@@ -120,8 +124,13 @@ impl TenantDispatcher {
         }
     }
 
+    /// Prevents the cleanup of the tenant's bundles and savepoints, for as long as the guard exists.
+    pub(crate) async fn protect_artifacts(&self) -> OwnedRwLockReadGuard<()> {
+        self.services.changes.protect_artifacts(&self.tenant).await
+    }
+
     /// Returns how the history names a user; `None` if the cluster requires no tokens.
-    pub(super) fn author(&self, user: &Principal) -> Option<String> {
+    pub(crate) fn author(&self, user: &Principal) -> Option<String> {
         if user.subject.is_some() {
             return user.subject.clone();
         }
@@ -166,6 +175,11 @@ impl TenantDispatcher {
             return Ok(AcceptedChange { id: Some(change.id), plan, declaration, ends });
         }
 
+        let definition = declaration.current.as_ref().and_then(|run| run.version.definition.as_ref());
+        if matches!(request.goal, Goal::Run(_)) && definition != request.replaces_definition.as_ref() {
+            return Err(DispatcherError::Conflict(format!("the mirror {} has just changed: try again", name.name)));
+        }
+
         let origin = self.origin_of(request, &declaration)?;
         let plan = self.checked_plan(name, &declaration, to.as_ref()).await?;
         if plan.action == Action::Keep && !removes {
@@ -184,7 +198,8 @@ impl TenantDispatcher {
 
         let [id, spare] = [rand::random(), rand::random()].map(JobId::from_bytes);
         let was_running = declaration.running().is_some();
-        let change = Change { id, spare, to, was_running, removes, stage: Stage::Accepted };
+        let change =
+            Change { id, spare, to, was_running, removes, is_one_way: request.is_one_way, stage: Stage::Accepted };
         if let Some(is_wanted) = request.cleans_up {
             declaration.history.request_cleanup(is_wanted);
         }

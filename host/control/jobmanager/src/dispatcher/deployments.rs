@@ -90,29 +90,40 @@ impl TenantDispatcher {
         settings: VersionSettings,
         by: &Principal,
     ) -> Result<(AcceptedChange, Vec<String>), DispatcherError> {
-        self.check_deployments_supported()?;
+        self.check_release_supports("deployments")?;
         let (_, declaration) = self.read_declaration(name).await?;
 
-        let protection = self.services.changes.protect_artifacts(&self.tenant).await;
+        let protection = self.protect_artifacts().await;
         let earlier: BTreeSet<BundleId> = self.bundles().iter().map(|bundle| bundle.id.clone()).collect();
         let (bundle, warnings) = Box::pin(self.upload_bundle_with(code, settings.binding(&declaration))).await?;
         let created = if earlier.contains(&bundle) { Vec::new() } else { vec![Artifact::Bundle(bundle.clone())] };
 
         let cleans_up = settings.cleanup;
         let goal = Goal::Run(Box::new(self.version_of(bundle, settings)));
-        let request = ChangeRequest { goal, by: self.author(by), created, cleans_up: Some(cleans_up) };
+        let request =
+            ChangeRequest { by: self.author(by), created, cleans_up: Some(cleans_up), ..ChangeRequest::new(goal) };
         let accepted = self.request_change(name, &request).await;
         drop(protection);
 
-        // No version will ever expire for such an upload.
-        let is_unused = match &accepted {
+        if cleans_up {
+            self.delete_unused_upload(&request, &accepted).await;
+        }
+        Ok((accepted?, warnings))
+    }
+
+    /// Deletes the upload of a request that has added no version, since no cleanup would ever find it.
+    pub(crate) async fn delete_unused_upload(
+        &self,
+        request: &ChangeRequest,
+        accepted: &Result<AcceptedChange, DispatcherError>,
+    ) {
+        let is_unused = match accepted {
             Ok(accepted) => accepted.id.is_none(),
             Err(error) => !error.is_retryable(),
         };
-        if cleans_up && is_unused && !request.created.is_empty() {
+        if is_unused && !request.created.is_empty() {
             Box::pin(self.delete_unneeded(&request.created, None)).await;
         }
-        Ok((accepted?, warnings))
     }
 
     /// Accepts a rollback, pause, resumption or removal of a named job.
@@ -122,21 +133,39 @@ impl TenantDispatcher {
         goal: Goal,
         by: &Principal,
     ) -> Result<AcceptedChange, DispatcherError> {
-        self.check_deployments_supported()?;
-        let mut ends = self.services.changes.subscribe();
-        let declaration = self.deployment(name).await?;
+        self.check_release_supports("deployments")?;
+        self.deployment(name).await?;
+        if matches!(goal, Goal::Pause | Goal::Remove) {
+            self.end_waiting_trial(name).await?;
+        }
 
-        // A version that waits for slots or for a restart would keep the job from being stopped until its timeout.
-        if matches!(goal, Goal::Pause | Goal::Remove)
-            && let Some(change) = &declaration.change
+        self.request_change(name, &ChangeRequest { by: self.author(by), ..ChangeRequest::new(goal) }).await
+    }
+
+    /// Ends a version that waits for slots or for a restart. It would keep the job from being stopped until its timeout.
+    async fn end_waiting_trial(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
+        let mut ends = self.services.changes.subscribe();
+        if let Some(change) = self.current_declaration(name).await?.change
             && let Stage::Trying(trial) = &change.stage
             && self.job(trial.job).is_ok_and(|job| job.view.status != JobStatus::Running)
         {
             self.abandon(trial.job).await?;
             end_of(change.id, &mut ends).await;
         }
+        Ok(())
+    }
 
-        self.request_change(name, &ChangeRequest { by: self.author(by), ..ChangeRequest::new(goal) }).await
+    /// Lets a change that starts a job come to its end, so that the job can be stopped.
+    pub(crate) async fn await_start_or_end_it(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
+        self.end_waiting_trial(name).await?;
+
+        let mut ends = self.services.changes.subscribe();
+        if let Some(change) = self.current_declaration(name).await?.change
+            && change.to.is_some()
+        {
+            end_of(change.id, &mut ends).await;
+        }
+        Ok(())
     }
 
     /// Returns a stored bundle as if it had been sent again.
@@ -149,12 +178,13 @@ impl TenantDispatcher {
         Ok(self.declaration_store().all().await?.into_iter().filter(DeclaredName::is_named_job).collect())
     }
 
-    fn check_deployments_supported(&self) -> Result<(), DispatcherError> {
+    /// Refuses a feature whose declarations a leader of release 0.5 would not understand.
+    pub(crate) fn check_release_supports(&self, feature: &str) -> Result<(), DispatcherError> {
         if self.supports_deployments() {
             return Ok(());
         }
         Err(DispatcherError::Conflict(format!(
-            "deployments need release 0.6 on all processes: wait until `millrace cluster status` shows protocol version {}",
+            "{feature} need release 0.6 on all processes: wait until `millrace cluster status` shows protocol version {}",
             ProtocolVersion::DEPLOYMENTS
         )))
     }

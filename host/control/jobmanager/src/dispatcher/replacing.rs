@@ -157,6 +157,10 @@ impl TenantDispatcher {
                 Step::Upgrade { job, to } => Box::pin(self.upgrade_in_place(name, job, &to, declaration)).await,
                 Step::Stop(job) => self.stop(job, declaration.upgrade.as_ref().and_then(|it| it.target.clone())).await,
                 Step::Abandon(job) => self.abandon(job).await,
+                Step::Release => {
+                    let released = Box::pin(self.release_mirror(name, declaration)).await;
+                    released.map(|warnings| declaration.unverified = warnings)
+                }
                 Step::Submit { run, replaces } => Box::pin(self.submit(name, &run, replaces)).await,
                 Step::Checkpoint(job) => self.checkpoint(job, None).await.map(drop),
             };

@@ -34,7 +34,7 @@ impl TenantDispatcher {
     }
 
     /// Reads a savepoint or checkpoint, given its path or a savepoint's id.
-    pub(super) async fn read_state(
+    pub(crate) async fn read_state(
         &self,
         from: &str,
     ) -> Result<(StorageLocation, CompletedCheckpoint), DispatcherError> {

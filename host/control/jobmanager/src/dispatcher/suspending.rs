@@ -58,7 +58,8 @@ impl Dispatcher {
 
                 let view = tenant.job_of(record).view;
                 let lacks_slots = view.waiting.as_ref().is_some_and(|it| it.slots_have < it.slots_needed);
-                let is_named = DeclaredName::of_job(&record.submission).is_some_and(|name| name.is_named_job());
+                let name = DeclaredName::of_job(&record.submission);
+                let is_named = name.is_some_and(|name| name.is_named_job() || name.is_mirror());
                 if is_named && lacks_slots && view.status == JobStatus::Created && record.checkpoints.is_empty() {
                     // It would start in the slot of a job that stops, and compete with that job after the suspension.
                     tenant.ask_to_abandon(job, "the tenant was suspended while the job waited for slots").await;

@@ -99,6 +99,8 @@ impl TenantDispatcher {
         if let Some(name) = DeclaredName::of_job(submission) {
             let remedy = if name.is_named_job() && name.stated_owner().is_none() {
                 format!("belongs to a deployment: use `millrace deploy`, or POST /deployments/{}", name.name)
+            } else if name.is_mirror() {
+                format!("belongs to a mirror: use `millrace mirror alter {}`", name.name)
             } else {
                 format!("is declared as {name}: change its file, and run `millrace apply`")
             };

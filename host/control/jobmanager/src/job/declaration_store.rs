@@ -24,12 +24,16 @@ const REVISION_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Number of revisions that are kept, so that a slow writer finds its number taken.
 const REVISIONS_KEPT: u64 = 16;
 
+const READ_TRIES_MAX: u32 = 3;
+
 /// The owner of the declarations that stand for upgrades. No user can have this name, and release 0.3 skips it.
 pub(crate) const UPGRADES: &str = "upgrades.internal";
 /// The owner of the versions of materialized tables.
 const TABLES: &str = "tables.internal";
 /// The owner of deployments. They cannot share one with `apply`, which stops the jobs that its file omits.
 const DEPLOYMENTS: &str = "deployments.internal";
+/// The owner of the mirrors that `millrace apply` does not manage.
+const MIRRORS: &str = "mirrors.internal";
 
 /// Identifies a declared job within its tenant.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +68,12 @@ impl DeclaredName {
         Ok(Self { owner: DEPLOYMENTS.to_owned(), name: name.to_owned() })
     }
 
+    /// Names a mirror, whose name is already in its stored spelling.
+    pub fn of_mirror(name: &str) -> Result<Self, DispatcherError> {
+        check_name("the name of a mirror", name)?;
+        Ok(Self { owner: MIRRORS.to_owned(), name: name.to_owned() })
+    }
+
     /// Returns the declaration that has started a job, if any.
     pub fn of_job(job: &JobSubmission) -> Option<Self> {
         Self::parse(job.settings.get(DECLARATION)?)
@@ -71,7 +81,7 @@ impl DeclaredName {
 
     /// Returns whether this is a deployment or a job of `millrace apply`.
     pub fn is_named_job(&self) -> bool {
-        self.owner != UPGRADES && self.owner != TABLES
+        ![UPGRADES, TABLES, MIRRORS].contains(&self.owner.as_str())
     }
 
     /// Returns the owner of a job of `millrace apply`.
@@ -93,6 +103,10 @@ impl DeclaredName {
         self.owner == DEPLOYMENTS
     }
 
+    pub(crate) fn is_mirror(&self) -> bool {
+        self.owner == MIRRORS
+    }
+
     pub(crate) fn is_upgrade(&self) -> bool {
         self.owner == UPGRADES
     }
@@ -103,6 +117,7 @@ impl DeclaredName {
             (UPGRADES, job) => job.parse().ok().map(Self::of_upgrade),
             (TABLES, table) => millrace_connector_api::table::check_name(table).ok().map(|()| Self::of_table(table)),
             (DEPLOYMENTS, name) => Self::of_deployment(None, name).ok(),
+            (MIRRORS, name) => Self::of_mirror(name).ok(),
             (owner, name) => Self::new(owner, name).ok(),
         }
     }
@@ -162,13 +177,20 @@ impl<'a> DeclarationStore<'a> {
     /// Returns the newest revision of a declaration. Revision 0 is the empty one.
     pub(crate) async fn read(&self, name: &DeclaredName) -> Result<(u64, Declaration), DispatcherError> {
         let Some(store) = folders::open(self.storage, &self.folder).await? else { return Ok(Default::default()) };
-        let Some(revision) = revisions(&store, name).await?.into_iter().max() else { return Ok(Default::default()) };
-        let path = format!("{name}/{revision}");
-        let gone = || DispatcherError::Unavailable(format!("the declaration of {name} has just changed: try again"));
-        let json = store.read_start(&path, REVISION_BYTES_MAX).await?.ok_or_else(gone)?;
-        let unreadable =
-            |error| DispatcherError::Internal(format!("{} cannot be read: {error}", store.full_name(&path)));
-        Ok((revision, serde_json::from_slice(&json).map_err(unreadable)?))
+
+        // A revision vanishes after it was listed if the declaration is being removed.
+        for _ in 0..READ_TRIES_MAX {
+            let Some(revision) = revisions(&store, name).await?.into_iter().max() else {
+                return Ok(Default::default());
+            };
+            let path = format!("{name}/{revision}");
+            let Some(json) = store.read_start(&path, REVISION_BYTES_MAX).await? else { continue };
+
+            let unreadable =
+                |error| DispatcherError::Internal(format!("{} cannot be read: {error}", store.full_name(&path)));
+            return Ok((revision, serde_json::from_slice(&json).map_err(unreadable)?));
+        }
+        Err(DispatcherError::Unavailable(format!("the declaration of {name} has just changed: try again")))
     }
 
     /// Writes the revision after the one that was read.

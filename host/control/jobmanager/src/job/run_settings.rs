@@ -207,13 +207,18 @@ pub(crate) fn keep_checkpoints(options: &mut BTreeMap<String, String>) {
     options.insert(RETENTION.to_owned(), "RETAIN_ON_CANCELLATION".to_owned());
 }
 
-/// Completes the options of a declared job. Its checkpoints outlive it, since the next job goes on from them.
+/// Completes the options of a declared job. Its checkpoints outlive it, since the next job resumes from them.
+/// Without a `name`, the job is named like any other.
 pub(crate) fn declared_options(
     mut options: BTreeMap<String, String>,
-    name: &str,
+    name: Option<&str>,
     declaration: String,
 ) -> Result<BTreeMap<String, String>, DispatcherError> {
-    let own = [(NAME, name.to_owned()), (DECLARATION, declaration), (RETENTION, "RETAIN_ON_CANCELLATION".to_owned())];
+    let mut own = vec![(DECLARATION, declaration), (RETENTION, "RETAIN_ON_CANCELLATION".to_owned())];
+    if let Some(name) = name.or(options.get(NAME).map(String::as_str)) {
+        own.push((NAME, name.to_owned()));
+    }
+
     let reserved = [
         (NAME, "a declared job takes its name from its declaration"),
         (DECLARATION, "the cluster sets it"),
@@ -227,7 +232,7 @@ pub(crate) fn declared_options(
     if let Some((key, why)) = reserved.iter().find(|(key, _)| differs(key)) {
         return Err(DispatcherError::Invalid(format!("leave out the option {key}: {why}")));
     }
-    options.extend(own.map(|(key, value)| (key.to_owned(), value)));
+    options.extend(own.into_iter().map(|(key, value)| (key.to_owned(), value)));
     Ok(options)
 }
 

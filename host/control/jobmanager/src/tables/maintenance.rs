@@ -137,6 +137,7 @@ impl TenantTables {
             allow_non_restored_state: false,
             // It may have to wait for slots, and nothing else would fill its table meanwhile.
             timeout_ms: *TIMEOUT_MS.end(),
+            definition: None,
         })
     }
 

@@ -150,7 +150,7 @@ pub(super) fn needs_consent(loss: &str) -> String {
 }
 
 /// Returns the state of a source; `None` for any other operator.
-pub(super) fn saved_source(operator: &OperatorState) -> Option<Saved> {
+pub(crate) fn saved_source(operator: &OperatorState) -> Option<Saved> {
     let state = operator.source.as_ref()?;
     let splits = state.splits.iter().map(|split| (split.split.to_vec(), split.offset.to_vec()));
     Some(Saved { splits: splits.collect(), seen: state.seen.as_deref().map(Vec::from) })

@@ -10,7 +10,7 @@ use crate::commands::{client, print_json};
 use crate::progress::{ago, print_lines, println_stdout};
 
 /// Returns a status or an outcome as the REST API spells it.
-pub(super) fn api_name(value: &impl Serialize) -> String {
+pub(crate) fn api_name(value: &impl Serialize) -> String {
     json!(value).as_str().unwrap_or_default().to_owned()
 }
 

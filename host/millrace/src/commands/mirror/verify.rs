@@ -11,12 +11,11 @@ use anyhow::{Context, Result, anyhow, ensure};
 use millrace_connector_api::change_events::{Change, Description, Event, Source};
 use millrace_connector_api::{AccessPolicy, PollStatus, SinkConnector, SourceContext, TaskLog};
 use millrace_graph::NativeConnector;
+use millrace_jobmanager::MirrorPlan;
 use millrace_wire::{BatchBuilder, BatchFlags};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::plan::Plan;
-use crate::cli::Mirror;
 use crate::commands::print_json;
 use crate::progress::{Progress, plural, println_stdout, span};
 
@@ -260,15 +259,15 @@ async fn second_look(sides: &Sides, table: &Table, finding: &mut Finding) -> Res
     Ok(())
 }
 
-pub(super) async fn run(options: &Mirror, plan: &Plan) -> Result<()> {
-    let wait_ms =
-        options.wait.as_deref().map_or(Ok(plan.delay_ms), millrace_types::parse_duration_ms).context("--wait")?;
+/// `column_advice` says what to do about a table whose columns differ.
+pub(super) async fn run(plan: &MirrorPlan, wait: Option<&str>, is_json: bool, column_advice: &str) -> Result<()> {
+    let wait_ms = wait.map_or(Ok(plan.delay_ms), millrace_types::parse_duration_ms).context("--wait")?;
     let mut source = plan.source.clone();
     source["snapshot"] = json!("initial-only");
     source["truncate-first"] = json!(false);
     source["mark-snapshots"] = json!(false);
     let sides = Sides { source, sink: millrace_connector_registry::sink(&plan.sink())?, hasher: RandomState::new() };
-    let progress = Progress::new(options.cluster.json);
+    let progress = Progress::new(is_json);
 
     let tables = sides.tables(&progress).await?;
     let name = |table: &Table| format!("{}.{}", table.source.schema, table.source.table);
@@ -291,14 +290,12 @@ pub(super) async fn run(options: &Mirror, plan: &Plan) -> Result<()> {
 
     progress.done();
     let named: Vec<_> = tables.iter().map(name).zip(&findings).collect();
-    print(&named, options.cluster.json)?;
+    print(&named, is_json)?;
 
     let misshapen = findings.iter().filter(|finding| !finding.columns.is_empty()).count() as u64;
     ensure!(
         misshapen == 0,
-        "the columns of {} differ from the database\n\
-         If the mirror has --table, --exclude or --exclude-column, repeat them with --verify. Otherwise, use --resync \
-         TABLE to copy a table again.",
+        "the columns of {} differ from the database\n{column_advice}",
         plural(misshapen, "table", "tables")
     );
     let different = findings.iter().map(|finding| finding.different.len() as u64).sum();
@@ -307,7 +304,7 @@ pub(super) async fn run(options: &Mirror, plan: &Plan) -> Result<()> {
     ensure!(
         is_certain,
         "verification is inconclusive: no mismatch was found, but some rows change too often to compare\n\
-         Rerun --verify when the source database has fewer writes."
+         Verify again when the source database has fewer writes."
     );
     Ok(())
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::Result;
 use millrace_client::Client;
 use millrace_client::api::MirroredState;
+use millrace_jobmanager::MirrorPlan;
 
-use super::plan::Plan;
 use super::status::{RESYNC_ADVICE, Status, table_line};
 use crate::commands::failures::Failures;
 use crate::commands::run as running;
@@ -78,7 +78,7 @@ impl<'a> Watcher<'a> {
     }
 
     /// Shows the mirror until its job ends.
-    pub async fn follow(&mut self, plan: &Plan) -> Result<()> {
+    pub async fn follow(&mut self, plan: &MirrorPlan) -> Result<()> {
         let mut checkpoints_at_last_row = None;
         let mut announced = None;
         while let Some(Reading { status, checkpoints, new_failures }) = self.read().await? {
@@ -117,7 +117,7 @@ impl<'a> Watcher<'a> {
         self.shown = lines;
     }
 
-    fn announce_copied(&self, status: &Status, plan: &Plan) {
+    fn announce_copied(&self, status: &Status, plan: &MirrorPlan) {
         // A job of release 0.4 reports no tables.
         let reports_commits = plan.has_sink_states() && !status.tables.is_empty();
         match status.tables_paused() {

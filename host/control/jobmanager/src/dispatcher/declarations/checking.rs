@@ -28,18 +28,21 @@ impl TenantDispatcher {
         if !TIMEOUT_MS.contains(&to.timeout_ms) {
             return Err(DispatcherError::Invalid("the timeout has to be between 1 s and 1 d".to_owned()));
         }
-        self.check_namesake(name, declaration)?;
+        if !name.is_mirror() {
+            self.check_namesake(name, declaration)?;
+        }
         let replaces = declaration.running().map(|run| run.job);
         let request = self.request_of(name, to, replaces)?;
         self.quotas().check_state_beside(plan.from.as_deref()).await?;
         if replaces.is_some() {
             self.quotas().check_place()?;
-        } else if name.is_deployment() {
+        } else if name.is_deployment() || name.is_mirror() {
             // `apply` checks all its jobs before it stops those that make room.
             self.quotas().check_room_for_job()?;
         }
         self.check_savepoint_dir(&request.options).await?;
         let state = match (&plan.from, plan.action) {
+            (Some(from), Action::Resume) if name.is_mirror() => Some(self.state_of_mirror(name, from).await?),
             (Some(from), Action::Resume) => Some(self.state_to_resume(name, from, to.generation).await?),
             (Some(from), _) => Some(self.read_state(from).await?.1),
             (None, _) => None,
@@ -62,6 +65,11 @@ impl TenantDispatcher {
                 fit_graph(&graph, state, to.allow_non_restored_state)?;
             }
         }
+        // A mirror often changes because its running version can no longer connect.
+        if name.is_mirror() {
+            return Ok(plan);
+        }
+
         // A missing bundle that both versions have is about to be uploaded again.
         match declaration.running().filter(|run| !run.version.has_same_code(to) || self.bundle(&to.bundle).is_ok()) {
             Some(run) => self.check_way_back(name, run).await.map(|()| plan),
@@ -172,6 +180,20 @@ impl TenantDispatcher {
             }
         }
         Ok(state)
+    }
+
+    /// Reads the state with which a mirror has ended. Its source checks that no other job has advanced the slot since.
+    async fn state_of_mirror(&self, name: &DeclaredName, from: &str) -> Result<CompletedCheckpoint, DispatcherError> {
+        match self.read_state(from).await {
+            Ok((_, state)) => Ok(state),
+            Err(DispatcherError::Invalid(why)) => Err(DispatcherError::Conflict(format!(
+                "the mirror has lost its position: {why}
+To copy all tables again, run `millrace mirror alter {} \
+                 --overwrite`.",
+                name.name
+            ))),
+            Err(error) => Err(error),
+        }
     }
 
     /// Checks that the version of a running job could be started again.

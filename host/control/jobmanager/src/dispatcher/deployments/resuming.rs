@@ -12,6 +12,7 @@ use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::declarations::ChangeRequest;
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
+use crate::mirrors::stored::Mirror;
 
 /// How long a request waits for jobs that are still stopping.
 const STOPPING_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -27,7 +28,8 @@ impl TenantDispatcher {
 
         let deadline = Instant::now() + STOPPING_WAIT_MAX;
         let mut results = Vec::new();
-        for name in self.named_jobs().await? {
+        let names = self.declaration_store().all().await?;
+        for name in names.into_iter().filter(|name| name.is_named_job() || name.is_mirror()) {
             match Box::pin(self.resume_if_suspended(&name, suspension, deadline)).await {
                 Ok(true) => results.push((name, Ok(()))),
                 Ok(false) => {}
@@ -62,7 +64,11 @@ impl TenantDispatcher {
         if !declaration.was_interrupted_between(began, until) {
             return Ok(false);
         }
-        self.request_change(name, &ChangeRequest::new(Goal::Resume)).await?;
+
+        match Mirror::of(name.clone(), declaration)? {
+            Some(mirror) => self.restart_mirror(&mirror, None).await?,
+            None => self.request_change(name, &ChangeRequest::new(Goal::Resume)).await?,
+        };
         Ok(true)
     }
 

@@ -58,6 +58,7 @@ impl TenantDispatcher {
             start_from: settings.start_from,
             allow_non_restored_state: settings.allow_non_restored_state,
             timeout_ms: settings.timeout_ms.unwrap_or(DEFAULT_TIMEOUT_MS),
+            definition: None,
         }
     }
 }

@@ -73,7 +73,7 @@ impl TenantDispatcher {
     }
 
     /// Writes the revision after the one that was read.
-    pub(in crate::dispatcher) async fn store_declaration(
+    pub(crate) async fn store_declaration(
         &self,
         name: &DeclaredName,
         read: u64,
@@ -84,7 +84,7 @@ impl TenantDispatcher {
         Ok(())
     }
 
-    pub(in crate::dispatcher) async fn remove_declaration(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
+    pub(crate) async fn remove_declaration(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
         self.declaration_store().remove(name).await?;
         self.services.records.touch_storage(&self.tenant);
         Ok(())
@@ -96,11 +96,11 @@ impl TenantDispatcher {
     }
 
     pub(in crate::dispatcher) fn has_history(&self, name: &DeclaredName) -> bool {
-        name.is_named_job() && self.supports_deployments()
+        (name.is_named_job() || name.is_mirror()) && self.supports_deployments()
     }
 
     /// Notes what has become of a declaration's job.
-    pub(in crate::dispatcher) fn update(&self, name: &DeclaredName, declaration: &mut Declaration) {
+    pub(crate) fn update(&self, name: &DeclaredName, declaration: &mut Declaration) {
         // Rewriting a finished upgrade could collide with the next one.
         if name.is_upgrade() && declaration.change.is_none() {
             return;
@@ -132,7 +132,9 @@ impl TenantDispatcher {
     ) -> Result<RunRequest, DispatcherError> {
         let mut options = version.options.clone();
         if !name.is_upgrade() {
-            options = declared_options(options, &name.name, name.to_string())?;
+            // Clients of releases 0.4 and 0.5 find a mirror by the name of its graph.
+            let job_name = if name.is_mirror() { None } else { Some(name.name.as_str()) };
+            options = declared_options(options, job_name, name.to_string())?;
         }
         let (args, parallelism) = (version.args.clone(), version.parallelism);
         let request =

@@ -6,13 +6,15 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, bail, ensure};
+use millrace_client::api::{MirrorDefinition, MirrorInfo};
 use millrace_connector_postgres::Survey;
+use millrace_jobmanager::MirrorPlan;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use super::identity;
 use super::patterns::covers_tables;
-use crate::cli::Mirror;
+use crate::cli::MirrorFlags;
+use crate::commands::mirror::definition::stored_plan;
 
 /// This option is meant for a single start.
 const TAKE_OVER: &str = "--sink take-over";
@@ -50,7 +52,7 @@ pub(super) struct Settings {
     destination_label: Option<String>,
     /// A hash of the replication slot's name.
     pub slot: String,
-    /// Whether any start of the mirror has had `--name`.
+    /// Whether any start of the mirror has had `--name`, or a subcommand has changed its tables.
     pub has_chosen_name: bool,
     tables: BTreeSet<String>,
     excluded_tables: BTreeSet<String>,
@@ -60,28 +62,54 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    pub fn new(options: &Mirror, source: &Value, sink: &Value) -> Self {
+    pub fn new(definition: &MirrorDefinition, plan: &MirrorPlan, has_chosen_name: bool) -> Self {
+        let MirrorPlan { source, sink, .. } = plan;
         let patterns = |option: &str| BTreeSet::deserialize(&source[option]).unwrap_or_default();
         let mut keys = BTreeSet::new();
-        for (flag, given) in [("--source", &options.source), ("--sink", &options.sink)] {
-            keys.extend(given.iter().filter_map(|option| Some(format!("{flag} {}", option.split_once('=')?.0))));
+        for (flag, given) in [("--source", &definition.source), ("--sink", &definition.sink)] {
+            keys.extend(given.keys().map(|key| format!("{flag} {key}")));
         }
         keys.remove(TAKE_OVER);
 
-        let (source_address, target_address) = identity::addresses(&options.from, &options.to);
+        let (source_address, target_address) = identity::addresses(&definition.from, &definition.to);
         Self {
             source: Side { address: source_address, id: None },
             target: Side { address: target_address, id: None },
-            databases: identity::databases(&options.from, &options.to),
+            databases: identity::databases(&definition.from, &definition.to),
             destination: Some(identity::destination(sink)),
             destination_label: Some(identity::destination_label(sink)),
             slot: identity::short_hash(source["slot"].as_str().unwrap_or_default()),
-            has_chosen_name: options.name.is_some(),
+            has_chosen_name,
             tables: patterns("include"),
             excluded_tables: patterns("exclude"),
             excluded_columns: patterns("exclude-columns"),
             options: keys,
         }
+    }
+
+    /// Returns the settings of a mirror that the cluster stores. `started` is the argument of its job, which has the ids
+    /// of the databases and the user's own spelling of options, but predates any `alter`.
+    pub fn of_stored(mirror: &MirrorInfo, started: Option<Self>) -> Option<Self> {
+        let (Some(definition), Some(plan)) = (&mirror.definition, stored_plan(mirror)) else { return started };
+        let has_chosen_name = !identity::is_generated(&mirror.name) || mirror.last_change.is_some();
+        let stored = Self::new(definition, &plan, has_chosen_name);
+        let Some(mut started) = started.filter(|started| started.has_destination_of(&stored)) else {
+            return Some(stored);
+        };
+
+        let group = |option: &String| option.split('.').next().map(str::to_owned);
+        let known: BTreeSet<_> = started.options.iter().map(group).collect();
+        started.options.extend(stored.options.into_iter().filter(|option| !known.contains(&group(option))));
+
+        // A script that predates an `alter` must not undo it with only a warning.
+        let is_altered = stored.tables != started.tables || stored.excluded_tables != started.excluded_tables;
+        Some(Self {
+            has_chosen_name: started.has_chosen_name || is_altered,
+            tables: stored.tables,
+            excluded_tables: stored.excluded_tables,
+            excluded_columns: stored.excluded_columns,
+            ..started
+        })
     }
 
     pub fn from_arguments(arguments: &[String]) -> Option<Self> {
@@ -127,7 +155,7 @@ impl Settings {
     }
 
     /// Refuses to resume into another place, which would lack the earlier rows while the old one misses the new changes.
-    pub fn check_destination(&self, earlier: &Self, options: &Mirror) -> Result<()> {
+    pub fn check_destination(&self, earlier: &Self, options: &MirrorFlags) -> Result<()> {
         ensure!(
             options.overwrite || self.has_destination_of(earlier),
             "this mirror last wrote to another destination, {}\n\
@@ -160,7 +188,7 @@ impl Settings {
     }
 
     /// Refuses to copy columns that were excluded, unless the user has included them.
-    pub fn check_columns(&self, earlier: &Self, options: &Mirror) -> Result<()> {
+    pub fn check_columns(&self, earlier: &Self, options: &MirrorFlags) -> Result<()> {
         let lifted = earlier.excluded_columns.difference(&self.excluded_columns);
         let unconfirmed: Vec<String> = lifted
             .filter(|pattern| !options.include_column.contains(pattern))
@@ -194,10 +222,10 @@ impl Settings {
     ///
     /// In release 0.4, omitting a flag was the documented way to add tables. A mirror that a script for that release could
     /// have started is therefore not refused, and this returns a warning instead.
-    pub fn check_tables(&self, earlier: &Self, options: &Mirror) -> Result<Option<String>> {
+    pub fn check_tables(&self, earlier: &Self, options: &MirrorFlags) -> Result<Option<String>> {
         let lifted = earlier.excluded_tables.difference(&self.excluded_tables);
         let mut omitted: Vec<String> = lifted.map(|pattern| format!("--exclude {pattern:?}")).collect();
-        if options.table.is_empty() && self.tables.contains("*") && !earlier.tables.contains("*") {
+        if options.selection.table.is_empty() && self.tables.contains("*") && !earlier.tables.contains("*") {
             omitted.extend(earlier.tables.iter().map(|pattern| format!("--table {pattern:?}")));
         }
         if omitted.is_empty() || options.add_tables {
@@ -215,7 +243,7 @@ impl Settings {
     }
 
     /// Returns warnings about the other differences from the earlier job.
-    pub fn other_changes(&self, earlier: &Self, options: &Mirror) -> Vec<String> {
+    pub fn other_changes(&self, earlier: &Self, options: &MirrorFlags) -> Vec<String> {
         let mut warnings = Vec::new();
         if options.overwrite && !earlier.excluded_tables.is_empty() {
             warnings.push(

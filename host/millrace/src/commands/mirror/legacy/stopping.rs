@@ -10,10 +10,13 @@ use millrace_types::JobStatus;
 use serde_json::json;
 
 use super::finding::Found;
+use super::jobs;
 use super::plan::Plan;
-use super::status::{Status, table_line};
-use super::{jobs, slot, target};
-use crate::cli::Mirror;
+use super::settings::Settings;
+use crate::cli::MirrorFlags;
+use crate::commands::mirror::changes::outcome;
+use crate::commands::mirror::status::{Status, table_line};
+use crate::commands::mirror::{slot, target};
 use crate::commands::{POLL, print_done};
 use crate::progress::Progress;
 
@@ -60,7 +63,7 @@ async fn warn_about_incomplete_tables(client: &Client, job: &str, progress: &Pro
     Ok(())
 }
 
-pub(super) async fn stop(client: &Client, options: &Mirror, job: &str, progress: &Progress) -> Result<()> {
+pub(super) async fn stop(client: &Client, options: &MirrorFlags, job: &str, progress: &Progress) -> Result<()> {
     warn_about_incomplete_tables(client, job, progress).await?;
     let is_committed = commit_and_stop(client, job, progress).await?;
 
@@ -72,7 +75,7 @@ pub(super) async fn stop(client: &Client, options: &Mirror, job: &str, progress:
 
 pub(super) async fn remove(
     client: &Client,
-    options: &Mirror,
+    options: &MirrorFlags,
     plan: &Plan,
     found: &Found,
     progress: &Progress,
@@ -122,6 +125,13 @@ pub(super) async fn remove(
     for stored in saved {
         client.remove_savepoint(&stored.id).await?;
         removed.push(stored.location);
+    }
+
+    let stored = found.stored.as_ref().and_then(|mirror| Settings::of_stored(mirror, None));
+    if stored.is_some_and(|stored| !removed.is_empty() || stored.source.address == plan.settings.source.address) {
+        // This returns once the leader has recorded the end of the job.
+        outcome(client, client.stop_mirror(&plan.name).await?, progress).await?;
+        client.remove_mirror(&plan.name, true).await?;
     }
 
     // Only the ownership is left if the mirror had moved away, or was removed with another --to.

@@ -4,13 +4,14 @@
 
 use anyhow::{Result, bail, ensure};
 use millrace_client::Client;
+use millrace_client::api::MirrorInfo;
 
 use super::databases::Databases;
 use super::identity;
 use super::jobs::{self, MirrorJob};
 use super::plan::Plan;
 use super::settings::Settings;
-use crate::cli::Mirror;
+use crate::cli::MirrorFlags;
 
 pub(super) struct Found {
     pub name: String,
@@ -19,6 +20,9 @@ pub(super) struct Found {
     /// Whether a mirror has this name, but may have been started with other servers or databases.
     pub may_be_elsewhere: bool,
     pub databases: Databases,
+    /// The mirror as the cluster stores it.
+    pub stored: Option<MirrorInfo>,
+    pub can_store_mirrors: bool,
     /// The newest job, which may have left no state.
     last_started: Option<MirrorJob>,
     /// The cluster's other mirrors of the same source.
@@ -53,7 +57,7 @@ impl Found {
     }
 
     /// Refuses to read or drop the replication slot of another mirror.
-    pub fn check_slot(&self, options: &Mirror, plan: &Plan) -> Result<()> {
+    pub fn check_slot(&self, options: &MirrorFlags, plan: &Plan) -> Result<()> {
         let keeps_its_slot = self.job.as_ref().is_some_and(|job| slot_hash(job) == plan.settings.slot);
         if keeps_its_slot {
             return Ok(());
@@ -95,9 +99,16 @@ impl Found {
 }
 
 /// `plan` has the name that a new mirror would get.
-pub(super) async fn find(client: &Client, options: &Mirror, plan: &Plan) -> Result<Found> {
+pub(super) async fn find(client: &Client, options: &MirrorFlags, plan: &Plan) -> Result<Found> {
+    let stored = jobs::stored(client).await?;
+    let can_store_mirrors = stored.is_some();
+    let stored = stored.unwrap_or_default();
+
     let history = client.jobs().await?.jobs;
     let mut mirrors = jobs::latest(client, &history).await?;
+    for job in mirrors.values_mut() {
+        job.update_settings(&stored);
+    }
 
     // Monitoring and stopping a mirror should not wait for a database that is down.
     let runs_under_name = mirrors.get(&plan.name).is_some_and(|job| job.is_running);
@@ -128,9 +139,14 @@ pub(super) async fn find(client: &Client, options: &Mirror, plan: &Plan) -> Resu
         );
     }
 
-    let last_started = jobs::last_started(client, &history, &name).await?;
+    let mut last_started = jobs::last_started(client, &history, &name).await?;
+    if let Some(job) = &mut last_started {
+        job.update_settings(&stored);
+    }
+
+    let stored = stored.into_iter().find(|mirror| mirror.name == name);
     let siblings = mirrors.into_values().filter(|job| wanted.is_source_of(job)).collect();
-    Ok(Found { name, job, may_be_elsewhere, databases, last_started, siblings })
+    Ok(Found { name, job, may_be_elsewhere, databases, stored, can_store_mirrors, last_started, siblings })
 }
 
 /// The source and the target that the command names.
@@ -162,7 +178,7 @@ impl Wanted<'_> {
         &self,
         job: &MirrorJob,
         others: impl Iterator<Item = &'a MirrorJob>,
-        options: &Mirror,
+        options: &MirrorFlags,
     ) -> Result<()> {
         let name = &job.name;
         let ends_mirror = options.stop || options.remove;

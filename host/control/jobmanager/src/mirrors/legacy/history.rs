@@ -1,6 +1,6 @@
 //! Keeps the jobs of stopped mirrors in the history.
 //!
-//! Only a job's record tells `millrace mirror` which mirror a savepoint belongs to, and which columns it has excluded.
+//! Until a mirror is adopted, only a job's record tells which mirror a savepoint belongs to, and which columns it has excluded.
 //!
 //! Invariant: a job counts as resumable until a listing of the storage shows otherwise, so neither a new leader nor an
 //! outage of the storage makes it expire.
@@ -9,15 +9,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use millrace_metadata_core::{JobRecord, MetadataState};
+use millrace_metadata_core::{BundleRecord, JobRecord, MetadataState};
 use millrace_types::{JobId, ProtocolVersion, TenantId};
+
+use crate::mirrors::plan::{APPLICATION, GRAPH_NAME_PREFIX};
 
 /// Maximum number of a tenant's ended jobs that are kept. The rest of the history remains for other jobs.
 const KEPT_JOBS_MAX: usize = 200;
-
-/// How `millrace mirror` has named its bundles and jobs since release 0.4.
-const APPLICATION: &str = "mirror";
-const JOB_NAME_PREFIX: &str = "mirror of ";
 
 /// Cheap to clone.
 #[derive(Clone, Default)]
@@ -61,12 +59,16 @@ impl StoppedMirrors {
     }
 }
 
+pub(super) fn is_mirror_bundle(bundle: &BundleRecord) -> bool {
+    bundle.name == APPLICATION && bundle.components.is_empty()
+}
+
 /// Returns the jobs of a tenant's mirrors, the newest first.
 fn mirror_jobs<'a>(state: &'a MetadataState, tenant: &'a TenantId) -> Vec<&'a Arc<JobRecord>> {
     // A run may rename the job, and a user may delete the bundle.
     let is_mirror = |job: &&Arc<JobRecord>| match state.bundle(tenant, &job.submission.bundle) {
-        Some(bundle) => bundle.name == APPLICATION && bundle.components.is_empty(),
-        None => job.submission.name.starts_with(JOB_NAME_PREFIX),
+        Some(bundle) => is_mirror_bundle(bundle),
+        None => job.submission.name.starts_with(GRAPH_NAME_PREFIX),
     };
 
     let mut jobs: Vec<_> = state.jobs(tenant).filter(is_mirror).collect();

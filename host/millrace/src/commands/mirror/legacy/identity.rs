@@ -2,45 +2,32 @@
 //!
 //! The name determines the replication slot and the owner of the target tables, so it never changes. The cluster knows it
 //! only from the names of the mirror's jobs and graphs, `mirror of DATABASE (NAME)`, by which release 0.4 finds them too.
-//! The JobManager's `stopped_mirrors.rs` relies on these names, and on the application's, to keep the jobs in its history.
+//! The JobManager's `mirrors/legacy.rs` relies on these names too.
 
-use anyhow::{Result, ensure};
-use millrace_connector_postgres::MIRROR_SLOT_PREFIX;
+use anyhow::Result;
+use millrace_connector_api::change_events::MIRROR_SLOT_PREFIX;
+use millrace_jobmanager::mirror_name;
 use millrace_storage::digest_of;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-use crate::cli::Mirror;
-
-/// With its prefix, a slot's name has to fit PostgreSQL's 63 bytes.
-const NAME_BYTES_MAX: usize = 40;
+use crate::cli::MirrorFlags;
 
 const GENERATED_NAME_DIGITS: usize = 12;
 
 /// Returns the name that a new mirror gets.
-pub(super) fn name(options: &Mirror) -> Result<String> {
+pub(super) fn name(options: &MirrorFlags) -> Result<String> {
     let name = options.name.clone().unwrap_or_else(|| generated_name(options));
-    let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-'));
-    ensure!(
-        is_plain && (1..=NAME_BYTES_MAX).contains(&name.len()),
-        "--name must have 1 to {NAME_BYTES_MAX} lower-case letters, digits, hyphens and underscores"
-    );
-
-    // A slot's name cannot have hyphens, and two mirrors must not share a slot.
-    Ok(name.replace('-', "_"))
+    Ok(mirror_name(&name)?)
 }
 
 /// Release 0.4 named its slots in the same way.
-pub(super) fn generated_name(Mirror { from, to, .. }: &Mirror) -> String {
-    hash(&format!("{from} {to}"), GENERATED_NAME_DIGITS)
+pub(super) fn generated_name(options: &MirrorFlags) -> String {
+    hash(&format!("{} {}", options.from(), options.to()), GENERATED_NAME_DIGITS)
 }
 
 pub(super) fn is_generated(name: &str) -> bool {
     name.len() == GENERATED_NAME_DIGITS && name.bytes().all(|byte| byte.is_ascii_hexdigit())
-}
-
-pub(super) fn job_name(name: &str, database: &str) -> String {
-    format!("mirror of {database:.60} ({name})")
 }
 
 pub(super) fn name_of_job(job_name: &str) -> Option<&str> {

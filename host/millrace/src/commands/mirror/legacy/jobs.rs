@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use millrace_client::api::{JobSummary, SavepointInfo};
+use millrace_client::api::{JobSummary, MirrorInfo, SavepointInfo};
 use millrace_client::{Client, ClientError};
 
 use super::identity::name_of_job;
@@ -11,6 +11,8 @@ use super::settings::Settings;
 
 /// The job option in which `millrace apply` stores `OWNER/NAME`.
 const DECLARATION: &str = "pipeline.declaration";
+/// How that option begins for the mirrors that the cluster itself manages.
+const STORED_MIRROR: &str = "mirrors.internal/";
 
 pub(super) struct MirrorJob {
     pub id: String,
@@ -24,6 +26,15 @@ pub(super) struct MirrorJob {
 }
 
 impl MirrorJob {
+    /// Takes note of what `millrace mirror create` and `alter` have stored, which the job's argument lacks.
+    pub fn update_settings(&mut self, stored: &[MirrorInfo]) {
+        if self.declaration.is_none()
+            && let Some(mirror) = stored.iter().find(|mirror| mirror.name == self.name)
+        {
+            self.settings = Settings::of_stored(mirror, self.settings.take());
+        }
+    }
+
     /// Returns `None` if the job is no mirror, or has left the cluster's history.
     async fn read(client: &Client, id: &str, is_running: bool) -> Result<Option<Self>> {
         let mut config = match client.job_config(id).await {
@@ -33,13 +44,23 @@ impl MirrorJob {
 
         // `millrace apply` and `pipeline.name` rename the job, but not the graph in its bundle.
         let Some(name) = name_of_job(config.graph_name.as_ref().unwrap_or(&config.name)) else { return Ok(None) };
+        let declaration = config.execution_config.user_config.remove(DECLARATION);
         Ok(Some(Self {
             id: id.to_owned(),
             name: name.to_owned(),
             is_running,
             settings: Settings::from_arguments(&config.program_args_list),
-            declaration: config.execution_config.user_config.remove(DECLARATION),
+            declaration: declaration.filter(|declaration| !declaration.starts_with(STORED_MIRROR)),
         }))
+    }
+}
+
+/// Returns the mirrors that the cluster stores by name; `None` if its release or its protocol version is too old for that.
+pub(super) async fn stored(client: &Client) -> Result<Option<Vec<MirrorInfo>>> {
+    match client.mirrors().await {
+        Ok(list) => Ok(Some(list.mirrors)),
+        Err(ClientError::Refused { status: 404 | 409, .. }) => Ok(None),
+        Err(error) => Err(error.into()),
     }
 }
 

@@ -1,11 +1,10 @@
 //! What the source and a PostgreSQL target say about themselves. This machine may be unable to reach either.
 
-use anyhow::Result;
 use millrace_connector_api::AccessPolicy;
 use millrace_connector_postgres::{PostgresSink, Survey};
 
 use super::plan::Plan;
-use super::slot::{self, LOOKUP_TIMEOUT};
+use crate::commands::mirror::slot::{if_reachable, survey_if_reachable};
 
 /// A side is `None` if it has not answered.
 #[derive(Default)]
@@ -16,7 +15,7 @@ pub(super) struct Databases {
 
 impl Databases {
     pub async fn ask(plan: &Plan) -> Self {
-        let (source, target) = tokio::join!(ask_source(plan), ask_target(plan));
+        let (source, target) = tokio::join!(survey_if_reachable(plan), ask_target(plan));
         Self { source, target }
     }
 
@@ -41,18 +40,10 @@ impl Databases {
     }
 }
 
-pub(super) async fn ask_source(plan: &Plan) -> Option<Survey> {
-    if_reachable(slot::survey_source(plan)).await
-}
-
 async fn ask_target(plan: &Plan) -> Option<Survey> {
     let sink = plan.sink();
     if sink.connector != "postgres" {
         return None;
     }
     if_reachable(async { Ok(PostgresSink::parse(&sink.options)?.survey(&AccessPolicy::unrestricted()).await?) }).await
-}
-
-async fn if_reachable(survey: impl Future<Output = Result<Survey>>) -> Option<Survey> {
-    tokio::time::timeout(LOOKUP_TIMEOUT, survey).await.ok()?.ok()
 }

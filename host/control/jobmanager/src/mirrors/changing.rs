@@ -1,0 +1,269 @@
+//! Accepts the creation, change, stop and resumption of a mirror. The leader then completes them like any other change.
+
+use millrace_connector_api::change_events::MIRROR_SLOT_PREFIX;
+use millrace_job_core::declared::{Artifact, Goal, Version};
+use millrace_rest_api::{MirrorChange, MirrorDefinition, MirrorStart};
+
+use super::altering::{
+    OTHER_SOURCE, altered, check_change, check_forgets_no_renames, checked_plan, excludes_more, explained,
+};
+use super::plan::{MirrorPlan, Snapshots, invalid};
+use super::stored::{self, Mirror};
+use crate::dispatcher::TenantDispatcher;
+use crate::dispatcher::declarations::{AcceptedChange, ChangeRequest};
+use crate::error::DispatcherError;
+use crate::job::declaration_store::DeclaredName;
+use crate::planning::uploads::BundleUpload;
+use crate::tables::sources::saved_source;
+use crate::tenancy::access::Principal;
+
+const BUNDLE_FILE_NAME: &str = "mirror.mrb";
+
+/// A start of a mirror's job.
+struct Start<'a> {
+    name: &'a DeclaredName,
+    snapshots: Snapshots,
+    definition: &'a MirrorDefinition,
+    /// The mirror as it was read. The start is refused if its definition has changed since.
+    earlier: Option<&'a Mirror>,
+    /// Whether the job leaves the mirror's position behind.
+    is_new_generation: bool,
+    start_from: Option<String>,
+}
+
+fn conflict(text: String) -> DispatcherError {
+    DispatcherError::Conflict(text)
+}
+
+impl TenantDispatcher {
+    /// Accepts a new mirror. Returns `None` for a repeated request.
+    pub async fn create_mirror(
+        &self,
+        name: &DeclaredName,
+        definition: &MirrorDefinition,
+        MirrorStart { overwrite, start_from }: MirrorStart,
+        by: &Principal,
+    ) -> Result<Option<AcceptedChange>, DispatcherError> {
+        let snapshots = Snapshots { overwrite, resync: Vec::new() };
+        let plan = checked_plan(&name.name, definition, &snapshots)?;
+        Box::pin(self.check_mirror_is_not_applied(name)).await?;
+
+        let (own, others): (Vec<_>, Vec<_>) =
+            self.mirrors().await?.into_iter().partition(|mirror| mirror.name == *name);
+        check_slot_is_free(&plan, &others)?;
+
+        let earlier = own.first();
+        if let Some(earlier) = earlier {
+            check_not_stopping(earlier)?;
+            let is_same = earlier.definition == stored::persistent(definition);
+            let is_starting = earlier.declaration.current.is_none();
+            if is_same && earlier.is_active() && (is_starting || !overwrite) {
+                return Ok(None);
+            }
+
+            // A mirror whose first start has failed may be created again, as long as that forgets no slot.
+            let has_state = earlier.declaration.current.as_ref().is_some_and(|run| run.saved_state().is_some());
+            if earlier.is_active() || has_state || !earlier.plan()?.shares_slot_with(&plan) {
+                return Err(conflict(format!(
+                    "the mirror {0} already exists: resume it, remove it, or change it with `millrace mirror alter {0}`, \
+                     which also takes --overwrite",
+                    name.name
+                )));
+            }
+        }
+
+        let start = Start { name, snapshots, definition, earlier, is_new_generation: true, start_from };
+        self.start_mirror(start, self.author(by)).await.map(Some)
+    }
+
+    /// Accepts a change of a mirror's settings. A stopped mirror stays stopped, unless the change asks for snapshots.
+    /// Returns `None` if no job has to start.
+    pub async fn alter_mirror(
+        &self,
+        name: &DeclaredName,
+        change: &MirrorChange,
+        by: &Principal,
+    ) -> Result<Option<AcceptedChange>, DispatcherError> {
+        let mirror = self.mirror_to_change(name).await?;
+        check_no_change(&mirror)?;
+
+        let definition = altered(&mirror.definition, change)?;
+        let mut snapshots = Snapshots { overwrite: change.overwrite, resync: change.resync.clone() };
+        if !change.overwrite {
+            snapshots.overwrite = mirror.owed.overwrite;
+            snapshots.resync.extend_from_slice(&mirror.owed.resync);
+        }
+        let plan = checked_plan(&name.name, &definition, &snapshots)?;
+        check_change(&mirror.plan()?, &plan, change)?;
+        check_forgets_no_renames(&mirror.definition, change)?;
+
+        let takes_snapshots = change.overwrite || !change.resync.is_empty();
+        if !takes_snapshots && definition == mirror.definition {
+            return Ok(None);
+        }
+        if !takes_snapshots && !mirror.is_active() {
+            if !mirror.plan()?.shares_slot_with(&plan) {
+                Box::pin(self.check_source_has_slot(&mirror, &definition)).await?;
+            }
+
+            // Errors in the job's options should not wait until the mirror is resumed.
+            if let Some(run) = &mirror.declaration.current {
+                self.request_of(name, &Version { options: plan.options, ..run.version.clone() }, None)?;
+            }
+            return self.redefine_mirror(&mirror, &definition).await.map(|()| None);
+        }
+
+        let start = Start {
+            name,
+            snapshots,
+            definition: &definition,
+            earlier: Some(&mirror),
+            is_new_generation: change.overwrite,
+            start_from: None,
+        };
+        let accepted = self.start_mirror(start, self.author(by)).await?;
+        if accepted.id.is_none() {
+            // The job is the same, for example because an option was set to its default.
+            return self.redefine_mirror(&mirror, &definition).await.map(|()| None);
+        }
+        Ok(Some(accepted))
+    }
+
+    /// Accepts the resumption of a mirror from its newest state. Returns `None` if it is already running.
+    pub async fn resume_mirror(
+        &self,
+        name: &DeclaredName,
+        by: &Principal,
+    ) -> Result<Option<AcceptedChange>, DispatcherError> {
+        let mirror = self.mirror_to_change(name).await?;
+        check_not_stopping(&mirror)?;
+        if mirror.is_active() {
+            return Ok(None);
+        }
+        self.restart_mirror(&mirror, self.author(by)).await.map(Some)
+    }
+
+    /// Starts the job of a stopped mirror. Its bundle is generated again, since the definition may have changed.
+    pub(crate) async fn restart_mirror(
+        &self,
+        mirror: &Mirror,
+        by: Option<String>,
+    ) -> Result<AcceptedChange, DispatcherError> {
+        let start = Start {
+            name: &mirror.name,
+            snapshots: mirror.owed.clone(),
+            definition: &mirror.definition,
+            earlier: Some(mirror),
+            is_new_generation: false,
+            start_from: None,
+        };
+        self.start_mirror(start, by).await
+    }
+
+    /// Accepts a mirror's stop. Its sink first commits everything that the source has read.
+    pub async fn stop_mirror(&self, name: &DeclaredName, by: &Principal) -> Result<AcceptedChange, DispatcherError> {
+        self.mirror_to_change(name).await?;
+        self.await_start_or_end_it(name).await?;
+        self.request_change(name, &ChangeRequest { by: self.author(by), ..ChangeRequest::new(Goal::Pause) }).await
+    }
+
+    async fn start_mirror(&self, start: Start<'_>, by: Option<String>) -> Result<AcceptedChange, DispatcherError> {
+        let Start { name, snapshots, definition, earlier, is_new_generation, start_from } = start;
+        let plan = MirrorPlan::new(&name.name, definition, &snapshots)?;
+        let generation = earlier.map_or(0, |earlier| earlier.generation().saturating_add(is_new_generation.into()));
+        let current = earlier.and_then(|earlier| earlier.declaration.current.as_ref()).map(|run| &run.version);
+
+        // A rollback would copy what was just excluded, or resume from a slot that a new generation has moved.
+        let narrows = earlier.is_some_and(|earlier| excludes_more(&earlier.definition, definition));
+        let is_one_way = is_new_generation || narrows;
+
+        let protection = self.protect_artifacts().await;
+        let known = self.bundles();
+        let (bundle, _) = self.upload_bundle(BundleUpload::new(BUNDLE_FILE_NAME, plan.bundle()?.into())).await?;
+        let is_new_bundle = known.iter().all(|known| known.id != bundle);
+        let created = if is_new_bundle { vec![Artifact::Bundle(bundle.clone())] } else { Vec::new() };
+
+        let args = current.map(|version| version.args.clone()).unwrap_or_default();
+        let version =
+            Version { args, generation, start_from, ..stored::version(bundle, &plan, definition, &snapshots)? };
+        let request = ChangeRequest {
+            by,
+            created,
+            cleans_up: Some(true),
+            is_one_way,
+            replaces_definition: current.and_then(|version| version.definition.clone()),
+            ..ChangeRequest::new(Goal::Run(Box::new(version)))
+        };
+        let accepted = self.request_change(name, &request).await;
+        drop(protection);
+
+        self.delete_unused_upload(&request, &accepted).await;
+        accepted
+    }
+
+    /// Checks that a new address of a stopped mirror's source leads to its slot. A removal would otherwise miss that.
+    async fn check_source_has_slot(&self, mirror: &Mirror, new: &MirrorDefinition) -> Result<(), DispatcherError> {
+        let plan = MirrorPlan::new(&mirror.name.name, new, &Snapshots::default())?;
+        let Some(state) = mirror.declaration.current.as_ref().and_then(|run| run.saved_state()) else {
+            return if plan.database == mirror.plan()?.database { Ok(()) } else { Err(invalid(OTHER_SOURCE)) };
+        };
+
+        let (_, checkpoint) = self.read_state(state).await?;
+        let saved = checkpoint.operators.values().find_map(saved_source).unwrap_or_default();
+        let policy = self.access_policy();
+        let check = async { millrace_connector_registry::source(&plan.source())?.revise(&saved, &policy).await };
+
+        check.await.map(drop).map_err(|error| {
+            let why = policy.secrets.used.hide(&explained(&error)).into_owned();
+            conflict(format!("the mirror cannot continue from the new --from, so it is unchanged: {why}"))
+        })
+    }
+
+    /// Stores a definition without touching the mirror's job.
+    async fn redefine_mirror(&self, mirror: &Mirror, definition: &MirrorDefinition) -> Result<(), DispatcherError> {
+        let (revision, mut declaration) = self.read_declaration(&mirror.name).await?;
+        if declaration.change.is_some() || declaration.current != mirror.declaration.current {
+            return Err(conflict(format!("the mirror {} has just changed: try again", mirror.name.name)));
+        }
+
+        if let Some(run) = &mut declaration.current {
+            run.version.definition = Some(stored::encoded(definition, &mirror.owed)?);
+        }
+        self.store_declaration(&mirror.name, revision, &declaration).await
+    }
+}
+
+fn check_no_change(mirror: &Mirror) -> Result<(), DispatcherError> {
+    if mirror.declaration.change.is_some() {
+        return Err(conflict(format!(
+            "another change of the mirror {} is under way: try again when it has ended, or stop the mirror",
+            mirror.name.name
+        )));
+    }
+    Ok(())
+}
+
+fn check_not_stopping(mirror: &Mirror) -> Result<(), DispatcherError> {
+    if mirror.declaration.change.as_ref().is_some_and(|change| change.to.is_none()) {
+        return Err(conflict(format!("the mirror {} is stopping: try again when it has stopped", mirror.name.name)));
+    }
+    Ok(())
+}
+
+/// Keeps a new mirror away from the slot of another, which it would advance, and drop at its removal.
+fn check_slot_is_free(plan: &MirrorPlan, others: &[Mirror]) -> Result<(), DispatcherError> {
+    let mut owner = plan.slot().strip_prefix(MIRROR_SLOT_PREFIX).filter(|owner| *owner != plan.name);
+    for other in others {
+        if other.plan()?.shares_slot_with(plan) {
+            owner = Some(&other.name.name);
+        }
+    }
+
+    match owner {
+        Some(owner) => Err(conflict(format!(
+            "the replication slot \"{}\" is that of the mirror {owner}: choose another slot, or omit the option",
+            plan.slot()
+        ))),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,120 @@
+//! Removes a mirror: its replication slot and publication, its ownership of the target's tables, and its state.
+//!
+//! Invariant: the declaration is deleted last, so an interrupted removal can be repeated.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use millrace_connector_api::{AccessPolicy, ConnectorError};
+use millrace_job_core::declared::{Declaration, Goal};
+use millrace_types::JobId;
+
+use super::altering::explained;
+use super::stored::Mirror;
+use crate::dispatcher::TenantDispatcher;
+use crate::dispatcher::declarations::{AcceptedChange, ChangeRequest};
+use crate::error::DispatcherError;
+use crate::job::declaration_store::DeclaredName;
+use crate::tenancy::access::Principal;
+
+/// How long the source and the target may each take to release a mirror.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
+
+impl TenantDispatcher {
+    /// Accepts the removal of a mirror.
+    pub async fn remove_mirror(&self, name: &DeclaredName, by: &Principal) -> Result<AcceptedChange, DispatcherError> {
+        self.mirror_to_change(name).await?;
+        self.await_start_or_end_it(name).await?;
+        self.request_change(name, &ChangeRequest { by: self.author(by), ..ChangeRequest::new(Goal::Remove) }).await
+    }
+
+    /// Deletes a stopped mirror and its state, without contacting its source or its target.
+    pub async fn forget_mirror(&self, name: &DeclaredName) -> Result<Mirror, DispatcherError> {
+        let mirror = self.mirror(name).await?;
+        if mirror.is_active() {
+            return Err(DispatcherError::Conflict(format!("the mirror {} has not stopped: stop it first", name.name)));
+        }
+
+        self.delete_mirror_state(&mirror).await?;
+        self.remove_declaration(name).await?;
+        Ok(mirror)
+    }
+
+    /// Releases everything but the declaration of a mirror whose job has ended. Returns warnings.
+    pub(crate) async fn release_mirror(
+        &self,
+        name: &DeclaredName,
+        declaration: &Declaration,
+    ) -> Result<Vec<String>, DispatcherError> {
+        let Some(mirror) = Mirror::of(name.clone(), declaration.clone())? else { return Ok(Vec::new()) };
+        let plan = mirror.plan()?;
+        let policy = self.access_policy();
+        let name = &name.name;
+
+        // Releasing the WAL comes first, because it must not depend on the target.
+        let drop_slot = async { millrace_connector_registry::source(&plan.source())?.remove(&policy).await };
+        let dropped = within_limit(drop_slot, &policy).await.map_err(|why| {
+            DispatcherError::Conflict(format!(
+                "the mirror has stopped, but its replication slot \"{}\" could not be dropped: {why}\n\
+                 Fix the cause and remove the mirror again. If the database is gone, use `millrace mirror remove \
+                 {name} --forget`.",
+                plan.slot()
+            ))
+        })?;
+
+        let release_tables = async { millrace_connector_registry::sink(&plan.sink())?.release(&policy).await };
+        if let Err(why) = within_limit(release_tables, &policy).await {
+            return Err(DispatcherError::Conflict(format!(
+                "the mirror's slot is dropped, so it cannot resume, but it still owns the target's tables: {why}\n\
+                 Fix the cause and remove the mirror again. If the target is gone, use `millrace mirror remove \
+                 {name} --forget`."
+            )));
+        }
+
+        self.delete_mirror_state(&mirror).await?;
+        if dropped.is_empty() {
+            return Ok(vec![format!(
+                "the source had no replication slot \"{}\". If the mirror has used another server, drop the slot there",
+                plan.slot()
+            )]);
+        }
+        Ok(Vec::new())
+    }
+
+    /// Deletes a mirror's savepoints, checkpoints and bundles.
+    async fn delete_mirror_state(&self, mirror: &Mirror) -> Result<(), DispatcherError> {
+        let Declaration { current, history, .. } = &mirror.declaration;
+        let mut jobs: BTreeSet<JobId> = Box::pin(self.jobs_of_mirror(&mirror.name.name)).await?;
+        jobs.extend(history.entries.iter().flat_map(|entry| &entry.jobs));
+        jobs.extend(current.iter().map(|run| run.job));
+
+        for savepoint in self.savepoints().await? {
+            if savepoint.job.is_some_and(|job| jobs.contains(&job)) {
+                unless_gone(self.remove_savepoint(&savepoint.id).await)?;
+            }
+        }
+
+        let versions = history.entries.iter().map(|entry| &entry.version).chain(current.iter().map(|run| &run.version));
+        for version in versions {
+            unless_gone(self.delete_bundle(&version.bundle).await)?;
+        }
+        Ok(())
+    }
+}
+
+fn unless_gone(outcome: Result<(), DispatcherError>) -> Result<(), DispatcherError> {
+    match outcome {
+        Err(DispatcherError::NotFound(_)) => Ok(()),
+        other => other,
+    }
+}
+
+async fn within_limit<T>(
+    request: impl Future<Output = Result<T, ConnectorError>>,
+    policy: &AccessPolicy,
+) -> Result<T, String> {
+    match tokio::time::timeout(RELEASE_TIMEOUT, Box::pin(request)).await {
+        Ok(answer) => answer.map_err(|error| policy.secrets.used.hide(&explained(&error)).into_owned()),
+        Err(_) => Err(format!("the server has not answered within {RELEASE_TIMEOUT:?}")),
+    }
+}

@@ -1,0 +1,278 @@
+//! The subcommands that change or verify a mirror.
+
+use anyhow::{Context, Result, bail, ensure};
+use millrace_client::Client;
+use millrace_client::api::{DeploymentStatus, MirrorChange, MirrorInfo, MirrorStart, MirroredState};
+use millrace_connector_api::change_events::MIRROR_SLOT_PREFIX;
+use millrace_connector_postgres::selects_table;
+use millrace_jobmanager::{MirrorPlan, Snapshots, mirror_name};
+use millrace_types::JobStatus;
+
+use super::changes::outcome;
+use super::secrets::with_local_advice;
+use super::showing::resync_advice;
+use super::status::{table_line, warn_about_source};
+use super::watching::{Start, Watcher};
+use super::{definition, exports, slot, target, verify};
+use crate::cli::{AlterMirror, CreateMirror, NamedMirror};
+use crate::commands::{client, print_done};
+use crate::progress::Progress;
+
+pub(super) async fn create(options: &CreateMirror) -> Result<()> {
+    let CreateMirror { mirror, from, to, .. } = options;
+    let definition = definition::from_flags(from, to, &options.selection, &options.options)?;
+    let snapshots = Snapshots { overwrite: options.overwrite, resync: Vec::new() };
+    let plan = definition::checked_plan(&mirror_name(&mirror.name)?, &definition, &snapshots)?;
+    if options.print_sql {
+        return exports::print_sql(&plan, mirror.cluster.json).await;
+    }
+    if let Some(path) = &options.bundle {
+        return exports::write_bundle(&plan, path, mirror.cluster.json);
+    }
+
+    let client = client(&mirror.cluster)?;
+    let progress = Progress::new(mirror.cluster.json);
+    progress.set_step("checking the source and the destination");
+    check_slot_is_free(&client, options, &plan, &progress).await?;
+
+    let start = MirrorStart { overwrite: options.overwrite, start_from: options.start_from.clone() };
+    let accepted = client.create_mirror(&plan.name, &definition, &start).await?;
+
+    // Only an accepted mirror gets this advice. With swapped URLs, it would be about the production database.
+    target::warn(&plan, &progress).await;
+    await_start(&client, mirror, accepted, &progress).await
+}
+
+/// Keeps a new mirror away from the slot of one on another cluster, if this machine can reach the source.
+async fn check_slot_is_free(
+    client: &Client,
+    options: &CreateMirror,
+    plan: &MirrorPlan,
+    progress: &Progress,
+) -> Result<()> {
+    let Some(source) = slot::survey_if_reachable(plan).await else { return Ok(()) };
+    warn_about_source(&source, progress);
+
+    let name = plan.slot();
+    let Some(slot) = source.slot(name) else { return Ok(()) };
+    match client.mirror(&plan.name).await {
+        Ok(_) => return Ok(()),
+        Err(error) if error.is_status(404) => {}
+        Err(error) => return Err(error.into()),
+    }
+
+    ensure!(
+        !slot.is_active,
+        "the replication slot \"{name}\" is in use, probably by another mirror\nChoose another name or slot."
+    );
+
+    // An administrator may have created the slot in advance.
+    let is_of_a_mirror = slot.has_publication || name.starts_with(MIRROR_SLOT_PREFIX);
+    ensure!(
+        !is_of_a_mirror || options.start_from.is_some(),
+        "the replication slot \"{name}\" belongs to a stopped mirror, perhaps on another cluster\n\
+         Choose another name or slot, or continue that mirror with --start-from SAVEPOINT. If it is no longer needed, \
+         run SELECT pg_drop_replication_slot('{name}') in the source database."
+    );
+    Ok(())
+}
+
+pub(super) async fn resume(mirror: &NamedMirror) -> Result<()> {
+    let client = client(&mirror.cluster)?;
+    let progress = Progress::new(mirror.cluster.json);
+    progress.set_step("checking the source and the destination");
+
+    let accepted = client.resume_mirror(&mirror.name).await?;
+    await_start(&client, mirror, accepted, &progress).await
+}
+
+pub(super) async fn alter(options: &AlterMirror) -> Result<()> {
+    let change = definition::change_from_flags(options)?;
+    ensure!(change != MirrorChange::default(), "nothing to change\n`millrace mirror alter --help` lists the settings.");
+    request_change(&options.mirror, &change).await
+}
+
+pub(super) async fn resync(mirror: &NamedMirror, tables: Vec<String>) -> Result<()> {
+    request_change(mirror, &MirrorChange { resync: tables, ..MirrorChange::default() }).await
+}
+
+async fn request_change(mirror: &NamedMirror, change: &MirrorChange) -> Result<()> {
+    let client = client(&mirror.cluster)?;
+    let progress = Progress::new(mirror.cluster.json);
+    progress.set_step("checking the source and the destination");
+    warn_about_unmatched_exclusions(&client.mirror(&mirror.name).await?, change, &progress);
+    let accepted = client.alter_mirror(&mirror.name, change).await?;
+
+    if change.overwrite {
+        warn_about_overwrite(change, &accepted, &progress);
+    }
+    if accepted.change.is_none() && accepted.status != DeploymentStatus::Running {
+        progress.done();
+        let name = &accepted.name;
+        let sentence = format!("The settings of the mirror {name} are stored. It uses them from its next start.");
+        return print_done(&mirror.cluster, &accepted, &sentence);
+    }
+    await_start(&client, mirror, accepted, &progress).await
+}
+
+/// A pattern may be meant for future tables, so the cluster accepts one that matches nothing.
+fn warn_about_unmatched_exclusions(mirror: &MirrorInfo, change: &MirrorChange, progress: &Progress) {
+    for pattern in &change.exclude {
+        let matches = |name: &str| {
+            let (schema, table) = name.split_once('.').unwrap_or_default();
+            selects_table(std::slice::from_ref(pattern), &[], schema, table)
+        };
+        if !mirror.tables.is_empty() && !mirror.tables.iter().any(|table| matches(&table.name)) {
+            progress.warn(&format!("Warning: the exclusion {pattern:?} matches none of the mirror's current tables."));
+        }
+    }
+}
+
+fn warn_about_overwrite(change: &MirrorChange, mirror: &MirrorInfo, progress: &Progress) {
+    if mirror.definition.as_ref().is_some_and(|definition| definition.to.starts_with("kafka:")) {
+        progress.warn(target::EARLIER_RECORDS);
+    }
+    if change.from.is_some() {
+        progress.warn("Warning: if the earlier --from was another server, drop the mirror's replication slot there.");
+    }
+    if change.to.is_some() {
+        progress.warn(
+            "Warning: an earlier target keeps its rows. Another mirror needs --overwrite --sink take-over=true to \
+             replace its tables.",
+        );
+    }
+}
+
+/// Waits for a change that starts a job, and then until that job has written to the target or has failed.
+async fn await_start(client: &Client, mirror: &NamedMirror, accepted: MirrorInfo, progress: &Progress) -> Result<()> {
+    let name = accepted.name.clone();
+    let has_new_job = accepted.change.is_some();
+    progress.set_step("starting the mirror, which continues if you press Ctrl-C");
+
+    let started = match outcome(client, accepted, progress).await {
+        Ok(started) => started,
+        Err(error) => bail!("{error:#}{}", advice_after_failure(client, &name).await),
+    };
+    ensure!(started.status != DeploymentStatus::Removed, "the mirror {name} was removed meanwhile");
+    let job = started.job_id.context("the cluster has not named the mirror's job")?;
+
+    if has_new_job && let Start::Failed(failure) = Watcher::new(client, &job, progress).await_start().await? {
+        bail!(
+            "{failure}\nThe mirror keeps restarting, and its replication slot retains WAL. Fix the cause, or pass flags \
+             such as --overwrite to `millrace mirror alter {name}`. To start over, run `millrace mirror remove {name}`."
+        );
+    }
+
+    let running = client.mirror(&name).await?;
+    progress.done();
+    for table in running.tables.iter().filter(|table| !table.detail.is_empty()) {
+        progress.warn(&table_line(table));
+    }
+    if running.tables.iter().any(|table| table.state == MirroredState::Paused) {
+        progress.warn(&resync_advice(&name));
+    }
+
+    let sentence = format!("The mirror {name} runs as job {job}. `millrace mirror status {name}` shows its progress.");
+    print_done(&mirror.cluster, &running, &sentence)
+}
+
+async fn advice_after_failure(client: &Client, name: &str) -> String {
+    match client.mirror(name).await.map(|mirror| mirror.status) {
+        Ok(DeploymentStatus::Failed | DeploymentStatus::Stopped) => format!(
+            "\nThe mirror is stopped, and its replication slot may retain WAL. Fix the cause and run `millrace mirror \
+             resume {name}`, or change it with `millrace mirror alter {name}`, or run `millrace mirror remove {name}`."
+        ),
+        _ => String::new(),
+    }
+}
+
+pub(super) async fn stop(mirror: &NamedMirror) -> Result<()> {
+    let client = client(&mirror.cluster)?;
+    let progress = Progress::new(mirror.cluster.json);
+    let stopped = commit_and_stop(&client, &mirror.name, &progress).await?;
+
+    progress.done();
+    let name = &stopped.name;
+    let sentence = format!(
+        "The mirror {name} is stopped. A replication slot retains WAL, which can fill PostgreSQL's disk, so resume or \
+         remove the mirror soon."
+    );
+    print_done(&mirror.cluster, &stopped, &sentence)
+}
+
+async fn commit_and_stop(client: &Client, name: &str, progress: &Progress) -> Result<MirrorInfo> {
+    progress.set_step("committing and stopping");
+    warn_about_incomplete_tables(&client.mirror(name).await?, progress);
+
+    let stopped = outcome(client, client.stop_mirror(name).await?, progress).await?;
+    warn_about_final_commit(&stopped, progress);
+    Ok(stopped)
+}
+
+fn warn_about_incomplete_tables(mirror: &MirrorInfo, progress: &Progress) {
+    for table in mirror.tables.iter().filter(|table| table.state != MirroredState::Streaming) {
+        progress.warn(&format!("Warning: this table may be missing or stale in the copy: {}", table_line(table)));
+    }
+}
+
+fn warn_about_final_commit(mirror: &MirrorInfo, progress: &Progress) {
+    match mirror.job_status {
+        Some(JobStatus::Finished) => {}
+        Some(JobStatus::Failed | JobStatus::Canceled) => {
+            progress
+                .warn("Warning: the mirror has ended without a final commit, so the copy may lack its latest changes.");
+        }
+        _ => progress.warn("Warning: it is unknown whether the mirror has committed its latest changes."),
+    }
+}
+
+pub(super) async fn remove(mirror: &NamedMirror, forget: bool) -> Result<()> {
+    let client = client(&mirror.cluster)?;
+    let progress = Progress::new(mirror.cluster.json);
+
+    let stored = client.mirror(&mirror.name).await?;
+    let name = &stored.name;
+
+    if forget {
+        // A user who may only stop the mirror must not do so by a removal that is then refused.
+        ensure!(stored.definition.is_some(), "removing a mirror requires the developer role");
+        commit_and_stop(&client, name, &progress).await?;
+    } else {
+        warn_about_incomplete_tables(&stored, &progress);
+    }
+
+    progress.set_step("removing the mirror");
+    let removed = outcome(&client, client.remove_mirror(name, forget).await?, &progress).await?;
+    if !forget {
+        warn_about_final_commit(&removed, &progress);
+    }
+
+    let plan = definition::stored_plan(&stored);
+    if !forget && let Some(plan) = &plan {
+        target::warn_about_sequences(plan, &progress).await;
+    }
+
+    progress.done();
+    progress.warnings(&removed.warnings);
+    let slot = plan.as_ref().map(MirrorPlan::slot).unwrap_or_default();
+    let sentence = if forget {
+        format!(
+            "The cluster has forgotten the mirror {name}. If its source still exists, release the WAL there with \
+             SELECT pg_drop_replication_slot('{slot}')."
+        )
+    } else if !removed.warnings.is_empty() {
+        format!("Removed the mirror {name}. The target keeps its rows.")
+    } else {
+        format!("Removed the mirror {name} and its replication slot. The target keeps its rows.")
+    };
+    print_done(&mirror.cluster, &removed, &sentence)
+}
+
+pub(super) async fn verify(mirror: &NamedMirror, wait: Option<&str>) -> Result<()> {
+    let stored = client(&mirror.cluster)?.mirror(&mirror.name).await?;
+    let plan = definition::stored_plan(&stored).context("verifying a mirror requires the developer role")?;
+
+    let advice = format!("Use `millrace mirror resync {} TABLE` to copy a table again.", plan.name);
+    let verified = verify::run(&plan, wait, mirror.cluster.json, &advice).await;
+    verified.map_err(|error| with_local_advice(error, &[&plan.source, &plan.sink]))
+}

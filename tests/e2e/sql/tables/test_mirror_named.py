@@ -1,0 +1,167 @@
+"""Mirrors that the cluster stores by name: the subcommands, the REST routes, and the adoption of older mirrors."""
+
+import json
+import urllib.error
+import urllib.request
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+from clients import BINARY, Postgres, Sql
+from services import WAIT_S_MAX, run, until
+from test_mirror import database, psql
+from test_mirror_tables import Mirror
+
+TABLES = """
+    CREATE TABLE t (id int PRIMARY KEY, mail text, secret text); INSERT INTO t VALUES (1, 'm', 's');
+    CREATE TABLE logs (id int PRIMARY KEY); INSERT INTO logs VALUES (1)"""
+SLOTS = "SELECT slot_name FROM pg_replication_slots WHERE database = current_database(); TABLE pg_publication"
+
+
+@dataclass
+class Named:
+    sql: Sql
+    name: str
+
+    def run(self, action: str, *flags: str) -> str:
+        return run(BINARY, "mirror", action, self.name, "-m", self.sql.address, *flags)
+
+    def status(self) -> Any:
+        return json.loads(self.run("status", "--json"))
+
+    def request(self, method: str, path: str = "", body: object = None) -> tuple[int, Any]:
+        url = f"http://{self.sql.address}/mirrors/{self.name}{path}"
+        data = None if body is None else json.dumps(body).encode()
+        request = urllib.request.Request(url, data, {"Content-Type": "application/json"}, method=method)
+        try:
+            with urllib.request.urlopen(request, timeout=2 * WAIT_S_MAX) as response:
+                return response.status, json.load(response)
+        except urllib.error.HTTPError as error:
+            with error:
+                return error.code, json.load(error)
+
+
+def names(sql: Sql) -> list[str]:
+    return [mirror["name"] for mirror in json.loads(run(BINARY, "mirror", "list", "--json", "-m", sql.address))["mirrors"]]
+
+
+def test_a_mirror_keeps_every_setting_that_a_command_does_not_name(sql: Sql, postgres: Postgres) -> None:
+    shop, copy, other = (database(postgres, f"named_{name}") for name in ["shop", "copy", "other"])
+    psql(shop, TABLES)
+    mirror = Named(sql, "named-shop")
+    mirror.run("create", "--from", shop, "--to", copy, "--exclude=logs", "--exclude-column=t.secret")
+    until(lambda: psql(copy, "TABLE t"), ["1|m"])
+    job = mirror.status()["jobId"]
+
+    for flags, message in [
+        (["create", "--from", shop, "--to", copy], "already exists"),
+        (["alter", "--to", other], "add --overwrite"),
+        (["alter", "--overwrite"], "--forget-renames"),
+        (["alter", "--include-column=t.secrte"], "cannot be removed"),
+        (["alter", "--exclude-column=t.typo"], "t.typo"),
+        (["resync", "typo"], "typo"),
+    ]:
+        with pytest.raises(RuntimeError, match=message):
+            mirror.run(*flags)
+    assert mirror.status()["jobId"] == job
+
+    mirror.run("stop")
+    mirror.run("alter", "--exclude-column=t.mail")
+    assert "is stopped" in mirror.run("status")
+    with pytest.raises(RuntimeError, match="cannot continue from the new --from"):
+        mirror.run("alter", "--from", other)
+    thief = {"from": shop, "to": other, "source": {"slot": "millrace_mirror_named_shop"}}
+    assert Named(sql, "thief").request("POST", body=thief)[0] == 409
+    with pytest.raises(RuntimeError, match='last ran with --exclude-column "t.mail"'):
+        Mirror(sql, shop, copy).run("--exclude=logs", "--exclude-column=t.secret", "-d")
+
+    psql(shop, "INSERT INTO t VALUES (2, 'n', 's')")
+    mirror.run("resync", "t")
+    until(lambda: psql(copy, "TABLE t"), ["1|", "2|"])
+    assert psql(copy, "SELECT to_regclass('logs')") == [""]
+
+    mirror.run("alter", "--include=logs")
+    assert mirror.run("verify").count("equal") == 2
+    assert mirror.status()["definition"]["excludeColumns"] == ["t.secret", "t.mail"]
+
+    mirror.run("remove")
+    assert psql(shop, SLOTS) + psql(copy, "TABLE millrace_sink_tables") == []
+    assert "named_shop" not in names(sql)
+
+
+def test_a_failed_version_does_not_bring_back_an_excluded_column(sql: Sql, postgres: Postgres) -> None:
+    shop, copy = database(postgres, "one_way"), database(postgres, "one_way_copy")
+    psql(shop, TABLES)
+    mirror = Named(sql, "one_way")
+    literal = {"from": shop, "to": copy, "source": {"password": "hunter2"}}
+    unused = {"from": shop, "to": copy, "sink": {"source.password": "hunter2"}}
+    for definition in [literal, unused, {"from": shop.replace("test@", "test:hunter2@"), "to": copy}]:
+        code, refusal = mirror.request("POST", body=definition)
+        assert code == 400 and "hunter2" not in json.dumps(refusal), refusal
+    assert mirror.request("GET")[0] == 404
+    assert mirror.request("POST", body={"from": shop, "to": copy})[1]["status"] == "running"
+
+    # The new job waits for more slots than the cluster has, until the stop ends it.
+    failing = {"parallelism.default": "100"}
+    change = {"excludeColumns": ["t.secret"], "overwrite": True, "options": failing}
+    _, accepted = mirror.request("PATCH", "?wait=false", change)
+    until(lambda: mirror.request("GET")[1]["jobId"], accepted["change"])
+    assert "no job is running" in mirror.request("POST", "/stop")[1]["error"]
+    assert sql.jobs() == []
+
+    psql(shop, "INSERT INTO t VALUES (2, 'n', 'hidden')")
+    assert mirror.request("PATCH", body={"options": dict.fromkeys(failing)})[1]["status"] == "stopped"
+    assert mirror.request("POST", "/resume")[1]["status"] == "running"
+    until(lambda: psql(copy, "SELECT id, secret FROM t"), ["1|", "2|"])
+
+    postgres.run("ALTER DATABASE one_way ALLOW_CONNECTIONS false")
+    code, refusal = mirror.request("DELETE")
+    assert code == 422 and "--forget" in refusal["errors"][0], refusal
+    postgres.run("ALTER DATABASE one_way ALLOW_CONNECTIONS true")
+    assert mirror.request("DELETE")[1]["status"] == "removed"
+    assert psql(shop, SLOTS) == []
+
+
+def test_a_mirror_that_was_started_with_flags_is_adopted_without_a_snapshot(sql: Sql, postgres: Postgres) -> None:
+    shop, copy = database(postgres, "adopted"), database(postgres, "adopted_copy")
+    psql(shop, TABLES)
+    flags = ["--name=adopted", "--table=t", "--exclude-column=t.secret", "--sink=timeout=50s", "-d"]
+    older, mirror = Mirror(sql, shop, copy), Named(sql, "adopted")
+    older.run(*flags)
+    until(lambda: psql(copy, "TABLE t"), ["1|m"])
+    row_version = psql(copy, "SELECT xmin FROM t")
+    definition = mirror.status()["definition"]
+    assert (definition["tables"], definition["sink"], definition["source"]) == (["t"], {"timeout": "50s"}, {})
+
+    # Each form continues from where the other one has stopped.
+    mirror.run("stop")
+    psql(shop, "INSERT INTO t VALUES (2, 'n', 's')")
+    older.run(*flags)
+    older.run("--name=adopted", "--stop")
+    psql(shop, "INSERT INTO t VALUES (3, 'o', 's')")
+    mirror.run("resume")
+    until(lambda: psql(copy, "TABLE t"), ["1|m", "2|n", "3|o"])
+    assert psql(copy, "SELECT xmin FROM t WHERE id = 1") == row_version
+
+    older.run("--name=adopted", "--remove")
+    assert "adopted" not in names(sql)
+
+
+def test_a_mirror_that_has_moved_to_a_jobs_file_cannot_be_removed_by_name(sql: Sql, postgres: Postgres, tmp_path: Path) -> None:
+    shop, copy = database(postgres, "moved"), database(postgres, "moved_copy")
+    psql(shop, TABLES)
+    mirror = Named(sql, "moved")
+    mirror.run("create", "--from", shop, "--to", copy)
+    savepoint = json.loads(mirror.run("stop", "--json"))["savepoint"]
+
+    entry = mirror.run("create", "--from", shop, "--to", copy, f"--bundle={tmp_path}/mirror.mrb")
+    entry = entry.replace("[jobs.mirror]", f'[jobs.mirror]\nstart-from = "{savepoint}"')
+    file = tmp_path / "jobs.toml"
+    for jobs in [entry, "[jobs]"]:
+        file.write_text(f'owner = "moved"\n{jobs}')
+        run(BINARY, "apply", "-m", sql.address, "-f", file)
+        with pytest.raises(RuntimeError, match="`millrace apply` manages"):
+            mirror.run("remove")
+
+    assert "millrace_mirror_moved" in Mirror(sql, shop, copy).run("--name=moved", "--remove")
