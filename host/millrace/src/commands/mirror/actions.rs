@@ -257,8 +257,8 @@ pub(super) async fn remove(mirror: &NamedMirror, forget: bool) -> Result<()> {
     let slot = plan.as_ref().map(MirrorPlan::slot).unwrap_or_default();
     let sentence = if forget {
         format!(
-            "The cluster has forgotten the mirror {name}. If its source still exists, release the WAL there with \
-             SELECT pg_drop_replication_slot('{slot}')."
+            "The cluster has forgotten the mirror {name}. Its slot retains WAL if the source still exists. Unless \
+             another cluster has taken the mirror over, run SELECT pg_drop_replication_slot('{slot}')."
         )
     } else if !removed.warnings.is_empty() {
         format!("Removed the mirror {name}. The target keeps its rows.")
