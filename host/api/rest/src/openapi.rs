@@ -206,6 +206,7 @@ fn schema_of(name: &str) -> (Schema, &'static str) {
         "owner" => of::<String>("The `owner` in the jobs file."),
         "declared" => of::<String>("The declared job's name."),
         "deployment" => of::<String>("The job's name."),
+        "mirror" => of::<String>("The mirror's name."),
         "version" => of::<u32>("The version's number, starting at 1."),
         "language" => of::<String>("`python` or `javascript`."),
         "secret" => of::<String>("The secret's name."),

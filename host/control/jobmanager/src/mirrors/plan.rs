@@ -94,14 +94,14 @@ impl MirrorPlan {
         }
 
         let (connector, mut sink) = sink_for(definition, &database, &mut source)?;
-        set_all(&mut sink, &definition.sink, "sink")?;
+        set_all(&mut sink, &definition.sink, "--sink")?;
         if manages_tables(&sink) {
             source["mark-snapshots"] = json!(true);
             source["fill-defaults"] = json!(true);
             sink["pause-tables"] = json!(true);
             sink["owner"] = json!(name);
         }
-        set_all(&mut source, &definition.source, "source")?;
+        set_all(&mut source, &definition.source, "--source")?;
         if connector == "postgres" && sink["table"].is_null() {
             sink["source"] = source_database(&source);
         }
@@ -284,7 +284,7 @@ fn place(url: &str) -> &str {
     rest.split('?').next().and_then(|rest| rest.rsplit('@').next()).unwrap_or_default()
 }
 
-fn set_all(options: &mut Value, given: &BTreeMap<String, Value>, side: &str) -> Result<(), DispatcherError> {
+fn set_all(options: &mut Value, given: &BTreeMap<String, Value>, flag: &str) -> Result<(), DispatcherError> {
     for (key, value) in given {
         // Kafka's properties have dots in their own names.
         let path = match key.strip_prefix("properties.") {
@@ -292,14 +292,14 @@ fn set_all(options: &mut Value, given: &BTreeMap<String, Value>, side: &str) -> 
             None => key.split('.').collect(),
         };
         if path.len() > OPTION_DEPTH_MAX {
-            return Err(invalid(format!("--{side}: there is no option {key:.80}")));
+            return Err(invalid(format!("{flag}: there is no option {key:.80}")));
         }
 
         let mut place = &mut *options;
         for name in path {
             if !place.is_object() && !place.is_null() {
                 return Err(invalid(format!(
-                    "--{side}: cannot set {key}: the parent of \"{name}\" is a single value, not a group of options"
+                    "{flag}: cannot set {key}: the parent of \"{name}\" is a single value, not a group of options"
                 )));
             }
             place = &mut place[name];
