@@ -1,15 +1,21 @@
-"""The leader is killed at random moments of a mirror's changes, and the next one completes them."""
+"""Changes of named mirrors: while the leader is killed, for every kind of target, and across clusters."""
 
+import json
 import os
 import random
 from pathlib import Path
 from typing import Any
 
-from clients import Postgres
+import pytest
+import test_mirror
+from clients import BINARY, Kafka, Postgres, Sql
 from mirrors import SEED, Cluster
-from services import until
-from test_mirror import database, psql
+from pyiceberg.catalog import Catalog
+from services import run, until
+from test_mirror import KEYS, database, lines, psql
 from test_mirror_named import SLOTS, TABLES, Named
+
+lake = test_mirror.lake
 
 ROUNDS = int(os.environ.get("MILLRACE_ROUNDS", "5"))
 # Most changes end within this time.
@@ -51,3 +57,64 @@ def test_every_accepted_change_is_completed(postgres: Postgres, tmp_path: Path) 
 
             assert change("DELETE", "?")[0] == 404
             assert psql(shop, SLOTS) + cluster.sql.jobs() == []
+
+
+def test_the_subcommands_work_for_iceberg_and_kafka(
+    sql: Sql, postgres: Postgres, kafka: Kafka, s3: dict[str, str], lake: Catalog
+) -> None:
+    shop = database(postgres, "targets")
+    psql(shop, TABLES)
+    sink = [f"catalog.client-id={s3['access_key']}", "catalog.client-secret=${secret:lake}", f"s3.endpoint={s3['endpoint']}"]
+    iceberg = [f"--to=iceberg+{s3['catalog']}?warehouse=s3://mirrors"]
+    iceberg += [f"--sink={option}" for option in [*sink, *KEYS, "commit-interval=1s"]]
+    in_lake, in_topics = Named(sql, "in_lake"), Named(sql, "in_topics")
+    in_lake.run("create", "--from", shop, "--table=t", *iceberg)
+    in_topics.run("create", "--from", shop, "--table=t", f"--to=kafka://{kafka.address}")
+
+    for mirror in in_lake, in_topics:
+        mirror.run("alter", "--exclude-column=t.secret")
+        mirror.run("stop")
+    psql(shop, "INSERT INTO t VALUES (2, 'n', 'hidden')")
+    in_lake.run("resync", "t")
+    in_topics.run("resume")
+
+    until(lambda: lines(lake, "targets.t", "id", "mail", "secret"), ["1|m|", "2|n|"])
+    until(lambda: any(record.key() == b'{"id":2}' for record in kafka.read("targets.public.t")))
+    assert not any(b"hidden" in (record.value() or b"") for record in kafka.read("targets.public.t"))
+
+    for mirror in in_lake, in_topics:
+        mirror.run("remove")
+    assert psql(shop, SLOTS) == []
+
+    # The removal has released the table, so another mirror may replace its rows.
+    successor = Named(sql, "successor")
+    successor.run("create", "--from", shop, "--table=t", "--overwrite", *iceberg)
+    until(lambda: lines(lake, "targets.t", "id", "secret"), ["1|s", "2|hidden"])
+    successor.run("remove")
+
+
+def test_a_mirror_moves_to_another_cluster_without_a_snapshot(postgres: Postgres, sql: Sql, tmp_path: Path) -> None:
+    shop, copy = database(postgres, "emigrant"), database(postgres, "emigrant_copy")
+    psql(shop, TABLES)
+    settings = ["--from", shop, "--to", copy]
+    old = Named(sql, "emigrant")
+    old.run("create", *settings)
+    until(lambda: psql(copy, "SELECT id FROM t"), ["1"])
+    row_version = psql(copy, "SELECT xmin FROM t")
+    savepoint = Path(json.loads(old.run("stop", "--json"))["savepoint"]).name
+    archive = str(tmp_path / "state.zip")
+    run(BINARY, "savepoints", "download", savepoint, archive, "-m", sql.address)
+    psql(shop, "INSERT INTO t VALUES (2)")
+
+    with Cluster(tmp_path, [], {}) as cluster:
+        new = Named(cluster.sql, "emigrant")
+        with pytest.raises(RuntimeError, match="belongs to a stopped mirror"):
+            new.run("create", *settings)
+        uploaded = json.loads(cluster.command("savepoints", "upload", archive, "--json"))
+        new.run("create", *settings, "--start-from", uploaded["id"])
+        old.run("remove", "--forget")
+
+        until(lambda: psql(copy, "SELECT id FROM t"), ["1", "2"])
+        assert psql(copy, "SELECT xmin FROM t WHERE id = 1") == row_version
+        new.run("remove")
+    assert psql(shop, SLOTS) == []
