@@ -165,3 +165,17 @@ def test_a_mirror_that_has_moved_to_a_jobs_file_cannot_be_removed_by_name(sql: S
             mirror.run("remove")
 
     assert "millrace_mirror_moved" in Mirror(sql, shop, copy).run("--name=moved", "--remove")
+
+
+def test_an_older_script_does_not_undo_an_exclusion_that_was_added_by_name(sql: Sql, postgres: Postgres) -> None:
+    shop = database(postgres, "scripted")
+    psql(shop, TABLES)
+    older = Mirror(sql, shop, database(postgres, "scripted_copy"))
+    mirror = Named(sql, json.loads(older.run("-d", "--json"))["name"])
+    mirror.run("stop")
+    mirror.run("alter", "--exclude=logs")
+
+    with pytest.raises(RuntimeError, match='(?s)last ran with --exclude "logs".*--add-tables'):
+        older.run("-d")
+    assert mirror.status()["definition"]["exclude"] == ["logs"]
+    mirror.run("remove")
