@@ -22,6 +22,9 @@ pub fn infer(draft: &mut Draft, sample: &[SampledFile]) -> Result<Vec<Field>, Ta
         return Err(TableError::at("format", format!("\"{}\" contains JSON; set 'format' = 'json'", longest.path)));
     }
     csv_syntax::detect(draft, &longest.text)?;
+    for file in sample {
+        check_line_ends(draft, file)?;
+    }
 
     let declared = [draft.flag("header")?, draft.flag("ignore-first-line")?];
     let has_header = match declared {
@@ -53,6 +56,20 @@ pub fn infer(draft: &mut Draft, sample: &[SampledFile]) -> Result<Vec<Field>, Ta
         fields.push(Field { name: name.clone(), ty });
     }
     Ok(fields)
+}
+
+/// In a file with a line feed, carriage returns are data. Lines that end with one would become a single wide record.
+fn check_line_ends(draft: &Draft, file: &SampledFile) -> Result<(), TableError> {
+    let first = records(draft, &file.text)?.next().unwrap_or_default();
+    if first.iter().any(|field| field.replace("\r\n", "").contains('\r')) {
+        let message = format!(
+            "some lines of \"{}\" seem to end with carriage returns and others with line feeds; use one kind of line \
+             ending, or declare the columns",
+            file.path
+        );
+        return Err(TableError::at("path", message));
+    }
+    Ok(())
 }
 
 fn top_records(draft: &Draft, file: &SampledFile) -> Result<Vec<Record>, TableError> {

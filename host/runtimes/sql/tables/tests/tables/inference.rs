@@ -137,3 +137,13 @@ fn json_fields_are_merged_at_every_depth() {
         "#,
     );
 }
+
+#[test]
+fn mixed_line_endings_are_not_inferred_as_one_wide_record() {
+    for files in ["a,b\r1,2\r3,4~", "a,b\rx,y~", "a,b~1,2~3,4~5,6&a,b\r1,2~"] {
+        assert!(infer("csv", "", files).contains("carriage returns"), "{files:?}");
+    }
+
+    let quoted = infer("csv", "", "\"a\r~b\",c\r~1,\"x\ry\"\r~");
+    assert!(quoted.contains("c STRING"), "{quoted}");
+}
