@@ -73,8 +73,11 @@ def test_a_mirror_is_found_by_any_spelling_and_owns_its_tables(sql: Sql, postgre
 
     respelled = Mirror(sql, shop.replace("postgres:", "postgresql:"), f"{copy}?sslmode=disable")
     until(respelled.states, {"t": "streaming"})
-    with pytest.raises(RuntimeError, match='belongs to the mirror "first"'):
-        mirror.run("--name=second", "--overwrite", "-d")
+
+    # A checkpoint that completes before the sink fails would need the slot.
+    no_checkpoint = "-Dexecution.checkpointing.interval=1000h"
+    with pytest.raises(RuntimeError, match='(?s)belongs to the mirror "first".*retains no WAL'):
+        mirror.run("--name=second", "--overwrite", no_checkpoint, "-d")
     assert psql(shop, "SELECT slot_name FROM pg_replication_slots WHERE database = 'owning'") == ["millrace_mirror_first"]
 
     mirror.run("--name=first", "--remove")
