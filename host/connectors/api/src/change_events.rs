@@ -134,7 +134,7 @@ pub struct DescribedColumn {
 }
 
 /// What to do if the copy of a table or a column that [continues](Description::continues) is missing.
-pub const COPY_AGAIN: &str = "take a new snapshot of the table. With `millrace mirror`, use --resync TABLE";
+pub const COPY_AGAIN: &str = "take a new snapshot of the table. For a mirror, run `millrace mirror resync`";
 
 impl DescribedColumn {
     fn kind(&self) -> Result<millrace_formats::typed::Type, String> {

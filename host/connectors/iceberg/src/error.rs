@@ -45,7 +45,7 @@ pub fn unusable(table: &str, reason: impl std::fmt::Display) -> TryError {
     unfit(
         format!("cannot write to the Iceberg table \"{table}\": {reason}"),
         "check the table and the catalog options. To discard the checkpoint's uncommitted files, give the sink a new \
-         uid and run the job with --allow-non-restored-state (SQL: start a new job; mirror: --resync)",
+         uid and run the job with --allow-non-restored-state (SQL: start a new job; `millrace mirror resync`)",
     )
 }
 

@@ -165,7 +165,7 @@ fn check_replaceable(table: &Table, column: &Field) -> Result<(), TryError> {
             uses.join(" and ")
         ),
         "remove the column from the table's partitioning and sort order, or drop the table. Then take a new snapshot \
-         (mirror: --resync)",
+         (`millrace mirror resync`)",
     ))
 }
 

@@ -98,7 +98,7 @@ impl Opening<'_> {
             return Err(refuse(unfit(
                 format!("cannot write the initial snapshot: the Iceberg table \"{name}\" has rows already"),
                 "drop or empty the target table, or replace its rows by setting truncate-first = true in the source \
-                 (`millrace mirror --overwrite`)",
+                 (mirror: --overwrite)",
             )));
         }
 

@@ -220,7 +220,7 @@ impl Table {
     /// Pauses the table for an error that [concerns only its topic](KafkaError::is_about_topic).
     pub fn pause_for(&mut self, error: &KafkaError) {
         if matches!(error, KafkaError::TopicReplaced { .. }) {
-            self.pause_with(format!("{error}. To fill it again, resync the table (mirror: --resync)"));
+            self.pause_with(format!("{error}. To fill it again, resync the table (`millrace mirror resync`)"));
             return;
         }
 
@@ -239,7 +239,7 @@ impl Table {
     }
 
     pub fn pause(&mut self, reason: &str) {
-        self.pause_with(format!("{reason}. Then resync the table (mirror: --resync)"));
+        self.pause_with(format!("{reason}. Then resync the table (`millrace mirror resync`)"));
     }
 
     fn pause_with(&mut self, detail: String) {
@@ -278,7 +278,7 @@ impl Table {
         if *has_older_records {
             notes.push(
                 "the topic was not empty before the first snapshot, so consumers may see rows that the table does not \
-                 have (unless several sources share the topic, replace them with the mirror's --resync or --overwrite)"
+                 have (unless several sources share the topic, replace them with `millrace mirror resync`)"
                     .to_owned(),
             );
         }

@@ -50,7 +50,7 @@ fn a_topic_with_another_id_pauses_its_table_also_after_a_restart() {
 
     table.note_found(&found(Some(2), None));
     let reason = restarted(&table).saved.problems.pause.unwrap();
-    assert!(reason.contains("created again") && reason.contains("--resync"), "{reason}");
+    assert!(reason.contains("created again") && reason.contains("mirror resync"), "{reason}");
 }
 
 #[test]

@@ -11,7 +11,7 @@ const SHOWN_CHARS_MAX: usize = 500;
 
 const PUBLICATION_TOO_YOUNG: &str = "set \"publication\" (SQL: 'debezium.publication.name') to a publication that \
                                      is older than the changes in the slot; or drop the slot and run the job \
-                                     without its savepoint to take a new snapshot (mirror: --resync '*')";
+                                     without its savepoint to take a new snapshot (`millrace mirror resync NAME '*'`)";
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -80,7 +80,7 @@ impl ServerError {
             }
             "22021" | "22P05" => {
                 "correct the row that contains invalid UTF-8; if the row came from the WAL, also take a new snapshot \
-                 (mirror: --resync '*')"
+                 (`millrace mirror resync NAME '*'`)"
             }
             "28P01" => "check the user name, and the secret that \"password\" refers to",
             "28000" => {

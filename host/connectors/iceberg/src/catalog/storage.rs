@@ -81,7 +81,8 @@ impl Catalog {
         let cause = ConnectorError::from(error);
         let error = ConnectorError::Service {
             message: format!("the files of the Iceberg table \"{name}\" are not accessible: {cause}"),
-            remedy: "let the job read and write the table's location, and then take a new snapshot (mirror: --resync)",
+            remedy: "let the job read and write the table's location, and then take a new snapshot \
+                     (`millrace mirror resync`)",
         };
         match self.extent_of_denial(options, table) {
             Ok(Extent::OneTable) => TryError::Refused { error, is_credible: true },

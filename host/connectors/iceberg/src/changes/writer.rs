@@ -488,7 +488,7 @@ impl Writer {
         Ok(table.apply(change, record).map_err(|reason| ConnectorError::Service {
             message: format!("a record cannot be written to the Iceberg table \"{name}\": {reason}"),
             remedy: "change the records or the table's schema so that they match. For a mirror, correct the value or \
-                     use --exclude-column, and then use --resync for this table",
+                     use --exclude-column, and then run `millrace mirror resync` for this table",
         }))
     }
 

@@ -95,7 +95,7 @@ impl<'a> Prepared<'a> {
         for (at, statement) in part.statements.iter().enumerate() {
             let Some(table) = tables.get(&statement.table) else {
                 let message = format!("there is no table {:?}", statement.table.to_string());
-                return Err(in_statement(at, Error::unusable(message, "create the table (mirror: --resync TABLE)")));
+                return Err(in_statement(at, Error::unusable(message, "create the table (`millrace mirror resync`)")));
             };
             texts.push(statement.sql(table, 1).map_err(|error| in_statement(at, error))?);
             positions.push(at);

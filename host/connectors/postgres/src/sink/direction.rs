@@ -69,7 +69,7 @@ fn check_table(name: &TableName, source: &Survey, target: &Survey, options: &Opt
             format!(
                 "the target is the source of the mirror {mirror:?}, so {name} would be overwritten with its own copy"
             ),
-            "check whether --from and --to are swapped. To reverse the direction, --remove that mirror first. To copy \
+            "check whether --from and --to are swapped. To reverse the direction, remove that mirror first. To copy \
              other tables back, exclude this one",
         ));
     }

@@ -217,7 +217,7 @@ async fn check_empty(connection: &mut Connection, table: &Table) -> Result<()> {
     Err(Error::unusable(
         format!("cannot write the initial snapshot: the table {} has rows already", table.name),
         "drop or empty the target table, or replace its rows by setting truncate-first = true in the source \
-         (`millrace mirror --overwrite`)",
+         (mirror: --overwrite)",
     ))
 }
 

@@ -275,7 +275,7 @@ impl Registry {
         }
         Err(Error::unusable(
             format!("{snapshot} is not a snapshot table of the owner {:?}", self.owner),
-            "run the job with its original \"owner\" (mirror: --name)",
+            "run the job with its original \"owner\" (mirror: its original name)",
         ))
     }
 

@@ -20,13 +20,13 @@ const ENUM_VALUES_MAX: usize = 8;
 
 /// Skipping the row is no remedy, since the copy would then differ from the source.
 pub const MATCH_SOURCE: &str =
-    "change the target table to match the source, then resync it if it is paused (mirror: --resync TABLE)";
+    "change the target table to match the source, then resync it if it is paused (`millrace mirror resync`)";
 
 /// Adds the SQL that repairs the target to a message.
 pub fn advise(message: &str, sql: &str) -> Error {
     Error::unusable(
         format!("{message}. To accept such rows, run this in the target: {sql}"),
-        "then resync the table if it is paused (mirror: --resync TABLE)",
+        "then resync the table if it is paused (`millrace mirror resync`)",
     )
 }
 

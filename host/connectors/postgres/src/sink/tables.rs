@@ -335,7 +335,7 @@ pub fn check_table_count(count: usize) -> Result<()> {
 fn owned_by_another(name: &TableName, owner: &str) -> Error {
     Error::unusable(
         format!("the target table {name} belongs to the mirror {owner:?}"),
-        "if you meant that mirror, pass its name with --name. If it was removed or should no longer write here, replace \
+        "if you meant that mirror, use its name. If it was removed or should no longer write here, replace \
          the table's rows with --overwrite --sink take-over=true. Otherwise exclude the table",
     )
 }

@@ -18,7 +18,7 @@ use crate::error::Result;
 
 pub const WAS_EXCLUDED: Fault = (
     "was excluded before it was renamed or detached, and is not copied",
-    "exclude its new name too (mirror: --exclude), or resync it by its exact name to copy it (mirror: --resync)",
+    "exclude its new name too (mirror: --exclude), or resync it by its exact name to copy it (`millrace mirror resync`)",
 );
 
 /// Maximum number of tables and partitions that a poll finds for one pattern.

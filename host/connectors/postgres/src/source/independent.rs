@@ -34,7 +34,7 @@ use crate::error::{Error, Result};
 const HISTORY_LOST: &str = "its changes were lost with the replication slot, or when the database was restored";
 
 const PUBLICATION_LOST: &str = "its changes were lost when the publication was dropped, for example by restoring a dump. \
-                                Resync all tables to resume (mirror: --resync '*')";
+                                Resync all tables to resume (`millrace mirror resync NAME '*'`)";
 
 /// How often the slot is advanced while it cannot be read.
 const SKIP_INTERVAL: Duration = Duration::from_secs(1);

@@ -14,7 +14,7 @@ use crate::error::{Error, Result};
 /// What to do when changes are missing.
 pub const START_ANEW: &str = "take a new snapshot of the affected tables (see docs/connect/postgres.md). To snapshot \
                               all tables, clear the job's output and run it without its savepoint (`millrace apply`: \
-                              raise its generation). For a mirror, run `millrace mirror --resync '*'`. \
+                              raise its generation). For a mirror, run `millrace mirror resync NAME '*'`. \
                               For a materialized table, run ALTER MATERIALIZED TABLE … REFRESH";
 
 const UNREADABLE: ConnectorError = ConnectorError::BadSplit { connector: "postgres" };

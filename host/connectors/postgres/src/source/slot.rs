@@ -55,7 +55,7 @@ pub async fn open(
             return usable(
                 slot,
                 &row,
-                "choose another \"slot\" (SQL: 'slot.name'; mirror: --name). Drop this one with \
+                "choose another \"slot\" (SQL: 'slot.name'; mirror: another name). Drop this one with \
                  pg_drop_replication_slot only if no stopped job or mirror needs it",
             );
         }

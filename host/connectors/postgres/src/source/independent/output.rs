@@ -120,7 +120,7 @@ impl<'a> Output<'a> {
     }
 
     pub fn report_failed(&mut self, name: &TableName, reason: &str) {
-        let detail = format!("{reason}. Resync the table to resume it (mirror: --resync)");
+        let detail = format!("{reason}. Resync the table to resume it (`millrace mirror resync`)");
         self.report(name, TableState::Paused, &detail);
     }
 
