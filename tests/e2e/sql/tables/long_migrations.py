@@ -180,17 +180,25 @@ def test_mirrors_of_the_previous_release_resume_without_a_snapshot(
         cluster.command("mirror", "--from", alias(shop), "--to", alias(copy), "--stop")
         cluster.command(*mirrors[0], "-d")
 
-        # The old jobs first run as they are, and are then replaced by jobs with table states.
+        # The leader adopts the old jobs as they are, and later replaces them with its own.
+        old_jobs = set(cluster.sql.jobs())
         cluster.restart()
         insert_and_await(2)
         check_swap_is_refused()
+        adopted = json.loads(cluster.command("mirror", "list", "--json"))["mirrors"]
+        assert len(adopted) == len(mirrors) and {mirror["jobId"] for mirror in adopted} == old_jobs
+        for mirror in adopted:
+            cluster.command("mirror", "stop", mirror["name"])
+            cluster.command("mirror", "resume", mirror["name"])
+        insert_and_await(3)
+
         for mirror in mirrors:
             cluster.command(*mirror, "--stop")
             cluster.command(*mirror, "-d")
             until(functools.partial(unfinished, cluster, mirror), [])
             with pytest.raises(RuntimeError, match="already"):
                 run(released, *mirror, "-d", "-m", cluster.sql.address)
-        insert_and_await(3)
+        insert_and_await(4)
         assert first_row_versions() == versions
 
         for mirror in commands(f"{shop}?sslmode=disable", copy, s3):

@@ -1,6 +1,7 @@
 """Mirrors that the cluster stores by name: the subcommands, the REST routes, and the adoption of older mirrors."""
 
 import json
+import subprocess
 import urllib.error
 import urllib.request
 from dataclasses import dataclass
@@ -26,6 +27,10 @@ class Named:
 
     def run(self, action: str, *flags: str) -> str:
         return run(BINARY, "mirror", action, self.name, "-m", self.sql.address, *flags)
+
+    def warnings(self, action: str, *flags: str) -> str:
+        command = [str(BINARY), "mirror", action, self.name, "-m", self.sql.address, *flags]
+        return subprocess.run(command, capture_output=True, text=True, timeout=2 * WAIT_S_MAX, check=True).stderr
 
     def status(self) -> Any:
         return json.loads(self.run("status", "--json"))
@@ -79,6 +84,7 @@ def test_a_mirror_keeps_every_setting_that_a_command_does_not_name(sql: Sql, pos
     psql(shop, "INSERT INTO t VALUES (2, 'n', 's')")
     mirror.run("resync", "t")
     until(lambda: psql(copy, "TABLE t"), ["1|", "2|"])
+    assert "does not copy excluded tables" in mirror.warnings("resync", "logs")
     assert psql(copy, "SELECT to_regclass('logs')") == [""]
 
     mirror.run("alter", "--include=logs")

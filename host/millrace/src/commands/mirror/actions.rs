@@ -100,7 +100,7 @@ async fn request_change(mirror: &NamedMirror, change: &MirrorChange) -> Result<(
     let client = client(&mirror.cluster)?;
     let progress = Progress::new(mirror.cluster.json);
     progress.set_step("checking the source and the destination");
-    warn_about_unmatched_exclusions(&client.mirror(&mirror.name).await?, change, &progress);
+    warn_about_unmatched_patterns(&client.mirror(&mirror.name).await?, change, &progress);
     let accepted = client.alter_mirror(&mirror.name, change).await?;
 
     if change.overwrite {
@@ -115,16 +115,24 @@ async fn request_change(mirror: &NamedMirror, change: &MirrorChange) -> Result<(
     await_start(&client, mirror, accepted, &progress).await
 }
 
-/// A pattern may be meant for future tables, so the cluster accepts one that matches nothing.
-fn warn_about_unmatched_exclusions(mirror: &MirrorInfo, change: &MirrorChange, progress: &Progress) {
-    for pattern in &change.exclude {
+/// The cluster accepts these: an exclusion may be meant for future tables, and a resync for one that is about to appear.
+fn warn_about_unmatched_patterns(mirror: &MirrorInfo, change: &MirrorChange, progress: &Progress) {
+    let is_unmatched = |pattern: &&String| {
         let matches = |name: &str| {
             let (schema, table) = name.split_once('.').unwrap_or_default();
-            selects_table(std::slice::from_ref(pattern), &[], schema, table)
+            selects_table(std::slice::from_ref(*pattern), &[], schema, table)
         };
-        if !mirror.tables.is_empty() && !mirror.tables.iter().any(|table| matches(&table.name)) {
-            progress.warn(&format!("Warning: the exclusion {pattern:?} matches none of the mirror's current tables."));
-        }
+        !mirror.tables.is_empty() && !mirror.tables.iter().any(|table| matches(&table.name))
+    };
+
+    for pattern in change.exclude.iter().filter(is_unmatched) {
+        progress.warn(&format!("Warning: the exclusion {pattern:?} matches none of the mirror's current tables."));
+    }
+    for pattern in change.resync.iter().filter(is_unmatched) {
+        progress.warn(&format!(
+            "Warning: {pattern:?} matches none of the mirror's current tables. A resync does not copy excluded tables; \
+             add them with `millrace mirror alter`."
+        ));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use millrace_client::Client;
 use millrace_client::api::{DeploymentStatus, MirrorInfo};
 
@@ -22,6 +22,10 @@ pub(super) async fn outcome(client: &Client, accepted: MirrorInfo, progress: &Pr
         tokio::time::sleep(POLL_INTERVAL).await;
         let mirror = match client.mirror(&accepted.name).await {
             Err(error) if error.is_status(404) => {
+                // A proxy, or a cluster without this tenant, also answers 404.
+                let remaining = client.mirrors().await.context(UNKNOWN_OUTCOME)?.mirrors;
+                ensure!(remaining.iter().all(|mirror| mirror.name != accepted.name), "{error}\n{UNKNOWN_OUTCOME}");
+
                 let status = DeploymentStatus::Removed;
                 return Ok(MirrorInfo { status, change: None, savepoint: None, tables: Vec::new(), ..accepted });
             }
