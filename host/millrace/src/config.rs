@@ -5,6 +5,7 @@
 //! nearest known one; values are validated when they are read, not when they are first used; every option in
 //! [`OPTIONS`] is used somewhere.
 
+mod checks;
 mod lists;
 mod native;
 mod options;
@@ -17,15 +18,10 @@ mod tls;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, anyhow, ensure};
-use millrace_jobmanager::{
-    CHECKPOINT_OPTIONS, CheckpointOptions, RESTART_OPTIONS, RestartOptions, SCHEDULER_OPTIONS, SchedulerOptions,
-    WorkerOptions, inline_bytes, state_backend,
-};
+use anyhow::{Context, Result, anyhow};
+use millrace_jobmanager::{CHECKPOINT_OPTIONS, CheckpointOptions, RESTART_OPTIONS, RestartOptions, SchedulerOptions};
 use millrace_storage::{StorageLocation, parse_toml};
-use millrace_types::{
-    Quota, Setter, Setting, parse_bytes, parse_duration_ms, parse_quota, parse_seconds_ms, suggestion,
-};
+use millrace_types::{OptionError, OptionValue, Setting, suggestion};
 
 pub(crate) use lists::{origins, parse_definitions, split_folders, split_roots};
 pub(crate) use native::{DRIVER, KUBERNETES_DRIVER, PROCESS_DIR, PROCESS_DRIVER, PROCESS_ENDS, REPLACES, YARN_DRIVER};
@@ -77,23 +73,10 @@ impl Configuration {
                 "{origin} sets \"{key}\", which is not an option{hint} `millrace config --describe` lists all options"
             )
         })?;
-        let checked = match spec.kind {
-            Kind::Text | Kind::Secret => Ok(()),
-            Kind::Count => value.parse::<u32>().map(drop).map_err(|_| anyhow!("\"{value}\" is not a whole number")),
-            Kind::Memory => parse_bytes(&value).map(drop).map_err(Into::into),
-            Kind::Duration => parse_duration_ms(&value).map(drop).map_err(Into::into),
-            Kind::Seconds => parse_seconds_ms(&value).map(drop).map_err(Into::into),
-            Kind::Origins => origins(&value).map(drop),
-            Kind::Restart => RestartOptions::default().set(key, &value).map_err(Into::into),
-            Kind::Scheduler => SchedulerOptions::default().set(key, &value).map_err(Into::into),
-            Kind::Checkpoints => CheckpointOptions::default().set(key, &value).map_err(Into::into),
-            Kind::Workers => WorkerOptions::default().set(key, &value).map_err(Into::into),
-            Kind::Driver => native::check_driver(&value),
-            Kind::Inline => inline_bytes(&value).map(drop).map_err(|what| anyhow!(what)),
-            Kind::Flag => flag(&value).map(drop),
-            Kind::Backend => state_backend(&value).map(drop).map_err(|what| anyhow!(what)),
-        };
-        checked.with_context(|| format!("{origin} sets {key}"))?;
+        (spec.check)(&value).map_err(|error| match error {
+            OptionError::Invalid { value, what, .. } => anyhow!("{origin} sets {key} to \"{value}\": {what}"),
+            other => other.into(),
+        })?;
         self.values.insert(spec.key, (value, origin.to_owned()));
         Ok(())
     }
@@ -105,9 +88,9 @@ impl Configuration {
     }
 
     /// Returns an option's value for display, with secrets hidden.
-    pub(crate) fn shown(&self, spec: &OptionSpec) -> &str {
+    pub(crate) fn shown(&self, spec: &ListedOption) -> &str {
         let text = self.text(spec.key);
-        if spec.kind == Kind::Secret && !text.is_empty() { "******" } else { text }
+        if spec.is_secret && !text.is_empty() { "******" } else { text }
     }
 
     /// Returns all options for display, by name. Former names are listed too, since clients look options up by them.
@@ -130,27 +113,28 @@ impl Configuration {
         self.values.contains_key(key)
     }
 
+    fn parsed<V>(&self, key: &'static str, parse: impl FnOnce(OptionValue<'_>) -> Result<V, String>) -> Result<V> {
+        parse(OptionValue(self.text(key))).map_err(|what| anyhow!("{key}: {what}"))
+    }
+
     /// Returns an option that is a number.
     pub(crate) fn count(&self, key: &'static str) -> Result<u32> {
-        self.text(key).parse().with_context(|| format!("{key} is not a whole number"))
+        self.parsed(key, |value| value.count())
     }
 
     /// Returns an option that is true or false, if it is set.
     pub(crate) fn flag(&self, key: &'static str) -> Result<Option<bool>> {
-        flag(self.text(key)).with_context(|| key.to_owned())
+        self.parsed(key, |value| value.optional(OptionValue::flag))
     }
 
     /// Returns an option that is an amount of memory, in bytes.
     pub(crate) fn bytes(&self, key: &'static str) -> Result<u64> {
-        parse_bytes(self.text(key)).with_context(|| key.to_owned())
+        self.parsed(key, |value| value.bytes())
     }
 
     /// Returns an option that is a URL, if it is set.
     pub(crate) fn url(&self, key: &'static str) -> Result<Option<String>> {
-        let url = Some(self.text(key)).filter(|text| !text.is_empty());
-        let is_valid = url.is_none_or(|url| url.starts_with("http://") || url.starts_with("https://"));
-        ensure!(is_valid, "{key} must begin with http:// or https://");
-        Ok(url.map(str::to_owned))
+        self.parsed(key, |value| value.optional(OptionValue::http_url))
     }
 
     /// Returns the location that an option names, if it is set. Relative paths begin at the working directory.
@@ -174,32 +158,16 @@ impl Configuration {
 
     /// Stores the values of these options, or their defaults.
     pub(crate) fn apply<T>(&self, settings: &[Setting<T>], options: &mut T) -> Result<()> {
-        for Setting { key, setter, .. } in settings {
-            match setter {
-                Setter::Flag(set) => set(options, self.flag(key)?),
-                Setter::Count(set) => set(options, self.count(key)?),
-                Setter::Memory(set) => set(options, self.bytes(key)?),
-                Setter::Duration(set) => set(options, self.duration_ms(key)?),
-                Setter::Seconds(set) => set(options, self.seconds_ms(key)?),
-                Setter::Text(set) => set(options, self.text(key).to_owned()),
-                Setter::Url(set) => set(options, self.url(key)?),
-                Setter::Quotas(set) => set(options, self.quotas(key)?),
-            }
+        for setting in settings {
+            setting.set(options, self.text(setting.key))?;
         }
         Ok(())
-    }
-
-    fn quotas(&self, key: &'static str) -> Result<BTreeMap<Quota, Option<u64>>> {
-        let items = self.text(key).split(',').map(str::trim).filter(|item| !item.is_empty());
-        items.map(|item| parse_quota(item).map_err(|reason| anyhow!("{key}: {reason}"))).collect()
     }
 
     /// Returns the options of the restart strategies, after checking that they are consistent.
     pub(crate) fn restart(&self) -> Result<RestartOptions> {
         let mut options = RestartOptions::default();
-        for option in RESTART_OPTIONS {
-            options.set(option.key, self.text(option.key))?;
-        }
+        self.apply(RESTART_OPTIONS, &mut options)?;
         options.strategy(false)?;
         Ok(options)
     }
@@ -207,8 +175,8 @@ impl Configuration {
     /// Returns the options of the scheduler.
     pub(crate) fn scheduler(&self) -> Result<SchedulerOptions> {
         let mut options = SchedulerOptions::default();
-        for option in SCHEDULER_OPTIONS {
-            options.set(option.key, self.text(option.key))?;
+        for key in SchedulerOptions::keys() {
+            options.set(key, self.text(key))?;
         }
         Ok(options)
     }
@@ -216,31 +184,14 @@ impl Configuration {
     /// Returns the options of checkpoints, after checking that they are consistent.
     pub(crate) fn checkpoints(&self) -> Result<CheckpointOptions> {
         let mut options = CheckpointOptions::default();
-        for option in CHECKPOINT_OPTIONS {
-            options.set(option.key, self.text(option.key))?;
-        }
+        self.apply(CHECKPOINT_OPTIONS, &mut options)?;
         options.check()?;
         Ok(options)
     }
 
     /// Returns an option that is a duration, in milliseconds.
     pub(crate) fn duration_ms(&self, key: &'static str) -> Result<u64> {
-        parse_duration_ms(self.text(key)).with_context(|| key.to_owned())
-    }
-
-    /// Returns an option that is a duration, in milliseconds. A bare number means seconds.
-    pub(crate) fn seconds_ms(&self, key: &'static str) -> Result<u64> {
-        parse_seconds_ms(self.text(key)).with_context(|| key.to_owned())
-    }
-}
-
-/// Parses `true` or `false`; an empty text means that the option is not set.
-fn flag(value: &str) -> Result<Option<bool>> {
-    match value.trim() {
-        "" => Ok(None),
-        text => {
-            text.to_ascii_lowercase().parse().map(Some).map_err(|_| anyhow!("\"{value}\" is neither true nor false"))
-        }
+        self.parsed(key, |value| value.duration_ms())
     }
 }
 

@@ -61,7 +61,7 @@ pub use limits::{
 pub use log_tail::{LOG_TAIL_BYTES_MAX, LogTail};
 pub use quantity::{QuantityError, format_bytes, parse_bytes, parse_duration_ms, parse_seconds_ms};
 pub use quota::{Quota, QuotaError, parse_quota, stored_bytes};
-pub use setting::{Setter, Setting};
+pub use setting::{OptionError, OptionValue, Setter, Setting};
 pub use status::{ExecutionState, JobStatus};
 pub use stream::{STREAM_APPEND_BYTES_MAX, STREAM_RECORD_BYTES_MAX, StreamId, StreamName, StreamNameError};
 pub use suggestion::suggestion;

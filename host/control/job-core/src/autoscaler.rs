@@ -21,7 +21,7 @@ use crate::requirements::ParallelismBounds;
 use experience::Experience;
 use load::{Load, measure};
 pub use observation::{Observation, ScalingQuota, TaskSample, VertexSample, pending_records};
-pub use options::AutoscalerOptions;
+pub use options::{AUTOSCALER_OPTIONS, AutoscalerOptions};
 pub use plan::VertexAdvice;
 
 /// Number of samples in a window, and the shortest time between two, in milliseconds.

@@ -30,7 +30,6 @@ mod exceptions;
 mod failing;
 mod job;
 mod moving;
-mod named_options;
 mod phase;
 mod regions;
 pub mod replacing;
@@ -58,8 +57,8 @@ mod watermark_rounds;
 pub use crate::core::JobCore;
 pub use crate::counted::counted;
 pub use autoscaler::{
-    Autoscaler, AutoscalerOptions, AutoscalerView, Observation, ScalingDecision, ScalingQuota, TaskSample,
-    VertexAdvice, VertexSample, pending_records,
+    AUTOSCALER_OPTIONS, Autoscaler, AutoscalerOptions, AutoscalerView, Observation, ScalingDecision, ScalingQuota,
+    TaskSample, VertexAdvice, VertexSample, pending_records,
 };
 pub use checkpoints::{
     Backfill, CHECKPOINT_OPTIONS, CheckpointCounts, CheckpointMode, CheckpointOptions, CheckpointStatus,
@@ -69,7 +68,6 @@ pub use checkpoints::{
 pub use dropped::{DropReason, Dropped};
 pub use event::{Command, Input, JobCode, RequestId, SnapshotLocation, StopMode, UpgradeEnd, WriteId};
 pub use exceptions::{ExceptionEntry, ExceptionHistory, Repeats};
-pub use named_options::{NamedOption, OptionError};
 pub use requirements::{ParallelismBounds, RequirementsError, check_requirements};
 pub use rescales::{RESCALES_MAX, Rescale, RescaleCause, RescaleEnd, RescaleHistory, RescaledVertex, SchedulerState};
 pub use restart::{Decimal, DecimalError, ExponentialDelay, RESTART_OPTIONS, RestartOptions, RestartStrategy};

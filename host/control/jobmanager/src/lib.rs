@@ -70,13 +70,11 @@ pub use leadership::cluster::JobManager;
 pub use leadership::group::Group;
 pub use leadership::lead::Lead;
 pub use millrace_job_core::{
-    CHECKPOINT_OPTIONS, CheckpointOptions, NamedOption, RESTART_OPTIONS, RestartOptions, SCHEDULER_OPTIONS,
-    SchedulerOptions,
+    AUTOSCALER_OPTIONS, AutoscalerOptions, CHECKPOINT_OPTIONS, CheckpointOptions, RESTART_OPTIONS, RestartOptions,
+    SCHEDULER_OPTIONS, SchedulerOptions,
 };
 pub use millrace_metadata::{GroupStatus, MemberAddresses, MemberId, MemberRole, MemberStatus};
-pub use millrace_resource_core::{
-    SLOTS_PER_TASK_MANAGER_MAX, WORKER_OPTIONS, WorkerId, WorkerOption, WorkerOptionError, WorkerOptions,
-};
+pub use millrace_resource_core::{SLOTS_PER_TASK_MANAGER_MAX, WORKER_OPTIONS, WorkerId, WorkerOptions};
 pub use millrace_streams::{Appended, Stream, StreamError};
 pub use mirrors::plan::{MirrorPlan, Snapshots, mirror_name};
 pub use mirrors::stored::Mirror;

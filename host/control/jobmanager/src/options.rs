@@ -12,9 +12,7 @@ use millrace_protocol::CheckpointSettings;
 use millrace_resource_core::ResourceOptions;
 use millrace_storage::{BundleLimits, Runtime, S3Roots, StorageAccess, StorageLocation};
 use millrace_tls::PeerTls;
-use millrace_types::{
-    AUTO_WATERMARK_INTERVAL_MS, BUFFER_TIMEOUT_MS, CrashPoints, Quota, SandboxLimits, Setter, Setting, StateBackendKind,
-};
+use millrace_types::{CrashPoints, OptionValue, Quota, SandboxLimits, Setting, StateBackendKind, parse_quota};
 
 use crate::admin_token::AdminToken;
 use crate::monitoring::flame_graphs::FlameOptions;
@@ -115,191 +113,200 @@ pub struct JobManagerOptions {
 impl JobManagerOptions {
     /// The process options that each map to one field.
     pub const SETTINGS: &[Setting<Self>] = &[
-        Setting {
-            key: "rest.flamegraph.enabled",
-            default: "true",
-            description: "enables flame graphs, which are sampled on request",
-            setter: Setter::Flag(|options, flag| options.flame_graphs.enabled = flag.unwrap_or_default()),
-        },
-        Setting {
-            key: "rest.flamegraph.num-samples",
-            default: "100",
-            description: "number of stack samples per task in a flame graph, at most 1000",
-            setter: Setter::Count(|options, count| options.flame_graphs.samples = count),
-        },
-        Setting {
-            key: "rest.flamegraph.delay-between-samples",
-            default: "50 ms",
-            description: "delay between flame graph samples, at most 1 s",
-            setter: Setter::Duration(|options, ms| options.flame_graphs.delay_ms = ms),
-        },
-        Setting {
-            key: "rest.flamegraph.refresh-interval",
-            default: "1 min",
-            description: "age after which a cached flame graph is refreshed",
-            setter: Setter::Duration(|options, ms| options.flame_graphs.refresh_ms = ms),
-        },
-        Setting {
-            key: "rest.flamegraph.cleanup-interval",
-            default: "10 min",
-            description: "how long an unused flame graph is kept",
-            setter: Setter::Duration(|options, ms| options.flame_graphs.cleanup_ms = ms),
-        },
-        Setting {
-            key: "rest.flamegraph.stack-depth",
-            default: "100",
-            description: "maximum stack depth in a flame graph, counted from the innermost function; at most 128",
-            setter: Setter::Count(|options, count| options.flame_graphs.depth_max = count),
-        },
-        Setting {
-            key: "traces.reporter.otel.exporter.endpoint",
-            default: "",
-            description: "OTLP/HTTP endpoint for job traces, such as http://HOST:4318; if unset, tracing is disabled",
-            setter: Setter::Url(|options, url| options.traces.endpoint = url),
-        },
-        Setting {
-            key: "traces.reporter.otel.exporter.timeout",
-            default: "10 s",
-            description: "time limit for a request to the trace collector",
-            setter: Setter::Duration(|options, ms| options.traces.timeout_ms = ms),
-        },
-        Setting {
-            key: "traces.reporter.otel.service.name",
-            default: "millrace",
-            description: "service name in traces",
-            setter: Setter::Text(|options, text| options.traces.service_name = text),
-        },
-        Setting {
-            key: "tenants.default-quotas",
-            default: "",
-            description: "quotas of new tenants, such as jobs=10,memory=1gb; existing tenants keep theirs",
-            setter: Setter::Quotas(|options, quotas| options.default_quotas = quotas),
-        },
-        Setting {
-            key: "streams.retention",
-            default: "7 d",
-            description: "default retention period for the records of a new stream",
-            setter: Setter::Duration(|options, ms| options.stream_retention_ms = ms),
-        },
-        Setting {
-            key: "execution.checkpointing.kept-time",
-            default: "7 d",
-            description: "how long the last checkpoint of a failed or cancelled job is kept, unless the job is \
+        Setting::new(
+            "rest.flamegraph.enabled",
+            "true",
+            "enables flame graphs, which are sampled on request",
+            |options, value| {
+                value.optional(OptionValue::flag).map(|flag| options.flame_graphs.enabled = flag.unwrap_or_default())
+            },
+        ),
+        Setting::new(
+            "rest.flamegraph.num-samples",
+            "100",
+            "number of stack samples per task in a flame graph, at most 1000",
+            |options, value| value.count().map(|count| options.flame_graphs.samples = count),
+        ),
+        Setting::new(
+            "rest.flamegraph.delay-between-samples",
+            "50 ms",
+            "delay between flame graph samples, at most 1 s",
+            |options, value| value.duration_ms().map(|ms| options.flame_graphs.delay_ms = ms),
+        ),
+        Setting::new(
+            "rest.flamegraph.refresh-interval",
+            "1 min",
+            "age after which a cached flame graph is refreshed",
+            |options, value| value.duration_ms().map(|ms| options.flame_graphs.refresh_ms = ms),
+        ),
+        Setting::new(
+            "rest.flamegraph.cleanup-interval",
+            "10 min",
+            "how long an unused flame graph is kept",
+            |options, value| value.duration_ms().map(|ms| options.flame_graphs.cleanup_ms = ms),
+        ),
+        Setting::new(
+            "rest.flamegraph.stack-depth",
+            "100",
+            "maximum stack depth in a flame graph, counted from the innermost function; at most 128",
+            |options, value| value.count().map(|count| options.flame_graphs.depth_max = count),
+        ),
+        Setting::new(
+            "traces.reporter.otel.exporter.endpoint",
+            "",
+            "OTLP/HTTP endpoint for job traces, such as http://HOST:4318; if unset, tracing is disabled",
+            |options, value| value.optional(OptionValue::http_url).map(|url| options.traces.endpoint = url),
+        ),
+        Setting::new(
+            "traces.reporter.otel.exporter.timeout",
+            "10 s",
+            "time limit for a request to the trace collector",
+            |options, value| value.duration_ms().map(|ms| options.traces.timeout_ms = ms),
+        ),
+        Setting::new("traces.reporter.otel.service.name", "millrace", "service name in traces", |options, value| {
+            value.0.clone_into(&mut options.traces.service_name);
+            Ok(())
+        }),
+        Setting::new(
+            "tenants.default-quotas",
+            "",
+            "quotas of new tenants, such as jobs=10,memory=1gb; existing tenants keep theirs",
+            |options, value| quotas(value).map(|quotas| options.default_quotas = quotas),
+        ),
+        Setting::new(
+            "streams.retention",
+            "7 d",
+            "default retention period for the records of a new stream",
+            |options, value| value.duration_ms().map(|ms| options.stream_retention_ms = ms),
+        ),
+        Setting::new(
+            "execution.checkpointing.kept-time",
+            "7 d",
+            "how long the last checkpoint of a failed or cancelled job is kept, unless the job is \
                           configured to retain it indefinitely",
-            setter: Setter::Duration(|options, ms| options.kept_checkpoint_ms = ms),
-        },
-        Setting {
-            key: "high-availability.start-anew",
-            default: "false",
-            description: "allows a cluster with no metadata to take over another cluster's storage; that cluster's \
+            |options, value| value.duration_ms().map(|ms| options.kept_checkpoint_ms = ms),
+        ),
+        Setting::new(
+            "high-availability.start-anew",
+            "false",
+            "allows a cluster with no metadata to take over another cluster's storage; that cluster's \
                           jobs, streams and tenants are not recovered",
-            setter: Setter::Flag(|options, flag| options.may_start_anew = flag.unwrap_or_default()),
-        },
-        Setting {
-            key: "rest.savepoint-archive.size-max",
-            default: "4 gb",
-            description: "maximum size of an uploaded or downloaded savepoint archive, which is buffered in data.dir",
-            setter: Setter::Memory(|options, bytes| options.archive_bytes_max = bytes),
-        },
-        Setting {
-            key: "alerts.checkpoint-delay",
-            default: "5 min",
-            description: "minimum time without a checkpoint before a job raises an alert",
-            setter: Setter::Duration(|options, ms| options.checkpoint_alert_delay_ms = ms),
-        },
-        Setting {
-            key: "jobmanager.job.channels-max",
-            default: "262144",
-            description: "maximum number of channels of a job; a shuffle has one for each pair of subtasks",
-            setter: Setter::Count(|options, count| options.graph_limits.channels_max = count.into()),
-        },
-        Setting {
-            key: "jobstore.max-capacity",
-            default: "1000",
-            description: "maximum number of ended jobs kept for each tenant",
-            setter: Setter::Count(|options, count| options.retention.capacity_per_tenant = count),
-        },
-        Setting {
-            key: "jobstore.expiration-time",
-            default: "1 h",
-            description: "how long ended jobs are kept; a bare number is seconds",
-            setter: Setter::Seconds(|options, ms| options.retention.expiration_ms = ms),
-        },
-        Setting {
-            key: "execution.buffer-timeout.interval",
-            default: "5 ms",
-            description: "maximum time that a partly filled batch is buffered before it is sent downstream",
-            setter: Setter::Duration(|options, ms| options.buffer_timeout_ms = ms),
-        },
-        Setting {
-            key: "pipeline.auto-watermark-interval",
-            default: "200 ms",
-            description: "interval at which time-dependent watermarks are emitted; 0 disables them",
-            setter: Setter::Duration(|options, ms| options.auto_watermark_interval_ms = ms),
-        },
-        Setting {
-            key: "pipeline.wide-exchange.watermark-interval",
-            default: "200 ms",
-            description: "limits a subtask that sends to more than 16 others to one watermark per interval; 0 \
+            |options, value| {
+                value.optional(OptionValue::flag).map(|flag| options.may_start_anew = flag.unwrap_or_default())
+            },
+        ),
+        Setting::new(
+            "rest.savepoint-archive.size-max",
+            "4 gb",
+            "maximum size of an uploaded or downloaded savepoint archive, which is buffered in data.dir",
+            |options, value| value.bytes().map(|bytes| options.archive_bytes_max = bytes),
+        ),
+        Setting::new(
+            "alerts.checkpoint-delay",
+            "5 min",
+            "minimum time without a checkpoint before a job raises an alert",
+            |options, value| value.duration_ms().map(|ms| options.checkpoint_alert_delay_ms = ms),
+        ),
+        Setting::new(
+            "jobmanager.job.channels-max",
+            "262144",
+            "maximum number of channels of a job; a shuffle has one for each pair of subtasks",
+            |options, value| value.count().map(|count| options.graph_limits.channels_max = count.into()),
+        ),
+        Setting::new(
+            "jobstore.max-capacity",
+            "1000",
+            "maximum number of ended jobs kept for each tenant",
+            |options, value| value.count().map(|count| options.retention.capacity_per_tenant = count),
+        ),
+        Setting::new(
+            "jobstore.expiration-time",
+            "1 h",
+            "how long ended jobs are kept; a bare number is seconds",
+            |options, value| value.seconds_ms().map(|ms| options.retention.expiration_ms = ms),
+        ),
+        Setting::new(
+            "execution.buffer-timeout.interval",
+            "5 ms",
+            "maximum time that a partly filled batch is buffered before it is sent downstream",
+            |options, value| value.duration_ms().map(|ms| options.buffer_timeout_ms = ms),
+        ),
+        Setting::new(
+            "pipeline.auto-watermark-interval",
+            "200 ms",
+            "interval at which time-dependent watermarks are emitted; 0 disables them",
+            |options, value| value.duration_ms().map(|ms| options.auto_watermark_interval_ms = ms),
+        ),
+        Setting::new(
+            "pipeline.wide-exchange.watermark-interval",
+            "200 ms",
+            "limits a subtask that sends to more than 16 others to one watermark per interval; 0 \
                           disables the limit",
-            setter: Setter::Duration(|options, ms| options.wide_watermark_interval_ms = ms),
-        },
-        Setting {
-            key: "cluster.version.raise-delay",
-            default: "10 s",
-            description: "delay between upgrading the last process and raising the cluster's protocol version; a \
+            |options, value| value.duration_ms().map(|ms| options.wide_watermark_interval_ms = ms),
+        ),
+        Setting::new(
+            "cluster.version.raise-delay",
+            "10 s",
+            "delay between upgrading the last process and raising the cluster's protocol version; a \
                           rollback is possible until then",
-            setter: Setter::Duration(|options, ms| options.version_delay_ms = ms),
-        },
-        Setting {
-            key: "execution.state-recovery.from-local",
-            default: "false",
-            description: "enables local recovery: restarted tasks restore their state from copies on the same machine",
-            setter: Setter::Flag(|options, flag| options.from_local = flag.unwrap_or_default()),
-        },
-        Setting {
-            key: "execution.checkpointing.local-backup.enabled",
-            default: "",
-            description: "whether local copies of state are written; defaults to execution.state-recovery.from-local",
-            setter: Setter::Flag(|options, flag| options.local_backup = flag),
-        },
-        Setting {
-            key: "taskmanager.sandbox.memory",
-            default: "256 mb",
-            description: "maximum linear memory per Wasm instance; a bundle's manifest can set a lower limit",
-            setter: Setter::Memory(|options, bytes| options.sandbox_limits.memory_bytes_max = bytes),
-        },
-        Setting {
-            key: "taskmanager.sandbox.call-deadline",
-            default: "10 s",
-            description: "time limit for a single call into user code",
-            setter: Setter::Duration(|options, ms| options.sandbox_limits.call_deadline_ms = ms),
-        },
-        Setting {
-            key: "taskmanager.sandbox.output-per-call",
-            default: "256 mb",
-            description: "maximum output size of a single call into user code",
-            setter: Setter::Memory(|options, bytes| options.sandbox_limits.output_bytes_per_call_max = bytes),
-        },
-        Setting {
-            key: "taskmanager.sandbox.log-lines-per-second",
-            default: "1000",
-            description: "maximum log lines per second for each Wasm instance; excess lines are dropped and counted",
-            setter: Setter::Count(|options, count| options.sandbox_limits.log_lines_per_second_max = count),
-        },
+            |options, value| value.duration_ms().map(|ms| options.version_delay_ms = ms),
+        ),
+        Setting::new(
+            "execution.state-recovery.from-local",
+            "false",
+            "enables local recovery: restarted tasks restore their state from copies on the same machine",
+            |options, value| {
+                value.optional(OptionValue::flag).map(|flag| options.from_local = flag.unwrap_or_default())
+            },
+        ),
+        Setting::new(
+            "execution.checkpointing.local-backup.enabled",
+            "",
+            "whether local copies of state are written; defaults to execution.state-recovery.from-local",
+            |options, value| value.optional(OptionValue::flag).map(|flag| options.local_backup = flag),
+        ),
+        Setting::new(
+            "taskmanager.sandbox.memory",
+            "256 mb",
+            "maximum linear memory per Wasm instance; a bundle's manifest can set a lower limit",
+            |options, value| value.bytes().map(|bytes| options.sandbox_limits.memory_bytes_max = bytes),
+        ),
+        Setting::new(
+            "taskmanager.sandbox.call-deadline",
+            "10 s",
+            "time limit for a single call into user code",
+            |options, value| value.duration_ms().map(|ms| options.sandbox_limits.call_deadline_ms = ms),
+        ),
+        Setting::new(
+            "taskmanager.sandbox.output-per-call",
+            "256 mb",
+            "maximum output size of a single call into user code",
+            |options, value| value.bytes().map(|bytes| options.sandbox_limits.output_bytes_per_call_max = bytes),
+        ),
+        Setting::new(
+            "taskmanager.sandbox.log-lines-per-second",
+            "1000",
+            "maximum log lines per second for each Wasm instance; excess lines are dropped and counted",
+            |options, value| value.count().map(|count| options.sandbox_limits.log_lines_per_second_max = count),
+        ),
     ];
+}
+
+fn quotas(value: OptionValue<'_>) -> Result<BTreeMap<Quota, Option<u64>>, String> {
+    let items = value.0.split(',').map(str::trim).filter(|item| !item.is_empty());
+    items.map(parse_quota).collect()
 }
 
 impl Default for JobManagerOptions {
     fn default() -> Self {
-        Self {
+        let unset = Self {
             admin_token: None,
             has_credentials: false,
             tls: PeerTls::default(),
             default_parallelism: 1,
-            buffer_timeout_ms: BUFFER_TIMEOUT_MS,
-            auto_watermark_interval_ms: AUTO_WATERMARK_INTERVAL_MS,
-            wide_watermark_interval_ms: 200,
+            buffer_timeout_ms: 0,
+            auto_watermark_interval_ms: 0,
+            wide_watermark_interval_ms: 0,
             restart: RestartOptions::default(),
             scheduler: SchedulerOptions::default(),
             checkpoints: CheckpointOptions::default(),
@@ -310,9 +317,9 @@ impl Default for JobManagerOptions {
             tenants_dir: StorageLocation::Local("/var/lib/millrace/_tenants".into()),
             default_quotas: BTreeMap::new(),
             secret_keys: SecretKeys::default(),
-            stream_retention_ms: 7 * 86_400_000,
-            archive_bytes_max: 4 << 30,
-            checkpoint_alert_delay_ms: 300_000,
+            stream_retention_ms: 0,
+            archive_bytes_max: 0,
+            checkpoint_alert_delay_ms: 0,
             savepoint_dir: None,
             inline_bytes_max: CheckpointSettings::default().inline_bytes_max,
             state_backend: StateBackendKind::default(),
@@ -327,14 +334,15 @@ impl Default for JobManagerOptions {
             driver: None,
             supervisor: None,
             adoption_timeout_ms: None,
-            version_delay_ms: 10_000,
+            version_delay_ms: 0,
             restore_marker: None,
             may_start_anew: false,
-            kept_checkpoint_ms: 7 * 86_400_000,
+            kept_checkpoint_ms: 0,
             flame_graphs: FlameOptions::default(),
             traces: TraceOptions::default(),
             results_bytes_max: 8 * 1024 * 1024,
             crash_points: CrashPoints::default(),
-        }
+        };
+        Setting::with_defaults(Self::SETTINGS, unset)
     }
 }

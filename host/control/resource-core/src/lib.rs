@@ -32,4 +32,4 @@ pub use options::{ResourceOptions, SLOTS_PER_TASK_MANAGER_MAX};
 pub use precedence::RESERVATION_MS_MAX;
 pub use registry::TaskManagerView;
 pub use solve::{Assignment, Demand, Problem, SharedQuota, solve};
-pub use workers::{WORKER_OPTIONS, WorkerId, WorkerOption, WorkerOptionError, WorkerOptions};
+pub use workers::{WORKER_OPTIONS, WorkerId, WorkerOptions};

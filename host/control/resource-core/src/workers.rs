@@ -20,7 +20,7 @@ use std::fmt;
 
 use millrace_types::{Backoff, LeaderEpoch, TaskManagerId, Timestamp};
 
-pub use options::{WORKER_OPTIONS, WorkerOption, WorkerOptionError, WorkerOptions};
+pub use options::{WORKER_OPTIONS, WorkerOptions};
 pub(crate) use plan::{Shortage, Situation, wanted};
 pub(crate) use replacing::Replacement;
 

@@ -1,7 +1,8 @@
 //! `millrace config`: the effective configuration.
 
 use anyhow::Result;
-use millrace_jobmanager::{CHECKPOINT_OPTIONS, RESTART_OPTIONS, RUN_OPTIONS, SCHEDULER_OPTIONS};
+use millrace_jobmanager::{RUN_OPTIONS, run_option_keys};
+use millrace_types::Setting;
 
 use crate::cli::Config;
 use crate::config::{Configuration, OPTIONS};
@@ -20,13 +21,9 @@ pub(crate) fn run(options: &Config) -> Result<()> {
     if options.describe {
         println_stdout("");
         println_stdout("# Options for a single job (`millrace run -D KEY=VALUE`):");
-        for (key, description) in RUN_OPTIONS {
+        for key in run_option_keys() {
+            let description = Setting::find(RUN_OPTIONS, key).map_or("as above", |option| option.description);
             println_stdout(&format!("# {key}: {description}"));
-        }
-        let restart = RESTART_OPTIONS.iter().map(|option| option.key);
-        let scheduler = SCHEDULER_OPTIONS.iter().map(|option| option.key);
-        for key in restart.chain(scheduler).chain(CHECKPOINT_OPTIONS.iter().map(|option| option.key)) {
-            println_stdout(&format!("# {key}: as above"));
         }
     }
     Ok(())

@@ -1,12 +1,11 @@
 //! The options of native mode, and the options that a JobManager passes to the TaskManagers that it starts.
 
-use std::sync::LazyLock;
-
-use anyhow::{Result, anyhow};
-use millrace_jobmanager::{WORKER_OPTIONS, WorkerOption, WorkerOptions, portable_value};
+use anyhow::Result;
+use millrace_jobmanager::{WORKER_OPTIONS, WorkerOptions, portable_value};
+use millrace_types::Setting;
 
 use super::renamed::former_name;
-use super::{Configuration, Kind, OptionSpec, environment_name, option, platforms};
+use super::{Configuration, checks, environment_name};
 
 pub(crate) const DRIVER: &str = "resourcemanager.driver";
 pub(crate) const PROCESS_DIR: &str = "resourcemanager.process.dir";
@@ -21,60 +20,46 @@ pub(crate) const YARN_DRIVER: &str = "yarn";
 /// Users start TaskManagers themselves.
 const NO_DRIVER: &str = "none";
 
-/// The options of all drivers.
-pub(super) static OPTIONS: LazyLock<Vec<OptionSpec>> = LazyLock::new(|| [&COMMON[..], &platforms::OPTIONS].concat());
-
-const COMMON: [OptionSpec; 11] = [
-    option(
+pub(super) const OPTIONS: &[Setting<()>] = &[
+    Setting::new(
         DRIVER,
-        Kind::Driver,
         NO_DRIVER,
         "how TaskManagers are started on demand: none, process (local processes, as with --native), kubernetes or yarn",
+        |(), value| check_driver(value.0),
     ),
-    option(
+    Setting::new(
         PROCESS_DIR,
-        Kind::Text,
         "",
         "process driver: data directory for TaskManagers; defaults to the subdirectory taskmanagers of data.dir",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         PROCESS_ENDS,
-        Kind::Flag,
         "false",
         "process driver: whether TaskManagers exit with the JobManager that started them",
+        checks::FLAG,
     ),
-    option(
+    Setting::new(
         REPLACES,
-        Kind::Flag,
         "true",
         "process driver: whether the leader restarts dead JobManagers that share resourcemanager.process.dir",
+        checks::FLAG,
     ),
-    workers(0),
-    workers(1),
-    workers(2),
-    workers(3),
-    workers(4),
-    workers(5),
-    workers(6),
 ];
 
-const fn workers(index: usize) -> OptionSpec {
-    let WorkerOption { key, default, description } = WORKER_OPTIONS[index];
-    option(key, Kind::Workers, default, description)
-}
-
-pub(super) fn check_driver(value: &str) -> Result<()> {
+fn check_driver(value: &str) -> Result<(), String> {
     let known = [NO_DRIVER, PROCESS_DRIVER, KUBERNETES_DRIVER, YARN_DRIVER];
-    known.contains(&value).then_some(()).ok_or_else(|| anyhow!("\"{value}\" is not one of {}", known.join(", ")))
+    if !known.contains(&value) {
+        return Err(format!("write one of {}", known.join(", ")));
+    }
+    Ok(())
 }
 
 impl Configuration {
     /// Returns the limits for workers. Does not set the number of slots per worker.
     pub(crate) fn workers(&self) -> Result<WorkerOptions> {
         let mut options = WorkerOptions::default();
-        for option in WORKER_OPTIONS {
-            options.set(option.key, self.text(option.key))?;
-        }
+        self.apply(WORKER_OPTIONS, &mut options)?;
         Ok(options)
     }
 
@@ -93,7 +78,7 @@ impl Configuration {
 
     /// Returns the options that are set as environment variables, except secrets and keys that begin as in `without`.
     pub(crate) fn to_public_variables(&self, without: &[&str]) -> Vec<(String, String)> {
-        let is_secret = |key: &str| super::OPTIONS.iter().any(|spec| spec.key == key && spec.kind == Kind::Secret);
+        let is_secret = |key: &str| super::OPTIONS.iter().any(|spec| spec.key == key && spec.is_secret);
         let set = self.portable().filter(|(key, _)| !is_secret(key) && !without.iter().any(|it| key.starts_with(it)));
         set.map(|(key, value)| (environment_name(key), value.to_owned())).collect()
     }
@@ -105,10 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_option_of_workers_is_listed_and_read() {
-        for option in WORKER_OPTIONS {
-            assert!(OPTIONS.iter().any(|spec| spec.key == option.key), "{}", option.key);
-        }
+    fn the_options_of_workers_are_validated_and_read() {
         let load = |define: &str| Configuration::load(None, &[define.to_owned()]);
         let configuration = load("slotmanager.number-of-slots.max=7").unwrap();
         assert_eq!(configuration.workers().unwrap().slots_max, 7);

@@ -1,62 +1,19 @@
-//! All options: their names, the kind of their values, and their defaults.
+//! Lists all options, and declares those that the binary reads by key.
 //!
-//! An option that only sets a field of a JobManager or TaskManager is declared beside that field, as a [`Setting`].
+//! An option that only sets a field of a JobManager, a TaskManager or a job is declared beside that field.
 
+use std::path::PathBuf;
 use std::sync::LazyLock;
 
-use millrace_jobmanager::{CHECKPOINT_OPTIONS, JobManagerOptions, NamedOption, RESTART_OPTIONS, SCHEDULER_OPTIONS};
+use millrace_jobmanager::{
+    AUTOSCALER_OPTIONS, AutoscalerOptions, CHECKPOINT_OPTIONS, CheckpointOptions, JobManagerOptions, RESTART_OPTIONS,
+    RestartOptions, SCHEDULER_OPTIONS, SchedulerOptions, WORKER_OPTIONS, WorkerOptions, inline_bytes, state_backend,
+};
 use millrace_taskmanager::TaskManagerOptions;
-use millrace_types::{Setter, Setting};
+use millrace_types::{OptionError, Setting, TaskManagerId};
 
-use super::{native, sandbox, security, tls};
-
-/// The kind of an option's value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    Text,
-    /// A value that must never be shown.
-    Secret,
-    Count,
-    Memory,
-    Duration,
-    /// A duration in which a bare number means seconds.
-    Seconds,
-    /// Origins of web pages.
-    Origins,
-    /// Validated by `RestartOptions`.
-    Restart,
-    /// Validated by `SchedulerOptions`.
-    Scheduler,
-    /// Validated by `CheckpointOptions`.
-    Checkpoints,
-    /// Validated by `WorkerOptions`.
-    Workers,
-    /// The driver that starts TaskManagers.
-    Driver,
-    /// Maximum size of state that is stored in a checkpoint's metadata.
-    Inline,
-    /// The name of a state backend.
-    Backend,
-    /// `true` or `false`; empty: not set.
-    Flag,
-}
-
-#[derive(Clone, Copy)]
-pub(crate) struct OptionSpec {
-    pub(crate) key: &'static str,
-    pub(super) kind: Kind,
-    pub(super) default: &'static str,
-    pub(crate) description: &'static str,
-}
-
-pub(super) const fn option(
-    key: &'static str,
-    kind: Kind,
-    default: &'static str,
-    description: &'static str,
-) -> OptionSpec {
-    OptionSpec { key, kind, default, description }
-}
+use super::lists::origins;
+use super::{checks, native, platforms, sandbox, security, tls};
 
 pub(crate) const REST_ADDRESS: &str = "rest.address";
 pub(crate) const REST_PORT: &str = "rest.port";
@@ -107,218 +64,261 @@ pub(crate) const STATE_BACKEND: &str = "state.backend.type";
 pub(crate) const LOCAL_DIRS: &str = "execution.checkpointing.local-backup.dirs";
 pub(crate) const LOCAL_MAX: &str = "execution.checkpointing.local-backup.size-max";
 
-const REST_OPTIONS: &[OptionSpec] = &[
-    option(REST_ADDRESS, Kind::Text, "127.0.0.1", "address of the REST API"),
-    option(REST_PORT, Kind::Count, "8081", "port of the REST API; 0 selects a free one"),
-    option(
+const REST_OPTIONS: &[Setting<()>] = &[
+    Setting::new(REST_ADDRESS, "127.0.0.1", "address of the REST API", checks::TEXT),
+    Setting::new(REST_PORT, "8081", "port of the REST API; 0 selects a free one", checks::COUNT),
+    Setting::new(
         REST_ORIGINS,
-        Kind::Origins,
         "",
         "comma-separated additional web origins (https://HOST) that may call the REST API, such as a reverse proxy's",
+        |(), value| origins(value.0).map(drop).map_err(|error| format!("{error:#}")),
     ),
 ];
 
-const PROCESS_OPTIONS: &[OptionSpec] = &[
-    option(BUNDLE_MAX, Kind::Memory, "128 mb", "maximum size of an uploaded bundle with its files, up to 1 gb"),
-    option(DATA_DIR, Kind::Text, "millrace-data", "directory for bundles, jobs and logs"),
-    option(
+const PROCESS_OPTIONS: &[Setting<()>] = &[
+    Setting::new(BUNDLE_MAX, "128 mb", "maximum size of an uploaded bundle with its files, up to 1 gb", checks::SIZE),
+    Setting::new(DATA_DIR, "millrace-data", "directory for bundles, jobs and logs", checks::TEXT),
+    Setting::new(
         FILE_ROOTS,
-        Kind::Text,
         "",
         "colon-separated directories that connectors and savepoints may use; s3://bucket/prefix is also valid for \
          savepoints",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         POSTGRES_LISTEN,
-        Kind::Text,
         "",
         "HOST:PORT on which PostgreSQL clients can query stored tables; disabled by default",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         REST_PREFIX,
-        Kind::Text,
         "",
         "URL path prefix, such as /millrace, for use behind a reverse proxy that does not strip the prefix",
+        checks::TEXT,
     ),
-    option(HTTP_ORIGINS, Kind::Text, "", "comma-separated origins (http://HOST:PORT) that HTTP connectors may access"),
-    option(
+    Setting::new(
+        HTTP_ORIGINS,
+        "",
+        "comma-separated origins (http://HOST:PORT) that HTTP connectors may access",
+        checks::TEXT,
+    ),
+    Setting::new(
         KAFKA_BROKERS,
-        Kind::Text,
         "",
         "comma-separated bootstrap brokers (HOST:PORT) that Kafka connectors may use",
+        checks::TEXT,
     ),
-    option(SECRETS_DIR, Kind::Text, "", "directory of connector secrets, with one file per secret"),
-    option(RPC_ADDRESS, Kind::Text, "127.0.0.1", "JobManager RPC address that TaskManagers connect to"),
-    option(RPC_PORT, Kind::Count, "6123", "JobManager RPC port; 0 selects a free port"),
-    option(DATA_ADDRESS, Kind::Text, "127.0.0.1", "TaskManager address for data exchange with other TaskManagers"),
-    option(DATA_PORT, Kind::Count, "0", "TaskManager port for data exchange; 0 selects a free port"),
-    option(RESOURCE_ID, Kind::Text, "", "prefix of the TaskManager's id; defaults to the host name and process id"),
-    option(
+    Setting::new(SECRETS_DIR, "", "directory of connector secrets, with one file per secret", checks::TEXT),
+    Setting::new(RPC_ADDRESS, "127.0.0.1", "JobManager RPC address that TaskManagers connect to", checks::TEXT),
+    Setting::new(RPC_PORT, "6123", "JobManager RPC port; 0 selects a free port", checks::COUNT),
+    Setting::new(
+        DATA_ADDRESS,
+        "127.0.0.1",
+        "TaskManager address for data exchange with other TaskManagers",
+        checks::TEXT,
+    ),
+    Setting::new(DATA_PORT, "0", "TaskManager port for data exchange; 0 selects a free port", checks::COUNT),
+    Setting::new(
+        RESOURCE_ID,
+        "",
+        "prefix of the TaskManager's id; defaults to the host name and process id",
+        checks::TEXT,
+    ),
+    Setting::new(
         RPC_PEERS,
-        Kind::Text,
         "",
         "comma-separated RPC addresses (HOST:PORT) of all JobManagers; defaults to jobmanager.rpc.address",
+        checks::TEXT,
     ),
-    option(RAFT_ID, Kind::Text, "", "member id of this JobManager in its Raft group; 1 for a single JobManager"),
-    option(
+    Setting::new(
+        RAFT_ID,
+        "",
+        "member id of this JobManager in its Raft group; 1 for a single JobManager",
+        checks::TEXT,
+    ),
+    Setting::new(
         RAFT_PEERS,
-        Kind::Text,
         "",
         "comma-separated initial members (ID=HOST:RPC_PORT:REST_PORT) of the JobManager group",
+        checks::TEXT,
     ),
-    option(RAFT_JOIN, Kind::Flag, "", "whether a JobManager waits to be added to an existing group"),
-    option(
+    Setting::new(RAFT_JOIN, "", "whether a JobManager waits to be added to an existing group", checks::FLAG),
+    Setting::new(
         RAFT_ELECTION_TIMEOUT,
-        Kind::Duration,
         "2 s",
         "time without heartbeats from the leader after which the JobManagers elect a new one",
+        checks::DURATION,
     ),
-    option(
+    Setting::new(
         RAFT_HEARTBEAT_INTERVAL,
-        Kind::Duration,
         "0 ms",
         "interval between the leader's heartbeats to other JobManagers; 0 means one eighth of the election timeout",
+        checks::DURATION,
     ),
-    option(
+    Setting::new(
         RAFT_FOLLOW_PEERS,
-        Kind::Flag,
         "false",
         "whether members are added and removed to match high-availability.raft.peers, as when a StatefulSet is scaled",
+        checks::FLAG,
     ),
-    option(SKIPPED_ENTRIES, Kind::Text, "", "indexes of unreadable entries to skip in the metadata log"),
-    option(REGISTRATION_TIMEOUT, Kind::Duration, "5 min", "how long a TaskManager tries to register before it exits"),
-    option(
+    Setting::new(SKIPPED_ENTRIES, "", "indexes of unreadable entries to skip in the metadata log", checks::TEXT),
+    Setting::new(
+        REGISTRATION_TIMEOUT,
+        "5 min",
+        "how long a TaskManager tries to register before it exits",
+        checks::DURATION,
+    ),
+    Setting::new(
         DRAIN_TIMEOUT,
-        Kind::Duration,
         "25 s",
         "how long a TaskManager waits after SIGTERM for its tasks to move to other TaskManagers",
+        checks::DURATION,
     ),
-    option(
+    Setting::new(
         REPLACEMENT_TIMEOUT,
-        Kind::Duration,
         "0 s",
         "how long jobs keep running on a terminating TaskManager while they wait for replacement slots; at most half \
          of taskmanager.drain.timeout",
+        checks::DURATION,
     ),
-    option(ORPHAN_TIMEOUT, Kind::Duration, "30 s", "how long tasks keep running while no JobManager is the leader"),
-    option(
+    Setting::new(
+        ORPHAN_TIMEOUT,
+        "30 s",
+        "how long tasks keep running while no JobManager is the leader",
+        checks::DURATION,
+    ),
+    Setting::new(
         ADOPTION_TIMEOUT,
-        Kind::Duration,
         "3 s",
         "how long a new leader waits for TaskManagers to report the tasks that are still running",
+        checks::DURATION,
     ),
 ];
 
-const TASK_OPTIONS: &[OptionSpec] = &[
-    option(SLOTS, Kind::Count, "0", "number of task slots per TaskManager; 0 means one per CPU core"),
-    option(PARALLELISM, Kind::Count, "1", "default parallelism of operators and jobs"),
-    option(NETWORK_MEMORY, Kind::Memory, "64 mb", "memory for network buffers between tasks, per TaskManager"),
-    option(HEARTBEAT_INTERVAL, Kind::Duration, "500 ms", "interval between TaskManager heartbeats"),
-    option(
+const TASK_OPTIONS: &[Setting<()>] = &[
+    Setting::new(SLOTS, "0", "number of task slots per TaskManager; 0 means one per CPU core", checks::COUNT),
+    Setting::new(PARALLELISM, "1", "default parallelism of operators and jobs", checks::COUNT),
+    Setting::new(NETWORK_MEMORY, "64 mb", "memory for network buffers between tasks, per TaskManager", checks::SIZE),
+    Setting::new(HEARTBEAT_INTERVAL, "500 ms", "interval between TaskManager heartbeats", checks::DURATION),
+    Setting::new(
         HEARTBEAT_TIMEOUT,
-        Kind::Duration,
         "3 s",
         "time without heartbeats after which a TaskManager is considered lost",
+        checks::DURATION,
     ),
 ];
 
-const STATE_OPTIONS: &[OptionSpec] = &[
-    option(
+const STATE_OPTIONS: &[Setting<()>] = &[
+    Setting::new(
         CHECKPOINT_DIR,
-        Kind::Text,
         "",
         "checkpoint location: a directory shared by all processes, or s3://bucket/prefix; defaults to the \
          subdirectory checkpoints of high-availability.storageDir, or else of data.dir",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         SAVEPOINT_DIR,
-        Kind::Text,
         "",
         "default savepoint directory; if unset, each tenant uses its own directory in the cluster's storage",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         HA_STORAGE_DIR,
-        Kind::Text,
         "",
         "storage for bundles and, by default, checkpoints: a directory shared by all JobManagers, or \
          s3://bucket/prefix; defaults to data.dir",
+        checks::TEXT,
     ),
-    option(S3_ENDPOINT, Kind::Text, "", "endpoint URL of an S3-compatible service; leave unset for Amazon S3"),
-    option(S3_REGION, Kind::Text, "", "S3 region; defaults to AWS_REGION"),
-    option(
+    Setting::new(S3_ENDPOINT, "", "endpoint URL of an S3-compatible service; leave unset for Amazon S3", checks::TEXT),
+    Setting::new(S3_REGION, "", "S3 region; defaults to AWS_REGION", checks::TEXT),
+    Setting::secret(
         S3_ACCESS_KEY,
-        Kind::Secret,
-        "",
         "S3 access key id; if unset, credentials are looked up in the same way as by the AWS tools",
     ),
-    option(
+    Setting::secret(
         S3_SECRET_KEY,
-        Kind::Secret,
-        "",
         "S3 secret access key; prefer the configuration file, MILLRACE_S3_SECRET_KEY or AWS_SECRET_ACCESS_KEY to the \
          command line",
     ),
-    option(
+    Setting::new(
         S3_PATH_STYLE,
-        Kind::Flag,
         "false",
         "whether S3 requests use path-style URLs, with the bucket in the path instead of the host name",
+        checks::FLAG,
     ),
-    option(S3_RETRY_TIMEOUT, Kind::Duration, "60 s", "how long a request is retried while S3 is unavailable"),
-    option(INLINE_MAX, Kind::Inline, "20 kb", "state up to this size is stored in the checkpoint's metadata file"),
-    option(
+    Setting::new(S3_RETRY_TIMEOUT, "60 s", "how long a request is retried while S3 is unavailable", checks::DURATION),
+    Setting::new(
+        INLINE_MAX,
+        "20 kb",
+        "state up to this size is stored in the checkpoint's metadata file",
+        |(), value| inline_bytes(value.0).map(drop),
+    ),
+    Setting::new(
         LOCAL_DIRS,
-        Kind::Text,
         "",
         "directories for the state copies used in local recovery, separated by ',' or ':'; defaults to the \
          subdirectory local-state of data.dir",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         LOCAL_MAX,
-        Kind::Memory,
         "10 gb",
         "maximum size of the state copies used in local recovery, per TaskManager",
+        checks::SIZE,
     ),
-    option(
+    Setting::new(
         STATE_BACKEND,
-        Kind::Backend,
         "hashmap",
         "keyed state backend: hashmap (in memory) or disk; redb, rocksdb and forst are aliases for disk",
+        |(), value| state_backend(value.0).map(drop),
     ),
 ];
 
-fn listed(kind: Kind, options: &[NamedOption]) -> Vec<OptionSpec> {
-    options.iter().map(|&NamedOption { key, default, description }| option(key, kind, default, description)).collect()
+type Check = Box<dyn Fn(&str) -> Result<(), OptionError> + Send + Sync>;
+
+/// A [`Setting`] without the type that it sets.
+pub(crate) struct ListedOption {
+    pub(crate) key: &'static str,
+    pub(super) default: &'static str,
+    pub(crate) description: &'static str,
+    pub(super) is_secret: bool,
+    pub(super) check: Check,
 }
 
-fn declared<T>(settings: &[Setting<T>]) -> Vec<OptionSpec> {
-    let kind = |setter: &Setter<T>| match setter {
-        Setter::Flag(_) => Kind::Flag,
-        Setter::Count(_) => Kind::Count,
-        Setter::Memory(_) => Kind::Memory,
-        Setter::Duration(_) => Kind::Duration,
-        Setter::Seconds(_) => Kind::Seconds,
-        Setter::Text(_) | Setter::Url(_) | Setter::Quotas(_) => Kind::Text,
+/// A value is checked by storing it in a new target, which is then dropped.
+fn listed<T: 'static>(settings: &'static [Setting<T>], new_target: fn() -> T) -> Vec<ListedOption> {
+    let list = |setting: &'static Setting<T>| ListedOption {
+        key: setting.key,
+        default: setting.default,
+        description: setting.description,
+        is_secret: setting.is_secret,
+        check: Box::new(move |text| setting.set(&mut new_target(), text)),
     };
-    settings.iter().map(|one| option(one.key, kind(&one.setter), one.default, one.description)).collect()
+    settings.iter().map(list).collect()
 }
 
 /// All options, in the order in which they are printed.
-pub(crate) static OPTIONS: LazyLock<Vec<OptionSpec>> = LazyLock::new(|| {
-    [
-        REST_OPTIONS.to_vec(),
-        security::OPTIONS.to_vec(),
-        tls::OPTIONS.to_vec(),
-        PROCESS_OPTIONS.to_vec(),
-        native::OPTIONS.to_vec(),
-        TASK_OPTIONS.to_vec(),
-        declared(JobManagerOptions::SETTINGS),
-        sandbox::OPTIONS.to_vec(),
-        listed(Kind::Restart, &RESTART_OPTIONS),
-        listed(Kind::Scheduler, &SCHEDULER_OPTIONS),
-        listed(Kind::Checkpoints, &CHECKPOINT_OPTIONS),
-        STATE_OPTIONS.to_vec(),
-        declared(TaskManagerOptions::SETTINGS),
-    ]
-    .concat()
+pub(crate) static OPTIONS: LazyLock<Vec<ListedOption>> = LazyLock::new(|| {
+    let by_key = |settings| listed(settings, || ());
+    let task_manager = || TaskManagerOptions::new(TaskManagerId(String::new()), 1, PathBuf::new());
+    let groups = [
+        by_key(REST_OPTIONS),
+        by_key(security::OPTIONS),
+        by_key(tls::OPTIONS),
+        by_key(PROCESS_OPTIONS),
+        by_key(native::OPTIONS),
+        listed(WORKER_OPTIONS, WorkerOptions::default),
+        by_key(platforms::OPTIONS),
+        by_key(TASK_OPTIONS),
+        listed(JobManagerOptions::SETTINGS, JobManagerOptions::default),
+        by_key(sandbox::OPTIONS),
+        listed(RESTART_OPTIONS, RestartOptions::default),
+        listed(SCHEDULER_OPTIONS, SchedulerOptions::default),
+        listed(AUTOSCALER_OPTIONS, AutoscalerOptions::default),
+        listed(CHECKPOINT_OPTIONS, CheckpointOptions::default),
+        by_key(STATE_OPTIONS),
+        listed(TaskManagerOptions::SETTINGS, task_manager),
+    ];
+    groups.into_iter().flatten().collect()
 });

@@ -2,8 +2,9 @@
 
 use anyhow::{Context, Result, ensure};
 use millrace_platforms::yarn::{ClusterFolder, ServiceOptions, Services};
+use millrace_types::Setting;
 
-use super::{Configuration, Kind, OptionSpec, SLOTS, option};
+use super::{Configuration, SLOTS, checks};
 
 pub(crate) const CLUSTER_ID: &str = "kubernetes.cluster-id";
 pub(crate) const NAMESPACE: &str = "kubernetes.namespace";
@@ -19,34 +20,39 @@ const YARN_CORES: &str = "yarn.containers.vcores";
 const JOB_MANAGER_MEMORY: &str = "jobmanager.memory.process.size";
 const TASK_MANAGER_MEMORY: &str = "taskmanager.memory.process.size";
 
-pub(super) const OPTIONS: [OptionSpec; 12] = [
-    option(
+pub(super) const OPTIONS: &[Setting<()>] = &[
+    Setting::new(
         CLUSTER_ID,
-        Kind::Text,
         "",
         "Kubernetes: name of the cluster within its namespace, used as the prefix of pod names",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         NAMESPACE,
-        Kind::Text,
         "",
         "Kubernetes: namespace for TaskManager pods; defaults to the JobManager's namespace",
+        checks::TEXT,
     ),
-    option(POD_TEMPLATE, Kind::Text, "", "Kubernetes: pod template file for TaskManagers"),
-    option(
+    Setting::new(POD_TEMPLATE, "", "Kubernetes: pod template file for TaskManagers", checks::TEXT),
+    Setting::new(
         IMAGE,
-        Kind::Text,
         "",
         "Kubernetes: container image for TaskManagers; defaults to the image in the pod template",
+        checks::TEXT,
     ),
-    option(YARN_ADDRESS, Kind::Text, "", "YARN: comma-separated web addresses of the ResourceManagers"),
-    option(YARN_NAME, Kind::Text, "", "YARN: service name; defaults to the name of the cluster's directory"),
-    option(YARN_USER, Kind::Text, "", "YARN: user who owns the service; defaults to HADOOP_USER_NAME or USER"),
-    option(YARN_DIR, Kind::Text, "", "YARN: the cluster's shared directory, set by `millrace yarn start`"),
-    option(YARN_QUEUE, Kind::Text, "", "YARN: queue to submit the service to; if unset, YARN's default queue is used"),
-    option(YARN_CORES, Kind::Count, "0", "YARN: virtual cores per TaskManager; 0 means one per slot"),
-    option(JOB_MANAGER_MEMORY, Kind::Memory, "1 gb", "YARN: memory of the JobManager's container"),
-    option(TASK_MANAGER_MEMORY, Kind::Memory, "2 gb", "YARN: memory of a TaskManager's container"),
+    Setting::new(YARN_ADDRESS, "", "YARN: comma-separated web addresses of the ResourceManagers", checks::TEXT),
+    Setting::new(YARN_NAME, "", "YARN: service name; defaults to the name of the cluster's directory", checks::TEXT),
+    Setting::new(YARN_USER, "", "YARN: user who owns the service; defaults to HADOOP_USER_NAME or USER", checks::TEXT),
+    Setting::new(YARN_DIR, "", "YARN: the cluster's shared directory, set by `millrace yarn start`", checks::TEXT),
+    Setting::new(
+        YARN_QUEUE,
+        "",
+        "YARN: queue to submit the service to; if unset, YARN's default queue is used",
+        checks::TEXT,
+    ),
+    Setting::new(YARN_CORES, "0", "YARN: virtual cores per TaskManager; 0 means one per slot", checks::COUNT),
+    Setting::new(JOB_MANAGER_MEMORY, "1 gb", "YARN: memory of the JobManager's container", checks::SIZE),
+    Setting::new(TASK_MANAGER_MEMORY, "2 gb", "YARN: memory of a TaskManager's container", checks::SIZE),
 ];
 
 impl Configuration {

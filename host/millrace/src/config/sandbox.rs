@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use millrace_sandbox::{CompileLimits, CompilerCommand, SandboxOptions};
+use millrace_types::Setting;
 
-use super::{Configuration, Kind, OptionSpec, option};
+use super::{Configuration, checks};
 
 const INSTANCES: &str = "taskmanager.sandbox.max-instances";
 const COMPILE_CPU: &str = "taskmanager.sandbox.compile.cpu";
@@ -23,46 +24,46 @@ const SHARED_RUNTIMES: &str = "taskmanager.sandbox.shared-runtimes";
 /// The sandbox's part of a data directory.
 const COMPILED: &str = "compiled";
 
-pub(super) const OPTIONS: [OptionSpec; 10] = [
-    option(
+pub(super) const OPTIONS: &[Setting<()>] = &[
+    Setting::new(
         INSTANCES,
-        Kind::Count,
         "1000",
         "how many instances may exist at once; the default shrinks to fit the address space",
+        checks::COUNT,
     ),
-    option(COMPILE_CPU, Kind::Duration, "5 min", "CPU time limit for compiling one component"),
-    option(COMPILE_TIMEOUT, Kind::Duration, "10 min", "wall-clock time limit for compiling one component"),
-    option(COMPILE_MEMORY, Kind::Memory, "4 gb", "address space limit for compiling one component"),
-    option(COMPILE_OUTPUT, Kind::Memory, "512 mb", "maximum size of one component's compiled code"),
-    option(
+    Setting::new(COMPILE_CPU, "5 min", "CPU time limit for compiling one component", checks::DURATION),
+    Setting::new(COMPILE_TIMEOUT, "10 min", "wall-clock time limit for compiling one component", checks::DURATION),
+    Setting::new(COMPILE_MEMORY, "4 gb", "address space limit for compiling one component", checks::SIZE),
+    Setting::new(COMPILE_OUTPUT, "512 mb", "maximum size of one component's compiled code", checks::SIZE),
+    Setting::new(
         COMPILE_WRAPPER,
-        Kind::Text,
         "",
         "path of a trusted program that gets the compiler's command line and runs it",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         COMPILE_CACHE,
-        Kind::Text,
         "",
         "directory that keeps compiled code across restarts; empty means `compiled` in the data directory",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         COMPILE_CACHE_SIZE,
-        Kind::Memory,
         "2 gb",
         "maximum size of the compile cache on disk; 0 turns the cache off",
+        checks::SIZE,
     ),
-    option(
+    Setting::new(
         COMPILE_PREPARE,
-        Kind::Flag,
         "true",
         "compile the built-in SQL and connector runtimes in the background at startup, once for all tenants",
+        checks::FLAG,
     ),
-    option(
+    Setting::new(
         SHARED_RUNTIMES,
-        Kind::Text,
         "",
         "directory of language runtimes to compile at startup, once for all tenants",
+        checks::TEXT,
     ),
 ];
 

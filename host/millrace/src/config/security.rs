@@ -7,8 +7,9 @@ use anyhow::{Context, Result, ensure};
 use millrace_jobmanager::AdminToken;
 use millrace_rest::{AuditLog, Oidc, OidcClient, OidcOptions};
 use millrace_types::Role;
+use millrace_types::Setting;
 
-use super::{Configuration, Kind, OptionSpec, POSTGRES_LISTEN, option};
+use super::{Configuration, POSTGRES_LISTEN, checks};
 
 const AUTHENTICATION: &str = "security.authentication.enabled";
 const ADMIN_TOKEN: &str = "security.authentication.admin-token";
@@ -31,57 +32,53 @@ pub(crate) const CHOSEN_LENGTH_MIN: usize = 32;
 /// Maximum number of older audit logs.
 const AUDIT_FILES_MAX: u32 = 1_000;
 
-pub(super) const OPTIONS: [OptionSpec; 14] = [
-    option(
+pub(super) const OPTIONS: &[Setting<()>] = &[
+    Setting::new(
         AUTHENTICATION,
-        Kind::Flag,
         "",
         "whether clients need a token; defaults to true if the REST API listens on a non-loopback address",
+        checks::FLAG,
     ),
-    option(
+    Setting::secret(
         ADMIN_TOKEN,
-        Kind::Secret,
-        "",
         "admin token of at least 32 letters and digits; if unset, one is generated and printed on first start",
     ),
-    option(
+    Setting::new(
         AUDIT_FILE,
-        Kind::Text,
         "",
         "audit log file, with one JSON line per request that may have made a change; disabled by default",
+        checks::TEXT,
     ),
-    option(AUDIT_SIZE, Kind::Memory, "100 mb", "size at which the audit log is rotated"),
-    option(AUDIT_FILES, Kind::Count, "10", "number of rotated audit logs that are kept"),
-    option(
+    Setting::new(AUDIT_SIZE, "100 mb", "size at which the audit log is rotated", checks::SIZE),
+    Setting::new(AUDIT_FILES, "10", "number of rotated audit logs that are kept", checks::COUNT),
+    Setting::secret(
         SECRETS_KEY,
-        Kind::Secret,
-        "",
         "encryption key for tenant secrets, optionally followed by comma-separated previous keys for rotation; each \
          needs at least 32 characters; if unset, `millrace standalone` generates a key in its data directory",
     ),
-    option(
+    Setting::new(
         OIDC_ISSUER,
-        Kind::Text,
         "",
         "OIDC issuer whose tokens are accepted in addition to the cluster's own: https://HOST/…",
+        checks::TEXT,
     ),
-    option(OIDC_AUDIENCE, Kind::Text, "millrace", "required audience of OIDC tokens"),
-    option(OIDC_TENANT, Kind::Text, "tenant", "OIDC claim that holds the tenant"),
-    option(OIDC_ROLE, Kind::Text, "role", "OIDC claim that holds the roles, as a string or a list"),
-    option(
+    Setting::new(OIDC_AUDIENCE, "millrace", "required audience of OIDC tokens", checks::TEXT),
+    Setting::new(OIDC_TENANT, "tenant", "OIDC claim that holds the tenant", checks::TEXT),
+    Setting::new(OIDC_ROLE, "role", "OIDC claim that holds the roles, as a string or a list", checks::TEXT),
+    Setting::new(
         OIDC_ROLES,
-        Kind::Text,
         "",
         "maps values of the role claim to roles, such as data-team=developer,sre=admin; if set, unmapped values grant \
          no role",
+        checks::TEXT,
     ),
-    option(OIDC_CLIENT, Kind::Text, "", "OIDC client id for signing in to the dashboard"),
-    option(OIDC_SECRET, Kind::Secret, "", "OIDC client secret for signing in to the dashboard, if the client has one"),
-    option(
+    Setting::new(OIDC_CLIENT, "", "OIDC client id for signing in to the dashboard", checks::TEXT),
+    Setting::secret(OIDC_SECRET, "OIDC client secret for signing in to the dashboard, if the client has one"),
+    Setting::new(
         OIDC_SCOPES,
-        Kind::Text,
         "",
         "comma-separated OIDC scopes that the dashboard requests in addition to openid",
+        checks::TEXT,
     ),
 ];
 

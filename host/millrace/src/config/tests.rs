@@ -5,7 +5,7 @@ use millrace_jobmanager::JobManagerOptions;
 use super::*;
 
 #[test]
-fn every_default_is_a_value_of_its_kind() {
+fn every_default_is_valid() {
     let mut configuration = Configuration { values: BTreeMap::new(), file: None };
     for spec in OPTIONS.iter() {
         configuration.set(spec.key, spec.default.to_owned(), "default").unwrap();
@@ -13,10 +13,7 @@ fn every_default_is_a_value_of_its_kind() {
 }
 
 #[test]
-fn every_option_of_the_restart_strategies_is_listed_and_read() {
-    for option in RESTART_OPTIONS {
-        assert!(OPTIONS.iter().any(|spec| spec.key == option.key), "{}", option.key);
-    }
+fn the_options_of_restart_strategies_are_validated_and_read() {
     let load = |define: &[&str]| {
         let define: Vec<String> = define.iter().map(|text| (*text).to_owned()).collect();
         Configuration::load(None, &define).and_then(|configuration| configuration.restart())
@@ -30,10 +27,7 @@ fn every_option_of_the_restart_strategies_is_listed_and_read() {
 }
 
 #[test]
-fn every_option_of_the_scheduler_is_listed_and_read() {
-    for option in SCHEDULER_OPTIONS {
-        assert!(OPTIONS.iter().any(|spec| spec.key == option.key), "{}", option.key);
-    }
+fn the_options_of_the_scheduler_are_validated_and_read() {
     let load = |define: &str| {
         Configuration::load(None, &[define.to_owned()]).and_then(|configuration| configuration.scheduler())
     };
@@ -42,10 +36,7 @@ fn every_option_of_the_scheduler_is_listed_and_read() {
 }
 
 #[test]
-fn every_option_of_checkpoints_is_listed_and_read() {
-    for option in CHECKPOINT_OPTIONS {
-        assert!(OPTIONS.iter().any(|spec| spec.key == option.key), "{}", option.key);
-    }
+fn the_options_of_checkpoints_are_validated_and_read() {
     let load = |define: &[&str]| {
         let define: Vec<String> = define.iter().map(|text| (*text).to_owned()).collect();
         Configuration::load(None, &define).and_then(|configuration| configuration.checkpoints())
@@ -67,8 +58,8 @@ fn declared_options_reach_their_fields_in_their_units() {
     assert_eq!(load("execution.buffer-timeout.interval=7").unwrap().buffer_timeout_ms, 7);
     assert_eq!(load("taskmanager.sandbox.memory=2 kb").unwrap().sandbox_limits.memory_bytes_max, 2048);
     assert!(!load("rest.flamegraph.enabled=false").unwrap().flame_graphs.enabled);
-    let error = load("traces.reporter.otel.exporter.endpoint=collector:4318").unwrap_err().to_string();
-    assert_eq!(error, "traces.reporter.otel.exporter.endpoint must begin with http:// or https://");
+    let error = format!("{:#}", load("traces.reporter.otel.exporter.endpoint=collector:4318").unwrap_err());
+    assert!(error.contains("exporter.endpoint") && error.contains("must begin with http://"), "{error}");
 }
 
 #[test]

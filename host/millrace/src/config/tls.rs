@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::{Result, ensure};
 use millrace_tls::{CertificateFiles, PeerTls, RestTls};
+use millrace_types::Setting;
 
-use super::{Configuration, Kind, OptionSpec, option};
+use super::{Configuration, checks};
 
 /// The options for one use of certificates.
 struct Keys {
@@ -28,38 +29,38 @@ const INTERNAL: Keys = Keys {
 /// The options that name private keys.
 pub(super) const KEYSTORES: [&str; 2] = [REST.keystore, INTERNAL.keystore];
 
-pub(super) const OPTIONS: [OptionSpec; 6] = [
-    option(REST.enabled, Kind::Flag, "false", "whether the REST API and the dashboard are served over HTTPS"),
-    option(
+pub(super) const OPTIONS: &[Setting<()>] = &[
+    Setting::new(REST.enabled, "false", "whether the REST API and the dashboard are served over HTTPS", checks::FLAG),
+    Setting::new(
         REST.keystore,
-        Kind::Text,
         "",
         "REST certificate: a directory with tls.crt and tls.key, or a PEM file with both; `millrace certs` creates \
          them",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         REST.truststore,
-        Kind::Text,
         "",
         "CA certificate (PEM) that JobManagers use to verify each other's REST API; defaults to ca.crt in the keystore",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         INTERNAL.enabled,
-        Kind::Flag,
         "false",
         "whether JobManagers and TaskManagers communicate over mutual TLS; must be the same in all processes",
+        checks::FLAG,
     ),
-    option(
+    Setting::new(
         INTERNAL.keystore,
-        Kind::Text,
         "",
         "certificate for internal connections, in the same form as the REST certificate",
+        checks::TEXT,
     ),
-    option(
+    Setting::new(
         INTERNAL.truststore,
-        Kind::Text,
         "",
         "CA certificate (PEM) dedicated to this cluster's internal connections; defaults to ca.crt in the keystore",
+        checks::TEXT,
     ),
 ];
 

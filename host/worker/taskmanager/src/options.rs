@@ -5,13 +5,10 @@ use std::time::Duration;
 
 use millrace_connector_api::AccessPolicy;
 use millrace_network::{BufferBudget, CONNECT_TIMEOUT, DataPlaneOptions};
-use millrace_state::StateLimits;
 use millrace_storage::{LocalCopies, StorageAccess};
-use millrace_task_core::TimerLimits;
 use millrace_tls::PeerTls;
 use millrace_types::{
-    CrashPoints, LogTail, STATE_DISK_OPTION, STATE_HEAP_OPTION, Setter, Setting, TIMERS_OPTION, TaskManagerId,
-    VersionRange,
+    CrashPoints, LogTail, STATE_DISK_OPTION, STATE_HEAP_OPTION, Setting, TIMERS_OPTION, TaskManagerId, VersionRange,
 };
 
 use crate::drain::{DrainOptions, DrainSwitch};
@@ -61,41 +58,38 @@ pub struct TaskManagerOptions {
 impl TaskManagerOptions {
     /// The process-level configuration keys. Each key sets one field.
     pub const SETTINGS: &[Setting<Self>] = &[
-        Setting {
-            key: STATE_HEAP_OPTION,
-            default: "2 gb",
-            description: "memory limit per task for all state (hashmap backend) or for non-keyed state (disk backend)",
-            setter: Setter::Memory(|options, bytes| options.state_heap_bytes_max = bytes),
-        },
-        Setting {
-            key: "state.backend.disk.memory-per-task",
-            default: "64 mb",
-            description: "memory for a task's keyed state with the disk backend",
-            setter: Setter::Memory(|options, bytes| options.state_memory_bytes = bytes),
-        },
-        Setting {
-            key: STATE_DISK_OPTION,
-            default: "256 gb",
-            description: "maximum size of a task's keyed state on disk",
-            setter: Setter::Memory(|options, bytes| options.state_disk_bytes_max = bytes),
-        },
-        Setting {
-            key: "state.backend.disk.cache-size",
-            default: "16 gb",
-            description: "local disk space for caching state that is stored in S3, shared by all tasks of a TaskManager",
-            setter: Setter::Memory(|options, bytes| options.state_cache_bytes = bytes),
-        },
-        Setting {
-            key: TIMERS_OPTION,
-            default: "1 gb",
-            description: "memory limit for a task's timers; the disk backend spills further timers to disk",
-            setter: Setter::Memory(|options, bytes| options.timer_bytes_max = bytes),
-        },
+        Setting::new(
+            STATE_HEAP_OPTION,
+            "2 gb",
+            "memory limit per task for all state (hashmap backend) or for non-keyed state (disk backend)",
+            |options, value| value.bytes().map(|bytes| options.state_heap_bytes_max = bytes),
+        ),
+        Setting::new(
+            "state.backend.disk.memory-per-task",
+            "64 mb",
+            "memory for a task's keyed state with the disk backend",
+            |options, value| value.bytes().map(|bytes| options.state_memory_bytes = bytes),
+        ),
+        Setting::new(STATE_DISK_OPTION, "256 gb", "maximum size of a task's keyed state on disk", |options, value| {
+            value.bytes().map(|bytes| options.state_disk_bytes_max = bytes)
+        }),
+        Setting::new(
+            "state.backend.disk.cache-size",
+            "16 gb",
+            "local disk space for caching state that is stored in S3, shared by all tasks of a TaskManager",
+            |options, value| value.bytes().map(|bytes| options.state_cache_bytes = bytes),
+        ),
+        Setting::new(
+            TIMERS_OPTION,
+            "1 gb",
+            "memory limit for a task's timers; the disk backend spills further timers to disk",
+            |options, value| value.bytes().map(|bytes| options.timer_bytes_max = bytes),
+        ),
     ];
 
     /// Returns the default options: one thread per core, and no access to folders or origins for native connectors.
     pub fn new(id: TaskManagerId, slots: u32, data_dir: PathBuf) -> Self {
-        Self {
+        let unset = Self {
             id,
             slots,
             cores: std::thread::available_parallelism().map_or(1, usize::from),
@@ -103,11 +97,11 @@ impl TaskManagerOptions {
             policy: AccessPolicy::none(),
             storage: StorageAccess::default(),
             buffer_bytes: BufferBudget::DEFAULT_BYTES,
-            state_heap_bytes_max: StateLimits::default().total_bytes_max,
-            timer_bytes_max: TimerLimits::default().bytes_max,
-            state_memory_bytes: 64 * 1024 * 1024,
-            state_disk_bytes_max: 256 * 1024 * 1024 * 1024,
-            state_cache_bytes: 16 * 1024 * 1024 * 1024,
+            state_heap_bytes_max: 0,
+            timer_bytes_max: 0,
+            state_memory_bytes: 0,
+            state_disk_bytes_max: 0,
+            state_cache_bytes: 0,
             local_state: None,
             heartbeat_interval: Duration::from_millis(500),
             connect_timeout: CONNECT_TIMEOUT,
@@ -115,7 +109,8 @@ impl TaskManagerOptions {
             process_log: LogTail::default(),
             drain: DrainSwitch::default(),
             crash_points: CrashPoints::default(),
-        }
+        };
+        Setting::with_defaults(Self::SETTINGS, unset)
     }
 }
 

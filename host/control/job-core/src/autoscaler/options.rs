@@ -1,8 +1,6 @@
 //! Options of the autoscaler, with the names of Flink's.
 
-use millrace_types::{MAX_PARALLELISM_PER_VERTEX, VertexId};
-
-use crate::named_options::{NamedOption, OptionError, Setting, option};
+use millrace_types::{MAX_PARALLELISM_PER_VERTEX, OptionError, OptionValue, Setting, VertexId};
 
 const ENABLED: &str = "job.autoscaler.enabled";
 pub(super) const SCALING_ENABLED: &str = "job.autoscaler.scaling.enabled";
@@ -23,61 +21,106 @@ const DETECTION: &str = "job.autoscaler.scaling.effectiveness.detection.enabled"
 const EFFECTIVENESS: &str = "job.autoscaler.scaling.effectiveness.threshold";
 const MEMORY: &str = "job.autoscaler.history.max.age";
 
-pub(crate) const AUTOSCALER_OPTIONS: [NamedOption; 18] = [
-    option(
+pub const AUTOSCALER_OPTIONS: &[Setting<AutoscalerOptions>] = &[
+    Setting::new(
         ENABLED,
         "false",
         "whether the autoscaler adjusts each vertex's parallelism to its load; implies the adaptive scheduler",
+        |options, value| value.flag().map(|it| options.is_enabled = it),
     ),
-    option(
+    Setting::new(
         SCALING_ENABLED,
         "true",
         "autoscaler: whether to apply its recommendations; if false, they are only reported",
+        |options, value| value.flag().map(|it| options.scales = it),
     ),
-    option(WINDOW, "15 min", "autoscaler: time window over which the load is measured"),
-    option(
+    Setting::new(WINDOW, "15 min", "autoscaler: time window over which the load is measured", |options, value| {
+        value.duration_ms_at_least(1_000).map(|it| options.window_ms = it)
+    }),
+    Setting::new(
         STABILIZATION,
         "5 min",
         "autoscaler: stabilization period after tasks start, during which the load is ignored",
+        |options, value| value.duration_ms().map(|it| options.stabilization_ms = it),
     ),
-    option(
+    Setting::new(
         TARGET,
         "0.7",
         "autoscaler: target utilization, as the fraction of time that a vertex's busiest subtask is busy",
+        |options, value| Thousandths::read(value, 0.05, 0.9).map(|it| options.target = it),
     ),
-    option(
+    Setting::new(
         UTILIZATION_MIN,
         "",
         "autoscaler: utilization below which a vertex scales down; by default the target minus 0.3, but at least half \
          the target",
+        |options, value| value.optional(share).map(|it| options.utilization_min = it),
     ),
-    option(
+    Setting::new(
         UTILIZATION_MAX,
         "",
         "autoscaler: utilization above which a vertex scales up; by default the target plus 0.3; at most 0.95",
+        |options, value| value.optional(share).map(|it| options.utilization_max = it),
     ),
-    option(DOWN_INTERVAL, "1 h", "autoscaler: how long a vertex must be underutilized before it scales down"),
-    option(DOWN_FACTOR, "0.6", "autoscaler: largest fraction of a vertex's subtasks to remove in one step"),
-    option(
+    Setting::new(
+        DOWN_INTERVAL,
+        "1 h",
+        "autoscaler: how long a vertex must be underutilized before it scales down",
+        |options, value| value.duration_ms().map(|it| options.down_interval_ms = it),
+    ),
+    Setting::new(
+        DOWN_FACTOR,
+        "0.6",
+        "autoscaler: largest fraction of a vertex's subtasks to remove in one step",
+        |options, value| share(value).map(|it| options.down_factor = it),
+    ),
+    Setting::new(
         UP_FACTOR,
         "100000",
         "autoscaler: most subtasks to add in one step, as a multiple of the current parallelism",
+        |options, value| Thousandths::read(value, 0.0, 1_000_000.0).map(|it| options.up_factor = it),
     ),
-    option(PARALLELISM_MIN, "1", "autoscaler: minimum parallelism of a vertex"),
-    option(PARALLELISM_MAX, "200", "autoscaler: maximum parallelism of a vertex"),
-    option(EXCLUDED, "", "autoscaler: ids of vertices to exclude from scaling, separated by semicolons"),
-    option(CATCH_UP, "30 min", "autoscaler: target time for a job to catch up on its backlog; 0 for no limit"),
-    option(LAG, "5 min", "autoscaler: no vertex scales down while a source needs longer than this to read its backlog"),
-    option(DETECTION, "true", "autoscaler: whether to stop scaling a vertex up after an ineffective scale-up"),
-    option(
+    Setting::new(PARALLELISM_MIN, "1", "autoscaler: minimum parallelism of a vertex", |options, value| {
+        value.count_between(1, MAX_PARALLELISM_PER_VERTEX).map(|it| options.parallelism_min = it)
+    }),
+    Setting::new(PARALLELISM_MAX, "200", "autoscaler: maximum parallelism of a vertex", |options, value| {
+        value.count_between(1, MAX_PARALLELISM_PER_VERTEX).map(|it| options.parallelism_max = it)
+    }),
+    Setting::new(
+        EXCLUDED,
+        "",
+        "autoscaler: ids of vertices to exclude from scaling, separated by semicolons",
+        |options, value| vertex_ids(value).map(|it| options.excluded = it),
+    ),
+    Setting::new(
+        CATCH_UP,
+        "30 min",
+        "autoscaler: target time for a job to catch up on its backlog; 0 for no limit",
+        |options, value| value.duration_ms().map(|it| options.catch_up_ms = it),
+    ),
+    Setting::new(
+        LAG,
+        "5 min",
+        "autoscaler: no vertex scales down while a source needs longer than this to read its backlog",
+        |options, value| value.duration_ms().map(|it| options.lag_ms = it),
+    ),
+    Setting::new(
+        DETECTION,
+        "true",
+        "autoscaler: whether to stop scaling a vertex up after an ineffective scale-up",
+        |options, value| value.flag().map(|it| options.detects_ineffective = it),
+    ),
+    Setting::new(
         EFFECTIVENESS,
         "0.1",
         "autoscaler: fraction of the expected throughput gain below which a scale-up counts as ineffective",
+        |options, value| share(value).map(|it| options.effectiveness = it),
     ),
-    option(
+    Setting::new(
         MEMORY,
         "1 d",
         "autoscaler: how long to remember a vertex's measured capacity and its ineffective scale-ups",
+        |options, value| value.duration_ms().map(|it| options.memory_ms = it),
     ),
 ];
 
@@ -96,11 +139,20 @@ impl Thousandths {
         f64::from(self.0) / 1_000.0
     }
 
-    fn read(setting: Setting<'_>, min: f64, max: f64) -> Result<Self, OptionError> {
-        let read = setting.value.parse::<f64>().ok().filter(|number| (min..=max).contains(number));
-        let read = read.ok_or_else(|| setting.wrong(format!("write a number from {min} to {max}")))?;
+    fn read(value: OptionValue<'_>, min: f64, max: f64) -> Result<Self, String> {
+        let read = value.trimmed().parse::<f64>().ok().filter(|number| (min..=max).contains(number));
+        let read = read.ok_or_else(|| format!("write a number from {min} to {max}"))?;
         Ok(Self((read * 1_000.0).round() as u32))
     }
+}
+
+fn share(value: OptionValue<'_>) -> Result<Thousandths, String> {
+    Thousandths::read(value, 0.0, 1.0)
+}
+
+fn vertex_ids(value: OptionValue<'_>) -> Result<Vec<VertexId>, String> {
+    let ids = value.0.split(';').map(str::trim).filter(|id| !id.is_empty());
+    ids.map(|id| id.parse().map_err(|_| "write ids of vertices, separated by semicolons".to_owned())).collect()
 }
 
 /// Options of the autoscaler for a job.
@@ -128,26 +180,27 @@ pub struct AutoscalerOptions {
 
 impl Default for AutoscalerOptions {
     fn default() -> Self {
-        Self {
+        let unset = Self {
             is_enabled: false,
-            scales: true,
-            window_ms: 900_000,
-            stabilization_ms: 300_000,
-            target: Thousandths(700),
+            scales: false,
+            window_ms: 0,
+            stabilization_ms: 0,
+            target: Thousandths(0),
             utilization_min: None,
             utilization_max: None,
-            down_interval_ms: 3_600_000,
-            down_factor: Thousandths(600),
-            up_factor: Thousandths(100_000_000),
-            parallelism_min: 1,
-            parallelism_max: 200,
+            down_interval_ms: 0,
+            down_factor: Thousandths(0),
+            up_factor: Thousandths(0),
+            parallelism_min: 0,
+            parallelism_max: 0,
             excluded: Vec::new(),
-            catch_up_ms: 1_800_000,
-            lag_ms: 300_000,
-            detects_ineffective: true,
-            effectiveness: Thousandths(100),
-            memory_ms: 86_400_000,
-        }
+            catch_up_ms: 0,
+            lag_ms: 0,
+            detects_ineffective: false,
+            effectiveness: Thousandths(0),
+            memory_ms: 0,
+        };
+        Setting::with_defaults(AUTOSCALER_OPTIONS, unset)
     }
 }
 
@@ -157,34 +210,7 @@ impl AutoscalerOptions {
     /// # Errors
     /// The option does not exist, or its value is invalid; nothing is changed then.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), OptionError> {
-        let setting = Setting::find(&AUTOSCALER_OPTIONS, "the autoscaler", key, value)?;
-        let share = || Thousandths::read(setting, 0.0, 1.0);
-        let optional_share = || (!setting.value.is_empty()).then(share).transpose();
-        match setting.option.key {
-            ENABLED => self.is_enabled = setting.truth()?,
-            SCALING_ENABLED => self.scales = setting.truth()?,
-            WINDOW => self.window_ms = setting.duration_ms(1_000)?,
-            STABILIZATION => self.stabilization_ms = setting.duration_ms(0)?,
-            TARGET => self.target = Thousandths::read(setting, 0.05, 0.9)?,
-            UTILIZATION_MIN => self.utilization_min = optional_share()?,
-            UTILIZATION_MAX => self.utilization_max = optional_share()?,
-            DOWN_INTERVAL => self.down_interval_ms = setting.duration_ms(0)?,
-            DOWN_FACTOR => self.down_factor = share()?,
-            UP_FACTOR => self.up_factor = Thousandths::read(setting, 0.0, 1_000_000.0)?,
-            PARALLELISM_MIN => self.parallelism_min = setting.count(1, MAX_PARALLELISM_PER_VERTEX)?,
-            PARALLELISM_MAX => self.parallelism_max = setting.count(1, MAX_PARALLELISM_PER_VERTEX)?,
-            EXCLUDED => {
-                let ids = setting.value.split(';').map(str::trim).filter(|id| !id.is_empty());
-                let ids: Result<_, _> = ids.map(str::parse).collect();
-                self.excluded = ids.map_err(|_| setting.wrong("write ids of vertices, separated by semicolons"))?;
-            }
-            CATCH_UP => self.catch_up_ms = setting.duration_ms(0)?,
-            LAG => self.lag_ms = setting.duration_ms(0)?,
-            DETECTION => self.detects_ineffective = setting.truth()?,
-            EFFECTIVENESS => self.effectiveness = share()?,
-            _ => self.memory_ms = setting.duration_ms(0)?,
-        }
-        Ok(())
+        Setting::set_by_key(AUTOSCALER_OPTIONS, self, key, value)
     }
 
     /// Checks that the options fit together.

@@ -1,9 +1,7 @@
 //! Options for taking and keeping checkpoints, with Flink's names and defaults.
 
-use millrace_types::{Alignment, JobStatus, SnapshotKind};
+use millrace_types::{Alignment, JobStatus, OptionError, OptionValue, Setting, SnapshotKind};
 use serde::{Deserialize, Serialize};
-
-use crate::named_options::{NamedOption, OptionError, Setting, option};
 
 const INTERVAL: &str = "execution.checkpointing.interval";
 const TIMEOUT: &str = "execution.checkpointing.timeout";
@@ -29,27 +27,59 @@ const CONCURRENT_MAX: u32 = 16;
 /// Upper limit for `retained_max`.
 const RETAINED_MAX: u32 = 64;
 
-pub const CHECKPOINT_OPTIONS: [NamedOption; 11] = [
-    option(INTERVAL, "", "checkpoint interval; periodic checkpoints are disabled if unset or 0"),
-    option(TIMEOUT, "10 min", "time limit for a checkpoint or savepoint"),
-    option(MIN_PAUSE, "0 ms", "minimum time between the end of a checkpoint and the start of the next one"),
-    option(CONCURRENT, "1", "maximum number of concurrent checkpoints"),
-    option(TOLERABLE, "0", "consecutive failed checkpoints that are tolerated before the job restarts"),
-    option(MODE, "EXACTLY_ONCE", "EXACTLY_ONCE or AT_LEAST_ONCE"),
-    option(UNALIGNED, "false", "whether barriers may overtake records"),
-    option(
+pub const CHECKPOINT_OPTIONS: &[Setting<CheckpointOptions>] = &[
+    Setting::new(
+        INTERVAL,
+        "",
+        "checkpoint interval; periodic checkpoints are disabled if unset or 0",
+        |options, value| interval_ms(value).map(|it| options.interval_ms = it),
+    ),
+    Setting::new(TIMEOUT, "10 min", "time limit for a checkpoint or savepoint", |options, value| {
+        value.duration_ms_at_least(TIMEOUT_MS_MIN).map(|it| options.timeout_ms = it)
+    }),
+    Setting::new(
+        MIN_PAUSE,
+        "0 ms",
+        "minimum time between the end of a checkpoint and the start of the next one",
+        |options, value| value.duration_ms().map(|it| options.min_pause_ms = it),
+    ),
+    Setting::new(CONCURRENT, "1", "maximum number of concurrent checkpoints", |options, value| {
+        value.count_between(1, CONCURRENT_MAX).map(|it| options.max_concurrent = it)
+    }),
+    Setting::new(
+        TOLERABLE,
+        "0",
+        "consecutive failed checkpoints that are tolerated before the job restarts",
+        |options, value| value.count_between(0, i32::MAX as u32).map(|it| options.tolerable_failures = it),
+    ),
+    Setting::new(MODE, "EXACTLY_ONCE", "EXACTLY_ONCE or AT_LEAST_ONCE", |options, value| {
+        mode(value).map(|it| options.mode = it)
+    }),
+    Setting::new(UNALIGNED, "false", "whether barriers may overtake records", |options, value| {
+        value.flag().map(|it| options.unaligned = it)
+    }),
+    Setting::new(
         ALIGNED_TIMEOUT,
         "0 ms",
         "with unaligned checkpoints: how long barriers are aligned before they overtake records",
+        |options, value| value.duration_ms().map(|it| options.aligned_timeout_ms = it),
     ),
-    option(RETAINED, "1", "number of completed checkpoints to retain"),
-    option(
+    Setting::new(RETAINED, "1", "number of completed checkpoints to retain", |options, value| {
+        value.count_between(1, RETAINED_MAX).map(|it| options.retained_max = it)
+    }),
+    Setting::new(
         EXTERNALIZED,
         "NO_EXTERNALIZED_CHECKPOINTS",
         "whether checkpoints are retained when the job ends: DELETE_ON_CANCELLATION (kept if it fails), \
          RETAIN_ON_CANCELLATION (kept if it fails or is cancelled) or NO_EXTERNALIZED_CHECKPOINTS",
+        |options, value| retention(value).map(|it| options.retention = it),
     ),
-    option(AFTER_FINISH, "true", "whether checkpoints continue after some tasks have finished"),
+    Setting::new(
+        AFTER_FINISH,
+        "true",
+        "whether checkpoints continue after some tasks have finished",
+        |options, value| value.flag().map(|it| options.after_tasks_finish = it),
+    ),
 ];
 
 /// Guarantee for state after a failure.
@@ -114,50 +144,31 @@ pub struct CheckpointOptions {
 
 impl Default for CheckpointOptions {
     fn default() -> Self {
-        Self {
+        let unset = Self {
             interval_ms: None,
-            timeout_ms: 600_000,
+            timeout_ms: 0,
             min_pause_ms: 0,
-            max_concurrent: 1,
+            max_concurrent: 0,
             tolerable_failures: 0,
-            mode: CheckpointMode::ExactlyOnce,
+            mode: CheckpointMode::default(),
             unaligned: false,
             aligned_timeout_ms: 0,
-            retained_max: 1,
-            retention: Retention::NoExternalized,
-            after_tasks_finish: true,
+            retained_max: 0,
+            retention: Retention::default(),
+            after_tasks_finish: false,
             history_max: 10,
-        }
+        };
+        Setting::with_defaults(CHECKPOINT_OPTIONS, unset)
     }
 }
 
 impl CheckpointOptions {
-    /// Returns whether an option has this name.
-    pub fn is_option(key: &str) -> bool {
-        CHECKPOINT_OPTIONS.iter().any(|option| option.key == key)
-    }
-
     /// Sets an option.
     ///
     /// # Errors
     /// The option does not exist, or its value is invalid; nothing is changed then.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), OptionError> {
-        let setting = Setting::find(&CHECKPOINT_OPTIONS, "checkpoints", key, value)?;
-        match setting.option.key {
-            INTERVAL if setting.value.is_empty() || setting.duration_ms(0) == Ok(0) => self.interval_ms = None,
-            INTERVAL => self.interval_ms = Some(setting.duration_ms(INTERVAL_MS_MIN)?),
-            TIMEOUT => self.timeout_ms = setting.duration_ms(TIMEOUT_MS_MIN)?,
-            MIN_PAUSE => self.min_pause_ms = setting.duration_ms(0)?,
-            CONCURRENT => self.max_concurrent = setting.count(1, CONCURRENT_MAX)?,
-            TOLERABLE => self.tolerable_failures = setting.count(0, i32::MAX as u32)?,
-            UNALIGNED => self.unaligned = setting.truth()?,
-            ALIGNED_TIMEOUT => self.aligned_timeout_ms = setting.duration_ms(0)?,
-            RETAINED => self.retained_max = setting.count(1, RETAINED_MAX)?,
-            EXTERNALIZED => self.retention = setting.named(retention)?,
-            AFTER_FINISH => self.after_tasks_finish = setting.truth()?,
-            _ => self.mode = setting.named(mode)?,
-        }
-        Ok(())
+        Setting::set_by_key(CHECKPOINT_OPTIONS, self, key, value)
     }
 
     /// Checks that the options are consistent.
@@ -184,25 +195,32 @@ impl CheckpointOptions {
     }
 }
 
-/// Converts a value to upper snake case, as in Flink's enum names.
-fn normalized(value: &str) -> String {
-    value.to_ascii_uppercase().replace('-', "_")
+fn interval_ms(value: OptionValue<'_>) -> Result<Option<u64>, String> {
+    if value.duration_ms() == Ok(0) {
+        return Ok(None);
+    }
+    value.optional(|value| value.duration_ms_at_least(INTERVAL_MS_MIN))
 }
 
-fn mode(value: &str) -> Option<CheckpointMode> {
+/// Converts a value to upper snake case, as in Flink's enum names.
+fn normalized(value: OptionValue<'_>) -> String {
+    value.trimmed().to_ascii_uppercase().replace('-', "_")
+}
+
+fn mode(value: OptionValue<'_>) -> Result<CheckpointMode, String> {
     match normalized(value).as_str() {
-        "EXACTLY_ONCE" => Some(CheckpointMode::ExactlyOnce),
-        "AT_LEAST_ONCE" => Some(CheckpointMode::AtLeastOnce),
-        _ => None,
+        "EXACTLY_ONCE" => Ok(CheckpointMode::ExactlyOnce),
+        "AT_LEAST_ONCE" => Ok(CheckpointMode::AtLeastOnce),
+        _ => Err("write EXACTLY_ONCE or AT_LEAST_ONCE".to_owned()),
     }
 }
 
-fn retention(value: &str) -> Option<Retention> {
+fn retention(value: OptionValue<'_>) -> Result<Retention, String> {
     match normalized(value).as_str() {
-        "NO_EXTERNALIZED_CHECKPOINTS" => Some(Retention::NoExternalized),
-        "DELETE_ON_CANCELLATION" => Some(Retention::DeleteOnCancellation),
-        "RETAIN_ON_CANCELLATION" => Some(Retention::RetainOnCancellation),
-        _ => None,
+        "NO_EXTERNALIZED_CHECKPOINTS" => Ok(Retention::NoExternalized),
+        "DELETE_ON_CANCELLATION" => Ok(Retention::DeleteOnCancellation),
+        "RETAIN_ON_CANCELLATION" => Ok(Retention::RetainOnCancellation),
+        _ => Err("write DELETE_ON_CANCELLATION, RETAIN_ON_CANCELLATION or NO_EXTERNALIZED_CHECKPOINTS".to_owned()),
     }
 }
 
@@ -210,16 +228,6 @@ fn retention(value: &str) -> Option<Retention> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
-
-    #[test]
-    fn the_listed_defaults_are_the_defaults() {
-        let mut options = CheckpointOptions::default();
-        for option in CHECKPOINT_OPTIONS {
-            options.set(option.key, option.default).unwrap();
-        }
-        assert_eq!(options, CheckpointOptions::default());
-        assert_eq!(options.check(), Ok(()));
-    }
 
     #[test]
     fn each_option_is_read() {

@@ -1,8 +1,9 @@
 //! Options that choose a restart strategy, with Flink's names and defaults.
 
-use super::decimal::{Decimal, DecimalError};
+use millrace_types::{OptionError, OptionValue, Setting};
+
+use super::decimal::Decimal;
 use super::strategy::{ExponentialDelay, RestartStrategy};
-use crate::named_options::{NamedOption, OptionError, Setting, option};
 
 const TYPE: &str = "restart-strategy.type";
 const FIXED_ATTEMPTS: &str = "restart-strategy.fixed-delay.attempts";
@@ -23,27 +24,64 @@ const RATE_FAILURES_MAX: u32 = 10_000;
 /// Java's `Integer.MAX_VALUE`, which stands for unlimited attempts.
 const ATTEMPTS_MAX: u32 = i32::MAX as u32;
 
-pub const RESTART_OPTIONS: [NamedOption; 12] = [
-    option(
+pub const RESTART_OPTIONS: &[Setting<RestartOptions>] = &[
+    Setting::new(
         TYPE,
         "",
         "restart strategy: none, fixed-delay, failure-rate or exponential-delay; unless set, exponential-delay for jobs \
          with periodic checkpoints and none for others",
+        |options, value| value.optional(kind).map(|it| options.kind = it),
     ),
-    option(FIXED_ATTEMPTS, "1", "fixed-delay: maximum number of restarts"),
-    option(FIXED_DELAY, "1 s", "fixed-delay: delay before a restart"),
-    option(RATE_FAILURES, "1", "failure-rate: maximum number of failures within the interval"),
-    option(RATE_INTERVAL, "1 min", "failure-rate: interval over which failures are counted"),
-    option(RATE_DELAY, "1 s", "failure-rate: delay before a restart"),
-    option(BACKOFF_INITIAL, "1 s", "exponential-delay: initial delay; the first restart is immediate"),
-    option(BACKOFF_MAX, "1 min", "exponential-delay: maximum delay"),
-    option(BACKOFF_MULTIPLIER, "1.5", "exponential-delay: factor by which the delay grows with each restart"),
-    option(BACKOFF_RESET, "1 h", "exponential-delay: time without a failure after which the delay is reset"),
-    option(BACKOFF_JITTER, "0.1", "exponential-delay: random part of the delay, as a fraction of it"),
-    option(
+    Setting::new(FIXED_ATTEMPTS, "1", "fixed-delay: maximum number of restarts", |options, value| {
+        value.count_between(0, ATTEMPTS_MAX).map(|it| options.fixed_attempts = it)
+    }),
+    Setting::new(FIXED_DELAY, "1 s", "fixed-delay: delay before a restart", |options, value| {
+        value.duration_ms().map(|it| options.fixed_delay_ms = it)
+    }),
+    Setting::new(
+        RATE_FAILURES,
+        "1",
+        "failure-rate: maximum number of failures within the interval",
+        |options, value| value.count_between(1, RATE_FAILURES_MAX).map(|it| options.rate_failures = it),
+    ),
+    Setting::new(RATE_INTERVAL, "1 min", "failure-rate: interval over which failures are counted", |options, value| {
+        value.duration_ms_at_least(1).map(|it| options.rate_interval_ms = it)
+    }),
+    Setting::new(RATE_DELAY, "1 s", "failure-rate: delay before a restart", |options, value| {
+        value.duration_ms().map(|it| options.rate_delay_ms = it)
+    }),
+    Setting::new(
+        BACKOFF_INITIAL,
+        "1 s",
+        "exponential-delay: initial delay; the first restart is immediate",
+        |options, value| value.duration_ms_at_least(1).map(|it| options.exponential.backoff_ms_initial = it),
+    ),
+    Setting::new(BACKOFF_MAX, "1 min", "exponential-delay: maximum delay", |options, value| {
+        value.duration_ms_at_least(1).map(|it| options.exponential.backoff_ms_max = it)
+    }),
+    Setting::new(
+        BACKOFF_MULTIPLIER,
+        "1.5",
+        "exponential-delay: factor by which the delay grows with each restart",
+        |options, value| multiplier(value).map(|it| options.exponential.multiplier = it),
+    ),
+    Setting::new(
+        BACKOFF_RESET,
+        "1 h",
+        "exponential-delay: time without a failure after which the delay is reset",
+        |options, value| value.duration_ms_at_least(1).map(|it| options.exponential.reset_threshold_ms = it),
+    ),
+    Setting::new(
+        BACKOFF_JITTER,
+        "0.1",
+        "exponential-delay: random part of the delay, as a fraction of it",
+        |options, value| jitter_factor(value).map(|it| options.exponential.jitter_factor = it),
+    ),
+    Setting::new(
         BACKOFF_ATTEMPTS,
         "2147483647",
         "exponential-delay: maximum number of restarts since the delay was last reset",
+        |options, value| value.count_between(1, ATTEMPTS_MAX).map(|it| options.exponential.attempts_max = it),
     ),
 ];
 
@@ -69,61 +107,33 @@ pub struct RestartOptions {
 
 impl Default for RestartOptions {
     fn default() -> Self {
-        Self {
+        let unset = Self {
             kind: None,
-            fixed_attempts: 1,
-            fixed_delay_ms: 1_000,
-            rate_failures: 1,
-            rate_interval_ms: 60_000,
-            rate_delay_ms: 1_000,
+            fixed_attempts: 0,
+            fixed_delay_ms: 0,
+            rate_failures: 0,
+            rate_interval_ms: 0,
+            rate_delay_ms: 0,
             exponential: ExponentialDelay {
-                backoff_ms_initial: 1_000,
-                backoff_ms_max: 60_000,
-                multiplier: Decimal::from_millionths(1_500_000),
-                reset_threshold_ms: 3_600_000,
-                jitter_factor: Decimal::from_millionths(100_000),
-                attempts_max: ATTEMPTS_MAX,
+                backoff_ms_initial: 0,
+                backoff_ms_max: 0,
+                multiplier: Decimal::from_millionths(0),
+                reset_threshold_ms: 0,
+                jitter_factor: Decimal::from_millionths(0),
+                attempts_max: 0,
             },
-        }
+        };
+        Setting::with_defaults(RESTART_OPTIONS, unset)
     }
 }
 
 impl RestartOptions {
-    /// Returns whether an option has this name.
-    pub fn is_option(key: &str) -> bool {
-        RESTART_OPTIONS.iter().any(|option| option.key == key)
-    }
-
     /// Sets an option.
     ///
     /// # Errors
     /// The option does not exist, or its value is invalid; nothing is changed then.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), OptionError> {
-        let setting = Setting::find(&RESTART_OPTIONS, "restart strategies", key, value)?;
-        let decimal =
-            || setting.value.parse::<Decimal>().map_err(|error: DecimalError| setting.wrong(error.to_string()));
-        match setting.option.key {
-            FIXED_ATTEMPTS => self.fixed_attempts = setting.count(0, ATTEMPTS_MAX)?,
-            FIXED_DELAY => self.fixed_delay_ms = setting.duration_ms(0)?,
-            RATE_FAILURES => self.rate_failures = setting.count(1, RATE_FAILURES_MAX)?,
-            RATE_INTERVAL => self.rate_interval_ms = setting.duration_ms(1)?,
-            RATE_DELAY => self.rate_delay_ms = setting.duration_ms(0)?,
-            BACKOFF_INITIAL => self.exponential.backoff_ms_initial = setting.duration_ms(1)?,
-            BACKOFF_MAX => self.exponential.backoff_ms_max = setting.duration_ms(1)?,
-            BACKOFF_MULTIPLIER => {
-                let multiplier = Some(decimal()?).filter(|multiplier| *multiplier > Decimal::ONE);
-                self.exponential.multiplier = multiplier.ok_or_else(|| setting.wrong("it has to be more than 1"))?;
-            }
-            BACKOFF_RESET => self.exponential.reset_threshold_ms = setting.duration_ms(1)?,
-            BACKOFF_JITTER => {
-                let jitter = Some(decimal()?).filter(|jitter| *jitter <= Decimal::ONE);
-                self.exponential.jitter_factor = jitter.ok_or_else(|| setting.wrong("it may be at most 1"))?;
-            }
-            BACKOFF_ATTEMPTS => self.exponential.attempts_max = setting.count(1, ATTEMPTS_MAX)?,
-            _ if setting.value.is_empty() => self.kind = None,
-            _ => self.kind = Some(setting.named(kind)?),
-        }
-        Ok(())
+        Setting::set_by_key(RESTART_OPTIONS, self, key, value)
     }
 
     /// Returns the strategy that the options choose. `checkpointed`: the job takes checkpoints periodically.
@@ -153,14 +163,34 @@ impl RestartOptions {
 }
 
 /// Parses Flink's names of the strategies, in all spellings that Flink accepts.
-fn kind(value: &str) -> Option<Kind> {
-    match value.to_ascii_lowercase().as_str() {
-        "none" | "off" | "disable" => Some(Kind::None),
-        "fixed-delay" | "fixeddelay" => Some(Kind::FixedDelay),
-        "failure-rate" | "failurerate" => Some(Kind::FailureRate),
-        "exponential-delay" | "exponentialdelay" => Some(Kind::ExponentialDelay),
-        _ => None,
+fn kind(value: OptionValue<'_>) -> Result<Kind, String> {
+    match value.trimmed().to_ascii_lowercase().as_str() {
+        "none" | "off" | "disable" => Ok(Kind::None),
+        "fixed-delay" | "fixeddelay" => Ok(Kind::FixedDelay),
+        "failure-rate" | "failurerate" => Ok(Kind::FailureRate),
+        "exponential-delay" | "exponentialdelay" => Ok(Kind::ExponentialDelay),
+        _ => Err("write none, fixed-delay, failure-rate or exponential-delay".to_owned()),
     }
+}
+
+fn decimal(value: OptionValue<'_>) -> Result<Decimal, String> {
+    value.trimmed().parse::<Decimal>().map_err(|error| error.to_string())
+}
+
+fn multiplier(value: OptionValue<'_>) -> Result<Decimal, String> {
+    let multiplier = decimal(value)?;
+    if multiplier <= Decimal::ONE {
+        return Err("it has to be more than 1".to_owned());
+    }
+    Ok(multiplier)
+}
+
+fn jitter_factor(value: OptionValue<'_>) -> Result<Decimal, String> {
+    let factor = decimal(value)?;
+    if factor > Decimal::ONE {
+        return Err("it may be at most 1".to_owned());
+    }
+    Ok(factor)
 }
 
 #[cfg(test)]
@@ -175,12 +205,8 @@ mod tests {
     }
 
     #[test]
-    fn the_listed_defaults_are_the_defaults() {
+    fn only_a_job_with_checkpoints_restarts_by_default() {
         let mut options = RestartOptions::default();
-        for option in RESTART_OPTIONS {
-            options.set(option.key, option.default).unwrap();
-        }
-        assert_eq!(options, RestartOptions::default());
         assert_eq!(options.strategy(false), Ok(RestartStrategy::None));
         assert!(matches!(options.strategy(true), Ok(RestartStrategy::ExponentialDelay(_))));
         options.set(TYPE, "none").unwrap();

@@ -1,7 +1,8 @@
 //! Options that choose the scheduler, with Flink's names and defaults.
 
+use millrace_types::{OptionError, OptionValue, Setting};
+
 use crate::autoscaler::options::{AUTOSCALER_OPTIONS, AutoscalerOptions};
-use crate::named_options::{NamedOption, OptionError, Setting, option};
 
 const SCHEDULER: &str = "jobmanager.scheduler";
 pub(crate) const WAIT_TIMEOUT: &str = "jobmanager.adaptive-scheduler.submission.resource-wait-timeout";
@@ -10,43 +11,44 @@ const EXECUTING_STABILIZATION: &str = "jobmanager.adaptive-scheduler.executing.r
 const COOLDOWN: &str = "jobmanager.adaptive-scheduler.executing.cooldown-after-rescaling";
 const MAX_DELAY: &str = "jobmanager.adaptive-scheduler.rescale-trigger.max-delay";
 
-/// The options of the scheduler, followed by those of the autoscaler.
-pub const SCHEDULER_OPTIONS: [NamedOption; OWN_OPTIONS.len() + AUTOSCALER_OPTIONS.len()] = {
-    let mut all = [OWN_OPTIONS[0]; OWN_OPTIONS.len() + AUTOSCALER_OPTIONS.len()];
-    let (own, of_autoscaler) = all.split_at_mut(OWN_OPTIONS.len());
-    own.copy_from_slice(&OWN_OPTIONS);
-    of_autoscaler.copy_from_slice(&AUTOSCALER_OPTIONS);
-    all
-};
-
-const OWN_OPTIONS: [NamedOption; 6] = [
-    option(
+pub const SCHEDULER_OPTIONS: &[Setting<SchedulerOptions>] = &[
+    Setting::new(
         SCHEDULER,
         "default",
         "default: a job waits for all the slots it needs; adaptive: it runs at the parallelism that the free slots allow",
+        |options, value| is_adaptive(value).map(|it| options.is_adaptive = it),
     ),
-    option(
+    Setting::new(
         WAIT_TIMEOUT,
         "5 min",
         "adaptive: how long a job waits for its minimum number of slots before it fails; forever if negative",
+        |options, value| wait_timeout_ms(value).map(|it| options.adaptive.wait_timeout_ms = it),
     ),
-    option(
+    Setting::new(
         STABILIZATION,
         "10 s",
         "adaptive: how long a job waits for more slots before it starts with fewer than requested",
+        |options, value| value.duration_ms().map(|it| options.adaptive.stabilization_ms = it),
     ),
-    option(
+    Setting::new(
         EXECUTING_STABILIZATION,
         "1 min",
         "adaptive: how long a running job waits for further slots after new ones have arrived, unless it has all it \
          requested",
+        |options, value| value.duration_ms().map(|it| options.adaptive.executing_stabilization_ms = it),
     ),
-    option(COOLDOWN, "30 s", "adaptive: minimum time between a start and the next rescale to more slots"),
-    option(
+    Setting::new(
+        COOLDOWN,
+        "30 s",
+        "adaptive: minimum time between a start and the next rescale to more slots",
+        |options, value| value.duration_ms().map(|it| options.adaptive.cooldown_ms = it),
+    ),
+    Setting::new(
         MAX_DELAY,
         "",
         "adaptive: how long a job waits for a checkpoint before it rescales to more slots; unless set, three checkpoint \
          intervals, or 0 without periodic checkpoints",
+        |options, value| value.optional(OptionValue::duration_ms).map(|it| options.adaptive.max_delay_ms = it),
     ),
 ];
 
@@ -67,59 +69,48 @@ pub struct AdaptiveOptions {
 
 impl Default for AdaptiveOptions {
     fn default() -> Self {
-        Self {
-            wait_timeout_ms: Some(300_000),
-            stabilization_ms: 10_000,
-            executing_stabilization_ms: 60_000,
-            cooldown_ms: 30_000,
-            max_delay_ms: None,
-        }
+        SchedulerOptions::default().adaptive
     }
 }
 
 /// The values of all options, validated individually.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SchedulerOptions {
     is_adaptive: bool,
     adaptive: AdaptiveOptions,
     autoscaler: AutoscalerOptions,
 }
 
+impl Default for SchedulerOptions {
+    fn default() -> Self {
+        let adaptive = AdaptiveOptions {
+            wait_timeout_ms: None,
+            stabilization_ms: 0,
+            executing_stabilization_ms: 0,
+            cooldown_ms: 0,
+            max_delay_ms: None,
+        };
+        let unset = Self { is_adaptive: false, adaptive, autoscaler: AutoscalerOptions::default() };
+        Setting::with_defaults(SCHEDULER_OPTIONS, unset)
+    }
+}
+
 impl SchedulerOptions {
-    /// Returns whether an option has this name.
-    pub fn is_option(key: &str) -> bool {
-        SCHEDULER_OPTIONS.iter().any(|option| option.key == key)
+    /// Returns the keys that [`Self::set`] accepts.
+    pub fn keys() -> impl Iterator<Item = &'static str> {
+        let own = SCHEDULER_OPTIONS.iter().map(|option| option.key);
+        own.chain(AUTOSCALER_OPTIONS.iter().map(|option| option.key))
     }
 
-    /// Sets an option.
+    /// Sets an option of the scheduler or the autoscaler.
     ///
     /// # Errors
     /// The option does not exist, or its value is invalid; nothing is changed then.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), OptionError> {
-        let setting = Setting::find(&SCHEDULER_OPTIONS, "the scheduler", key, value)?;
-        match setting.option.key {
-            WAIT_TIMEOUT => {
-                self.adaptive.wait_timeout_ms = match setting.value.strip_prefix('-') {
-                    // The text after the minus sign must still be a valid duration.
-                    Some(negative) => Setting { value: negative, ..setting }.duration_ms(0).map(|_| None)?,
-                    None => Some(setting.duration_ms(0)?),
-                }
-            }
-            STABILIZATION => self.adaptive.stabilization_ms = setting.duration_ms(0)?,
-            EXECUTING_STABILIZATION => self.adaptive.executing_stabilization_ms = setting.duration_ms(0)?,
-            COOLDOWN => self.adaptive.cooldown_ms = setting.duration_ms(0)?,
-            MAX_DELAY if setting.value.is_empty() => self.adaptive.max_delay_ms = None,
-            MAX_DELAY => self.adaptive.max_delay_ms = Some(setting.duration_ms(0)?),
-            SCHEDULER => {
-                self.is_adaptive = match setting.value.to_ascii_lowercase().as_str() {
-                    "default" => false,
-                    "adaptive" => true,
-                    _ => return Err(setting.wrong("write default or adaptive")),
-                }
-            }
-            _ => self.autoscaler.set(key, value)?,
+        match Setting::find(SCHEDULER_OPTIONS, key) {
+            Some(setting) => setting.set(self, value),
+            None => self.autoscaler.set(key, value),
         }
-        Ok(())
     }
 
     /// Returns the options of the adaptive scheduler; `None`: the default scheduler is chosen.
@@ -133,18 +124,30 @@ impl SchedulerOptions {
     }
 }
 
+fn is_adaptive(value: OptionValue<'_>) -> Result<bool, String> {
+    match value.trimmed().to_ascii_lowercase().as_str() {
+        "default" => Ok(false),
+        "adaptive" => Ok(true),
+        _ => Err("write default or adaptive".to_owned()),
+    }
+}
+
+fn wait_timeout_ms(value: OptionValue<'_>) -> Result<Option<u64>, String> {
+    match value.trimmed().strip_prefix('-') {
+        // The text after the minus sign must still be a valid duration.
+        Some(negative) => OptionValue(negative).duration_ms().map(|_| None),
+        None => value.duration_ms().map(Some),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
     #[test]
-    fn the_listed_defaults_are_the_defaults() {
+    fn the_adaptive_scheduler_is_used_only_on_request() {
         let mut options = SchedulerOptions::default();
-        for option in SCHEDULER_OPTIONS {
-            options.set(option.key, option.default).unwrap();
-        }
-        assert_eq!(options, SchedulerOptions::default());
         assert_eq!(options.adaptive(), None);
         options.set(SCHEDULER, "Adaptive").unwrap();
         assert_eq!(options.adaptive(), Some(AdaptiveOptions::default()));

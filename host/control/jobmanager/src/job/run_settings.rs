@@ -7,7 +7,7 @@ use chrono::DateTime;
 use millrace_graph::{GraphLimits, JobGraph};
 use millrace_job_core::{
     AutoscalerOptions, CHECKPOINT_OPTIONS, CheckpointOptions, JobOptions, RESTART_OPTIONS, RestartOptions,
-    SCHEDULER_OPTIONS, SchedulerOptions, counted,
+    SchedulerOptions, counted,
 };
 use millrace_protocol::{
     CheckpointSettings, FAILED_COUNT_OPTION, FAILED_PERCENT_OPTION, FUTURE_TIMESTAMP_OPTION, RESTORED_WATERMARK_OPTION,
@@ -15,7 +15,7 @@ use millrace_protocol::{
 };
 use millrace_storage::StorageLocation;
 use millrace_types::{
-    SAVEPOINT_FOLDER_BYTES_MAX, StateBackendKind, VertexId, parse_bytes, parse_duration_ms, suggestion,
+    OptionValue, SAVEPOINT_FOLDER_BYTES_MAX, Setting, StateBackendKind, VertexId, parse_bytes, suggestion,
 };
 
 use crate::error::DispatcherError;
@@ -54,48 +54,141 @@ const OVERRIDES_BYTES_MAX: usize = 64 * 1024;
 /// Upper limit for the size of state within a checkpoint's metadata, in bytes, as in Flink.
 const INLINE_BYTES_MAX: u64 = 1024 * 1024;
 
-/// The options of a run besides [`RESTART_OPTIONS`], [`SCHEDULER_OPTIONS`] and [`CHECKPOINT_OPTIONS`], each with its
-/// meaning.
-pub const RUN_OPTIONS: &[(&str, &str)] = &[
-    (NAME, "the job's name"),
-    (DECLARATION, "set by `millrace apply`: the job's owner and name in its file"),
-    (PARALLELISM, "default parallelism of operators"),
-    (PARALLELISM_OVERRIDES, "per-vertex parallelism, as VERTEX:NUMBER,VERTEX:NUMBER; overrides all other settings"),
-    (RUNTIME_MODE, "streaming (the default), batch (for bounded input: no record is late) or automatic"),
-    (BUFFER_TIMEOUT, "how long a partly filled batch waits for more rows"),
-    (WATERMARK_INTERVAL, "interval at which time-dependent watermarks are emitted; 0 disables them"),
-    (WIDE_WATERMARK_INTERVAL, "limits the rate of watermarks on wide exchanges; 0 disables the limit"),
-    (FUTURE_TIMESTAMP_OPTION, "a timestamp further ahead of the clock than this does not advance the watermark"),
-    (CHECKPOINT_DIR, "where the job's checkpoints are written, within file.roots"),
-    (SAVEPOINT_DIR, "where the job's savepoints are written, within file.roots"),
-    (INLINE_MAX, "state up to this size is stored inline in the checkpoint's metadata"),
-    (STATE_BACKEND, "backend of keyed state: hashmap (in memory) or disk; redb, rocksdb and forst also mean disk"),
-    (LOCAL_BACKUP, "whether TaskManagers keep local copies of checkpointed state"),
-    (FROM_LOCAL, "whether restarted tasks restore their state from local copies"),
-    (RECOVERY_PATH, "savepoint or retained checkpoint to restore from"),
-    (RECOVERY_CLAIM, "claim mode of the restored snapshot: NO_CLAIM (never deleted) or CLAIM (the job deletes it)"),
-    (RESTORED_WATERMARK_OPTION, "sets restored watermarks back to this time, such as 2026-05-01T12:00:00Z"),
-    (RECOVERY_SKIP, "whether to skip restored state that matches no operator of the application"),
-    (
+/// The options of a run besides those of restarts, the scheduler and checkpoints. They have no defaults of their own,
+/// because most of them override an option of the cluster.
+pub const RUN_OPTIONS: &[Setting<RunSettings>] = &[
+    Setting::new(NAME, "", "the job's name", |run, value| {
+        run.name = Some(value.0.to_owned());
+        Ok(())
+    }),
+    Setting::new(DECLARATION, "", "set by `millrace apply`: the job's owner and name in its file", |_, _| Ok(())),
+    Setting::new(PARALLELISM, "", "default parallelism of operators", |run, value| {
+        value
+            .0
+            .parse()
+            .map_err(|_| "write a whole number of at least 1".to_owned())
+            .map(|it| run.parallelism = Some(it))
+    }),
+    Setting::new(
+        PARALLELISM_OVERRIDES,
+        "",
+        "per-vertex parallelism, as VERTEX:NUMBER,VERTEX:NUMBER; overrides all other settings",
+        |run, value| parallelism_overrides(value.0).map(|it| run.parallelism_overrides = it),
+    ),
+    Setting::new(
+        RUNTIME_MODE,
+        "",
+        "streaming (the default), batch (for bounded input: no record is late) or automatic",
+        |run, value| value.0.parse().map(|it| run.runtime_mode = it).map_err(str::to_owned),
+    ),
+    Setting::new(BUFFER_TIMEOUT, "", "how long a partly filled batch waits for more rows", |run, value| {
+        value.duration_ms().map(|it| run.buffer_timeout_ms = Some(it))
+    }),
+    Setting::new(
+        WATERMARK_INTERVAL,
+        "",
+        "interval at which time-dependent watermarks are emitted; 0 disables them",
+        |run, value| value.duration_ms().map(|it| run.auto_watermark_interval_ms = Some(it)),
+    ),
+    Setting::new(
+        WIDE_WATERMARK_INTERVAL,
+        "",
+        "limits the rate of watermarks on wide exchanges; 0 disables the limit",
+        |run, value| value.duration_ms().map(|it| run.wide_watermark_interval_ms = Some(it)),
+    ),
+    Setting::new(
+        FUTURE_TIMESTAMP_OPTION,
+        "",
+        "a timestamp further ahead of the clock than this does not advance the watermark",
+        |run, value| value.duration_ms().map(|it| run.watermarks.future_ms_max = Some(it)),
+    ),
+    Setting::new(CHECKPOINT_DIR, "", "where the job's checkpoints are written, within file.roots", |run, value| {
+        run.checkpoint_dir = non_empty(value);
+        Ok(())
+    }),
+    Setting::new(SAVEPOINT_DIR, "", "where the job's savepoints are written, within file.roots", |run, value| {
+        run.savepoint_dir = non_empty(value);
+        Ok(())
+    }),
+    Setting::new(
+        INLINE_MAX,
+        "",
+        "state up to this size is stored inline in the checkpoint's metadata",
+        |run, value| inline_bytes(value.0).map(|it| run.inline_bytes_max = Some(it)),
+    ),
+    Setting::new(
+        STATE_BACKEND,
+        "",
+        "backend of keyed state: hashmap (in memory) or disk; redb, rocksdb and forst also mean disk",
+        |run, value| state_backend(value.0).map(|it| run.state_backend = Some(it)),
+    ),
+    Setting::new(LOCAL_BACKUP, "", "whether TaskManagers keep local copies of checkpointed state", |run, value| {
+        value.flag().map(|it| run.local_backup = Some(it))
+    }),
+    Setting::new(FROM_LOCAL, "", "whether restarted tasks restore their state from local copies", |run, value| {
+        value.flag().map(|it| run.from_local = Some(it))
+    }),
+    Setting::new(RECOVERY_PATH, "", "savepoint or retained checkpoint to restore from", |run, value| {
+        run.recovery.path = non_empty(value);
+        Ok(())
+    }),
+    Setting::new(
+        RECOVERY_CLAIM,
+        "",
+        "claim mode of the restored snapshot: NO_CLAIM (never deleted) or CLAIM (the job deletes it)",
+        |run, value| value.0.parse().map(|it| run.recovery.claim = it).map_err(str::to_owned),
+    ),
+    Setting::new(
+        RESTORED_WATERMARK_OPTION,
+        "",
+        "sets restored watermarks back to this time, such as 2026-05-01T12:00:00Z",
+        |run, value| event_time(value.0).map(|it| run.watermarks.restored_max = Some(it)),
+    ),
+    Setting::new(
+        RECOVERY_SKIP,
+        "",
+        "whether to skip restored state that matches no operator of the application",
+        |run, value| value.flag().map(|it| run.recovery.allow_non_restored_state = it),
+    ),
+    Setting::new(
         failed::MODE,
+        "",
         "what to do when user code fails on a record: fail the job (fail, the default) or skip the record (skip)",
+        |run, value| run.failed_records.set(failed::MODE, value.0),
     ),
-    (FAILED_COUNT_OPTION, "how many records the job may skip before it fails; 10000 by default"),
-    (
+    Setting::new(
+        FAILED_COUNT_OPTION,
+        "",
+        "how many records the job may skip before it fails; 10000 by default",
+        |run, value| run.failed_records.set(FAILED_COUNT_OPTION, value.0),
+    ),
+    Setting::new(
         FAILED_PERCENT_OPTION,
+        "",
         "percentage of its last 1,000 records that a task may skip before the job fails; 10 by default",
+        |run, value| run.failed_records.set(FAILED_PERCENT_OPTION, value.0),
     ),
-    (failed::STREAM, "dead-letter stream that receives the skipped records"),
-    (failed::TOPIC, "dead-letter Kafka topic that receives the skipped records"),
-    (
+    Setting::new(failed::STREAM, "", "dead-letter stream that receives the skipped records", |run, value| {
+        run.failed_records.set(failed::STREAM, value.0)
+    }),
+    Setting::new(failed::TOPIC, "", "dead-letter Kafka topic that receives the skipped records", |run, value| {
+        run.failed_records.set(failed::TOPIC, value.0)
+    }),
+    Setting::new(
         failed::BROKERS,
+        "",
         "brokers of the dead-letter topic; by default, the properties of the job's first Kafka connector are used",
+        |run, value| run.failed_records.set(failed::BROKERS, value.0),
     ),
-    (
+    Setting::new(
         failed::CAREFUL_TIME,
+        "",
         "how long after a failure a task can skip records without a restart; a duration (5 min by default) or always",
+        |run, value| run.failed_records.set(failed::CAREFUL_TIME, value.0),
     ),
-    (DISCARD_SEED, "for tests: seed for discarding instances after random calls"),
+    Setting::new(DISCARD_SEED, "", "for tests: seed for discarding instances after random calls", |run, value| {
+        value.0.parse().map_err(|_| "write a whole number".to_owned()).map(|it| run.discard_instances_seed = Some(it))
+    }),
 ];
 
 /// The checked options of a run.
@@ -241,73 +334,23 @@ impl RunSettings {
     pub fn parse(options: &BTreeMap<String, String>) -> Result<Self, DispatcherError> {
         let mut settings = Self::default();
         for (key, value) in options {
-            let wrong = |what: &str| DispatcherError::Invalid(format!("the option {key} is \"{value}\": {what}"));
-            let duration_ms = || parse_duration_ms(value).map_err(|error| wrong(&error.to_string()));
-            match key.as_str() {
-                NAME => settings.name = Some(value.clone()),
-                DECLARATION => {}
-                RUNTIME_MODE => settings.runtime_mode = value.parse().map_err(wrong)?,
-                PARALLELISM => {
-                    let parallelism = value.parse().map_err(|_| wrong("write a whole number of at least 1"))?;
-                    settings.parallelism = Some(parallelism);
-                }
-                PARALLELISM_OVERRIDES => {
-                    settings.parallelism_overrides = parallelism_overrides(value).map_err(|what| wrong(&what))?;
-                }
-                BUFFER_TIMEOUT => settings.buffer_timeout_ms = Some(duration_ms()?),
-                WATERMARK_INTERVAL => settings.auto_watermark_interval_ms = Some(duration_ms()?),
-                WIDE_WATERMARK_INTERVAL => settings.wide_watermark_interval_ms = Some(duration_ms()?),
-                FUTURE_TIMESTAMP_OPTION => settings.watermarks.future_ms_max = Some(duration_ms()?),
-                RESTORED_WATERMARK_OPTION => settings.watermarks.restored_max = Some(event_time(value).map_err(wrong)?),
-                DISCARD_SEED => {
-                    let seed = value.parse().map_err(|_| wrong("write a whole number"))?;
-                    settings.discard_instances_seed = Some(seed);
-                }
-                key if RestartOptions::is_option(key) => {
-                    let checked = RestartOptions::default().set(key, value);
-                    checked.map_err(|error| DispatcherError::Invalid(error.to_string()))?;
-                    settings.restart.insert(key.to_owned(), value.clone());
-                }
-                key if SchedulerOptions::is_option(key) => {
-                    let checked = SchedulerOptions::default().set(key, value);
-                    checked.map_err(|error| DispatcherError::Invalid(error.to_string()))?;
-                    settings.scheduler.insert(key.to_owned(), value.clone());
-                }
-                key if CheckpointOptions::is_option(key) => {
-                    let checked = CheckpointOptions::default().set(key, value);
-                    checked.map_err(|error| DispatcherError::Invalid(error.to_string()))?;
-                    settings.checkpoints.insert(key.to_owned(), value.clone());
-                }
-                key if RUN_OPTIONS.iter().any(|(known, _)| *known == key) => {
-                    let is_of_records = key.starts_with(failed::MODE);
-                    let set = if is_of_records {
-                        settings.failed_records.set(key, value)
-                    } else {
-                        settings.set_state(key, value)
-                    };
-                    set.map_err(|what| wrong(&what))?;
-                }
-                _ => return Err(no_such_option(key)),
-            }
+            let outcome = if let Some(option) = Setting::find(RUN_OPTIONS, key) {
+                option.set(&mut settings, value)
+            } else if let Some(option) = Setting::find(RESTART_OPTIONS, key) {
+                settings.restart.insert(key.clone(), value.clone());
+                option.set(&mut RestartOptions::default(), value)
+            } else if let Some(option) = Setting::find(CHECKPOINT_OPTIONS, key) {
+                settings.checkpoints.insert(key.clone(), value.clone());
+                option.set(&mut CheckpointOptions::default(), value)
+            } else if SchedulerOptions::keys().any(|known| known == key) {
+                settings.scheduler.insert(key.clone(), value.clone());
+                SchedulerOptions::default().set(key, value)
+            } else {
+                return Err(no_such_option(key));
+            };
+            outcome.map_err(|error| DispatcherError::Invalid(error.to_string()))?;
         }
         Ok(settings)
-    }
-
-    /// Sets an option about state and its storage; the error says which values are valid.
-    fn set_state(&mut self, key: &str, value: &str) -> Result<(), String> {
-        let text = || Some(value.to_owned()).filter(|text| !text.is_empty());
-        match key {
-            CHECKPOINT_DIR => self.checkpoint_dir = text(),
-            SAVEPOINT_DIR => self.savepoint_dir = text(),
-            INLINE_MAX => self.inline_bytes_max = Some(inline_bytes(value)?),
-            STATE_BACKEND => self.state_backend = Some(state_backend(value)?),
-            LOCAL_BACKUP => self.local_backup = Some(flag(value)?),
-            FROM_LOCAL => self.from_local = Some(flag(value)?),
-            RECOVERY_PATH => self.recovery.path = text(),
-            RECOVERY_CLAIM => self.recovery.claim = value.parse()?,
-            _ => self.recovery.allow_non_restored_state = flag(value)?,
-        }
-        Ok(())
     }
 
     /// Returns the state that the run starts from.
@@ -423,8 +466,10 @@ impl RunSettings {
 
 /// Returns the keys of all options of a run.
 pub fn run_option_keys() -> impl Iterator<Item = &'static str> {
-    let of_core = RESTART_OPTIONS.into_iter().chain(SCHEDULER_OPTIONS).chain(CHECKPOINT_OPTIONS);
-    RUN_OPTIONS.iter().map(|(key, _)| *key).chain(of_core.map(|option| option.key))
+    let own = RUN_OPTIONS.iter().map(|option| option.key);
+    let restart = RESTART_OPTIONS.iter().map(|option| option.key);
+    let checkpoints = CHECKPOINT_OPTIONS.iter().map(|option| option.key);
+    own.chain(restart).chain(SchedulerOptions::keys()).chain(checkpoints)
 }
 
 fn no_such_option(key: &str) -> DispatcherError {
@@ -458,7 +503,7 @@ pub fn inline_bytes(value: &str) -> Result<u32, String> {
 }
 
 /// Parses a time into milliseconds since 1970. A time without an offset is in UTC.
-fn event_time(value: &str) -> Result<i64, &'static str> {
+fn event_time(value: &str) -> Result<i64, String> {
     let value = value.trim();
     for missing_end in ["", "Z", "T00:00:00Z"] {
         if let Ok(time) = DateTime::parse_from_rfc3339(&format!("{value}{missing_end}")) {
@@ -466,11 +511,11 @@ fn event_time(value: &str) -> Result<i64, &'static str> {
         }
     }
 
-    value.parse().map_err(|_| "write a time such as 2026-05-01T12:00:00Z, or milliseconds since 1970")
+    value.parse().map_err(|_| "write a time such as 2026-05-01T12:00:00Z, or milliseconds since 1970".to_owned())
 }
 
-fn flag(value: &str) -> Result<bool, String> {
-    value.trim().to_ascii_lowercase().parse().map_err(|_| "write true or false".to_owned())
+fn non_empty(value: OptionValue<'_>) -> Option<String> {
+    Some(value.0.to_owned()).filter(|text| !text.is_empty())
 }
 
 /// Returns an option's value as it is stored or given to another process. During a rolling upgrade that process may be

@@ -23,7 +23,7 @@ const GRAPHS_MAX: usize = 100;
 const ANSWER_SLACK: Duration = Duration::from_secs(5);
 
 /// Options of flame graphs: Flink's `rest.flamegraph.*`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct FlameOptions {
     /// Whether flame graphs are available: `rest.flamegraph.enabled`.
     pub enabled: bool,
@@ -37,12 +37,6 @@ pub struct FlameOptions {
     pub cleanup_ms: u64,
     /// Maximum number of frames in a stack: `rest.flamegraph.stack-depth`.
     pub depth_max: u32,
-}
-
-impl Default for FlameOptions {
-    fn default() -> Self {
-        Self { enabled: true, samples: 100, delay_ms: 50, refresh_ms: 60_000, cleanup_ms: 600_000, depth_max: 100 }
-    }
 }
 
 /// An activity of a task, and how often it was sampled.

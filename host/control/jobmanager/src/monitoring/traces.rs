@@ -20,7 +20,7 @@ use spans::{Observer, Span};
 const WAITING_MAX: usize = 10_000;
 
 /// Where traces are sent: Flink's `traces.reporter.*`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct TraceOptions {
     /// The collector's URL, with or without `/v1/traces`; `None`: no traces are sent.
     /// `traces.reporter.otel.exporter.endpoint`.
@@ -29,12 +29,6 @@ pub struct TraceOptions {
     pub timeout_ms: u64,
     /// The cluster's service name in traces: `traces.reporter.otel.service.name`.
     pub service_name: String,
-}
-
-impl Default for TraceOptions {
-    fn default() -> Self {
-        Self { endpoint: None, timeout_ms: 10_000, service_name: "millrace".to_owned() }
-    }
 }
 
 /// Collects the spans of jobs; cheap to clone.

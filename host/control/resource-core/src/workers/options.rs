@@ -1,6 +1,6 @@
 //! Options of native mode. They have Flink's names and, unless stated otherwise, Flink's defaults.
 
-use millrace_types::{QuantityError, parse_duration_ms};
+use millrace_types::{OptionError, OptionValue, Setting};
 
 const SLOTS_MIN: &str = "slotmanager.number-of-slots.min";
 const SLOTS_MAX: &str = "slotmanager.number-of-slots.max";
@@ -10,43 +10,52 @@ const REGISTRATION_TIMEOUT: &str = "resourcemanager.taskmanager-registration.tim
 const FAILURE_RATE: &str = "resourcemanager.start-worker.max-failure-rate";
 const RETRY_INTERVAL: &str = "resourcemanager.start-worker.retry-interval";
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct WorkerOption {
-    pub key: &'static str,
-    pub default: &'static str,
-    pub description: &'static str,
-}
-
-const fn option(key: &'static str, default: &'static str, description: &'static str) -> WorkerOption {
-    WorkerOption { key, default, description }
-}
-
-pub const WORKER_OPTIONS: [WorkerOption; 7] = [
-    option(SLOTS_MIN, "0", "on-demand TaskManagers: minimum number of slots, kept even if no job needs them"),
+pub const WORKER_OPTIONS: &[Setting<WorkerOptions>] = &[
+    Setting::new(
+        SLOTS_MIN,
+        "0",
+        "on-demand TaskManagers: minimum number of slots, kept even if no job needs them",
+        |options, value| value.count().map(|it| options.slots_min = it),
+    ),
     // Flink has no limit. Here a mistyped parallelism does not fill the machine or the platform.
-    option(SLOTS_MAX, "128", "on-demand TaskManagers: maximum total number of slots"),
-    option(REDUNDANT, "0", "on-demand TaskManagers: number of spare TaskManagers to keep while jobs run"),
-    option(IDLE_TIMEOUT, "30 s", "on-demand TaskManagers: how long an idle TaskManager is kept"),
-    option(REGISTRATION_TIMEOUT, "5 min", "on-demand TaskManagers: time limit for a new TaskManager to register"),
-    option(
+    Setting::new(SLOTS_MAX, "128", "on-demand TaskManagers: maximum total number of slots", |options, value| {
+        value.count().map(|it| options.slots_max = it)
+    }),
+    Setting::new(
+        REDUNDANT,
+        "0",
+        "on-demand TaskManagers: number of spare TaskManagers to keep while jobs run",
+        |options, value| value.count().map(|it| options.redundant_workers = it),
+    ),
+    Setting::new(
+        IDLE_TIMEOUT,
+        "30 s",
+        "on-demand TaskManagers: how long an idle TaskManager is kept",
+        |options, value| value.duration_ms().map(|it| options.idle_timeout_ms = it),
+    ),
+    Setting::new(
+        REGISTRATION_TIMEOUT,
+        "5 min",
+        "on-demand TaskManagers: time limit for a new TaskManager to register",
+        |options, value| value.duration_ms().map(|it| options.registration_timeout_ms = it),
+    ),
+    Setting::new(
         FAILURE_RATE,
         "10.0",
         "on-demand TaskManagers: failed starts per minute after which each retry waits for the full retry interval",
+        |options, value| failures_per_minute(value).map(|it| options.failures_per_minute_max = it),
     ),
-    option(RETRY_INTERVAL, "3 s", "on-demand TaskManagers: maximum delay before retrying a failed start"),
+    Setting::new(
+        RETRY_INTERVAL,
+        "3 s",
+        "on-demand TaskManagers: maximum delay before retrying a failed start",
+        |options, value| value.duration_ms().map(|it| options.retry_interval_ms = it),
+    ),
 ];
 
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum WorkerOptionError {
-    #[error("\"{0}\" is not an option of native mode")]
-    Unknown(String),
-    #[error("the option {key} is \"{value}\": {what}")]
-    Invalid {
-        key: &'static str,
-        value: String,
-        /// Description of a valid value.
-        what: String,
-    },
+fn failures_per_minute(value: OptionValue<'_>) -> Result<u32, String> {
+    let rate = value.trimmed().parse::<f64>().ok().filter(|rate| *rate > 0.0 && *rate <= 1_000.0);
+    rate.map(|rate| rate.ceil() as u32).ok_or_else(|| "write a number greater than 0 and at most 1000".to_owned())
 }
 
 /// Limits on the number and the idle time of workers.
@@ -70,61 +79,20 @@ pub struct WorkerOptions {
 }
 
 impl WorkerOptions {
-    pub const DEFAULT: Self = Self {
-        slots_per_worker: 1,
-        slots_min: 0,
-        slots_max: 128,
-        redundant_workers: 0,
-        idle_timeout_ms: 30_000,
-        registration_timeout_ms: 300_000,
-        failures_per_minute_max: 10,
-        retry_interval_ms: 3_000,
-    };
-
-    /// Sets an option by name.
-    ///
-    /// # Errors
-    /// The option does not exist, or its value is invalid. Nothing has changed then.
-    pub fn set(&mut self, key: &str, value: &str) -> Result<(), WorkerOptionError> {
-        let known = WORKER_OPTIONS.iter().find(|option| option.key == key);
-        let key = known.ok_or_else(|| WorkerOptionError::Unknown(key.to_owned()))?.key;
-        let wrong = |what: &str| WorkerOptionError::Invalid {
-            key,
-            value: value.chars().take(80).collect(),
-            what: what.to_owned(),
-        };
-        let count = || value.trim().parse::<u32>().map_err(|_| wrong("expected a whole number"));
-        let span = || parse_duration_ms(value).map_err(|error: QuantityError| wrong(&error.to_string()));
-        match key {
-            SLOTS_MIN => self.slots_min = count()?,
-            SLOTS_MAX => self.slots_max = count()?,
-            REDUNDANT => self.redundant_workers = count()?,
-            IDLE_TIMEOUT => self.idle_timeout_ms = span()?,
-            REGISTRATION_TIMEOUT => self.registration_timeout_ms = span()?,
-            RETRY_INTERVAL => self.retry_interval_ms = span()?,
-            _ => {
-                let rate = value.trim().parse::<f64>().ok().filter(|rate| *rate > 0.0 && *rate <= 1_000.0);
-                let rate = rate.ok_or_else(|| wrong("expected a number greater than 0 and at most 1000"))?;
-                self.failures_per_minute_max = rate.ceil() as u32;
-            }
-        }
-        Ok(())
-    }
-
     /// Checks that the options agree with each other.
     ///
     /// # Errors
     /// The minimum number of slots exceeds the maximum, or a single worker has more than the maximum.
-    pub fn check(&self) -> Result<(), WorkerOptionError> {
+    pub fn check(&self) -> Result<(), OptionError> {
         let max = self.slots_max;
         let value = self.slots_max.to_string();
         if self.slots_min > max {
             let what = format!("it is less than {SLOTS_MIN}, which is {}", self.slots_min);
-            return Err(WorkerOptionError::Invalid { key: SLOTS_MAX, value, what });
+            return Err(OptionError::Invalid { key: SLOTS_MAX, value, what });
         }
         if self.slots_per_worker > max {
             let what = format!("one TaskManager has {} slots, so none could be started", self.slots_per_worker);
-            return Err(WorkerOptionError::Invalid { key: SLOTS_MAX, value, what });
+            return Err(OptionError::Invalid { key: SLOTS_MAX, value, what });
         }
         Ok(())
     }
@@ -132,7 +100,17 @@ impl WorkerOptions {
 
 impl Default for WorkerOptions {
     fn default() -> Self {
-        Self::DEFAULT
+        let unset = Self {
+            slots_per_worker: 1,
+            slots_min: 0,
+            slots_max: 0,
+            redundant_workers: 0,
+            idle_timeout_ms: 0,
+            registration_timeout_ms: 0,
+            failures_per_minute_max: 0,
+            retry_interval_ms: 0,
+        };
+        Setting::with_defaults(WORKER_OPTIONS, unset)
     }
 }
 
@@ -140,15 +118,6 @@ impl Default for WorkerOptions {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
-
-    #[test]
-    fn the_listed_defaults_are_the_defaults() {
-        let mut options = WorkerOptions::default();
-        for option in WORKER_OPTIONS {
-            options.set(option.key, option.default).unwrap();
-        }
-        assert_eq!(options, WorkerOptions::default());
-    }
 
     #[test]
     fn each_option_is_read() {
@@ -162,7 +131,7 @@ mod tests {
             (FAILURE_RATE, "5.5"),
             (RETRY_INTERVAL, "7 s"),
         ] {
-            options.set(key, value).unwrap();
+            Setting::set_by_key(WORKER_OPTIONS, &mut options, key, value).unwrap();
         }
         let expected = WorkerOptions {
             slots_per_worker: 1,
@@ -187,7 +156,8 @@ mod tests {
             (FAILURE_RATE, "NaN"),
             ("slotmanager.max-total-resource.cpu", "1"),
         ] {
-            let error = WorkerOptions::default().set(key, value).unwrap_err().to_string();
+            let error =
+                Setting::set_by_key(WORKER_OPTIONS, &mut WorkerOptions::default(), key, value).unwrap_err().to_string();
             assert!(error.contains(key), "{error}");
         }
         let too_many = WorkerOptions { slots_min: 200, ..WorkerOptions::default() };

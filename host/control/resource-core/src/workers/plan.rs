@@ -87,7 +87,16 @@ pub(crate) fn wanted(situation: &Situation, options: &WorkerOptions) -> Wanted {
 mod tests {
     use super::*;
 
-    const OPTIONS: WorkerOptions = WorkerOptions { slots_per_worker: 2, slots_max: 8, ..WorkerOptions::DEFAULT };
+    const OPTIONS: WorkerOptions = WorkerOptions {
+        slots_per_worker: 2,
+        slots_max: 8,
+        slots_min: 0,
+        redundant_workers: 0,
+        idle_timeout_ms: 30_000,
+        registration_timeout_ms: 300_000,
+        failures_per_minute_max: 10,
+        retry_interval_ms: 3_000,
+    };
 
     fn whole(slots: u32) -> Shortage {
         Shortage { slots, partly: false }

@@ -17,7 +17,9 @@ const WORKERS: WorkerOptions = WorkerOptions {
     idle_timeout_ms: 5_000,
     registration_timeout_ms: 20_000,
     failures_per_minute_max: 3,
-    ..WorkerOptions::DEFAULT
+    slots_min: 0,
+    redundant_workers: 0,
+    retry_interval_ms: 3_000,
 };
 
 /// Time for everything to settle: longer than any pause and timeout above.

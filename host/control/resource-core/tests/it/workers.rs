@@ -7,7 +7,16 @@ use millrace_types::{LeaderEpoch, Timestamp};
 
 use crate::harness::{Harness, free, grant, job, registration, requests, slot, tm};
 
-const WORKERS: WorkerOptions = WorkerOptions { slots_per_worker: 2, slots_max: 6, ..WorkerOptions::DEFAULT };
+const WORKERS: WorkerOptions = WorkerOptions {
+    slots_per_worker: 2,
+    slots_max: 6,
+    slots_min: 0,
+    redundant_workers: 0,
+    idle_timeout_ms: 30_000,
+    registration_timeout_ms: 300_000,
+    failures_per_minute_max: 10,
+    retry_interval_ms: 3_000,
+};
 
 /// Returns a ResourceManager whose driver has listed these workers.
 fn native(workers: WorkerOptions, there: &[&str]) -> Harness {
