@@ -57,10 +57,6 @@ pub struct StateSegment {
     pub blob: StateBlob,
 }
 
-/// A note among the fingerprints of a source's subtask: `stop --drain` has ended it before the end of its input. Its
-/// positions are stored, so a new job can continue from them.
-pub const DRAINED_NOTE: &str = "#drained";
-
 /// A split that a reader has started and not finished.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SplitPosition {
@@ -83,7 +79,7 @@ pub struct ReaderSnapshot {
 pub struct OperatorSnapshot {
     /// Keyed state and timers, in order.
     pub keyed: Vec<StateSegment>,
-    /// Fingerprints of states of all kinds, by state name. A sink keeps its lineage here.
+    /// Fingerprints of states of all kinds, by state name, and the host's [notes](crate::Note).
     pub fingerprints: BTreeMap<String, String>,
     /// Complete list, union and broadcast state, in the format of `millrace-state`.
     pub operator_state: Option<StateBlob>,

@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 
 use millrace_types::{Accumulated, Accumulators};
 
-/// The beginning of a note's name. The accumulator's name follows, and the note's text is the count.
-const NOTE_PREFIX: &str = "#count.";
+use crate::notes::Note;
 
 /// A counter that Millrace itself maintains. An accumulator has its name, optionally followed by a dot and a detail.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -207,8 +206,8 @@ impl DataCounts {
 
     /// Adds the counts that a snapshot has among its fingerprints.
     pub fn add_notes(&mut self, fingerprints: &BTreeMap<String, String>) {
-        for (note, text) in fingerprints {
-            if let (Some(name), Ok(count)) = (note.strip_prefix(NOTE_PREFIX), text.parse()) {
+        for (name, text) in Note::counts(fingerprints) {
+            if let Ok(count) = text.parse() {
                 self.add(name, count);
             }
         }
@@ -216,8 +215,10 @@ impl DataCounts {
 
     /// Replaces the counts among an operator's fingerprints with these.
     pub fn write_notes(&self, fingerprints: &mut BTreeMap<String, String>) {
-        fingerprints.retain(|note, _| !note.starts_with(NOTE_PREFIX));
-        fingerprints.extend(self.iter().map(|(name, count)| (format!("{NOTE_PREFIX}{name}"), count.to_string())));
+        Note::remove_counts(fingerprints);
+        for (name, count) in self.iter() {
+            Note::Count(name).write(fingerprints, count.to_string());
+        }
     }
 
     pub fn get(&self, counter: DataCounter) -> u64 {

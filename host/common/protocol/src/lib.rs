@@ -14,6 +14,7 @@ mod failed_records;
 mod files;
 mod job_manager;
 mod leader_calls;
+mod notes;
 mod peek;
 mod presence;
 mod samples;
@@ -23,8 +24,8 @@ mod upgrade;
 mod watermarks;
 
 pub use checkpoint::{
-    CheckpointAck, CheckpointDecline, DRAINED_NOTE, InFlight, OperatorRestore, OperatorSnapshot, ReaderSnapshot,
-    Rerouting, SnapshotStats, SplitPosition, StateBlob, StateSegment, SubtaskSnapshot, TaskRestore, WatermarkLimit,
+    CheckpointAck, CheckpointDecline, InFlight, OperatorRestore, OperatorSnapshot, ReaderSnapshot, Rerouting,
+    SnapshotStats, SplitPosition, StateBlob, StateSegment, SubtaskSnapshot, TaskRestore, WatermarkLimit,
 };
 pub use data_counters::{DataCounter, DataCounts};
 pub use deployment::{
@@ -40,6 +41,7 @@ pub use job_manager::{
     TaskManagerHeartbeat, TaskManagerRegistration, TaskReport, TaskStats, ToJobManager,
 };
 pub use leader_calls::{CallError, LeaderAnswer, LeaderCall, LeaderRequest, StagedPart, StreamRecords, StreamWriter};
+pub use notes::Note;
 pub use peek::{PEEK_RECORD_BYTES_MAX, PEEK_RECORDS_MAX, PEEK_WAIT_MS_MAX, PeekRequest, PeekedRecord};
 pub use presence::{PRESENCE_TASKS_MAX, Presence, REPORTED_ACKS_MAX, ReaderPresence, TaskPresence, split_digest};
 pub use samples::{InputSample, RECENT_ROW_BYTES_MAX, RECENT_ROWS_MAX, StateSample, TaskSamples, TimerSample};

@@ -41,4 +41,4 @@ pub use manifest::{
 };
 pub use s3::S3Options;
 pub use savepoint_archive::{ArchiveError, SavepointArchive, check_scratch_room, pack_savepoint};
-pub use state_writer::{WRITTEN_BY, state_writer};
+pub use state_writer::state_writer;

@@ -4,9 +4,6 @@ use millrace_types::Digest;
 
 use crate::digest::digest_of;
 
-/// The name under which a snapshot has the [`state_writer`] of an operator, among its fingerprints.
-pub const WRITTEN_BY: &str = "#component";
-
 /// Identifies a component together with its arguments, which may choose its types.
 pub fn state_writer(component: Digest, args: &[String]) -> String {
     format!("{component} {}", digest_of(args.join("\0").as_bytes()))

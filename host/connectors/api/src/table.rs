@@ -20,8 +20,6 @@ use crate::change_events::without_kind;
 
 /// The name of the keyed state.
 pub const ROWS_STATE: &str = "rows";
-/// The rows' state keeps its first fingerprint. Once the table has gained columns, this note has the current one.
-pub const COLUMNS_NOTE: &str = "#columns";
 /// Maximum length of a table's name, as in PostgreSQL.
 const NAME_BYTES_MAX: usize = 63;
 /// Maximum length of a row's JSON.

@@ -43,8 +43,8 @@ pub use splits::{SplitProgress, SplitWatermarks};
 pub use stale::{StaleCounts, StaleReason};
 pub use timers::{TIMER_CHUNK_BYTES_MAX, TimerLimits, TimerService};
 pub use uploads::{
-    BlobContent, ChainSegment, Chains, Folder, LINEAGE, Merge, MergePolicy, MergeTicket, OperatorParts,
-    OvertakenRecords, SegmentChain, SegmentHandle, SegmentsWritten, Snapshot, UNWRITTEN_MAX, UploadCommand, UploadCore,
-    UploadInput, UploadSpec,
+    BlobContent, ChainSegment, Chains, Folder, Merge, MergePolicy, MergeTicket, OperatorParts, OvertakenRecords,
+    SegmentChain, SegmentHandle, SegmentsWritten, Snapshot, UNWRITTEN_MAX, UploadCommand, UploadCore, UploadInput,
+    UploadSpec,
 };
 pub use valve::{GateProgress, WatermarkValve};

@@ -24,7 +24,7 @@ pub use chain::{ChainSegment, MergePolicy, MergeTicket, SegmentChain};
 pub use event::{BlobContent, Chains, Folder, Merge, SegmentHandle, SegmentsWritten, UploadCommand, UploadInput};
 use files::Files;
 pub use files::UNWRITTEN_MAX;
-pub use snapshot::{LINEAGE, OperatorParts, OvertakenRecords, Snapshot};
+pub use snapshot::{OperatorParts, OvertakenRecords, Snapshot};
 use upload::Upload;
 
 /// Maximum number of snapshots that wait while another is being written.

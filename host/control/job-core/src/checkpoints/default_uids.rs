@@ -6,12 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_graph::{JobGraph, NodeKind, StreamNode};
+use millrace_protocol::Note;
 use millrace_types::{Failure, FailureKind, NodeId};
 
 use super::completed::{CompletedCheckpoint, OperatorState};
-
-/// The name of an operator's [`origins`] among its fingerprints.
-const ORIGIN: &str = "#origin";
 
 /// Returns `KIND-NAME`, if a uid has the default form.
 fn stem(uid: &str) -> Option<&str> {
@@ -70,7 +68,7 @@ pub(super) fn note_origins(graph: &JobGraph, operators: &mut BTreeMap<String, Op
     }
     for (uid, origin) in origins(graph).into_iter().filter(|(uid, _)| stem(uid).is_some_and(|stem| counts[stem] > 1)) {
         if let Some(state) = operators.get_mut(uid).filter(|state| has_state(state)) {
-            state.subtasks.entry(0).or_default().fingerprints.insert(ORIGIN.to_owned(), origin);
+            Note::Origin.write(&mut state.subtasks.entry(0).or_default().fingerprints, origin);
         }
     }
 }
@@ -90,7 +88,7 @@ pub(super) fn has_new_uid(uid: &str, graph: &JobGraph, checkpoint: &CompletedChe
 /// Fails if an operator with a default uid might get the state of a namesake.
 pub(super) fn check(graph: &JobGraph, checkpoint: &CompletedCheckpoint) -> Result<(), Failure> {
     let origins = origins(graph);
-    let saved_origin = |uid: &str| checkpoint.operators.get(uid)?.subtasks.get(&0)?.fingerprints.get(ORIGIN);
+    let saved_origin = |uid: &str| Note::Origin.read(&checkpoint.operators.get(uid)?.subtasks.get(&0)?.fingerprints);
     for (id, StreamNode { uid, name, .. }) in nodes(graph) {
         // A uid with another position was set on purpose.
         if !uid.starts_with(&format!("{id}-")) || !checkpoint.operators.get(uid).is_some_and(has_state) {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use millrace_protocol::DRAINED_NOTE;
+use millrace_protocol::Note;
 
 use super::completed::{CompletedCheckpoint, OperatorState};
 
@@ -36,6 +36,6 @@ impl OperatorState {
     }
 
     fn is_drained(&self, subtask: u32) -> bool {
-        self.subtasks.get(&subtask).is_some_and(|snapshot| snapshot.fingerprints.contains_key(DRAINED_NOTE))
+        self.subtasks.get(&subtask).is_some_and(|snapshot| Note::Drained.is_in(&snapshot.fingerprints))
     }
 }

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use millrace_graph::{GuestCode, JobGraph, JobVertex, NodeKind};
-use millrace_protocol::{DRAINED_NOTE, DataCounts, InFlight, OperatorRestore, Rerouting, StateSegment, TaskRestore};
+use millrace_protocol::{DataCounts, InFlight, Note, OperatorRestore, Rerouting, StateSegment, TaskRestore};
 use millrace_types::{ExecutionState, Failure, FailureDetail, FailureKind, KeyGroupRange};
 
 use super::completed::{CompletedCheckpoint, OperatorState, StoredCheckpoint};
@@ -128,7 +128,7 @@ fn operator_restore(state: &OperatorState, subtask: u32, parallelism: u32, range
             counts.add_notes(&snapshot.fingerprints);
         }
     }
-    restore.fingerprints.remove(DRAINED_NOTE);
+    Note::Drained.remove(&mut restore.fingerprints);
     counts.write_notes(&mut restore.fingerprints);
     restore
 }

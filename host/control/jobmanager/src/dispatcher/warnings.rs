@@ -7,7 +7,8 @@ use millrace_graph::{JobGraph, NodeKind, Partitioning, StreamEdge, StreamGraph, 
 use millrace_inspect::StateType;
 use millrace_job_core::CompletedCheckpoint;
 use millrace_metadata_core::JobRecord;
-use millrace_storage::{WRITTEN_BY, state_writer};
+use millrace_protocol::Note;
+use millrace_storage::state_writer;
 use millrace_types::{JobId, NodeId, SnapshotKind};
 
 use crate::dispatcher::TenantDispatcher;
@@ -123,7 +124,7 @@ fn has_uncommitted_output(saved: &CompletedCheckpoint) -> bool {
 pub(crate) fn of_other_code(saved: &CompletedCheckpoint, plan: &Plan, args: &[String]) -> Option<String> {
     let own_code: Vec<_> = plan.components.values().map(|component| state_writer(component.digest, args)).collect();
     let is_unverified = |fingerprints: &BTreeMap<String, String>| {
-        let is_other_code = fingerprints.get(WRITTEN_BY).is_some_and(|writer| !own_code.contains(writer));
+        let is_other_code = Note::WrittenBy.read(fingerprints).is_some_and(|writer| !own_code.contains(writer));
         is_other_code && fingerprints.iter().any(|(name, fingerprint)| StateType::of_json(name, fingerprint).is_some())
     };
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use millrace_inspect::tags::plain;
 use millrace_inspect::{KeyType, ShownEntry, StateType, show_timer};
 use millrace_job_core::OperatorState;
+use millrace_protocol::Note;
 use millrace_state::{SegmentError, SegmentInput, SegmentSource, SnapshotReader, StoredEntry, TimerKey};
 use millrace_storage::CheckpointStore;
 use millrace_types::{TimerClock, Timestamp};
@@ -36,7 +37,7 @@ pub(super) struct StoredOperator {
 /// Returns the fingerprints of an operator's states, by name. The host keeps notes of its own among them.
 pub(super) fn fingerprints(state: &OperatorState) -> BTreeMap<&String, &String> {
     let all = state.subtasks.values().flat_map(|snapshot| &snapshot.fingerprints);
-    all.filter(|(name, of)| !(name.starts_with('#') || *name == "lineage") || of.ends_with(['>', ')'])).collect()
+    all.filter(|(name, of)| !Note::is_note(name, of)).collect()
 }
 
 impl From<SegmentError> for DispatcherError {

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use millrace_connector_api::table::{COLUMNS_NOTE, ROWS_STATE, Table};
+use millrace_connector_api::table::{ROWS_STATE, Table};
 use millrace_job_core::CheckpointView;
+use millrace_protocol::Note;
 use millrace_rest_api::DataWarning;
 use millrace_sandbox::QueryBudget;
 use millrace_state::{SegmentError, SegmentInput, StateFiles};
@@ -150,7 +151,7 @@ impl Snapshots {
             checkpoint.operators.get(&at.uid).filter(|state| state.subtasks.len() == state.parallelism as usize);
         let state = state.ok_or_else(|| unreadable(name, &format!("{} lacks some of its rows", at.pointer.folder)))?;
         let segments: Vec<_> = state.subtasks.values().flat_map(|subtask| subtask.keyed.clone()).collect();
-        let has_gained_columns = state.subtasks.values().any(|subtask| subtask.fingerprints.contains_key(COLUMNS_NOTE));
+        let has_gained_columns = state.subtasks.values().any(|subtask| Note::Columns.is_in(&subtask.fingerprints));
         let padding = Padding(has_gained_columns.then(|| Arc::new(table.clone())));
         let max_parallelism = state.max_parallelism;
         let job_warnings = warnings::of_checkpoint(&checkpoint);

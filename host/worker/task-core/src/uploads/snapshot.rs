@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use millrace_protocol::{ReaderSnapshot, Rerouting, SnapshotStats};
+use millrace_protocol::{Note, ReaderSnapshot, Rerouting, SnapshotStats};
 use millrace_types::{Barrier, Failure, Timestamp};
 
 /// An operator's part of a snapshot.
@@ -31,13 +31,13 @@ impl<S> Default for OperatorParts<S> {
     }
 }
 
-/// The name of a sink's lineage among the fingerprints, which a restore gives to every subtask.
-pub const LINEAGE: &str = "lineage";
-
 impl<S> OperatorParts<S> {
     /// Returns the part of a sink.
     pub fn of_sink(committables: Vec<Bytes>, lineage: Option<String>) -> Self {
-        let fingerprints = lineage.map(|lineage| (LINEAGE.to_owned(), lineage)).into_iter().collect();
+        let mut fingerprints = BTreeMap::new();
+        if let Some(lineage) = lineage {
+            Note::Lineage.write(&mut fingerprints, lineage);
+        }
         Self { committables, fingerprints, ..Self::default() }
     }
 }

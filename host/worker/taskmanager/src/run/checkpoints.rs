@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_protocol::{
-    CheckpointDecline, DRAINED_NOTE, DataCounts, ReaderSnapshot, SnapshotStats, ToJobManager, UpgradeOrder,
+    CheckpointDecline, DataCounts, Note, ReaderSnapshot, SnapshotStats, ToJobManager, UpgradeOrder,
 };
 use millrace_task_core::{Orders, TaskBody, TaskProtocol};
 use millrace_types::{
@@ -124,7 +124,7 @@ impl Operators<'_> {
             let source = operators.entry(uid).or_default();
             source.reader = Some(reader);
             if extras.is_drained {
-                source.fingerprints.insert(DRAINED_NOTE.to_owned(), String::new());
+                Note::Drained.mark(&mut source.fingerprints);
             }
         }
         for (node, accumulators) in self.shared.metrics.accumulators() {

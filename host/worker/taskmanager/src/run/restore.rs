@@ -7,7 +7,7 @@ use bytes::Bytes;
 use millrace_connector_api::blocking;
 use millrace_connector_api::table::ROWS_STATE;
 use millrace_graph::StreamNode;
-use millrace_protocol::{OperatorRestore, StateBlob, StateSegment, TaskDeployment, TaskRestore};
+use millrace_protocol::{Note, OperatorRestore, StateBlob, StateSegment, TaskDeployment, TaskRestore};
 use millrace_state::{KeyedRestore, OperatorState, SegmentInput, SegmentSource};
 use millrace_storage::{CheckpointStoreError, StorageAccess};
 use millrace_task_core::{ChainSegment, SegmentChain, SegmentHandle};
@@ -15,7 +15,6 @@ use millrace_types::{Failure, FailureKind, KeyGroupRange, NodeId};
 use tokio::runtime::Handle;
 
 use crate::run::shared::wall_clock_ms;
-use crate::run::snapshot::LINEAGE;
 use crate::run::state::GuestState;
 use crate::run::uploads::{Chains, TaskCopies};
 
@@ -226,6 +225,6 @@ pub(crate) fn committables(restore: &TaskRestore, uid: &str) -> Vec<Bytes> {
 
 /// Returns the lineage of a sink. That of a table's sink is the fingerprint of the rows.
 pub(crate) fn lineage(restore: &TaskRestore, sink: &StreamNode) -> Option<String> {
-    let fingerprint = |uid: &str, name: &str| restore.operators.get(uid)?.fingerprints.get(name).cloned();
-    fingerprint(&sink.store_uid(), ROWS_STATE).or_else(|| fingerprint(&sink.uid, LINEAGE))
+    let of_table = restore.operators.get(&sink.store_uid()).and_then(|store| store.fingerprints.get(ROWS_STATE));
+    of_table.or_else(|| Note::Lineage.read(&restore.operators.get(&sink.uid)?.fingerprints)).cloned()
 }

@@ -1,7 +1,7 @@
 //! The parts of a snapshot, with the sealed segments of this TaskManager's state backends.
 
 use millrace_state::SealedSegment;
-pub(crate) use millrace_task_core::{LINEAGE, OvertakenRecords};
+pub(crate) use millrace_task_core::OvertakenRecords;
 
 /// An operator's part of a snapshot.
 pub(crate) type OperatorParts = millrace_task_core::OperatorParts<SealedSegment>;

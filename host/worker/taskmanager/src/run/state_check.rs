@@ -18,9 +18,6 @@ use crate::run::state::{Effort, StateAccess};
 
 pub(crate) const KEYED: BatchFlags = BatchFlags { timestamped: false, keyed: true };
 
-/// This name is among an operator's fingerprints while the keys of a subtask's input are still to be checked.
-pub(crate) const UNCHECKED_KEYS: &str = "#unchecked-keys";
-
 /// How much state the code gets at once, in bytes.
 const PART_BYTES: u32 = 256 * 1024;
 

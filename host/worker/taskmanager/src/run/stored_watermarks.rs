@@ -5,15 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use millrace_protocol::OperatorRestore;
+use millrace_protocol::{Note, OperatorRestore};
 use millrace_types::{Alignment, EventTime, KeyGroupRange, MIN_EVENT_TIME};
-
-/// The name of a subtask's note starts with this, and ends with the subtask's number.
-const WATERMARK: &str = "#watermark.";
-/// The time to which the job has set the restored watermarks back. It keeps later restores from doing so again.
-const SET_BACK_TO: &str = "#watermark-set-back";
-/// Marks the watermarks of an at-least-once checkpoint, which may have advanced beyond the barrier.
-const BEYOND_BARRIER: &str = "#watermark-beyond-barrier";
 
 /// Returns the notes of one subtask of an operator.
 pub(crate) fn notes(
@@ -24,14 +17,14 @@ pub(crate) fn notes(
 ) -> BTreeMap<String, String> {
     let mut notes = BTreeMap::new();
     if watermark > MIN_EVENT_TIME {
-        notes.insert(format!("{WATERMARK}{subtask}"), watermark.to_string());
+        Note::Watermark(subtask).write(&mut notes, watermark.to_string());
         if alignment == Alignment::None {
-            notes.insert(BEYOND_BARRIER.to_owned(), String::new());
+            Note::WatermarkBeyondBarrier.mark(&mut notes);
         }
     }
 
     if let Some(time) = restored_max {
-        notes.insert(SET_BACK_TO.to_owned(), time.to_string());
+        Note::WatermarkSetBack.write(&mut notes, time.to_string());
     }
     notes
 }
@@ -49,8 +42,8 @@ impl RestoredWatermarks {
         max_parallelism: u32,
         restored_max: Option<EventTime>,
     ) -> Self {
-        let noted = |name: &str| operator.fingerprints.get(name).and_then(|text| text.parse::<EventTime>().ok());
-        let limit = restored_max.filter(|time| noted(SET_BACK_TO) != Some(*time)).unwrap_or(EventTime::MAX);
+        let noted = |note: Note<'_>| note.read(&operator.fingerprints).and_then(|text| text.parse::<EventTime>().ok());
+        let limit = restored_max.filter(|time| noted(Note::WatermarkSetBack) != Some(*time)).unwrap_or(EventTime::MAX);
 
         let had_own_keys = |earlier: &u32| {
             // An operator without entries may be restored with fewer key groups than it had subtasks.
@@ -63,12 +56,12 @@ impl RestoredWatermarks {
 
         let mut restored = Self { by_earlier_subtask: BTreeMap::new() };
         for earlier in (0..operator.parallelism).filter(had_own_keys) {
-            let watermark = noted(&format!("{WATERMARK}{earlier}")).unwrap_or(MIN_EVENT_TIME);
+            let watermark = noted(Note::Watermark(earlier)).unwrap_or(MIN_EVENT_TIME);
             restored.by_earlier_subtask.insert(earlier, watermark.min(limit));
         }
 
         // The sources repeat records that the faster subtasks had passed, and that the slowest one still needs.
-        if operator.fingerprints.contains_key(BEYOND_BARRIER) {
+        if Note::WatermarkBeyondBarrier.is_in(&operator.fingerprints) {
             let lowest = restored.lowest();
             restored.by_earlier_subtask.values_mut().for_each(|watermark| *watermark = lowest);
         }

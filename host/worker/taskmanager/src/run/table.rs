@@ -4,7 +4,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace_connector_api::table::{COLUMNS_NOTE, ROWS_STATE, Table, split_value, value_of};
+use millrace_connector_api::table::{ROWS_STATE, Table, split_value, value_of};
+use millrace_protocol::Note;
 use millrace_sandbox::{HostError, OperatorHost, StateDescriptor};
 use millrace_state::state_key;
 use millrace_types::{Failure, FailureKind, NodeId, StateKind};
@@ -29,11 +30,6 @@ pub(crate) struct TableStore {
 struct Target<'a> {
     state_key: Vec<u8>,
     change: Cow<'a, [u8]>,
-}
-
-/// Returns the name of the note for a layout between the original and the current one.
-fn layout_note(number: usize) -> String {
-    format!("{COLUMNS_NOTE}.{number}")
 }
 
 /// Returns the entries that a change may apply to, in order of preference. An insert has the current layout. A delete may
@@ -81,11 +77,11 @@ impl TableStore {
     ) -> Result<Self, Failure> {
         let current = table.fingerprint();
         let first = restored.get(ROWS_STATE).unwrap_or(&current).clone();
-        let previous = restored.get(COLUMNS_NOTE).unwrap_or(&first);
+        let previous = Note::Columns.read(restored).unwrap_or(&first);
         table.check_continues(previous).map_err(|why| Failure::new(FailureKind::InvalidApplication, why))?;
 
         let mut fingerprints = vec![&first];
-        fingerprints.extend((1..restored.len()).map_while(|number| restored.get(&layout_note(number))));
+        fingerprints.extend((1..restored.len()).map_while(|number| Note::EarlierColumns(number).read(restored)));
         fingerprints.extend([previous, &current]);
         fingerprints.dedup();
         let layouts: Option<_> = fingerprints.into_iter().map(|fingerprint| table.as_of(fingerprint)).collect();
@@ -108,9 +104,9 @@ impl TableStore {
         let mut parts = self.host.seal().await?;
         if let [_, between @ .., current] = self.layouts.as_slice() {
             for part in parts.values_mut() {
-                part.fingerprints.insert(COLUMNS_NOTE.to_owned(), current.fingerprint());
+                Note::Columns.write(&mut part.fingerprints, current.fingerprint());
                 for (layout, number) in between.iter().zip(1..) {
-                    part.fingerprints.insert(layout_note(number), layout.fingerprint());
+                    Note::EarlierColumns(number).write(&mut part.fingerprints, layout.fingerprint());
                 }
             }
         }

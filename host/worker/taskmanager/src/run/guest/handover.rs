@@ -4,9 +4,10 @@
 
 use std::collections::BTreeMap;
 
+use millrace_protocol::Note;
 use millrace_sandbox::{Role, StateDescriptor};
 use millrace_state::{StateId, split_state_key};
-use millrace_storage::{WRITTEN_BY, state_writer};
+use millrace_storage::state_writer;
 use millrace_types::{Failure, FailureKind, NodeId, StateKind};
 use millrace_wire::{BatchBuilder, BatchView, Change};
 
@@ -15,7 +16,7 @@ use crate::log::Level;
 use crate::run::shared::TaskError;
 use crate::run::snapshot::OperatorParts;
 use crate::run::state::Effort;
-use crate::run::state_check::{KEYED, Parts, UNCHECKED_KEYS, readable, unreadable};
+use crate::run::state_check::{KEYED, Parts, readable, unreadable};
 
 impl GuestSegment {
     fn keyed_states(&mut self, node: NodeId) -> Vec<(StateId, StateDescriptor)> {
@@ -118,9 +119,9 @@ impl GuestSegment {
                 && let Some(parts) = snapshot.get_mut(&operator.uid).filter(|parts| !parts.fingerprints.is_empty())
             {
                 let writer = state_writer(self.plan.component.digest(), &self.plan.spec.args);
-                parts.fingerprints.insert(WRITTEN_BY.to_owned(), writer);
+                Note::WrittenBy.write(&mut parts.fingerprints, writer);
                 if self.unchecked_keys.iter().any(|(node, _)| *node == operator.node) {
-                    parts.fingerprints.insert(UNCHECKED_KEYS.to_owned(), String::new());
+                    Note::UncheckedKeys.mark(&mut parts.fingerprints);
                 }
             }
         }

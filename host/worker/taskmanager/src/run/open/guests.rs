@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use millrace_graph::{NativeConnector, Segment as SegmentPlan, StreamNode};
-use millrace_protocol::StateReaderCode;
+use millrace_protocol::{Note, StateReaderCode};
 use millrace_sandbox::{OpenSpec, OperatorSpec};
 use millrace_state::BackendOptions;
-use millrace_storage::{WRITTEN_BY, state_writer};
+use millrace_storage::state_writer;
 use millrace_types::{
     BATCH_BYTES, Failure, KeyGroupRange, MIN_EVENT_TIME, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, StateBackendKind,
 };
@@ -22,7 +22,7 @@ use crate::run::restore;
 use crate::run::segment::Segment;
 use crate::run::shared::TaskError;
 use crate::run::state::GuestState;
-use crate::run::state_check::{self, StoredSegment, UNCHECKED_KEYS};
+use crate::run::state_check::{self, StoredSegment};
 use crate::run::stored_watermarks::RestoredWatermarks;
 use crate::run::table::TableStore;
 use crate::run::uploads::Chains;
@@ -98,8 +98,9 @@ impl Opener<'_> {
         let notes: Vec<_> =
             restored_operators.filter(|(uid, _)| uids.contains(*uid)).map(|(_, it)| &it.fingerprints).collect();
         let own = state_writer(compiled.digest(), &self.task.args);
-        let is_other_code = described.has_builder && notes.iter().any(|notes| notes.get(WRITTEN_BY) != Some(&own));
-        let has_unchecked_keys = is_other_code || notes.iter().any(|notes| notes.contains_key(UNCHECKED_KEYS));
+        let is_other_code =
+            described.has_builder && notes.iter().any(|notes| Note::WrittenBy.read(notes) != Some(&own));
+        let has_unchecked_keys = is_other_code || notes.iter().any(|notes| Note::UncheckedKeys.is_in(notes));
         if is_other_code {
             let (args, default_parallelism) = (self.task.args.clone(), self.task.default_parallelism);
             let code =
