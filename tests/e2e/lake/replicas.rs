@@ -216,7 +216,11 @@ async fn differences(lake: &Lake, job: &Job, table: &Source) -> Result<Vec<Strin
     let Ok(Some(Event { source, change: Change::Describe(description) })) = Event::parse(record.as_bytes()) else {
         anyhow::bail!("{record} is no description");
     };
-    Ok(sink(&job.options)?.compare_columns(&source, &description, &lake.policy).await?)
+    Ok(sink(&job.options)?
+        .mirror_target()
+        .context("no mirror target")?
+        .compare_columns(&source, &description, &lake.policy)
+        .await?)
 }
 
 async fn a_default_reaches_the_rows_of_a_table_without_a_key(lake: &mut Lake) -> Result<()> {
@@ -465,7 +469,7 @@ async fn a_table_has_one_owner(lake: &mut Lake) -> Result<()> {
     table.expect_status(&first, "belongs to the mirror")?;
     table.expect_rows(lake, &["2"])?;
 
-    sink(&second.options)?.release(&lake.policy).await?;
+    sink(&second.options)?.mirror_target().context("no mirror target")?.release(&lake.policy).await?;
     ensure!(lake.oracle.call("iceberg.properties", table.copy())?["millrace.owner"].is_null());
 
     // After its first snapshot was refused, a mirror must not replace the rows with a later one.

@@ -12,7 +12,10 @@ use millrace_formats::sample::SampledFile;
 use millrace_formats::typed::RowType;
 use millrace_graph::Format;
 
-use crate::change_events::{Description, Source};
+use crate::history::{FIXED_HISTORY, SourceHistory, UNKNOWN_HISTORY};
+use crate::mirror_target::MirrorTarget;
+use crate::saved::Saved;
+use crate::server_objects::{NoServerObjects, ServerObjects};
 use crate::table::Table;
 use crate::{
     AccessPolicy, AsyncFunction, AsyncSettings, ConnectorError, Sink, SinkContext, SourceContext, SourceReader,
@@ -45,15 +48,6 @@ impl From<Vec<Vec<u8>>> for Listing {
     }
 }
 
-/// What a savepoint or checkpoint has of a source.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Saved {
-    /// The splits that were not read to the end, each with its offset. The offset is empty if reading has not begun.
-    pub splits: Vec<(Vec<u8>, Vec<u8>)>,
-    /// The last [`Listing::seen`].
-    pub seen: Option<Vec<u8>>,
-}
-
 /// The result of [`SourceConnector::revise`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Revision {
@@ -71,31 +65,6 @@ pub struct InputSchema {
     pub key: Vec<String>,
     /// The columns that are strings only because no type can hold all their numbers.
     pub text_numbers: Vec<String>,
-}
-
-/// How much of its input's history a source would get if it started now.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Replay {
-    /// Everything.
-    Complete,
-    /// Everything from a declared offset or time, which `start` identifies.
-    Partial { start: String },
-    /// The beginning is missing. Two sources with an equal `start` miss the same records.
-    Truncated { reason: String, start: String },
-    /// None of it, or an unknown part.
-    Unavailable { reason: String },
-    /// Whatever its files contain now. An equal `fingerprint` means that they are the same, although others
-    /// may have come and gone in a watched directory.
-    Files { fingerprint: String, is_watched: bool },
-}
-
-/// Something on a server that holds the position of one reader, such as a replication slot.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ServerObject {
-    /// Names it in messages.
-    pub description: String,
-    /// Set if the source has made up the name: the option and value with which [`SourceConnector::remove`] finds it.
-    pub generated_name: Option<(&'static str, String)>,
 }
 
 /// A source with parsed options.
@@ -200,60 +169,14 @@ pub trait SourceConnector: Send + Sync {
         self.splits(seen, readers, policy).await
     }
 
-    /// Finds out how much of the input's history a new job would get.
-    ///
-    /// # Errors
-    /// If the service cannot be asked.
-    async fn replay(&self, _policy: &AccessPolicy) -> Result<Replay, ConnectorError> {
-        if !self.is_endless() {
-            return Ok(Replay::Complete);
-        }
-        Ok(Replay::Unavailable { reason: "its connector cannot guarantee to deliver earlier records".to_owned() })
+    /// Returns what materialized tables need to know about the input's earlier records.
+    fn history(&self) -> &dyn SourceHistory {
+        if self.is_endless() { &UNKNOWN_HISTORY } else { &FIXED_HISTORY }
     }
 
-    /// Returns the name of each input, as in a message, with an id that a later input of that name does not have.
-    ///
-    /// # Errors
-    /// If the service cannot be asked.
-    async fn input_ids(&self, _policy: &AccessPolicy) -> Result<Vec<(String, String)>, ConnectorError> {
-        Ok(Vec::new())
-    }
-
-    /// Returns where the input ends now. A source that cannot [replay](Self::replay) has nothing to catch up with.
-    ///
-    /// # Errors
-    /// If the service cannot be asked.
-    async fn current_end(&self, _policy: &AccessPolicy) -> Result<Vec<u8>, ConnectorError> {
-        Ok(Vec::new())
-    }
-
-    /// Returns whether a checkpoint covers all records before a [`current_end`](Self::current_end).
-    ///
-    /// # Errors
-    /// If the state is not this source's.
-    async fn has_reached(&self, _saved: &Saved, _end: &[u8], _policy: &AccessPolicy) -> Result<bool, ConnectorError> {
-        Ok(true)
-    }
-
-    /// Returns what a job with this source and state keeps on the server after it has ended.
-    fn server_object(&self, _saved: &Saved) -> Option<ServerObject> {
-        None
-    }
-
-    /// Describes an idle object on the server that the options name, but that the source replaces with one of its own.
-    ///
-    /// # Errors
-    /// If the service cannot be asked.
-    async fn unused_object(&self, _policy: &AccessPolicy) -> Result<Option<String>, ConnectorError> {
-        Ok(None)
-    }
-
-    /// Removes what the options name on the server, and what only this source's checkpoints need. Returns a line for each thing.
-    ///
-    /// # Errors
-    /// If something is in use, or cannot be removed.
-    async fn remove(&self, _policy: &AccessPolicy) -> Result<Vec<String>, ConnectorError> {
-        Ok(Vec::new())
+    /// Returns access to what the source keeps on its server.
+    fn server_objects(&self) -> &dyn ServerObjects {
+        &NoServerObjects
     }
 
     /// Creates a reader of splits. Does no IO before the first poll.
@@ -263,8 +186,40 @@ pub trait SourceConnector: Send + Sync {
     fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError>;
 }
 
-/// Takes a row as a JSON object.
-pub type EachRow = Box<dyn FnMut(&[u8]) + Send>;
+/// When the rows of a sink become visible, and so what a failure leaves behind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Delivery {
+    /// At once, so a restart may repeat rows.
+    #[default]
+    AtLeastOnce,
+    /// With a checkpoint, or when the sink ends.
+    ExactlyOnce,
+    /// With a checkpoint. A job without checkpoints writes at once, and may repeat rows.
+    ExactlyOnceWithCheckpoints,
+    /// The rows go to the client, through the JobManager.
+    ToClient,
+    /// The sink has no output that a restart could repeat.
+    NoOutput,
+}
+
+impl Delivery {
+    /// Returns whether rows that the sink has got before a failure stay, if the job takes no periodic checkpoints.
+    pub fn keeps_partial_output(self) -> bool {
+        matches!(self, Self::AtLeastOnce | Self::ExactlyOnceWithCheckpoints)
+    }
+}
+
+/// What the cluster needs to know about a sink to plan its job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct SinkProperties {
+    pub delivery: Delivery,
+    /// Whether rows can stay in a journal after a checkpoint, which only that checkpoint leads to.
+    pub journals_rows: bool,
+    /// Whether the result depends on the order of the rows of one key.
+    pub depends_on_order: bool,
+    /// Whether a barrier must not overtake what the subtasks hand over to their committer.
+    pub needs_aligned_barriers: bool,
+}
 
 /// A sink with parsed options.
 #[async_trait]
@@ -272,39 +227,8 @@ pub trait SinkConnector: Send + Sync {
     /// Returns whether the sink accepts records of this format.
     fn accepts(&self, format: Format) -> bool;
 
-    /// Returns whether the rows go to the client, through the JobManager.
-    fn is_collected(&self) -> bool {
-        false
-    }
-
-    /// Returns whether rows become visible only with a checkpoint, or when the sink ends.
-    fn publishes_with_checkpoints(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the sink is exactly-once with checkpoints, and without them may repeat rows.
-    fn repeats_without_checkpoints(&self) -> bool {
-        false
-    }
-
-    /// Returns whether rows that the sink has got before a failure stay, if the job takes no periodic checkpoints.
-    fn keeps_partial_output(&self) -> bool {
-        !self.publishes_with_checkpoints()
-    }
-
-    /// Returns whether rows can stay in a journal after a checkpoint, which only that checkpoint leads to.
-    fn journals_rows(&self) -> bool {
-        false
-    }
-
-    /// Returns whether the result depends on the order of the rows of one key.
-    fn depends_on_order(&self) -> bool {
-        false
-    }
-
-    /// Returns whether a barrier must not overtake what the subtasks hand over to their committer.
-    fn needs_aligned_barriers(&self) -> bool {
-        false
+    fn properties(&self) -> SinkProperties {
+        SinkProperties::default()
     }
 
     /// Returns the sink's one committer, if it has one: another sink, which runs with a single subtask and gets what all
@@ -340,46 +264,9 @@ pub trait SinkConnector: Send + Sync {
         Ok(())
     }
 
-    /// Reads the described columns of the table to which a source's change events go. A column that it lacks is left out.
-    ///
-    /// # Errors
-    /// If the table cannot be read.
-    async fn read_back(
-        &self,
-        _: &Source<'_>,
-        _: &Description,
-        _: &AccessPolicy,
-        _: EachRow,
-    ) -> Result<(), ConnectorError> {
-        Err(ConnectorError::Service {
-            message: "this sink does not support reading its output back".to_owned(),
-            remedy: "compare the rows with another client",
-        })
-    }
-
-    /// Returns a sentence for each difference between the described columns and those that [`Self::read_back`] reads.
-    ///
-    /// # Errors
-    /// If the table's columns cannot be read.
-    async fn compare_columns(
-        &self,
-        _: &Source<'_>,
-        _: &Description,
-        _: &AccessPolicy,
-    ) -> Result<Vec<String>, ConnectorError> {
-        Err(ConnectorError::Service {
-            message: "this sink does not support reading its output back".to_owned(),
-            remedy: "compare the columns with another client",
-        })
-    }
-
-    /// Gives up the ownership of the target tables, once the sink's job has ended for good. Their rows stay.
-    /// Returns whether the sink has owned a table.
-    ///
-    /// # Errors
-    /// If the target cannot be changed.
-    async fn release(&self, _policy: &AccessPolicy) -> Result<bool, ConnectorError> {
-        Ok(false)
+    /// Returns access to the tables that a mirror has written, if the sink supports that.
+    fn mirror_target(&self) -> Option<&dyn MirrorTarget> {
+        None
     }
 
     /// Creates a writer. Commits the prepared output of the restored checkpoint. Then removes the output that earlier

@@ -23,15 +23,19 @@ mod endpoints;
 mod entry;
 mod error;
 mod event_check;
+mod history;
 mod leader;
+mod mirror_target;
 pub mod options;
 mod origins;
 mod pending;
 mod reserved;
 mod roots;
+mod saved;
 mod secret_fragments;
 pub mod secret_text;
 mod secrets;
+mod server_objects;
 mod sink;
 mod source;
 pub mod table;
@@ -44,20 +48,24 @@ pub use bad_records::{BadRecord, BadRecords};
 pub use blocking::{BLOCKING_NS, blocking, thread_processor_ns};
 pub use clock::now_ms;
 pub use connector::{
-    Arrived, AsyncOperator, EachRow, InputSchema, Listing, OperatorConnector, Replay, Revision, Saved, ServerObject,
-    SinkConnector, SourceConnector, SplitOrder,
+    Arrived, AsyncOperator, Delivery, InputSchema, Listing, OperatorConnector, Revision, SinkConnector, SinkProperties,
+    SourceConnector, SplitOrder,
 };
 pub use endpoints::{Endpoints, Permit};
 pub use entry::{Connectors, Entry};
 pub use error::ConnectorError;
 pub use event_check::EventCheck;
+pub use history::{Replay, SourceHistory};
 pub use leader::{Leader, LeaderLink, unexpected_answer};
 pub use millrace_protocol::{DataCounter, TableState, TableStatus};
+pub use mirror_target::{EachRow, MirrorTarget};
 pub use origins::Origin;
 pub use pending::Pending;
 pub use reserved::{Contents, Reserved};
 pub use roots::{FileRoots, OWN_FOLDER_SCHEME};
+pub use saved::Saved;
 pub use secrets::{PLACEHOLDER, SecretName, Secrets};
+pub use server_objects::{ServerObject, ServerObjects};
 pub use sink::{CollectSender, RestoredSink, Sink, SinkContext, TaskLog};
 pub use source::{PollStatus, Polled, SourceContext, SourceReader};
 pub use used_secrets::UsedSecrets;

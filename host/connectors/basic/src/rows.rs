@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use millrace_connector_api::options::parse_options;
-use millrace_connector_api::{CollectSender, ConnectorError, Sink, SinkConnector, SinkContext, TaskLog};
+use millrace_connector_api::{
+    CollectSender, ConnectorError, Delivery, Sink, SinkConnector, SinkContext, SinkProperties, TaskLog,
+};
 use millrace_graph::Format;
 use millrace_wire::BatchView;
 use schemars::JsonSchema;
@@ -44,12 +46,8 @@ pub fn parse<O: SinkConnector + DeserializeOwned + JsonSchema + 'static>(
 
 #[async_trait]
 impl SinkConnector for CollectOptions {
-    fn keeps_partial_output(&self) -> bool {
-        false
-    }
-
-    fn is_collected(&self) -> bool {
-        true
+    fn properties(&self) -> SinkProperties {
+        SinkProperties { delivery: Delivery::ToClient, ..SinkProperties::default() }
     }
 
     fn accepts(&self, format: Format) -> bool {
@@ -63,8 +61,8 @@ impl SinkConnector for CollectOptions {
 
 #[async_trait]
 impl SinkConnector for DiscardOptions {
-    fn keeps_partial_output(&self) -> bool {
-        false
+    fn properties(&self) -> SinkProperties {
+        SinkProperties { delivery: Delivery::NoOutput, ..SinkProperties::default() }
     }
 
     fn accepts(&self, format: Format) -> bool {
@@ -78,8 +76,8 @@ impl SinkConnector for DiscardOptions {
 
 #[async_trait]
 impl SinkConnector for PrintOptions {
-    fn keeps_partial_output(&self) -> bool {
-        false
+    fn properties(&self) -> SinkProperties {
+        SinkProperties { delivery: Delivery::NoOutput, ..SinkProperties::default() }
     }
 
     fn accepts(&self, format: Format) -> bool {

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use millrace_connector_api::options::parse_checked;
 use millrace_connector_api::table::{ChangeEncoder, Table, check_name};
-use millrace_connector_api::{BadRecords, ConnectorError, Sink, SinkConnector, SinkContext};
+use millrace_connector_api::{BadRecords, ConnectorError, Delivery, Sink, SinkConnector, SinkContext, SinkProperties};
 use millrace_formats::typed::RowType;
 use millrace_graph::Format;
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
@@ -49,17 +49,14 @@ impl SinkConnector for TableSink {
         format == Format::Json
     }
 
-    fn publishes_with_checkpoints(&self) -> bool {
-        true
-    }
-
-    fn depends_on_order(&self) -> bool {
-        true
-    }
-
-    /// An unaligned checkpoint has records in flight, so its tables would not be of one moment.
-    fn needs_aligned_barriers(&self) -> bool {
-        true
+    fn properties(&self) -> SinkProperties {
+        SinkProperties {
+            delivery: Delivery::ExactlyOnce,
+            journals_rows: false,
+            depends_on_order: true,
+            // An unaligned checkpoint has records in flight, so its tables would not be of one moment.
+            needs_aligned_barriers: true,
+        }
     }
 
     fn table(&self) -> Option<Table> {

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use millrace_connector_api::{
-    AccessPolicy, ConnectorError, OWN_FOLDER_SCHEME, Sink, SinkConnector, SinkContext, blocking,
+    AccessPolicy, ConnectorError, Delivery, OWN_FOLDER_SCHEME, Sink, SinkConnector, SinkContext, SinkProperties,
+    blocking,
 };
 use millrace_formats::typed::{Kind, RowType};
 use millrace_graph::Format;
@@ -120,12 +121,9 @@ impl SinkConnector for FileSink {
                 && (self.0.chunks || self.0.format == SinkFormat::Lines && self.0.schema.is_none()))
     }
 
-    fn journals_rows(&self) -> bool {
-        self.0.roll_interval.is_some_and(|interval| !interval.0.is_zero())
-    }
-
-    fn publishes_with_checkpoints(&self) -> bool {
-        true
+    fn properties(&self) -> SinkProperties {
+        let journals_rows = self.0.roll_interval.is_some_and(|interval| !interval.0.is_zero());
+        SinkProperties { delivery: Delivery::ExactlyOnce, journals_rows, ..SinkProperties::default() }
     }
 
     async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {

@@ -21,7 +21,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{
     AccessPolicy, ConnectorError, InputSchema, Listing, Replay, Revision, Saved, SourceConnector, SourceContext,
-    SourceReader, SplitOrder, blocking, now_ms,
+    SourceHistory, SourceReader, SplitOrder, blocking, now_ms,
 };
 use millrace_formats::sample::SampledFile;
 use millrace_graph::Format;
@@ -184,6 +184,17 @@ impl SourceConnector for FileSource {
         .await
     }
 
+    fn history(&self) -> &dyn SourceHistory {
+        self
+    }
+
+    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
+        Ok(Box::new(FileReader::new(self.reading(&context.policy), context.log)))
+    }
+}
+
+#[async_trait]
+impl SourceHistory for FileSource {
     async fn replay(&self, policy: &AccessPolicy) -> Result<Replay, ConnectorError> {
         let lister = self.lister(policy);
         let files = blocking(move || lister.find(Need::Nothing)).await?;
@@ -202,9 +213,5 @@ impl SourceConnector for FileSource {
         }
         let unplanned = self.splits(saved.seen.as_deref(), 1, policy).await?.splits;
         Ok(!replay::any_before(unplanned.iter(), end)?)
-    }
-
-    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        Ok(Box::new(FileReader::new(self.reading(&context.policy), context.log)))
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use millrace_connector_api::{
-    AccessPolicy, ConnectorError, Listing, Revision, Saved, ServerObject, SourceConnector, SourceContext, SourceReader,
-    SplitOrder, TaskLog,
+    AccessPolicy, ConnectorError, Listing, Revision, Saved, ServerObject, ServerObjects, SourceConnector,
+    SourceContext, SourceReader, SplitOrder, TaskLog,
 };
 use millrace_graph::{Format, GUEST_CONNECTOR};
 use millrace_sandbox::ConnectorRole;
@@ -137,7 +137,18 @@ impl SourceConnector for GuestSource {
         Ok(Listing { splits, seen: Some(seen) })
     }
 
-    fn server_object(&self, _: &Saved) -> Option<ServerObject> {
+    fn server_objects(&self) -> &dyn ServerObjects {
+        self
+    }
+
+    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
+        Ok(Box::new(GuestReader::new(self.spec, self.code, context)))
+    }
+}
+
+#[async_trait]
+impl ServerObjects for GuestSource {
+    fn kept(&self, _: &Saved) -> Option<ServerObject> {
         Some(ServerObject { description: self.spec.session()?, generated_name: None })
     }
 
@@ -148,9 +159,5 @@ impl SourceConnector for GuestSource {
         spec.options.insert("ends-session".to_owned(), true.into());
         self.list(&spec, 1, policy).await?;
         Ok(vec![session])
-    }
-
-    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        Ok(Box::new(GuestReader::new(self.spec, self.code, context)))
     }
 }

@@ -8,7 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::{
-    ConnectorError, Pending, Sink, SinkConnector, SinkContext, TableState, TableStatus, TaskLog, blocking, now_ms,
+    ConnectorError, Delivery, Pending, Sink, SinkConnector, SinkContext, SinkProperties, TableState, TableStatus,
+    TaskLog, blocking, now_ms,
 };
 use millrace_connector_file::sink::run_of;
 use millrace_connector_file::stored;
@@ -34,8 +35,8 @@ pub struct CommitterPlan(pub Arc<Options>);
 
 #[async_trait]
 impl SinkConnector for CommitterPlan {
-    fn keeps_partial_output(&self) -> bool {
-        false
+    fn properties(&self) -> SinkProperties {
+        SinkProperties { delivery: Delivery::NoOutput, ..SinkProperties::default() }
     }
 
     fn accepts(&self, format: Format) -> bool {

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use millrace_connector_api::change_events::{Description, Source};
-use millrace_connector_api::{AccessPolicy, ConnectorError, EachRow, Sink, SinkConnector, SinkContext, blocking};
+use millrace_connector_api::{
+    AccessPolicy, ConnectorError, Delivery, EachRow, MirrorTarget, Sink, SinkConnector, SinkContext, SinkProperties,
+    blocking,
+};
 use millrace_connector_file::sink;
 use millrace_graph::Format;
 
@@ -33,20 +36,13 @@ impl SinkConnector for Iceberg {
         format == Format::Json || format == Format::Raw && self.0.chunks
     }
 
-    fn journals_rows(&self) -> bool {
-        !self.0.commit_interval.0.is_zero()
-    }
-
-    fn publishes_with_checkpoints(&self) -> bool {
-        true
-    }
-
-    fn depends_on_order(&self) -> bool {
-        self.0.takes_changes()
-    }
-
-    fn needs_aligned_barriers(&self) -> bool {
-        self.0.takes_changes()
+    fn properties(&self) -> SinkProperties {
+        SinkProperties {
+            delivery: Delivery::ExactlyOnce,
+            journals_rows: !self.0.commit_interval.0.is_zero(),
+            depends_on_order: self.0.takes_changes(),
+            needs_aligned_barriers: self.0.takes_changes(),
+        }
     }
 
     fn committer(&self) -> Option<Box<dyn SinkConnector>> {
@@ -86,6 +82,33 @@ impl SinkConnector for Iceberg {
         tokio::time::timeout(PROBE_TIMEOUT, probed).await.unwrap_or(Err(late))
     }
 
+    fn mirror_target(&self) -> Option<&dyn MirrorTarget> {
+        Some(self)
+    }
+
+    async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
+        let options = self.0;
+        let creates = context.subtask == 0;
+        let mut catalog = Catalog::new(&options, &context.policy)?;
+        let name = match &options.table {
+            Some(name) if !options.takes_changes() => name.clone(),
+            _ => return changes::open(options, catalog, context).await,
+        };
+
+        let lineage = context.lineage.clone();
+        sink::open(catalog.systems.clone(), context, move |systems| {
+            let wanted = Wanted { schema: options.schema.as_ref(), ..Wanted::default() };
+            let known_uuid = restored_uuid(lineage.as_deref(), &name);
+            let (table, _) =
+                Opening { options: &options, name: &name, wanted, creates, known_uuid }.open(&mut catalog)?;
+            Ok(layout(&options, &name, &table, systems)?.0)
+        })
+        .await
+    }
+}
+
+#[async_trait]
+impl MirrorTarget for Iceberg {
     async fn read_back(
         &self,
         source: &Source<'_>,
@@ -115,25 +138,5 @@ impl SinkConnector for Iceberg {
         let options = Arc::clone(&self.0);
         let mut catalog = Catalog::new(&options, policy)?;
         blocking(move || Ok(catalog.release(&options)?)).await
-    }
-
-    async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
-        let options = self.0;
-        let creates = context.subtask == 0;
-        let mut catalog = Catalog::new(&options, &context.policy)?;
-        let name = match &options.table {
-            Some(name) if !options.takes_changes() => name.clone(),
-            _ => return changes::open(options, catalog, context).await,
-        };
-
-        let lineage = context.lineage.clone();
-        sink::open(catalog.systems.clone(), context, move |systems| {
-            let wanted = Wanted { schema: options.schema.as_ref(), ..Wanted::default() };
-            let known_uuid = restored_uuid(lineage.as_deref(), &name);
-            let (table, _) =
-                Opening { options: &options, name: &name, wanted, creates, known_uuid }.open(&mut catalog)?;
-            Ok(layout(&options, &name, &table, systems)?.0)
-        })
-        .await
     }
 }

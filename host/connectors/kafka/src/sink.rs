@@ -1,7 +1,9 @@
 //! Checks the options of the `kafka` sink, and opens its writers.
 
 use async_trait::async_trait;
-use millrace_connector_api::{AccessPolicy, ConnectorError, Sink, SinkConnector, SinkContext};
+use millrace_connector_api::{
+    AccessPolicy, ConnectorError, Delivery, Sink, SinkConnector, SinkContext, SinkProperties,
+};
 use millrace_connector_net::{RegistryOptions, WrittenFormat};
 use millrace_graph::Format;
 use millrace_kafka::KafkaError;
@@ -15,6 +17,12 @@ pub struct KafkaSink {
     pub options: SinkOptions,
 }
 
+impl KafkaSink {
+    fn uses_transactions(&self) -> bool {
+        self.options.guarantee == Guarantee::ExactlyOnce
+    }
+}
+
 #[async_trait]
 impl SinkConnector for KafkaSink {
     fn accepts(&self, format: Format) -> bool {
@@ -26,16 +34,13 @@ impl SinkConnector for KafkaSink {
         }
     }
 
-    fn publishes_with_checkpoints(&self) -> bool {
-        self.options.guarantee == Guarantee::ExactlyOnce
-    }
-
-    fn depends_on_order(&self) -> bool {
-        self.options.topic_prefix.is_some()
+    fn properties(&self) -> SinkProperties {
+        let delivery = if self.uses_transactions() { Delivery::ExactlyOnce } else { Delivery::AtLeastOnce };
+        SinkProperties { delivery, depends_on_order: self.options.topic_prefix.is_some(), ..SinkProperties::default() }
     }
 
     fn claims(&self) -> Vec<String> {
-        let prefix = self.options.transactional_id_prefix.as_ref().filter(|_| self.publishes_with_checkpoints());
+        let prefix = self.options.transactional_id_prefix.as_ref().filter(|_| self.uses_transactions());
         let Some(prefix) = prefix else { return Vec::new() };
         let brokers = self.options.properties.servers().map(|broker| broker.to_ascii_lowercase());
         brokers.map(|broker| format!("the transactional-id-prefix \"{prefix}\" on the Kafka broker {broker}")).collect()
@@ -51,7 +56,7 @@ impl SinkConnector for KafkaSink {
         SinkOptions { schema_registry, ..self.options.clone() }.encoders(policy, false).await?;
         let client = self.options.properties.probe(policy).await?;
         // An old broker is refused now. Any other error may have passed by the time that the job needs the list.
-        if self.publishes_with_checkpoints()
+        if self.uses_transactions()
             && let Err(error @ KafkaError::Unsupported { .. }) = client.ongoing_transactions("").await
         {
             return Err(explain(error));

@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use millrace_connector_api::{
     AccessPolicy, ConnectorError, InputSchema, Listing, Replay, Revision, Saved, SourceConnector, SourceContext,
-    SourceReader, SplitOrder,
+    SourceHistory, SourceReader, SplitOrder,
 };
 use millrace_connector_net::ValueFormat;
 use millrace_graph::Format;
@@ -316,6 +316,18 @@ impl SourceConnector for KafkaSource {
         })
     }
 
+    fn history(&self) -> &dyn SourceHistory {
+        self
+    }
+
+    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
+        self.options.properties.log_notes(&*context.log);
+        Ok(Box::new(KafkaReader::new(self.options, context)))
+    }
+}
+
+#[async_trait]
+impl SourceHistory for KafkaSource {
     async fn replay(&self, policy: &AccessPolicy) -> Result<Replay, ConnectorError> {
         if self.options.start == Start::Latest {
             return Ok(Replay::Unavailable { reason: "it starts at the latest offset".to_owned() });
@@ -359,10 +371,5 @@ impl SourceConnector for KafkaSource {
             }
         }
         Ok(ends.values().all(|end| *end == 0))
-    }
-
-    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        self.options.properties.log_notes(&*context.log);
-        Ok(Box::new(KafkaReader::new(self.options, context)))
     }
 }

@@ -40,7 +40,9 @@ mod writer;
 
 use async_trait::async_trait;
 use millrace_connector_api::change_events::{Description, Source};
-use millrace_connector_api::{AccessPolicy, ConnectorError, EachRow, Sink, SinkConnector, SinkContext};
+use millrace_connector_api::{
+    AccessPolicy, ConnectorError, Delivery, EachRow, MirrorTarget, Sink, SinkConnector, SinkContext, SinkProperties,
+};
 use millrace_graph::Format;
 
 use self::options::{Guarantee, RecordFormat};
@@ -122,12 +124,13 @@ impl SinkConnector for PostgresSink {
         matches!(format, Format::Json | Format::Raw)
     }
 
-    fn repeats_without_checkpoints(&self) -> bool {
-        self.0.guarantee == Guarantee::ExactlyOnce
-    }
-
-    fn depends_on_order(&self) -> bool {
-        self.0.format == RecordFormat::DebeziumJson || !self.0.key.0.is_empty()
+    fn properties(&self) -> SinkProperties {
+        let is_exact = self.0.guarantee == Guarantee::ExactlyOnce;
+        SinkProperties {
+            delivery: if is_exact { Delivery::ExactlyOnceWithCheckpoints } else { Delivery::AtLeastOnce },
+            depends_on_order: self.0.format == RecordFormat::DebeziumJson || !self.0.key.0.is_empty(),
+            ..SinkProperties::default()
+        }
     }
 
     async fn check(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
@@ -153,6 +156,18 @@ impl SinkConnector for PostgresSink {
         database.probe(checks).await
     }
 
+    fn mirror_target(&self) -> Option<&dyn MirrorTarget> {
+        Some(self)
+    }
+
+    async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
+        let url = self.0.url.clone();
+        Ok(Box::new(Writer::open(self.0, context).await.map_err(|error| error.at(&url))?))
+    }
+}
+
+#[async_trait]
+impl MirrorTarget for PostgresSink {
     async fn read_back(
         &self,
         source: &Source<'_>,
@@ -190,10 +205,5 @@ impl SinkConnector for PostgresSink {
             }
         };
         release.await.map_err(|error| error.at(&self.0.url))
-    }
-
-    async fn open(self: Box<Self>, context: SinkContext) -> Result<Box<dyn Sink>, ConnectorError> {
-        let url = self.0.url.clone();
-        Ok(Box::new(Writer::open(self.0, context).await.map_err(|error| error.at(&url))?))
     }
 }

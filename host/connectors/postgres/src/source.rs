@@ -47,8 +47,8 @@ mod status;
 
 use async_trait::async_trait;
 use millrace_connector_api::{
-    AccessPolicy, ConnectorError, InputSchema, Listing, Replay, Revision, Saved, ServerObject, SourceConnector,
-    SourceContext, SourceReader,
+    AccessPolicy, ConnectorError, InputSchema, Listing, Replay, Revision, Saved, ServerObject, ServerObjects,
+    SourceConnector, SourceContext, SourceHistory, SourceReader,
 };
 use millrace_graph::Format;
 
@@ -159,6 +159,41 @@ impl SourceConnector for PostgresSource {
         Ok(vec![split.to_vec()].into())
     }
 
+    fn history(&self) -> &dyn SourceHistory {
+        self
+    }
+
+    fn server_objects(&self) -> &dyn ServerObjects {
+        self
+    }
+
+    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
+        Ok(Box::new(Reader::new(self.0, context)))
+    }
+}
+
+#[async_trait]
+impl ServerObjects for PostgresSource {
+    fn kept(&self, saved: &Saved) -> Option<ServerObject> {
+        self.is_endless().then(|| owned::slot_of(&self.0, saved))
+    }
+
+    async fn unused(&self, policy: &AccessPolicy) -> Result<Option<String>, ConnectorError> {
+        owned::unused_slot(&self.0, policy).await
+    }
+
+    async fn remove(&self, policy: &AccessPolicy) -> Result<Vec<String>, ConnectorError> {
+        let Some(slot) = &self.0.slot else { return Ok(Vec::new()) };
+        let has_publication = self.0.owns_publication() || (self.0.owner.is_some() && self.0.publication.is_none());
+        let removed = async {
+            slot::remove(&mut self.0.database().connect(policy, Mode::Sql).await?, slot, has_publication).await
+        };
+        removed.await.map_err(|error| error.at(&self.0.url))
+    }
+}
+
+#[async_trait]
+impl SourceHistory for PostgresSource {
     async fn replay(&self, _: &AccessPolicy) -> Result<Replay, ConnectorError> {
         if self.0.snapshot == SnapshotMode::Never {
             return Ok(Replay::Unavailable { reason: "it reads changes without a snapshot".to_owned() });
@@ -178,26 +213,5 @@ impl SourceConnector for PostgresSource {
 
     async fn has_reached(&self, saved: &Saved, end: &[u8], _: &AccessPolicy) -> Result<bool, ConnectorError> {
         owned::has_reached(saved, end)
-    }
-
-    fn server_object(&self, saved: &Saved) -> Option<ServerObject> {
-        self.is_endless().then(|| owned::slot_of(&self.0, saved))
-    }
-
-    async fn unused_object(&self, policy: &AccessPolicy) -> Result<Option<String>, ConnectorError> {
-        owned::unused_slot(&self.0, policy).await
-    }
-
-    async fn remove(&self, policy: &AccessPolicy) -> Result<Vec<String>, ConnectorError> {
-        let Some(slot) = &self.0.slot else { return Ok(Vec::new()) };
-        let has_publication = self.0.owns_publication() || (self.0.owner.is_some() && self.0.publication.is_none());
-        let removed = async {
-            slot::remove(&mut self.0.database().connect(policy, Mode::Sql).await?, slot, has_publication).await
-        };
-        removed.await.map_err(|error| error.at(&self.0.url))
-    }
-
-    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        Ok(Box::new(Reader::new(self.0, context)))
     }
 }

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use millrace_connector_api::Delivery;
 use millrace_connector_api::Leader;
 use millrace_network::control::{ComponentClient, ControlEvent};
 use millrace_protocol::{CallError, LeaderAnswer, LeaderRequest, ToJobManager, ToTaskManager};
@@ -74,8 +75,9 @@ pub async fn serve(
         let handle = TaskManager::start(life, sandbox.clone(), components.clone(), outbound)?;
         tracing::info!(id = %handle.id(), jobmanager = %connection.jobmanager, "connected to the JobManager");
         on_registered(&handle);
-        let tracker =
-            PresenceTracker::new(|sink| millrace_connector_registry::sink(sink).is_ok_and(|sink| sink.is_collected()));
+        let tracker = PresenceTracker::new(|sink| {
+            millrace_connector_registry::sink(sink).is_ok_and(|sink| sink.properties().delivery == Delivery::ToClient)
+        });
         let drain = options.drain.clone();
         let mut life = Life { handle, components, from_tasks, tracker, drain, newest: LeaderEpoch(0) };
         let ended = tokio::select! {

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use millrace_connector_api::Pending;
 use millrace_connector_api::options::parse_options;
 use millrace_connector_api::{
-    AccessPolicy, BadRecords, ConnectorError, LeaderLink, Sink, SinkConnector, SinkContext, unexpected_answer,
+    AccessPolicy, BadRecords, ConnectorError, Delivery, LeaderLink, Sink, SinkConnector, SinkContext, SinkProperties,
+    unexpected_answer,
 };
 use millrace_graph::Format;
 use millrace_protocol::{LeaderAnswer, LeaderCall, StagedPart, StreamWriter};
@@ -59,8 +60,8 @@ impl SinkConnector for StreamSink {
         matches!(format, Format::Raw | Format::Json)
     }
 
-    fn repeats_without_checkpoints(&self) -> bool {
-        true
+    fn properties(&self) -> SinkProperties {
+        SinkProperties { delivery: Delivery::ExactlyOnceWithCheckpoints, ..SinkProperties::default() }
     }
 
     async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {

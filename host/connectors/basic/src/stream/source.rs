@@ -3,7 +3,8 @@
 use async_trait::async_trait;
 use millrace_connector_api::options::parse_options;
 use millrace_connector_api::{
-    AccessPolicy, ConnectorError, Listing, Replay, Revision, Saved, SourceConnector, SourceContext, SourceReader,
+    AccessPolicy, ConnectorError, Listing, Replay, Revision, Saved, SourceConnector, SourceContext, SourceHistory,
+    SourceReader,
 };
 use millrace_graph::Format;
 use millrace_types::StreamName;
@@ -186,6 +187,19 @@ impl SourceConnector for StreamSource {
         Ok(vec![Split { stream: opened.stream, start, end: self.bounded.then_some(opened.next) }.encode()?].into())
     }
 
+    fn history(&self) -> &dyn SourceHistory {
+        self
+    }
+
+    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
+        let mut reader = StreamReader::new(self.name, self.undecodable == Undecodable::Skip, context);
+        reader.skips_expired = self.lost_messages == LostMessages::Skip;
+        Ok(Box::new(reader))
+    }
+}
+
+#[async_trait]
+impl SourceHistory for StreamSource {
     async fn replay(&self, policy: &AccessPolicy) -> Result<Replay, ConnectorError> {
         let name = &self.name;
         let needed = match self.start {
@@ -217,11 +231,5 @@ impl SourceConnector for StreamSource {
         let Some((split, offset)) = saved.splits.first() else { return Ok(false) };
         let split = Split::decode(split)?;
         Ok(Some(split.position(offset)?.unwrap_or(0)) >= split.position(end)?)
-    }
-
-    fn reader(self: Box<Self>, context: SourceContext) -> Result<Box<dyn SourceReader>, ConnectorError> {
-        let mut reader = StreamReader::new(self.name, self.undecodable == Undecodable::Skip, context);
-        reader.skips_expired = self.lost_messages == LostMessages::Skip;
-        Ok(Box::new(reader))
     }
 }

@@ -54,7 +54,7 @@ impl TenantDispatcher {
 /// Refuses unaligned checkpoints for a job with a sink that needs aligned ones.
 pub(super) fn check_alignment(graph: &StreamGraph, is_unaligned: bool) -> Result<(), DispatcherError> {
     let needs_aligned = |node: &&StreamNode| match &node.kind {
-        NodeKind::NativeSink(connector) => sink(connector).is_ok_and(|sink| sink.needs_aligned_barriers()),
+        NodeKind::NativeSink(connector) => sink(connector).is_ok_and(|sink| sink.properties().needs_aligned_barriers),
         _ => false,
     };
     match graph.nodes.iter().find(needs_aligned).filter(|_| is_unaligned) {

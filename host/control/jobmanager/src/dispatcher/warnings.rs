@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use millrace_connector_api::Delivery;
 use millrace_connector_registry::{sink, source};
 use millrace_graph::{JobGraph, NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
 use millrace_inspect::StateType;
@@ -153,7 +154,9 @@ pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<String> {
         _ => false,
     };
     let publishes = |node: &&StreamNode| match &node.kind {
-        NodeKind::NativeSink(connector) => sink(connector).is_ok_and(|sink| sink.publishes_with_checkpoints()),
+        NodeKind::NativeSink(connector) => {
+            sink(connector).is_ok_and(|sink| sink.properties().delivery == Delivery::ExactlyOnce)
+        }
         _ => false,
     };
     let reached = reached_from(graph, endless);
@@ -168,7 +171,9 @@ pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<String> {
         )
     };
     let repeats = |node: &&StreamNode| match &node.kind {
-        NodeKind::NativeSink(connector) => sink(connector).is_ok_and(|sink| sink.repeats_without_checkpoints()),
+        NodeKind::NativeSink(connector) => {
+            sink(connector).is_ok_and(|sink| sink.properties().delivery == Delivery::ExactlyOnceWithCheckpoints)
+        }
         _ => false,
     };
     let repeating = graph.nodes.iter().find(repeats).filter(|_| !checkpointed).map(|sink| {
@@ -218,7 +223,7 @@ fn of_order(graph: &StreamGraph, default_parallelism: u32) -> Option<String> {
         unordered.insert(edge.target);
     }
     let depends = |node: &&StreamNode| match &node.kind {
-        NodeKind::NativeSink(connector) => sink(connector).is_ok_and(|sink| sink.depends_on_order()),
+        NodeKind::NativeSink(connector) => sink(connector).is_ok_and(|sink| sink.properties().depends_on_order),
         _ => false,
     };
     unordered.into_iter().filter_map(node).find(depends).map(|sink| {

@@ -1,5 +1,6 @@
 //! The options `execution.failed-records` of a run.
 
+use millrace_connector_api::Delivery;
 use millrace_connector_registry::{sink, source};
 use millrace_graph::{JobGraph, NativeConnector, NodeKind};
 use millrace_protocol::{FAILED_COUNT_OPTION, FAILED_PERCENT_OPTION, FailedRecordSettings};
@@ -40,7 +41,8 @@ fn restarts_unseen(graph: &JobGraph, is_checkpointed: bool) -> bool {
             true
         }
         NodeKind::NativeSink(connector) if is_checkpointed => {
-            sink(connector).is_ok_and(|sink| sink.publishes_with_checkpoints() || sink.repeats_without_checkpoints())
+            let delivery = sink(connector).map(|sink| sink.properties().delivery);
+            matches!(delivery, Ok(Delivery::ExactlyOnce | Delivery::ExactlyOnceWithCheckpoints))
         }
         // Some subtasks may have published their output already.
         NodeKind::NativeSink(_) => false,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace_connector_api::SinkConnector;
+use millrace_connector_api::{Delivery, SinkProperties};
 use millrace_graph::{JobGraph, NodeKind};
 use millrace_job_core::{
     AdoptionOptions, JobOptions, JobSpec, ParallelismBounds, RestartStrategy, StartFrom, StoredCheckpoint,
@@ -63,9 +63,8 @@ pub(crate) fn job_spec(
         .last()
         .is_some_and(|newest| matches!(newest.kind, SnapshotKind::Move | SnapshotKind::Savepoint { stop: true }));
     let has_progressed = record.has_progressed || !(is_new || has_stopped || records.state().spares_jobs());
-    let journals_rows = is_periodic && has_sink(&graph, |sink| sink.journals_rows());
-    let has_at_least_once_sink =
-        has_sink(&graph, |sink| sink.keeps_partial_output() && !sink.repeats_without_checkpoints());
+    let journals_rows = is_periodic && has_sink(&graph, |sink| sink.journals_rows);
+    let has_at_least_once_sink = has_sink(&graph, |sink| sink.delivery == Delivery::AtLeastOnce);
     Ok(JobSpec {
         job: submission.id,
         tenant: tenant.clone(),
@@ -108,13 +107,13 @@ pub(crate) fn repeats_output(
 ) -> Result<bool, DispatcherError> {
     Ok(settings.checkpoint_options(options)?.interval_ms.is_none()
         && settings.job_options(options)?.restart_strategy == RestartStrategy::None
-        && has_sink(graph, |sink| sink.keeps_partial_output()))
+        && has_sink(graph, |sink| sink.delivery.keeps_partial_output()))
 }
 
-fn has_sink(graph: &JobGraph, is_wanted: impl Fn(&dyn SinkConnector) -> bool) -> bool {
+fn has_sink(graph: &JobGraph, is_wanted: impl Fn(SinkProperties) -> bool) -> bool {
     graph.vertices.iter().flat_map(|vertex| &vertex.nodes).any(|(_, node)| match &node.kind {
         NodeKind::NativeSink(connector) => {
-            millrace_connector_registry::sink(connector).is_ok_and(|sink| is_wanted(&*sink))
+            millrace_connector_registry::sink(connector).is_ok_and(|sink| is_wanted(sink.properties()))
         }
         _ => false,
     })

@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use millrace_connector_api::Delivery;
 use millrace_graph::{NodeKind, StreamNode};
 use millrace_protocol::CollectedRows;
 use millrace_types::{AttemptId, NodeId, VertexId};
@@ -28,7 +29,7 @@ const ROWS_PER_ANSWER_MAX: usize = 10_000;
 /// Returns whether a node is a sink whose rows go to the client.
 pub(crate) fn collects(node: &StreamNode) -> bool {
     let NodeKind::NativeSink(connector) = &node.kind else { return false };
-    millrace_connector_registry::sink(connector).is_ok_and(|sink| sink.is_collected())
+    millrace_connector_registry::sink(connector).is_ok_and(|sink| sink.properties().delivery == Delivery::ToClient)
 }
 
 /// A part of a job's results.

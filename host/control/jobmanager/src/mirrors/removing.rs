@@ -52,7 +52,8 @@ impl TenantDispatcher {
         let name = &name.name;
 
         // Releasing the WAL comes first, because it must not depend on the target.
-        let drop_slot = async { millrace_connector_registry::source(&plan.source())?.remove(&policy).await };
+        let drop_slot =
+            async { millrace_connector_registry::source(&plan.source())?.server_objects().remove(&policy).await };
         let dropped = within_limit(drop_slot, &policy).await.map_err(|why| {
             DispatcherError::Conflict(format!(
                 "the mirror has stopped, but its replication slot \"{}\" could not be dropped: {why}\n\
@@ -62,7 +63,12 @@ impl TenantDispatcher {
             ))
         })?;
 
-        let release_tables = async { millrace_connector_registry::sink(&plan.sink())?.release(&policy).await };
+        let release_tables = async {
+            match millrace_connector_registry::sink(&plan.sink())?.mirror_target() {
+                Some(target) => target.release(&policy).await,
+                None => Ok(false),
+            }
+        };
         if let Err(why) = within_limit(release_tables, &policy).await {
             return Err(DispatcherError::Conflict(format!(
                 "the mirror's slot is dropped, so it cannot resume, but it still owns the target's tables: {why}\n\

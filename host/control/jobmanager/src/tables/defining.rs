@@ -40,7 +40,8 @@ fn describe(hazard: ReplayHazard) -> &'static str {
 
 /// Refuses a rebuild whose job would take a slot or a session from the job that it is to replace.
 fn check_shares_nothing(graph: &StreamGraph, in_use: &[String]) -> Result<(), DispatcherError> {
-    let mut objects = unbounded_sources(graph).into_iter().filter_map(|(_, it)| it.server_object(&Saved::default()));
+    let mut objects =
+        unbounded_sources(graph).into_iter().filter_map(|(_, it)| it.server_objects().kept(&Saved::default()));
     let Some(shared) = objects.find(|object| in_use.contains(&object.description)) else { return Ok(()) };
     Err(DispatcherError::Conflict(format!(
         "this change rebuilds the table beside its current version, but only one of them can use {}: remove the option \

@@ -24,7 +24,7 @@ fn native(source: &SourceSpec) -> NativeConnector {
 }
 
 fn object_of(source: &SourceSpec, saved: &Saved) -> Option<ServerObject> {
-    millrace_connector_registry::source(&native(source)).ok()?.server_object(saved)
+    millrace_connector_registry::source(&native(source)).ok()?.server_objects().kept(saved)
 }
 
 /// Returns the warning for an object that outlasts the version which has used it.
@@ -142,7 +142,8 @@ impl TenantTables {
     /// Returns why the server of an object cannot be reached, if so.
     pub(super) async fn connection_error(&self, object: &OwnedObject) -> Option<String> {
         let policy = self.service.calls.policy_of(&self.tenant);
-        let reach = async { millrace_connector_registry::source(&native(&object.source))?.input_ids(&policy).await };
+        let reach =
+            async { millrace_connector_registry::source(&native(&object.source))?.history().input_ids(&policy).await };
         let why = in_time(reach).await.err()?;
         Some(policy.secrets.used.hide(&why).into_owned())
     }
@@ -152,7 +153,7 @@ impl TenantTables {
         let policy = self.service.calls.policy_of(&self.tenant);
         let mut warnings = Vec::new();
         for (_, source) in unbounded_sources(graph) {
-            if let Ok(Some(object)) = in_time(source.unused_object(&policy)).await {
+            if let Ok(Some(object)) = in_time(source.server_objects().unused(&policy)).await {
                 warnings.push(format!(
                     "it has a position of its own, and does not advance {object}. The server retains data for that, so \
                      remove it once the table is running, unless something else reads it"
@@ -165,7 +166,7 @@ impl TenantTables {
     pub(super) async fn remove_object(&self, object: &OwnedObject) -> Input {
         let policy = self.service.calls.policy_of(&self.tenant);
         let removed = match self.dispatcher().built_in_source(&native(&object.source)).await {
-            Ok(source) => in_time(source.remove(&policy)).await,
+            Ok(source) => in_time(source.server_objects().remove(&policy)).await,
             Err(error) => Err(error.to_string()),
         };
 

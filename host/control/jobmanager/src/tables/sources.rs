@@ -178,8 +178,12 @@ impl TenantTables {
         let mut inputs = Inputs { ids: BTreeMap::new(), replays: Vec::new(), complete: BTreeSet::new() };
         for (node, source) in native_sources(graph) {
             let failed = |error| policy.secrets.used.hide_in(of_source(node)(error));
-            let ids = if source.is_endless() { source.input_ids(&policy).await.map_err(failed)? } else { Vec::new() };
-            let replay = source.replay(&policy).await.map_err(failed);
+            let ids = if source.is_endless() {
+                source.history().input_ids(&policy).await.map_err(failed)?
+            } else {
+                Vec::new()
+            };
+            let replay = source.history().replay(&policy).await.map_err(failed);
 
             if replay == Ok(Replay::Complete) {
                 inputs.complete.extend(ids.iter().map(|(name, _)| name.clone()));
@@ -205,8 +209,8 @@ impl TenantTables {
             let native = NativeConnector { connector: connector.clone(), options };
             let Ok(source) = millrace_connector_registry::source(&native) else { continue };
             let asked = async {
-                let ids = if source.is_endless() { source.input_ids(&policy).await } else { Ok(Vec::new()) };
-                (ids, source.replay(&policy).await)
+                let ids = if source.is_endless() { source.history().input_ids(&policy).await } else { Ok(Vec::new()) };
+                (ids, source.history().replay(&policy).await)
             };
             match tokio::time::timeout(REPLACED_SOURCE_TIMEOUT, asked).await {
                 Ok((Ok(ids), Ok(replay))) => inputs.push(EarlierInput { connector, ids, replay }),
@@ -230,7 +234,7 @@ impl TenantTables {
                 continue;
             }
 
-            let change = match source.replay(&policy).await {
+            let change = match source.history().replay(&policy).await {
                 Ok(Replay::Files { fingerprint, .. }) if version.input_marks.contains(&fingerprint) => continue,
                 Ok(Replay::Files { .. }) if !version.input_marks.is_empty() => "its files have changed",
                 _ => "that input may have changed",
@@ -247,7 +251,7 @@ impl TenantTables {
         let policy = self.service.calls.policy_of(&self.tenant);
         let mut ends = SourceEnds::new();
         for (node, source) in unbounded_sources(graph) {
-            let end = source.current_end(&policy).await.map_err(of_source(node));
+            let end = source.history().current_end(&policy).await.map_err(of_source(node));
             ends.insert(node.uid.clone(), end.map_err(|failure| policy.secrets.used.hide_in(failure))?);
         }
         Ok(ends)
@@ -267,7 +271,7 @@ impl TenantTables {
             let Some(saved) = saved_source(operator) else { continue };
             let has_reached = match unbounded.iter().find(|(node, _)| node.uid == *uid).zip(ends.get(uid)) {
                 Some(((node, source), end)) => {
-                    let answer = source.has_reached(&saved, end, &policy).await.map_err(of_source(node));
+                    let answer = source.history().has_reached(&saved, end, &policy).await.map_err(of_source(node));
                     answer.map_err(|failure| policy.secrets.used.hide_in(failure))?
                 }
                 None => operator.is_finished(),

@@ -28,6 +28,6 @@ pub(super) async fn release(plan: &MirrorPlan) -> Result<()> {
     // The source never drops a publication that its options name.
     let mut plan = plan.clone();
     plan.source["publication"] = json!(plan.name);
-    millrace_connector_registry::source(&plan.source())?.remove(&AccessPolicy::unrestricted()).await?;
+    millrace_connector_registry::source(&plan.source())?.server_objects().remove(&AccessPolicy::unrestricted()).await?;
     Ok(())
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use millrace_connector_api::change_events::{Change, Description, Event, Source};
-use millrace_connector_api::{AccessPolicy, PollStatus, SinkConnector, SourceContext, TaskLog};
+use millrace_connector_api::{AccessPolicy, MirrorTarget, PollStatus, SinkConnector, SourceContext, TaskLog};
 use millrace_graph::NativeConnector;
 use millrace_jobmanager::MirrorPlan;
 use millrace_wire::{BatchBuilder, BatchFlags};
@@ -135,6 +135,12 @@ struct Sides {
 }
 
 impl Sides {
+    fn target(&self) -> Result<&dyn MirrorTarget> {
+        self.sink.mirror_target().context(
+            "this sink does not support reading its output back\nWhat to do: compare the rows with another client",
+        )
+    }
+
     async fn tables(&self, progress: &Progress) -> Result<Vec<Table>> {
         let mut tables = Vec::new();
         let warnings = Arc::new(Warnings::default());
@@ -179,7 +185,7 @@ impl Sides {
 
         let shared = Arc::clone(&copy);
         let add = move |json: &[u8]| shared.lock().unwrap_or_else(PoisonError::into_inner).add(json);
-        self.sink.read_back(source, description, &AccessPolicy::unrestricted(), Box::new(add)).await?;
+        self.target()?.read_back(source, description, &AccessPolicy::unrestricted(), Box::new(add)).await?;
         let copy = std::mem::take(&mut copy.lock().unwrap_or_else(PoisonError::into_inner).rows);
         Ok([original.rows, copy])
     }
@@ -214,7 +220,8 @@ impl Finding {
 }
 
 async fn first_look(sides: &Sides, table: &Table) -> Result<Finding> {
-    let columns = sides.sink.compare_columns(&table.source, &table.description, &AccessPolicy::unrestricted()).await?;
+    let columns =
+        sides.target()?.compare_columns(&table.source, &table.description, &AccessPolicy::unrestricted()).await?;
     let [original, copy] = sides.read(table, &BTreeSet::new()).await?;
     let rows = original.ranges.values().map(|(count, _)| count).sum();
     let mut finding = Finding { columns, rows, ..Finding::default() };
@@ -245,7 +252,7 @@ async fn first_look(sides: &Sides, table: &Table) -> Result<Finding> {
 
 async fn second_look(sides: &Sides, table: &Table, finding: &mut Finding) -> Result<()> {
     finding.columns =
-        sides.sink.compare_columns(&table.source, &table.description, &AccessPolicy::unrestricted()).await?;
+        sides.target()?.compare_columns(&table.source, &table.description, &AccessPolicy::unrestricted()).await?;
     let [original, copy] = sides.read(table, &finding.chosen).await?;
     for (key, before) in std::mem::take(&mut finding.suspects) {
         match (original.keys.get(&key).copied(), copy.keys.get(&key).copied()) {

@@ -111,7 +111,7 @@ pub(super) async fn remove(
     }
 
     let policy = AccessPolicy::unrestricted();
-    let dropped = millrace_connector_registry::source(&plan.source())?.remove(&policy).await;
+    let dropped = millrace_connector_registry::source(&plan.source())?.server_objects().remove(&policy).await;
     removed.extend(dropped.context("cannot drop the replication slot and the publication")?);
 
     // Releasing the WAL must not depend on the destination.
@@ -162,7 +162,11 @@ pub(super) async fn remove(
 /// Ends the mirror's ownership of the tables in `--to`. Returns whether it has owned any there.
 async fn release_tables(sink: &dyn SinkConnector, plan: &Plan, found: &Found, progress: &Progress) -> bool {
     let name = &plan.name;
-    let had_tables = match sink.release(&AccessPolicy::unrestricted()).await {
+    let released = match sink.mirror_target() {
+        Some(target) => target.release(&AccessPolicy::unrestricted()).await,
+        None => Ok(false),
+    };
+    let had_tables = match released {
         Ok(had_tables) => had_tables,
         Err(error) => {
             progress.warn(&format!(
