@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use millrace_protocol::{DRAINED_NOTE, SplitAssignment, SplitRequest, ToJobManager, UpgradeOrder};
+use millrace_protocol::{Note, SplitAssignment, SplitRequest, ToJobManager, UpgradeOrder};
 use millrace_task_core::split_queue::{ReadStatus, Reading, SplitQueue, Step};
 use millrace_task_core::{Alignment, Input, Orders, SourceBody, TaskBody, TaskProtocol};
 use millrace_types::{AttemptId, Barrier, CheckpointId, Failure, FailureKind, NodeId};
@@ -148,7 +148,7 @@ impl TaskBody for SourceTask<'_, '_> {
         let source = snapshot.operators.entry(self.source.uid.clone()).or_default();
         source.reader = Some(reader);
         if self.source.is_drained {
-            source.fingerprints.insert(DRAINED_NOTE.to_owned(), String::new());
+            Note::Drained.mark(&mut source.fingerprints);
         }
         self.operators.uploads.take(snapshot, self.operators.env);
         Ok(())
