@@ -255,9 +255,11 @@ impl Sample {
         for &delimiter in delimiters {
             let mut parser = options.csv_parser(delimiter);
             let mut values_above = 0;
+            let mut rows_above = 0;
             for (line, (content, end)) in self.lines.iter().enumerate() {
                 let Ok(Some(record)) = parser.parse(content) else { continue };
-                if let Ok(layout) = CsvLayout::of(path, &record, delimiter, options) {
+                if let Ok(mut layout) = CsvLayout::of(path, &record, delimiter, options) {
+                    layout.rows_above = rows_above;
                     let header =
                         Header { layout, end: *end, line, is_below_data: values_above >= count_values(&record) };
                     if !header.is_below_data && header.layout.missing().next().is_none() {
@@ -270,6 +272,7 @@ impl Sample {
                 }
                 if !has_skip_prefix(content, options) {
                     values_above = values_above.max(count_values(&record));
+                    rows_above += u64::from(count_values(&record) > 1);
                 }
             }
         }

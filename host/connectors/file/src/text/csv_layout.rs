@@ -50,6 +50,8 @@ pub struct CsvLayout {
     pub is_padded: bool,
     /// Whether a field was taken for a column of the path only by its position, and has another value.
     pub contradicts_path: bool,
+    /// Number of skipped lines above the header that have several values.
+    pub rows_above: u64,
     /// If a column is missing, the text for an error that lists the names in the header.
     shown_names: String,
 }
@@ -63,6 +65,7 @@ impl CsvLayout {
             delimiter,
             is_padded: false,
             contradicts_path: false,
+            rows_above: 0,
             shown_names: String::new(),
         }
     }

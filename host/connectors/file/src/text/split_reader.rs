@@ -147,6 +147,10 @@ impl SplitReader {
                 } else if layout.contradicts_path {
                     self.head_counts.add(DataCounter::PathConflicts, 1);
                 }
+                // A single line is more likely a title with a comma.
+                if layout.rows_above > 1 {
+                    self.head_counts.add(DataCounter::RowsAboveHeader, layout.rows_above);
+                }
                 for column in layout.missing() {
                     self.head_counts.add_about(DataCounter::FilesLackingColumn, column, 1);
                 }

@@ -9,6 +9,7 @@ use sql_scalar::{Builder, Span, Tag, Type, Value};
 use wide::i8x16;
 
 use crate::dialect::Dialect;
+use crate::text::DOUBLE_DIGITS_MAX;
 use crate::{text, times};
 
 pub const VECTOR_BYTES: usize = 16;
@@ -48,7 +49,9 @@ pub enum Shape {
         scale: usize,
         bound: u64,
     },
-    Double,
+    Double {
+        is_exact: bool,
+    },
     Boolean,
     Date(LastDate),
     Timestamp {
@@ -77,7 +80,7 @@ impl Shape {
             Type::Decimal(precision, scale) => {
                 Self::Decimal { scale: (*scale).into(), bound: POWERS[usize::from(*precision).min(DIGITS_MAX - 1)] }
             }
-            Type::Double => Self::Double,
+            Type::Double => Self::Double { is_exact: dialect.is_exact },
             Type::Boolean => Self::Boolean,
             Type::Date => Self::Date(LastDate::default()),
             Type::Timestamp(_) | Type::TimestampLtz(_) => {
@@ -241,15 +244,15 @@ impl<'a> Scanner<'a> {
                     column.set(row, &times::from_seconds((seconds, nanos), ty));
                 }
             }
-            Shape::Double => {
+            Shape::Double { is_exact } => {
                 let start = self.at;
                 let (is_negative, digits, scale) = self.number()?;
                 let number = if digits < 1 << f64::MANTISSA_DIGITS {
                     // Both operands are exact, so the division rounds correctly.
                     let size = digits as i64 as f64 / POWERS[scale] as i64 as f64;
                     if is_negative { -size } else { size }
-                } else if digits.is_multiple_of(POWERS[scale]) {
-                    // The dialect decides whether an integer may be rounded.
+                } else if digits.is_multiple_of(POWERS[scale]) || (*is_exact && digits >= POWERS[DOUBLE_DIGITS_MAX]) {
+                    // The dialect decides whether an integer or a long number may be rounded.
                     return None;
                 } else {
                     long_double(self.text.part(start, self.at).bytes())?

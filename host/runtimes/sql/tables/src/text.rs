@@ -13,6 +13,9 @@ use sql_scalar::{Settings, Type, Value, write_text};
 use crate::dialect::{Decimals, Dialect, Times};
 use crate::{nulled, times};
 
+/// Programs print a `DOUBLE` with at most this many digits. A longer number was meant to be exact.
+pub const DOUBLE_DIGITS_MAX: usize = 17;
+
 pub fn utf8(bytes: &[u8]) -> Result<&str, String> {
     sql_scalar::utf8(bytes).ok_or_else(|| "it is not UTF-8 text".to_owned())
 }
@@ -83,7 +86,8 @@ pub fn parse(text: &str, ty: &Type, dialect: Dialect) -> Result<Value, String> {
 
 /// Recognises digits whose leading zeros may matter, as in a postal code.
 fn is_code(text: &str) -> bool {
-    text.len() > 1 && text.starts_with('0') && text.bytes().all(|byte| byte.is_ascii_digit())
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    digits.len() > 1 && digits.starts_with('0') && digits.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 #[cold]
@@ -114,7 +118,8 @@ fn float(number: f64, text: &str, dialect: Dialect) -> Option<Value> {
     (!is_rejected).then_some(Value::Float(number))
 }
 
-/// Floats approximate fractions by nature, so only an overflow, an underflow and a changed integer count.
+/// Floats approximate fractions by nature, so only an overflow, an underflow, a changed integer, and more digits than
+/// a `DOUBLE` has count.
 fn is_rounded(number: f64, text: &str) -> bool {
     if number.is_infinite() || number == 0.0 {
         let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
@@ -122,7 +127,17 @@ fn is_rounded(number: f64, text: &str) -> bool {
     }
 
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    fraction.bytes().all(|byte| byte == b'0') && whole.parse::<i128>().is_ok_and(|integer| integer != number as i128)
+    if fraction.bytes().all(|byte| byte == b'0') {
+        return whole.parse::<i128>().is_ok_and(|integer| integer != number as i128);
+    }
+    if text.len() <= DOUBLE_DIGITS_MAX || fraction.contains(['e', 'E']) {
+        return false;
+    }
+
+    // A program may also print all digits of the binary fraction.
+    let significant = text.trim_start_matches(['+', '-', '0', '.']).trim_end_matches('0');
+    let places = fraction.len();
+    significant.bytes().filter(u8::is_ascii_digit).count() > DOUBLE_DIGITS_MAX && format!("{number:.places$}") != text
 }
 
 /// Reads the spelling that sinks write, whatever the column's notation is.

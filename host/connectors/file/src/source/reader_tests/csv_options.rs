@@ -63,6 +63,15 @@ fn a_title_or_a_row_is_not_taken_for_a_header_that_lacks_columns() {
 }
 
 #[test]
+fn rows_above_a_wider_header_are_counted_but_a_title_is_not() {
+    let counter = DataCounter::RowsAboveHeader.about("");
+    for (above, expected) in [("a,b\n1,2\n3,4\n", Some(3)), ("Sales, May\nby Ann\n", None)] {
+        let (rows, counts) = read_counting(&case(&format!("{above}a,b,c\n5,6,7\n"), r#""columns": ["a", "b", "c"]"#));
+        assert_eq!((rows.len(), counts.get(&counter).copied()), (1, expected), "{above}");
+    }
+}
+
+#[test]
 fn a_schema_reads_the_spellings_of_sql() {
     for (kind, options, text, json) in [
         ("DATE", "", "7 Mar 2026", r#""2026-03-07""#),

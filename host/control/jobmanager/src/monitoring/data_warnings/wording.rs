@@ -140,6 +140,10 @@ fn about_text_input(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
             format!("{} skipped", were(count, "empty CSV row")),
             "Set 'csv.empty-rows' to 'keep' if such rows are data",
         ),
+        DataCounter::RowsAboveHeader => (
+            format!("{} skipped above a CSV header", were(count, "line")),
+            "If they are rows, move them into a file of their own. Otherwise, set 'csv.skip-lines'",
+        ),
         DataCounter::PathConflicts => (
             format!("{} read with a field that differs from its NAME=VALUE directory", were(count, "CSV file")),
             "The field's value was used. If the files should not contain that column, declare it in PARTITIONED BY",

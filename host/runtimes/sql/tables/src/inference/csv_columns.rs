@@ -105,6 +105,12 @@ fn title_length(top: &[Record]) -> usize {
     let (width, _) = usual_width(top);
     // A record of the full width may be a sparse header or row, so it is never skipped on a guess.
     let possible = &top[..possible_title_length(top)];
+
+    // Several lines with several values may be rows from before the file gained columns.
+    let is_like_row = |record: &&Record| count_values(record) > 1 && !record[0].starts_with('#');
+    if possible.iter().filter(is_like_row).count() > 1 {
+        return 0;
+    }
     possible.iter().take_while(|record| record.len() != width || count_values(record) == 0).count()
 }
 
@@ -136,13 +142,14 @@ fn detect_header(draft: &Draft, file: &SampledFile) -> Result<bool, TableError> 
 
     // If all columns are text, nothing tells, and most files have a header.
     let top = &top[title_length..];
-    let has_header = begins_with_header(top) != Some(false);
+    let verdict = begins_with_header(top);
+    let has_header = verdict != Some(false);
     let [first, second, ..] = top else { return Ok(has_header) };
 
     let has_numeric_names = has_numeric_names(first, second);
     let is_doubtful =
         if has_header { resembles_rows(first, &top[1..]) && !has_numeric_names } else { has_numeric_names };
-    if is_doubtful {
+    if is_doubtful || (verdict.is_none() && lacks_typed_value(first, &top[1..])) {
         return Err(failure("a header or data; set 'csv.header' = 'true' or 'csv.header' = 'false'"));
     }
     Ok(has_header)
@@ -153,6 +160,16 @@ fn resembles_rows(first: &[String], rows: &[Record]) -> bool {
     first.iter().enumerate().any(|(at, field)| {
         let own = Class::of(field);
         own.is_typed() && rows.iter().filter_map(|row| row.get(at)).any(|value| Class::of(value) == own)
+    })
+}
+
+/// Returns whether a record has no value where a row has a number, time or boolean. Its first field does not count,
+/// because pandas and R leave the name of their index empty.
+fn lacks_typed_value(first: &[String], rows: &[Record]) -> bool {
+    let is_typed_below = |at: usize| rows.iter().filter_map(|row| row.get(at)).any(|value| Class::of(value).is_typed());
+    first.iter().enumerate().any(|(at, field)| {
+        let is_index = at == 0 && field.is_empty();
+        !is_index && Class::of(field) == Class::Missing && is_typed_below(at)
     })
 }
 
@@ -217,7 +234,7 @@ impl Columns {
         if !allows_long && 2 * top.iter().filter(|record| is_long(record)).count() > top.len() {
             return failure(
                 "has more fields in most lines than in its first; set 'csv.skip-lines' to the number of lines above \
-                 the header, or set 'csv.field-delimiter'",
+                 the header, or set 'csv.field-delimiter'. To drop the further fields, set 'csv.extra-fields' = 'ignore'",
             );
         }
         if has_header && draft.get("skip-prefix").is_some() && begins_with_header(&top) == Some(false) {

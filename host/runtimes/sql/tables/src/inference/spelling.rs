@@ -2,8 +2,7 @@
 
 use millrace_formats::sample::NULL_MARKS;
 
-/// Programs print a `DOUBLE` with at most this many digits. A longer number was meant to be exact.
-const DOUBLE_DIGITS_MAX: usize = 17;
+use crate::text::DOUBLE_DIGITS_MAX;
 
 /// A rough class of values. It is enough to tell a header from the rows below it.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -55,7 +55,14 @@ fn the_header_and_the_syntax_of_csv_are_detected() {
         1,2~3,4~5,6,7 WITH csv.short-rows=pad => (column0 BIGINT, column1 BIGINT, column2 BIGINT)
         a,b~1,2&a,A,b~3,4,5 => differ only in letter case
         #id,name~1,x~2,y => (#id BIGINT, name STRING)
-        x,,~y,1,late~z,2,3~w,3,4 => (x STRING, column1 BIGINT, column2 STRING)
+        x,,~y,1,late~z,2,3~w,3,4 WITH csv.header=true => (x STRING, column1 BIGINT, column2 STRING)
+        ann,,~bob,1,2.5~cy,2,3.5 => could be a header or data
+        ann,paris,NA~bob,rome,1 => could be a header or data
+        ,name~0,ann~1,bob => (column0 BIGINT, name STRING)
+        a,b~1,2~a,b,c,d~1,2,3,4~5,6,7,8~9,1,2,3 => 'csv.skip-lines'
+        a,b~1,2~a,b,c,d~1,2,3,4~5,6,7,8~9,1,2,3 WITH csv.skip-lines=2 => (a BIGINT, b BIGINT, c BIGINT, d BIGINT)
+        a,b~1,2~1,2,3~1,2,3~1,2,3 => 'csv.extra-fields' = 'ignore'
+        a~-007~5 => (a STRING)
         a;b~1~2~3~4;x => (a BIGINT, b STRING) AND delimiter=;
         a|b~1~2 WITH csv.short-rows=pad => (a BIGINT, b STRING) AND delimiter=|
         "a;b"~1~2 => (a;b BIGINT) AND delimiter=,
