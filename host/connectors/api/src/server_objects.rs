@@ -14,10 +14,27 @@ pub struct ServerObject {
     pub generated_name: Option<(&'static str, String)>,
 }
 
+/// Whether another job has the object that a source's options name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Occupancy {
+    /// It does not exist, or an administrator has created it in advance.
+    Free,
+    InUse,
+    OfStoppedJob,
+}
+
 #[async_trait]
 pub trait ServerObjects: Send + Sync {
     /// Returns what a job with this source and state keeps on the server after it has ended.
     fn kept(&self, saved: &Saved) -> Option<ServerObject>;
+
+    /// Finds out whether a new job would take its object from another job, perhaps of another tenant or cluster.
+    ///
+    /// # Errors
+    /// If the service cannot be asked.
+    async fn occupancy(&self, _policy: &AccessPolicy) -> Result<Occupancy, ConnectorError> {
+        Ok(Occupancy::Free)
+    }
 
     /// Describes an idle object on the server that the options name, but that the source replaces with one of its own.
     ///

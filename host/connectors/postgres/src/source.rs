@@ -46,9 +46,10 @@ mod split_transactions;
 mod status;
 
 use async_trait::async_trait;
+use millrace_connector_api::change_events::MIRROR_SLOT_PREFIX;
 use millrace_connector_api::{
-    AccessPolicy, ConnectorError, InputSchema, Listing, Replay, Revision, Saved, ServerObject, ServerObjects,
-    SourceConnector, SourceContext, SourceHistory, SourceReader,
+    AccessPolicy, ConnectorError, InputSchema, Listing, Occupancy, Replay, Revision, Saved, ServerObject,
+    ServerObjects, SourceConnector, SourceContext, SourceHistory, SourceReader,
 };
 use millrace_graph::Format;
 
@@ -176,6 +177,15 @@ impl SourceConnector for PostgresSource {
 impl ServerObjects for PostgresSource {
     fn kept(&self, saved: &Saved) -> Option<ServerObject> {
         self.is_endless().then(|| owned::slot_of(&self.0, saved))
+    }
+
+    async fn occupancy(&self, policy: &AccessPolicy) -> Result<Occupancy, ConnectorError> {
+        let Some(name) = &self.0.slot else { return Ok(Occupancy::Free) };
+        Ok(match self.survey(policy).await?.slot(name) {
+            Some(slot) if slot.is_active => Occupancy::InUse,
+            Some(slot) if slot.has_publication || name.starts_with(MIRROR_SLOT_PREFIX) => Occupancy::OfStoppedJob,
+            _ => Occupancy::Free,
+        })
     }
 
     async fn unused(&self, policy: &AccessPolicy) -> Result<Option<String>, ConnectorError> {

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from clients import BINARY, Postgres, Sql
+from clients import BINARY, Postgres, Sql, standalone
 from services import WAIT_S_MAX, run, until
 from test_mirror import database, psql
 from test_mirror_tables import Mirror
@@ -127,6 +127,34 @@ def test_a_failed_version_does_not_bring_back_an_excluded_column(sql: Sql, postg
     postgres.run("ALTER DATABASE one_way ALLOW_CONNECTIONS true")
     assert mirror.request("DELETE")[1]["status"] == "removed"
     assert psql(shop, SLOTS) == []
+
+
+def test_the_cluster_refuses_the_slot_of_a_mirror_that_it_does_not_know(sql: Sql, postgres: Postgres, tmp_path: Path) -> None:
+    shop, copy, other = (database(postgres, f"namesake_{name}") for name in ["shop", "copy", "other"])
+    psql(shop, TABLES)
+    first = Named(sql, "namesake")
+    first.run("create", "--from", shop, "--to", copy, "--exclude=logs")
+    is_active = "SELECT active FROM pg_replication_slots WHERE slot_name = 'millrace_mirror_namesake'"
+
+    with standalone(tmp_path, [], {}) as address:
+        second = Named(Sql(address, tmp_path), "namesake")
+
+        def refusal() -> str:
+            code, answer = second.request("POST", body={"from": shop, "to": other})
+            assert code == 409 and second.request("GET")[0] == 404, answer
+            return str(answer["errors"][0])
+
+        until(lambda: psql(shop, is_active), ["t"])
+        assert "is in use" in refusal()
+        first.run("stop")
+        until(lambda: psql(shop, is_active), ["f"])
+        assert "belongs to a stopped mirror" in refusal()
+
+    first.run("resume")
+    psql(shop, "ALTER TABLE logs RENAME TO journal")
+    with pytest.raises(RuntimeError, match="Do not resync such a table"):
+        first.run("verify", "--wait=0s")
+    first.run("remove")
 
 
 def test_a_mirror_that_was_started_with_flags_is_adopted_without_a_snapshot(sql: Sql, postgres: Postgres) -> None:

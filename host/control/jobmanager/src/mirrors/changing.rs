@@ -1,5 +1,6 @@
 //! Accepts the creation, change, stop and resumption of a mirror. The leader then completes them like any other change.
 
+use millrace_connector_api::Occupancy;
 use millrace_connector_api::change_events::MIRROR_SLOT_PREFIX;
 use millrace_job_core::declared::{Artifact, Goal, Version};
 use millrace_rest_api::{MirrorChange, MirrorDefinition, MirrorStart};
@@ -70,6 +71,8 @@ impl TenantDispatcher {
                     name.name
                 )));
             }
+        } else {
+            Box::pin(self.check_slot_on_server(&plan, start_from.is_some())).await?;
         }
 
         let start = Start { name, snapshots, definition, earlier, is_new_generation: true, start_from };
@@ -199,6 +202,30 @@ impl TenantDispatcher {
 
         self.delete_unused_upload(&request, &accepted).await;
         accepted
+    }
+
+    /// Keeps a new mirror away from the slot of one that belongs to another tenant or cluster.
+    async fn check_slot_on_server(&self, plan: &MirrorPlan, has_savepoint: bool) -> Result<(), DispatcherError> {
+        let policy = self.access_policy();
+        let ask = async {
+            let source = millrace_connector_registry::source(&plan.source())?;
+            source.check(&policy).await?;
+            source.server_objects().occupancy(&policy).await
+        };
+        let occupancy = ask.await.map_err(|error| invalid(policy.secrets.used.hide(&explained(&error))))?;
+
+        let slot = plan.slot();
+        match occupancy {
+            Occupancy::InUse => Err(conflict(format!(
+                "the replication slot \"{slot}\" is in use, probably by another mirror: choose another name or slot"
+            ))),
+            Occupancy::OfStoppedJob if !has_savepoint => Err(conflict(format!(
+                "the replication slot \"{slot}\" belongs to a stopped mirror, perhaps of another tenant or cluster\n\
+                 Choose another name or slot, or continue that mirror with --start-from SAVEPOINT. If it is no longer \
+                 needed, run SELECT pg_drop_replication_slot('{slot}') in the source database."
+            ))),
+            Occupancy::OfStoppedJob | Occupancy::Free => Ok(()),
+        }
     }
 
     /// Checks that a new address of a stopped mirror's source leads to its slot. A removal would otherwise miss that.

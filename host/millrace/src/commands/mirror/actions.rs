@@ -3,7 +3,6 @@
 use anyhow::{Context, Result, bail, ensure};
 use millrace_client::Client;
 use millrace_client::api::{DeploymentStatus, MirrorChange, MirrorInfo, MirrorStart, MirroredState};
-use millrace_connector_api::change_events::MIRROR_SLOT_PREFIX;
 use millrace_connector_postgres::selects_table;
 use millrace_jobmanager::{MirrorPlan, Snapshots, mirror_name};
 use millrace_types::JobStatus;
@@ -17,6 +16,10 @@ use super::{definition, exports, slot, target, verify};
 use crate::cli::{AlterMirror, CreateMirror, NamedMirror};
 use crate::commands::{client, print_done};
 use crate::progress::Progress;
+
+/// Only the mirror's job knows about renames, so a verification reports them as differences.
+const RENAME_ADVICE: &str = "If an excluded table or column was renamed, exclude its new name too with `millrace mirror \
+                             alter`. Do not resync such a table, because that would copy it.\n";
 
 pub(super) async fn create(options: &CreateMirror) -> Result<()> {
     let CreateMirror { mirror, from, to, .. } = options;
@@ -33,7 +36,9 @@ pub(super) async fn create(options: &CreateMirror) -> Result<()> {
     let client = client(&mirror.cluster)?;
     let progress = Progress::new(mirror.cluster.json);
     progress.set_step("checking the source and the destination");
-    check_slot_is_free(&client, options, &plan, &progress).await?;
+    if let Some(source) = slot::survey_if_reachable(&plan).await {
+        warn_about_source(&source, &progress);
+    }
 
     let start = MirrorStart { overwrite: options.overwrite, start_from: options.start_from.clone() };
     let accepted = client.create_mirror(&plan.name, &definition, &start).await?;
@@ -41,40 +46,6 @@ pub(super) async fn create(options: &CreateMirror) -> Result<()> {
     // Only an accepted mirror gets this advice. With swapped URLs, it would be about the production database.
     target::warn(&plan, &progress).await;
     await_start(&client, mirror, accepted, &progress).await
-}
-
-/// Keeps a new mirror away from the slot of one on another cluster, if this machine can reach the source.
-async fn check_slot_is_free(
-    client: &Client,
-    options: &CreateMirror,
-    plan: &MirrorPlan,
-    progress: &Progress,
-) -> Result<()> {
-    let Some(source) = slot::survey_if_reachable(plan).await else { return Ok(()) };
-    warn_about_source(&source, progress);
-
-    let name = plan.slot();
-    let Some(slot) = source.slot(name) else { return Ok(()) };
-    match client.mirror(&plan.name).await {
-        Ok(_) => return Ok(()),
-        Err(error) if error.is_status(404) => {}
-        Err(error) => return Err(error.into()),
-    }
-
-    ensure!(
-        !slot.is_active,
-        "the replication slot \"{name}\" is in use, probably by another mirror\nChoose another name or slot."
-    );
-
-    // An administrator may have created the slot in advance.
-    let is_of_a_mirror = slot.has_publication || name.starts_with(MIRROR_SLOT_PREFIX);
-    ensure!(
-        !is_of_a_mirror || options.start_from.is_some(),
-        "the replication slot \"{name}\" belongs to a stopped mirror, perhaps on another cluster\n\
-         Choose another name or slot, or continue that mirror with --start-from SAVEPOINT. If it is no longer needed, \
-         run SELECT pg_drop_replication_slot('{name}') in the source database."
-    );
-    Ok(())
 }
 
 pub(super) async fn resume(mirror: &NamedMirror) -> Result<()> {
@@ -280,7 +251,12 @@ pub(super) async fn verify(mirror: &NamedMirror, wait: Option<&str>) -> Result<(
     let stored = client(&mirror.cluster)?.mirror(&mirror.name).await?;
     let plan = definition::stored_plan(&stored).context("verifying a mirror requires the developer role")?;
 
-    let advice = format!("Use `millrace mirror resync {} TABLE` to copy a table again.", plan.name);
+    warn_about_incomplete_tables(&stored, &Progress::new(mirror.cluster.json));
+
+    let mut advice = format!("Use `millrace mirror resync {} TABLE` to copy a table again.", plan.name);
+    if stored.definition.as_ref().is_some_and(|it| !it.exclude.is_empty() || !it.exclude_columns.is_empty()) {
+        advice.insert_str(0, RENAME_ADVICE);
+    }
     let verified = verify::run(&plan, wait, mirror.cluster.json, &advice).await;
     verified.map_err(|error| with_local_advice(error, &[&plan.source, &plan.sink]))
 }
