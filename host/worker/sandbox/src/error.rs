@@ -14,7 +14,7 @@ pub enum SandboxError {
     /// The engine or the machine refuses the configuration.
     #[error(
         "the Wasm engine cannot be set up: {0}. It reserves address space for {1} instances; allow the process more \
-         (ulimit -v), or lower or unset taskmanager.sandbox.max-instances"
+         (ulimit -v). If taskmanager.sandbox.max-instances is not set, 96 GiB are enough"
     )]
     Engine(String, u32),
     /// The private cache directory cannot be created.
