@@ -7,8 +7,13 @@ use millrace_table_core::{DeclarationState, Listing, is_version};
 use millrace_types::{CheckpointId, Failure, FailureKind, JobStatus, Timestamp};
 
 use super::catalogs::TenantCatalog;
+use crate::clock;
 use crate::job::interface::Interface;
 use crate::job::views::current_view;
+
+/// A restarted job can complete a checkpoint before it reaches its bad input again. So after a repeated failure, it must
+/// also run for this long to count as recovered.
+const RECOVERY_MS: u64 = 3_000;
 
 const HOW_TO_RESTART: &str = "After you fix the cause, run ALTER MATERIALIZED TABLE … \
                               RESUME, or REFRESH to read all input again";
@@ -37,10 +42,13 @@ pub(super) fn lacks_slots(view: &JobView) -> bool {
     view.waiting.as_ref().is_some_and(|waiting| waiting.slots_have < waiting.slots_needed)
 }
 
-/// Returns the job's newest failure, unless it has completed a checkpoint since.
+/// Returns the job's newest failure, unless it has recovered from it.
 pub(super) fn recent_failure(view: &JobView, rows: Option<Confirmation>) -> Option<&Failure> {
     let newest = view.exceptions.entries.first()?;
-    rows.is_none_or(|rows| newest.at > rows.completed_at).then_some(&newest.failure)
+    let has_checkpoint_since = rows.is_some_and(|rows| rows.completed_at >= newest.at);
+    let running_ms = view.timestamps.get(&JobStatus::Running).map_or(0, |since| clock::now().since_ms(*since));
+    let may_recur = newest.first_at() < newest.at && running_ms < RECOVERY_MS;
+    (!has_checkpoint_since || may_recur).then_some(&newest.failure)
 }
 
 impl TenantCatalog {
