@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_are_asked_for_beyond_loopback_unless_it_is_said() {
+    fn tokens_are_required_by_default_on_other_addresses_than_loopback() {
         let asks = |define: &[&str], listen| load(define).asks_for_tokens(listen).unwrap();
         assert!(!asks(&[], "127.0.0.1:8081") && !asks(&[], "[::1]:0"));
         assert!(asks(&[], "0.0.0.0:8081") && asks(&[], "[::]:8081"));
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_provider_is_believed_over_tls_alone() {
+    fn an_identity_provider_requires_tls() {
         let oidc = |define: &[&str]| load(define).oidc();
         assert!(oidc(&[]).unwrap().is_none());
         assert!(oidc(&["security.oidc.issuer=http://127.0.0.1:9000/realm"]).unwrap().is_some());

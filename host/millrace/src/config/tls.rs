@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn certificates_are_wanted_where_tls_is() {
+    fn enabling_tls_requires_certificates() {
         let load = |define: &[&str]| {
             let define: Vec<String> = define.iter().map(|text| (*text).to_owned()).collect();
             Configuration::load(None, &define).unwrap()

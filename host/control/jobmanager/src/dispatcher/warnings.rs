@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn files_that_nobody_will_see_are_told_of() {
+    fn a_job_whose_files_never_become_visible_causes_a_warning() {
         let warnings = of(&graph("{}", "{ rows = 1 }"), false);
         assert!(warnings.len() == 1 && warnings[0].contains("\"files\""), "{warnings:?}");
         assert!(warnings[0].contains("execution.checkpointing.interval"), "{warnings:?}");

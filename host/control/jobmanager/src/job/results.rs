@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn rows_of_an_attempt_that_is_over_are_dropped_before_anybody_has_read_them() {
+    async fn unread_rows_of_an_ended_attempt_are_dropped() {
         let results = Results::new(4);
         results.arrived(rows_of(9, 0, 0, &["x"]));
         results.arrived(rows_of(2, 0, 0, &["a", "b", "c"]));
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_that_has_read_rows_that_are_void_is_told_and_begins_again() {
+    async fn a_client_that_has_read_discarded_rows_is_told_to_start_over() {
         let results = Results::new(1_000);
         results.arrived(rows_of(2, 0, 0, &["a", "b"]));
         assert_eq!(fetched(&results, 0).await.unwrap(), ["a", "b"]);
@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn rows_before_a_checkpoint_that_a_sink_goes_on_from_stay() {
+    async fn rows_before_the_restored_checkpoint_are_kept() {
         let results = Results::new(1_000);
         results.arrived(rows_of(2, 0, 0, &["a", "b"]));
         assert_eq!(fetched(&results, 0).await.unwrap(), ["a", "b"]);

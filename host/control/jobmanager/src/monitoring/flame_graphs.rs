@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_samples_at_a_time_and_not_while_samples_are_fresh() {
+    async fn a_flame_graph_is_sampled_once_until_it_is_stale() {
         let graphs = FlameGraphs::default();
         assert_eq!(graphs.look(key(1), &OPTIONS), (FlameGraph::Waiting, true));
         assert_eq!(graphs.look(key(1), &OPTIONS), (FlameGraph::Waiting, false), "somebody does");
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn few_are_kept() {
+    async fn the_number_of_cached_flame_graphs_is_limited() {
         let graphs = FlameGraphs::default();
         for vertex in 0..GRAPHS_MAX {
             graphs.look(key(u8::try_from(vertex).unwrap_or(0)), &OPTIONS);

@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_jobs_lack_is_started_in_whole_workers() {
+    fn missing_slots_are_rounded_up_to_whole_workers() {
         check(&Situation { lacking: vec![whole(3)], ..Situation::default() }, &OPTIONS, 2, 0);
         // The slot left over serves the next job.
         check(&Situation { lacking: vec![whole(3), whole(1)], ..Situation::default() }, &OPTIONS, 2, 0);
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_started_for_a_job_that_would_wait_all_the_same() {
+    fn no_worker_starts_for_a_job_that_exceeds_the_slot_limit() {
         check(&Situation { lacking: vec![whole(9)], ..Situation::default() }, &OPTIONS, 0, 0);
         check(&Situation { lacking: vec![whole(9), whole(2)], ..Situation::default() }, &OPTIONS, 1, 0);
         let partly = Shortage { slots: 9, partly: true };
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_needs_may_go_beyond_the_least_and_the_spare() {
+    fn idle_slots_above_the_minimum_and_the_spares_are_released() {
         let idle = Situation { lacking: vec![], free: 6, expected: 0, registered: 6 };
         check(&idle, &OPTIONS, 0, 6);
         check(&idle, &WorkerOptions { slots_min: 4, ..OPTIONS }, 0, 2);
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn slots_that_will_be_needed_do_not_go() {
+    fn slots_that_waiting_jobs_need_are_not_released() {
         let waiting = Situation { lacking: vec![whole(4)], free: 2, expected: 2, registered: 2 };
         check(&waiting, &OPTIONS, 0, 0);
         let more = Situation { lacking: vec![whole(4)], free: 4, expected: 2, registered: 4 };

@@ -305,7 +305,7 @@ impl World {
 
 proptest! {
     #[test]
-    fn jobs_get_what_fits_and_nothing_is_left_running_for_nobody(events in events()) {
+    fn jobs_within_the_limit_get_slots_and_idle_workers_stop(events in events()) {
         let mut world = World::new();
         events.iter().for_each(|event| world.apply(event));
         // One job requests all slots, the others none.

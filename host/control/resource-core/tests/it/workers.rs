@@ -93,7 +93,7 @@ fn slots_that_a_job_lacks_are_started_and_given_to_it() {
 }
 
 #[test]
-fn nothing_is_started_before_the_driver_has_said_what_there_is() {
+fn no_worker_starts_before_the_driver_has_listed_the_existing_ones() {
     let options = ResourceOptions { workers: Some(WORKERS), ..ResourceOptions::default() };
     let mut harness = Harness { core: ResourceCore::new(options, LeaderEpoch(5), 7), now: Timestamp(1_000_000) };
     assert_eq!(starts(&harness.request(1, 2)), [""; 0]);
@@ -106,7 +106,7 @@ fn nothing_is_started_before_the_driver_has_said_what_there_is() {
 }
 
 #[test]
-fn what_an_earlier_leader_left_and_does_not_come_is_replaced_and_stopped() {
+fn an_earlier_leaders_worker_that_never_registers_is_replaced() {
     let mut harness = native(WORKERS, &["taskmanager-4-1"]);
     assert_eq!(starts(&harness.request(1, 2)), [""; 0]);
     assert_eq!(starts(&harness.wait_ms(9_999)), [""; 0]);
@@ -118,7 +118,7 @@ fn what_an_earlier_leader_left_and_does_not_come_is_replaced_and_stopped() {
 }
 
 #[test]
-fn a_job_that_would_wait_all_the_same_starts_nothing() {
+fn a_job_that_exceeds_the_slot_limit_starts_no_worker() {
     let mut harness = native(WORKERS, &[]);
     assert_eq!(starts(&harness.request(1, 7)), [""; 0]);
     assert_eq!(starts(&harness.request(1, 6)).len(), 3);
@@ -159,7 +159,7 @@ fn a_worker_that_is_used_now_and_then_stays() {
 }
 
 #[test]
-fn the_least_is_kept_and_redundant_ones_only_beside_jobs() {
+fn the_minimum_is_always_kept_and_spare_workers_only_while_jobs_run() {
     let workers = WorkerOptions { slots_min: 2, redundant_workers: 1, ..WORKERS };
     let options =
         ResourceOptions { workers: Some(workers), heartbeat_timeout_ms: 10_000_000, ..ResourceOptions::default() };
@@ -233,7 +233,7 @@ fn pauses_grow_and_failed_starts_are_limited() {
 }
 
 #[test]
-fn one_that_never_registers_is_stopped_and_counts_as_failed() {
+fn a_worker_that_never_registers_is_stopped_and_counts_as_failed() {
     let mut harness = native(WorkerOptions { registration_timeout_ms: 1_000, ..WORKERS }, &[]);
     assert_eq!(starts(&harness.request(1, 1)), ["taskmanager-5-1"]);
     harness.is_started("taskmanager-5-1");
@@ -243,7 +243,7 @@ fn one_that_never_registers_is_stopped_and_counts_as_failed() {
 }
 
 #[test]
-fn task_managers_that_nobody_started_here_count_and_are_never_stopped() {
+fn external_task_managers_count_and_are_never_stopped() {
     let mut harness = native(WORKERS, &[]);
     harness.step(Input::Registered(registration("machine-17-0badcafe", 4)));
     assert_eq!(starts(&harness.request(1, 4)), [""; 0]);
@@ -272,7 +272,7 @@ fn outdated(used: u32) -> (Harness, Vec<Command>) {
 }
 
 #[test]
-fn outdated_workers_go_one_at_a_time_after_their_successors_have_come() {
+fn outdated_workers_stop_one_at_a_time_after_their_replacements_register() {
     let (mut harness, commands) = outdated(4);
     assert_eq!((starts(&commands), stops(&commands)), (vec!["taskmanager-5-1"], vec![]));
     harness.is_started("taskmanager-5-1");
@@ -290,7 +290,7 @@ fn outdated_workers_go_one_at_a_time_after_their_successors_have_come() {
 }
 
 #[test]
-fn successors_that_never_come_stop_no_busy_worker() {
+fn a_busy_worker_stays_if_its_replacement_never_registers() {
     let (mut harness, _) = outdated(4);
     harness.is_started("taskmanager-5-1");
     let commands = harness.wait_ms(400_000);
