@@ -117,7 +117,7 @@ def test_problem_tables_pause_alone_until_they_are_resynced(sql: Sql, postgres: 
     until(lambda: mirror.ids("healthy"), [1, 2, 3])
     until(mirror.paused, {"large", "toasted", "keyless"})
     assert mirror.ids("large") == []
-    advice = {"large": "max.message.bytes", "keyless": "Add a primary key", "reused": "--overwrite"}
+    advice = {"large": "max.message.bytes", "keyless": "Add a primary key", "reused": "mirror resync"}
     advice |= dict.fromkeys(["toasted", "warned"], "REPLICA IDENTITY FULL")
     until(lambda: [table for table, words in advice.items() if words not in mirror.detail(table)], [])
 
