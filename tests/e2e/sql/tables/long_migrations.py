@@ -168,6 +168,10 @@ def test_mirrors_of_the_previous_release_resume_without_a_snapshot(
         with pytest.raises(RuntimeError, match="--from and --to are swapped"):
             cluster.command("mirror", "--from", copy, "--to", shop, "--overwrite", "-d")
 
+    def has_newest_protocol() -> bool:
+        group = json.loads(cluster.sql.rest("cluster/members"))
+        return bool(group["cluster-version"] == group["newest-version"])
+
     released = Path(os.environ["MILLRACE_TEST_RELEASED_BINARY"])
     with Cluster(tmp_path, flags, {}, released) as cluster:
         for mirror in mirrors:
@@ -185,6 +189,7 @@ def test_mirrors_of_the_previous_release_resume_without_a_snapshot(
         cluster.restart()
         insert_and_await(2)
         check_swap_is_refused()
+        until(has_newest_protocol)
         adopted = json.loads(cluster.command("mirror", "list", "--json"))["mirrors"]
         assert len(adopted) == len(mirrors) and {mirror["jobId"] for mirror in adopted} == old_jobs
         for mirror in adopted:
