@@ -1,6 +1,6 @@
 //! Describes the job of a table to its user.
 
-use millrace_job_core::JobView;
+use millrace_job_core::{ExceptionEntry, JobView};
 use millrace_metadata_core::{CheckpointPointer, JobRecord};
 use millrace_rest_api::TableJob;
 use millrace_table_core::{DeclarationState, Listing, is_version};
@@ -45,10 +45,15 @@ pub(super) fn lacks_slots(view: &JobView) -> bool {
 /// Returns the job's newest failure, unless it has recovered from it.
 pub(super) fn recent_failure(view: &JobView, rows: Option<Confirmation>) -> Option<&Failure> {
     let newest = view.exceptions.entries.first()?;
-    let has_checkpoint_since = rows.is_some_and(|rows| rows.completed_at >= newest.at);
     let running_ms = view.timestamps.get(&JobStatus::Running).map_or(0, |since| clock::now().since_ms(*since));
-    let may_recur = newest.first_at() < newest.at && running_ms < RECOVERY_MS;
-    (!has_checkpoint_since || may_recur).then_some(&newest.failure)
+    let checkpointed_at = rows.map(|rows| rows.completed_at);
+    (!has_recovered(newest, checkpointed_at, running_ms)).then_some(&newest.failure)
+}
+
+fn has_recovered(failure: &ExceptionEntry, checkpointed_at: Option<Timestamp>, running_ms: u64) -> bool {
+    let has_checkpoint_since = checkpointed_at.is_some_and(|at| at >= failure.at);
+    let may_recur = failure.first_at() < failure.at && running_ms < RECOVERY_MS;
+    has_checkpoint_since && !may_recur
 }
 
 impl TenantCatalog {
@@ -119,5 +124,22 @@ impl TenantCatalog {
 
     pub(super) fn view_of(&self, job: &JobRecord) -> JobView {
         current_view(&self.service.registry, &self.service.unready, &self.tenant, job)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_checkpoint_between_the_repeats_of_a_failure_is_not_a_recovery() {
+        let mut failure = ExceptionEntry::of_job(Failure::new(FailureKind::Checkpoint, "bad file"), Timestamp(20));
+        let (before, after) = (Some(Timestamp(19)), Some(Timestamp(21)));
+        assert!(has_recovered(&failure, after, 0));
+        assert!(!has_recovered(&failure, before, RECOVERY_MS));
+
+        failure.repeats.first_at = Some(Timestamp(10));
+        assert!(!has_recovered(&failure, after, RECOVERY_MS - 1));
+        assert!(has_recovered(&failure, after, RECOVERY_MS));
     }
 }
