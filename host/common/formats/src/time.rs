@@ -18,6 +18,13 @@ pub fn unit_ns(digits: u8) -> u32 {
     [SECOND_NS, 100_000_000, 10_000_000, 1_000_000, 100_000, 10_000, 1_000, 100, 10, 1][usize::from(digits.min(9))]
 }
 
+/// Returns whether keeping this many digits of a fraction deserves a warning. Losing less than a millisecond does not,
+/// because a column with event time cannot have more than three digits.
+#[inline]
+pub fn loses_milliseconds(nanos: u32, digits: u8) -> bool {
+    nanos % unit_ns(digits) >= MILLISECOND_NS
+}
+
 /// Splits a count of units, as [`unit_digits`] chooses them.
 #[inline]
 pub fn from_unit(count: i64, digits: u8) -> (i64, u32) {

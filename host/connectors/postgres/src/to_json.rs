@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use millrace_connector_api::change_events::tell_from_unavailable;
 use millrace_formats::numbers::{parse_scaled, write_plain};
 use millrace_formats::text::{label, quoted, write_string};
+use millrace_formats::time::{TimeText, loses_milliseconds};
 use millrace_formats::typed::{self, Cell, Digits, RowType, convert_scalar, parse_text};
 
 use crate::client::Money;
@@ -54,11 +55,11 @@ impl Member {
         Error::unusable(message, "correct the row; if it came from the WAL, also take a new snapshot")
     }
 
-    /// Returns how many numbers in a value have more decimal places than the declared type.
+    /// Returns how many numbers or times in a value have more fractional digits than the declared type.
     pub fn count_rounded(&self, value: &[u8]) -> u64 {
-        let Some(scale) = self.declared.as_ref().and_then(decimal_scale) else { return 0 };
+        let Some(declared) = self.declared.as_ref().and_then(rounding_kind) else { return 0 };
         let text = str::from_utf8(value).unwrap_or_default();
-        let is_rounded = |number: &str| parse_scaled(number.trim_ascii(), scale).is_some_and(|scaled| !scaled.is_exact);
+        let is_rounded = |scalar: &str| loses_digits(scalar, declared);
 
         match &self.kind {
             Kind::Array { .. } => text.split(['{', ',', '}']).map(is_rounded).map(u64::from).sum(),
@@ -99,12 +100,25 @@ impl Member {
     }
 }
 
-/// Returns the scale of a decimal, or of the decimals in an array.
-fn decimal_scale(declared: &typed::Kind) -> Option<u8> {
+/// Returns the type of a value, or of an array's elements, if rounding to that type is counted.
+fn rounding_kind(declared: &typed::Kind) -> Option<&typed::Kind> {
+    use typed::Kind::{Array, Decimal, Time, Timestamp, TimestampLtz};
     match declared {
-        typed::Kind::Decimal { scale, .. } => Some(*scale),
-        typed::Kind::Array(item) => decimal_scale(&item.kind),
+        Decimal { .. } | Time(0..3) | Timestamp(0..3) | TimestampLtz(0..3) => Some(declared),
+        Array(item) => rounding_kind(&item.kind),
         _ => None,
+    }
+}
+
+fn loses_digits(text: &str, declared: &typed::Kind) -> bool {
+    use typed::Kind::{Decimal, Time, Timestamp, TimestampLtz};
+    match declared {
+        Decimal { scale, .. } => parse_scaled(text.trim_ascii(), *scale).is_some_and(|scaled| !scaled.is_exact),
+        Time(digits) | Timestamp(digits) | TimestampLtz(digits) => {
+            let clock = text.split([' ', '"']).find(|part| part.contains(':')).unwrap_or_default();
+            TimeText::new(clock, true).time().is_some_and(|(_, nanos)| loses_milliseconds(nanos, *digits))
+        }
+        _ => false,
     }
 }
 
@@ -271,6 +285,20 @@ mod tests {
         assert_eq!(count("a", Kind::Float, "1e-05"), 1);
         assert_eq!(count("b", array, "{0.001,NULL,2,0.999}"), 2);
         assert_eq!(count("c", Kind::Numeric, "1.255"), 0);
+    }
+
+    #[test]
+    fn only_times_that_lose_milliseconds_count_as_rounded() {
+        let declared = "a TIME(0), b ARRAY<TIMESTAMP_LTZ(1)>, c TIMESTAMP(3)".parse::<RowType>().ok();
+        let count = |name: &str, kind: Kind, text: &str| {
+            Member::new(name, kind, declared.as_ref()).count_rounded(text.as_bytes())
+        };
+        let array = Kind::Array { element: Box::new(Kind::Text), delimiter: ',' };
+
+        assert_eq!(count("a", Kind::Text, "08:00:00.75"), 1);
+        assert_eq!(count("a", Kind::Text, "08:00:00"), 0);
+        assert_eq!(count("b", array, r#"{"2026-01-31 08:00:00.75+00",NULL,"2026-01-31 08:00:00.7+00"}"#), 1);
+        assert_eq!(count("c", Kind::Text, "2026-01-31 08:00:00.750999"), 0);
     }
 
     proptest::proptest! {

@@ -107,7 +107,7 @@ pub struct Column {
     pub offsets: Vec<u32>,
     pub values: Vec<u8>,
     pub children: Vec<Column>,
-    /// How many numbers were rounded when they were converted into this column. It is not encoded.
+    /// How many values were rounded when they were converted into this column. It is not encoded.
     pub rounded: u64,
 }
 

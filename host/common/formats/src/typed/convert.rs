@@ -14,7 +14,7 @@ use super::validate::IS_NULL;
 use crate::calendar::DAY_SECONDS;
 use crate::json::within;
 use crate::numbers::parse_scaled;
-use crate::time::{TimeText, unit_ns};
+use crate::time::{TimeText, loses_milliseconds, unit_ns};
 
 /// The dates that stand for `-infinity` and `infinity`: the first and the last New Year's Day whose microseconds fit 64
 /// bits, in the years -290307 and 294247.
@@ -102,7 +102,7 @@ pub fn convert_scalar<'a>(
     if cell == Cell::Null { Ok(cell) } else { apply(rule(from, to)?, cell, (from, to), digits, text, &mut 0) }
 }
 
-/// Adds 1 to `rounded` if a number is rounded to the scale of a decimal.
+/// Adds 1 to `rounded` if a number is rounded to the scale of a decimal, or a time loses milliseconds.
 #[inline]
 fn apply<'a>(
     rule: Rule,
@@ -116,7 +116,7 @@ fn apply<'a>(
         (Rule::Same, ..) => Some(cell),
         (Rule::Exact, ..) => exact(cell, from, to).or_else(|| decimal(&text_of(cell, from), to, digits, rounded)),
         (Rule::Approximate, ..) => approximate(cell, from, to, digits, rounded),
-        (Rule::Instant, Cell::Instant(seconds, nanos), _) => instant((seconds, nanos), to, digits),
+        (Rule::Instant, Cell::Instant(seconds, nanos), _) => instant((seconds, nanos), to, digits, rounded),
         (Rule::Bytes, Cell::Bytes(bytes), Kind::String) => {
             return str::from_utf8(bytes)
                 .map(|_| cell)
@@ -130,7 +130,7 @@ fn apply<'a>(
             return Ok(Cell::Bytes(text));
         }
         (Rule::FromText, Cell::Bytes(bytes), _) => match str::from_utf8(bytes.trim_ascii()) {
-            Ok(given) if to.is_temporal() => temporal(given, to, digits),
+            Ok(given) if to.is_temporal() => temporal(given, to, digits, rounded),
             Ok(given) if matches!(to, Kind::Decimal { .. }) => decimal(given, to, digits, rounded),
             Ok(given) => return parse_text(to, given, text),
             Err(_) => None,
@@ -210,23 +210,25 @@ fn approximate(cell: Cell<'_>, from: &Kind, to: &Kind, digits: Digits, rounded: 
 }
 
 #[inline]
-fn instant((seconds, nanos): (i64, u32), to: &Kind, digits: Digits) -> Option<Cell<'static>> {
+fn instant((seconds, nanos): (i64, u32), to: &Kind, digits: Digits, rounded: &mut u64) -> Option<Cell<'static>> {
     let (Kind::Time(precision) | Kind::Timestamp(precision) | Kind::TimestampLtz(precision)) = to else { return None };
     let beyond = nanos % unit_ns(*precision);
     let is_in_range = !matches!(to, Kind::Time(_)) || (0..DAY_SECONDS).contains(&seconds);
-    (is_in_range && (beyond == 0 || digits == Digits::Drop)).then_some(Cell::Instant(seconds, nanos - beyond))
+    let fits = is_in_range && (beyond == 0 || digits == Digits::Drop);
+    *rounded += u64::from(fits && loses_milliseconds(nanos, *precision));
+    fits.then_some(Cell::Instant(seconds, nanos - beyond))
 }
 
 /// A `TIMESTAMP_LTZ` needs a zone. A `TIMESTAMP` that has one is converted to UTC.
-fn temporal(given: &str, to: &Kind, digits: Digits) -> Option<Cell<'static>> {
+fn temporal(given: &str, to: &Kind, digits: Digits, rounded: &mut u64) -> Option<Cell<'static>> {
     let infinite = ["-infinity", "infinity"].into_iter().zip(INFINITE_DAYS).find(|(word, _)| *word == given);
     let text = &mut TimeText::new(given, true);
     let cell = match (to, infinite) {
-        (Kind::Time(_), _) => instant(text.time()?, to, digits),
+        (Kind::Time(_), _) => instant(text.time()?, to, digits, rounded),
         (Kind::Date, Some((_, days))) => return Some(Cell::Integer(days)),
         (_, Some((_, days))) => return Some(Cell::Instant(days * DAY_SECONDS, 0)),
         (Kind::Date, _) => text.date().map(Cell::Integer),
-        _ => instant(text.moment(!matches!(to, Kind::Timestamp(_)))?, to, digits),
+        _ => instant(text.moment(!matches!(to, Kind::Timestamp(_)))?, to, digits, rounded),
     };
     cell.filter(|_| text.has_ended())
 }
@@ -324,7 +326,7 @@ fn rounded_fields(schema: &RowType, rows: &Column) -> Vec<(String, u64)> {
 }
 
 impl Chunk {
-    /// Returns the path of each field in which conversions have rounded numbers, and how many.
+    /// Returns the path of each field in which conversions have rounded values, and how many.
     pub fn rounded_values(&self) -> Vec<(String, u64)> {
         rounded_fields(&self.schema, &self.rows)
     }

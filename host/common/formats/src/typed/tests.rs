@@ -100,3 +100,13 @@ fn a_conversion_counts_the_numbers_that_it_rounds() {
     let converted = stored.convert(&with_scale(2), Digits::Drop, &|_| None).unwrap();
     assert_eq!(converted.rounded_values(), [("a".to_owned(), 1), ("r.c".to_owned(), 2)]);
 }
+
+#[test]
+fn a_conversion_counts_the_times_that_lose_milliseconds() {
+    let schema = |text: &str| -> Arc<RowType> { Arc::new(text.parse().unwrap()) };
+    let mut stored = Chunk::new(schema("a TIME(6), b TIME(6), c STRING"));
+    stored.push_json(br#"{"a":"08:00:00.750000","b":"08:00:00.750999","c":"2026-01-31 08:00:00.75"}"#).unwrap();
+
+    let converted = stored.convert(&schema("a TIME(0), b TIME(3), c TIMESTAMP(1)"), Digits::Drop, &|_| None).unwrap();
+    assert_eq!(converted.rounded_values(), [("a".to_owned(), 1), ("c".to_owned(), 1)]);
+}

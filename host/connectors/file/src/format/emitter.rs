@@ -21,7 +21,7 @@ pub struct Wanted {
     pub filter: Option<Filter>,
     pub chunks: bool,
     pub bad_records: BadRecords,
-    /// Counts the numbers that are rounded to their declared types.
+    /// Counts the values that are rounded to their declared types.
     pub log: Option<Arc<dyn TaskLog>>,
 }
 

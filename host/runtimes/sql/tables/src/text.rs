@@ -3,6 +3,7 @@
 pub use millrace_formats::json::shown;
 use millrace_formats::notation::{Moment, parse_boolean_word};
 use millrace_formats::numbers;
+use millrace_formats::time::loses_milliseconds;
 use millrace_formats::typed::Kind;
 use std::ops::RangeInclusive;
 
@@ -109,6 +110,10 @@ fn temporal(moment: Moment, ty: &Type, dialect: Dialect) -> Option<Value> {
     }
     if moment.is_ambiguous {
         sql_scalar::count(sql_scalar::Counter::AmbiguousValues, dialect.column());
+    }
+    // Without a notation there is no column to name.
+    if dialect.notation.is_some() && *ty != Type::Date && loses_milliseconds(moment.nanos, times::precision(ty)) {
+        sql_scalar::count(sql_scalar::Counter::RoundedValues, dialect.column());
     }
     Some(times::from_moment(moment, ty))
 }

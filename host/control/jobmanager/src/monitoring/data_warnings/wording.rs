@@ -204,7 +204,8 @@ fn about_columns(counter: DataCounter, detail: &str, count: u64) -> Option<Wordi
         ),
         DataCounter::RoundedValues => (
             format!("{} rounded to fit the column `{detail}`", were(count, "value")),
-            "Declare a type with enough decimal places, such as DECIMAL(38, 10). A bare DECIMAL has none",
+            "Declare a type with enough decimal places, such as DECIMAL(38, 10), TIME(3) or TIMESTAMP(3). A bare DECIMAL \
+             or TIME has none",
         ),
         DataCounter::BareDecimals => {
             let subject = if detail.is_empty() { "A value".to_owned() } else { format!("The column `{detail}`") };

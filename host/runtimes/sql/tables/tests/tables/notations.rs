@@ -211,3 +211,17 @@ fn a_json_number_that_loses_its_fraction_is_counted() {
     }
     assert_eq!(sql_scalar::take_counts(), [("numValuesRounded.v".to_owned(), 1)]);
 }
+
+#[test]
+fn a_time_that_loses_milliseconds_is_counted() {
+    for (ty, text, count) in [
+        (Type::Time(0), "08:00:00.75", 1),
+        (Type::Time(0), "08:00:00.000", 0),
+        (Type::Timestamp(1), "2026/01/31 08:00:00.75", 1),
+        (STAMP, "2026-01-31 08:00:00.750999", 0),
+    ] {
+        select(&declare("csv", &ty, ""), text).unwrap();
+        let counts = sql_scalar::take_counts();
+        assert_eq!(counts, vec![("numValuesRounded.v".to_owned(), 1); count], "{text}");
+    }
+}
