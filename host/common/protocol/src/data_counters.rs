@@ -43,9 +43,10 @@ pub enum DataCounter {
     LostOutput,
     /// The detail is the likely delimiter.
     WrongDelimiters,
-    /// The detail of this and the next four is a column.
+    /// The detail of this and the next five is a column.
     HeaderMismatches,
     FilesLackingColumn,
+    FilesWithNewColumn,
     AmbiguousValues,
     RoundedValues,
     BareDecimals,
@@ -94,6 +95,7 @@ impl DataCounter {
         Self::WrongDelimiters,
         Self::HeaderMismatches,
         Self::FilesLackingColumn,
+        Self::FilesWithNewColumn,
         Self::AmbiguousValues,
         Self::RoundedValues,
         Self::BareDecimals,
@@ -137,6 +139,7 @@ impl DataCounter {
             Self::WrongDelimiters => "numFilesWithOtherDelimiter",
             Self::HeaderMismatches => "numHeaderMismatches",
             Self::FilesLackingColumn => "numFilesLackingColumn",
+            Self::FilesWithNewColumn => "numFilesWithNewColumn",
             Self::AmbiguousValues => "numAmbiguousValues",
             Self::RoundedValues => "numValuesRounded",
             Self::BareDecimals => "numTasksUsingBareDecimal",

@@ -82,6 +82,27 @@ def test_a_value_beyond_the_sample_is_not_rounded(sql: Sql) -> None:
         sql.run(declared("connector=filesystem path=in.gz format=json") + "SELECT SUM(n) FROM t")
 
 
+def test_a_column_that_only_a_later_file_has_gives_a_warning(sql: Sql) -> None:
+    folder = sql.folder / "in" / "day=1"
+    folder.mkdir(parents=True)
+    (folder / "a.csv").write_text("id,amount\n1,5\n")
+    create = declared("connector=filesystem path=in format=csv").replace("TABLE t", "TABLE widened")
+    sql.run(f"USE CATALOG millrace; {create}")
+
+    def warnings() -> list[str]:
+        result = json.loads(sql.run("USE CATALOG millrace; SELECT id FROM widened", "--json"))
+        return [warning["reason"] for warning in result.get("data-warnings", [])]
+
+    assert warnings() == []
+    (folder / "b.csv").write_text("id,tax,amount\n2,1,6\n")
+    (warning,) = warnings()
+    assert "without the column `tax`" in warning
+
+    sql.run("USE CATALOG millrace; ALTER TABLE widened ADD tax BIGINT; ALTER TABLE widened SET ('csv.missing-columns' = 'null')")
+    assert sql.rows("USE CATALOG millrace; SELECT id, tax FROM widened") == [[1, None], [2, 1]]
+    sql.run("USE CATALOG millrace; DROP TABLE widened")
+
+
 def test_a_stored_table_is_inferred_again_only_if_it_is_replaced(sql: Sql) -> None:
     def shown(verb: str) -> str:
         create = declared("connector=filesystem path=in format=csv").replace("CREATE TABLE t", f"{verb} TABLE inferred")

@@ -230,6 +230,9 @@ pub struct FileSourceOptions {
     /// follow Flink's rules for a trailing delimiter and for missing fields.
     #[serde(default)]
     pub table: bool,
+    /// CSV, set by SQL: whether `columns` were inferred. The job then warns if a header has further ones.
+    #[serde(default)]
+    pub inferred: bool,
     /// CSV: whether to skip lines that contain only delimiters, which is how spreadsheets save empty rows. Such lines
     /// are kept in files named `part-…`, because sinks write a row of nulls that way.
     #[serde(default)]
@@ -379,6 +382,7 @@ impl FileSourceOptions {
                 ("trim-spaces", self.trim_spaces.is_some()),
                 ("by-position", self.by_position),
                 ("table", self.table),
+                ("inferred", self.inferred),
                 ("skip-lines", self.skip_lines > 0),
                 ("skip-empty-rows", self.skip_empty_rows),
                 ("short-rows", self.short_rows != ShortRows::Fail),

@@ -7,7 +7,7 @@ use millrace_formats::sample::column_names;
 use crate::partition::{FolderValue, HIVE_NULL, folder_value};
 use crate::source::options::FileSourceOptions;
 
-/// Maximum number of column names in an error.
+/// Maximum number of column names in an error, or in the warnings about one file.
 const NAMES_SHOWN_MAX: usize = 50;
 
 const NO_NAME_HINT: &str = "if the header is not the first line, set \"skip-lines\" (SQL: 'csv.skip-lines'); if it has \
@@ -52,6 +52,8 @@ pub struct CsvLayout {
     pub contradicts_path: bool,
     /// Number of skipped lines above the header that have several values.
     pub rows_above: u64,
+    /// The names in the header that an inferred table has no column for.
+    pub new_columns: Vec<String>,
     /// If a column is missing, the text for an error that lists the names in the header.
     shown_names: String,
 }
@@ -66,6 +68,7 @@ impl CsvLayout {
             is_padded: false,
             contradicts_path: false,
             rows_above: 0,
+            new_columns: Vec::new(),
             shown_names: String::new(),
         }
     }
@@ -111,6 +114,9 @@ impl CsvLayout {
             let generated = column_names(&names);
             layout.wanted =
                 find_all(&with_generated_names(&names, &generated, columns), columns, in_path).map_err(refuse)?;
+            if options.inferred {
+                layout.new_columns = layout.unread_names(&names, in_path);
+            }
             let Some(missing) = layout.missing().next().map(str::to_owned) else { return Ok(layout) };
 
             if !layout.wanted.iter().any(|column| matches!(column, CsvColumn::Field(_))) {
@@ -137,6 +143,21 @@ impl CsvLayout {
             }
         }
         Ok(layout)
+    }
+
+    /// Returns the names in a header whose values neither the fields nor the path supply.
+    fn unread_names(&self, names: &[&[u8]], in_path: impl Fn(&str) -> Option<Vec<u8>>) -> Vec<String> {
+        let mut is_read = vec![false; names.len()];
+        for column in &self.wanted {
+            if let CsvColumn::Field(at) = column {
+                is_read[*at] = true;
+            }
+        }
+
+        let unread = names.iter().zip(is_read).filter(|(_, is_read)| !is_read);
+        let unread = unread.map(|(name, _)| String::from_utf8_lossy(name.trim_ascii()).into_owned());
+        // A trailing delimiter adds an empty name.
+        unread.filter(|name| !name.is_empty() && in_path(name).is_none()).take(NAMES_SHOWN_MAX).collect()
     }
 
     /// Returns whether a record that has all columns differs from the values of the path.

@@ -154,6 +154,9 @@ impl SplitReader {
                 for column in layout.missing() {
                     self.head_counts.add_about(DataCounter::FilesLackingColumn, column, 1);
                 }
+                for column in &layout.new_columns {
+                    self.head_counts.add_about(DataCounter::FilesWithNewColumn, column, 1);
+                }
                 RecordKind::Csv(Box::new(CsvRecords::new(layout, options)))
             }
             FileFormat::Json => {

@@ -72,6 +72,17 @@ fn rows_above_a_wider_header_are_counted_but_a_title_is_not() {
 }
 
 #[test]
+fn a_new_column_is_counted_only_if_the_columns_were_inferred() {
+    let counter = DataCounter::FilesWithNewColumn.about("note");
+    for (is_inferred, expected) in [(true, vec![(counter, 1)]), (false, Vec::new())] {
+        let options = format!(r#""columns": ["a", "b"], "inferred": {is_inferred}"#);
+        let (rows, counts) = read_counting(&case("a,note,B,\n1,x,2,\n3,y,4,\n", &options));
+        assert_eq!(fields(&rows), [["1", "2"], ["3", "4"]]);
+        assert_eq!(Vec::from_iter(counts), expected);
+    }
+}
+
+#[test]
 fn a_schema_reads_the_spellings_of_sql() {
     for (kind, options, text, json) in [
         ("DATE", "", "7 Mar 2026", r#""2026-03-07""#),

@@ -196,6 +196,11 @@ fn about_columns(counter: DataCounter, detail: &str, count: u64) -> Option<Wordi
             format!("{} read with NULL for the missing column `{detail}`", were(count, "file")),
             "If the column has another name in those files, declare that name too, and combine both with COALESCE",
         ),
+        DataCounter::FilesWithNewColumn => (
+            format!("{} read without the column `{detail}`, which the inferred table lacks", were(count, "CSV file")),
+            "Add the column to the table, and set 'csv.missing-columns' = 'null' if other files lack it. To ignore new \
+             columns, declare the table's columns without 'csv.inferred'",
+        ),
         DataCounter::AmbiguousValues => (
             format!("{} read into `{detail}` with the first of several formats that disagree", were(count, "value")),
             "Give the column its own format, with an option such as 'csv.fields.COLUMN.date-format' or \

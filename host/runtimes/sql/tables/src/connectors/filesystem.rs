@@ -245,8 +245,11 @@ fn text_files(options: &Options<'_>, format: &str, mut source: Native, mut sink:
         _ => ".json",
     };
     sink.set("suffix", suffix);
-    // The host does not need the mark of an inferred table.
-    options.choice(&format!("{format}.inferred"), &["true"])?;
+    let is_inferred = options.choice(&format!("{format}.inferred"), &["true"])?.is_some();
+    // Only the host sees the header of a CSV file. The decoder notices new fields in JSON.
+    if is_inferred && matches!(codec, Codec::Csv(_)) {
+        source.set("inferred", true);
+    }
     for native in [&mut source, &mut sink] {
         native.set("format", "lines");
         native.copy(options, &[("compression", "compression", Kind::Choice(&["none", "gzip", "zstd"]))])?;
