@@ -28,6 +28,7 @@ const FIXED: &[&str] = &[
     "bytea_output = hex",
     "array_nulls = on",
     "xmloption = content",
+    "quote_all_identifiers = off",
     // Defaults of the user or the database could lose rows, or slow down or end long reads.
     "transform_null_equals = off",
     "jit = off",

@@ -95,15 +95,19 @@ impl Url {
         // `ssl=true` verifies the server in JDBC, but not in libpq.
         let mut verifies = is_jdbc;
         let mut needs_tls = false;
+        let mut trusts_system = false;
         for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
             let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
             match (name, value) {
+                // After a mistyped separator, the password would be stored as part of another value.
+                _ if value.to_ascii_lowercase().contains("password=") => return Err(NO_PASSWORD.to_owned()),
+                // JDBC's driver reads a plus as a space, which only this form relies on.
+                ("options", _) if is_jdbc && value.starts_with("-c+") => {
+                    self.options = decode(&value.replace('+', " "))?
+                }
                 ("ssl", "true" | "") => needs_tls = true,
                 ("sslfactory", "org.postgresql.ssl.NonValidatingFactory") => verifies = false,
-                ("sslrootcert", "system") => {
-                    needs_tls = true;
-                    verifies = true;
-                }
+                ("sslrootcert", "system") => trusts_system = true,
                 _ if self.set(name, decode(value)?)? => {}
                 // The name may be the rest of a password that contains a question mark.
                 _ if query.contains('@') => return Err("it has an unsupported parameter".to_owned()),
@@ -111,6 +115,10 @@ impl Url {
             }
         }
 
+        // As in libpq, naming the certificates to trust must not end in a connection that ignores them.
+        if trusts_system && *self.ssl_mode.get_or_insert(SslMode::VerifyFull) != SslMode::VerifyFull {
+            return Err("sslrootcert=system needs sslmode=verify-full".to_owned());
+        }
         if needs_tls && self.ssl_mode.is_none() {
             self.ssl_mode = Some(if verifies { SslMode::VerifyFull } else { SslMode::Require });
         }
@@ -217,6 +225,7 @@ mod tests {
     fn tuning_parameters_are_ignored_and_schemas_are_kept() {
         assert_eq!(jdbc("stringtype=unspecified&reWriteBatchedInserts=true&connect_timeout=5"), jdbc(""));
         assert_eq!(jdbc("currentSchema=Reports,%20%22A,b%22").unwrap().schemas, ["reports", "A,b"]);
+        assert_eq!(jdbc("options=-c+work_mem%3D1GB").unwrap().options, "-c work_mem=1GB");
         assert!(jdbc("currentschema=a").unwrap_err().contains("currentschema"));
     }
 
@@ -230,6 +239,7 @@ mod tests {
         ] {
             assert_eq!(jdbc(parameters).unwrap().ssl_mode, Some(mode), "{parameters}");
         }
+        assert!(jdbc("sslrootcert=system&sslmode=prefer").is_err());
         for parameters in ["gssencmode=require", "sslcrl=a", "require_auth=scram-sha-256", "sslfactory=Own", "host=b"] {
             assert!(jdbc(parameters).is_err(), "{parameters}");
         }
@@ -243,6 +253,7 @@ mod tests {
             "postgres://ann:?sesame@db/shop",
             "postgres://ann:1?sesame@db/shop",
             "postgres://ann@db/shop?password=sesame",
+            "postgres://ann@db/shop?connect_timeout=5;password=sesame",
             "host=db password=sesame",
         ] {
             assert!(!Url::parse(text).unwrap_err().contains("sesame"), "{text}");
