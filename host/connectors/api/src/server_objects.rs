@@ -36,6 +36,14 @@ pub trait ServerObjects: Send + Sync {
         Ok(Occupancy::Free)
     }
 
+    /// Returns whether the object has moved past this state, so that it probably belongs to another job by now.
+    ///
+    /// # Errors
+    /// If the service cannot be asked.
+    async fn is_taken_over(&self, _saved: &Saved, _policy: &AccessPolicy) -> Result<bool, ConnectorError> {
+        Ok(false)
+    }
+
     /// Describes an idle object on the server that the options name, but that the source replaces with one of its own.
     ///
     /// # Errors

@@ -181,11 +181,39 @@ impl ServerObjects for PostgresSource {
 
     async fn occupancy(&self, policy: &AccessPolicy) -> Result<Occupancy, ConnectorError> {
         let Some(name) = &self.0.slot else { return Ok(Occupancy::Free) };
-        Ok(match self.survey(policy).await?.slot(name) {
+        let survey = self.survey(policy).await?;
+
+        if survey.other_slots.contains(name) {
+            let message = format!("another database of this server has the replication slot \"{name}\"");
+            return Err(Error::unusable(message, "choose another name or slot").at(&self.0.url));
+        }
+
+        // The source would change and finally drop this publication, and PostgreSQL cannot tell which slots read it.
+        let is_custom = !name.starts_with(MIRROR_SLOT_PREFIX);
+        let takes_publication = is_custom && self.0.owns_publication() && survey.publications.contains(name);
+        if takes_publication && survey.slot(name).is_none() && !survey.slots.is_empty() {
+            let message = format!("a publication has the slot's name \"{name}\", and another consumer may read it");
+            let remedy =
+                "choose another slot. To read the publication without changing it, add --source publication=NAME";
+            return Err(Error::unusable(message, remedy).at(&self.0.url));
+        }
+
+        Ok(match survey.slot(name) {
             Some(slot) if slot.is_active => Occupancy::InUse,
-            Some(slot) if slot.has_publication || name.starts_with(MIRROR_SLOT_PREFIX) => Occupancy::OfStoppedJob,
+            Some(slot) if slot.has_publication || !is_custom => Occupancy::OfStoppedJob,
             _ => Occupancy::Free,
         })
+    }
+
+    async fn is_taken_over(&self, saved: &Saved, policy: &AccessPolicy) -> Result<bool, ConnectorError> {
+        let Some((_, offset)) = saved.splits.first() else { return Ok(false) };
+        let offset = Offset::decode(offset)?;
+        let Some(log) = &offset.log else { return Ok(false) };
+
+        let database = self.0.database();
+        let ask =
+            async { slot::is_ahead(&mut database.connect(policy, Mode::Sql).await?, &offset.retained(log)).await };
+        database.probe(ask).await
     }
 
     async fn unused(&self, policy: &AccessPolicy) -> Result<Option<String>, ConnectorError> {

@@ -12,7 +12,7 @@ use crate::client::{Connection, Database, Mode, Row};
 use crate::error::{Error, Result};
 use crate::standby;
 
-/// Maximum number of the sinks' own tables that are read, and of the rows from each.
+/// Maximum number of the sinks' own tables that are read, and of the rows from each query.
 const SINK_TABLES_MAX: usize = 32;
 const ROWS_MAX: usize = 100_000;
 
@@ -27,6 +27,9 @@ const SLOTS: &str = "\
     SELECT slot_name, active, slot_name IN (SELECT pubname FROM pg_publication), \
         greatest(0, CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END - restart_lsn) \
     FROM pg_replication_slots WHERE database = current_database() ORDER BY slot_name";
+
+const OTHER_SLOTS: &str =
+    "SELECT slot_name FROM pg_replication_slots WHERE database IS DISTINCT FROM current_database()";
 
 /// Reading a view or a table with row security could run another user's code.
 const SINK_TABLES: &str = "\
@@ -56,6 +59,9 @@ pub struct Survey {
     pub(crate) instance: String,
     /// The database's replication slots.
     pub slots: Vec<Slot>,
+    /// The names of the server's other slots, which this database cannot use.
+    pub(crate) other_slots: HashSet<String>,
+    pub(crate) publications: HashSet<String>,
     /// A warning if the server would count a mirror of this database as a synchronous standby.
     pub standby_warning: Option<String>,
     /// Whether a sink has created its staging tables here.
@@ -103,6 +109,9 @@ impl Survey {
             });
         }
 
+        survey.other_slots = names(connection, OTHER_SLOTS).await?;
+        survey.publications = names(connection, "SELECT pubname FROM pg_publication").await?;
+
         for row in connection.query(SINK_TABLES, &[&SINK_TABLES_MAX.to_string()]).await? {
             let table: String = row.get(0)?;
             let lists_writers = row.is(1);
@@ -135,6 +144,11 @@ impl Survey {
         }
         Ok(())
     }
+}
+
+async fn names(connection: &mut Connection, select: &str) -> Result<HashSet<String>> {
+    let rows = query_if_allowed(connection, &format!("{select} LIMIT {ROWS_MAX}")).await?;
+    rows.iter().map(|row| row.get(0)).collect()
 }
 
 /// Returns no rows if a privilege, an object or a feature is missing. Hosted servers withhold some system functions.

@@ -150,11 +150,24 @@ def test_the_cluster_refuses_the_slot_of_a_mirror_that_it_does_not_know(sql: Sql
         until(lambda: psql(shop, is_active), ["f"])
         assert "belongs to a stopped mirror" in refusal()
 
+        psql(other, TABLES)
+        with pytest.raises(RuntimeError, match="another database of this server"):
+            second.run("create", "--from", other, "--to", database(postgres, "namesake_unused"))
+
     first.run("resume")
     psql(shop, "ALTER TABLE logs RENAME TO journal")
     with pytest.raises(RuntimeError, match="Do not resync such a table"):
         first.run("verify", "--wait=0s")
-    first.run("remove")
+
+    # The mirror loses its slot, and another one gets the name.
+    first.run("stop")
+    psql(shop, "SELECT pg_drop_replication_slot('millrace_mirror_namesake')")
+    assert "resync namesake '*'" in first.run("status")
+    psql(shop, "SELECT pg_create_logical_replication_slot('millrace_mirror_namesake', 'pgoutput')")
+    warning = first.warnings("remove")
+    assert "was not dropped" in warning and len(psql(shop, SLOTS)) == 2
+    psql(shop, warning.split("`")[1])
+    assert psql(shop, SLOTS) == []
 
 
 def test_a_mirror_that_was_started_with_flags_is_adopted_without_a_snapshot(sql: Sql, postgres: Postgres) -> None:
@@ -213,3 +226,32 @@ def test_an_older_script_does_not_undo_an_exclusion_that_was_added_by_name(sql: 
         older.run("-d")
     assert mirror.status()["definition"]["exclude"] == ["logs"]
     mirror.run("remove")
+
+
+def test_a_mirror_leaves_foreign_objects_alone_and_reports_what_it_leaves(sql: Sql, postgres: Postgres) -> None:
+    shop, copy = database(postgres, "leftovers"), database(postgres, "leftovers_copy")
+    psql(shop, f"{TABLES}; CREATE PUBLICATION app FOR TABLE t, logs")
+    psql(shop, "SELECT pg_create_logical_replication_slot('subscriber', 'pgoutput')")
+    postgres.run("ALTER DATABASE leftovers_copy SET quote_all_identifiers = on")
+    mirror = Named(sql, "leftovers")
+    create = ["create", "--from", shop, "--to", copy, "--table=t"]
+
+    with pytest.raises(RuntimeError, match="another consumer may read it"):
+        mirror.run(*create, "--source=slot=app")
+    psql(shop, "SELECT pg_drop_replication_slot('subscriber'); DROP PUBLICATION app")
+
+    mirror.run(*create)
+    assert "equal" in mirror.run("verify")
+    mirror.run("stop")
+    with pytest.raises(RuntimeError, match="is not stored"):
+        mirror.run("alter", "--sink=take-over=true")
+    with pytest.raises(RuntimeError, match="cannot continue from the new --from"):
+        mirror.run("alter", "--from", f"{shop}?dbname=postgres")
+
+    psql(shop, mirror.run("remove", "--forget").split("`")[1])
+    assert psql(shop, SLOTS) == []
+
+    mirror.run(*create, "--overwrite")
+    mirror.run("stop")
+    psql(shop, "SELECT pg_drop_replication_slot('millrace_mirror_leftovers')")
+    assert "had no replication slot" in mirror.warnings("remove")

@@ -113,6 +113,14 @@ pub async fn check(connection: &mut Connection, log: &Log) -> Result<()> {
     Ok(())
 }
 
+/// Returns whether the slot has been read past this position, or has been recreated since.
+pub async fn is_ahead(connection: &mut Connection, log: &Log) -> Result<bool> {
+    let Some(row) = connection.query(SLOT, &[&log.slot]).await?.pop() else { return Ok(false) };
+    let is_in_this_database = row.is(1);
+    let confirmed: Option<Lsn> = row.optional(0)?;
+    Ok(is_in_this_database && confirmed.is_some_and(|confirmed| confirmed > log.lsn))
+}
+
 /// Returns the server's id, its timeline, and the end of its log.
 pub async fn identify(replication: &mut Connection) -> Result<(u64, u32, Lsn)> {
     let row = replication

@@ -172,7 +172,7 @@ pub(super) fn check_change(old: &MirrorPlan, new: &MirrorPlan, change: &MirrorCh
         return Err(invalid("a mirror cannot change its replication slot: remove the mirror, and create it again"));
     }
     // New snapshots skip the source's check that it has the mirror's slot.
-    if old.database != new.database && (change.overwrite || !change.resync.is_empty()) {
+    if !old.reads_same_database_as(new) && (change.overwrite || !change.resync.is_empty()) {
         return Err(invalid(OTHER_SOURCE));
     }
     if !change.overwrite && old.destination() != new.destination() {
@@ -286,6 +286,7 @@ mod tests {
             (json!({ "to": "kafka://broker:9092/other" }), "add --overwrite"),
             (json!({ "sink": { "topic-prefix": "other" } }), "add --overwrite"),
             (json!({ "from": "postgres://cdc@db/other", "resync": ["*"] }), "left behind"),
+            (json!({ "from": "postgres://cdc@db/shop?dbname=other", "resync": ["*"] }), "left behind"),
             (json!({ "overwrite": true }), "--forget-renames"),
         ] {
             assert!(refusal(change.clone()).contains(expected), "{change}: {}", refusal(change.clone()));

@@ -105,6 +105,9 @@ impl TenantDispatcher {
             return Ok(None);
         }
         if !takes_snapshots && !mirror.is_active() {
+            if definition.sink.get(stored::TAKE_OVER).is_some_and(|value| *value == true) {
+                return Err(invalid("take-over applies to a single start, and is not stored: add --overwrite"));
+            }
             if !mirror.plan()?.shares_slot_with(&plan) {
                 Box::pin(self.check_source_has_slot(&mirror, &definition)).await?;
             }
@@ -232,7 +235,7 @@ impl TenantDispatcher {
     async fn check_source_has_slot(&self, mirror: &Mirror, new: &MirrorDefinition) -> Result<(), DispatcherError> {
         let plan = MirrorPlan::new(&mirror.name.name, new, &Snapshots::default())?;
         let Some(state) = mirror.declaration.current.as_ref().and_then(|run| run.saved_state()) else {
-            return if plan.database == mirror.plan()?.database { Ok(()) } else { Err(invalid(OTHER_SOURCE)) };
+            return if plan.reads_same_database_as(&mirror.plan()?) { Ok(()) } else { Err(invalid(OTHER_SOURCE)) };
         };
 
         let (_, checkpoint) = self.read_state(state).await?;

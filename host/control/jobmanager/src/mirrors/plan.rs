@@ -1,5 +1,6 @@
 //! Turns a mirror's definition into the options of a source and a sink, and into a bundle.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use millrace_connector_api::change_events::MIRROR_SLOT_PREFIX;
@@ -48,8 +49,8 @@ pub struct MirrorPlan {
     pub options: BTreeMap<String, String>,
     /// How long a change usually takes to show in the copy.
     pub delay_ms: u64,
-    /// The name of the source database.
-    pub(super) database: String,
+    /// The database in the path of the source's URL, which gives the job and the target their default names.
+    database: String,
     connector: &'static str,
 }
 
@@ -127,10 +128,29 @@ impl MirrorPlan {
         self.source["slot"].as_str().unwrap_or_default()
     }
 
+    /// Returns the statements that remove the mirror's objects from the source by hand.
+    pub fn cleanup_sql(&self) -> String {
+        let slot = self.slot();
+        let drop_slot = format!("SELECT pg_drop_replication_slot('{slot}');");
+        if self.source["publication"].is_null() {
+            return format!("{drop_slot} DROP PUBLICATION IF EXISTS \"{slot}\";");
+        }
+        drop_slot
+    }
+
     /// Returns whether both use one replication slot, as far as their URLs show.
     pub(super) fn shares_slot_with(&self, other: &Self) -> bool {
-        let source = |plan: &'_ Self| plan.source["url"].as_str().map(|url| place(url).to_owned());
-        self.slot() == other.slot() && source(self) == source(other)
+        let has_same_server = server_of(self.source_url()) == server_of(other.source_url());
+        self.slot() == other.slot() && has_same_server && self.reads_same_database_as(other)
+    }
+
+    /// Compares only the names of the databases, since a server may get a new address.
+    pub(super) fn reads_same_database_as(&self, other: &Self) -> bool {
+        connected_database(self.source_url()) == connected_database(other.source_url())
+    }
+
+    fn source_url(&self) -> &str {
+        self.source["url"].as_str().unwrap_or_default()
     }
 
     /// Returns whether the sink commits at an interval of its own, rather than with each checkpoint.
@@ -152,7 +172,7 @@ impl MirrorPlan {
 
     /// Returns where the sink writes within its server. A server may get a new address, and keep its data.
     pub(super) fn destination(&self) -> Value {
-        let database = self.sink["url"].as_str().map(|url| place(url).split_once('/').unwrap_or_default().1);
+        let database = self.sink["url"].as_str().map(connected_database);
         let warehouse = self.sink["catalog"]["warehouse"].as_str().map(|name| name.trim_end_matches('/'));
         json!([self.connector, database, warehouse, self.sink["namespace"], self.sink["topic-prefix"]])
     }
@@ -282,6 +302,18 @@ fn decoded(text: &str) -> Result<String, DispatcherError> {
 fn place(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     rest.split('?').next().and_then(|rest| rest.rsplit('@').next()).unwrap_or_default()
+}
+
+fn server_of(url: &str) -> &str {
+    place(url).split('/').next().unwrap_or_default()
+}
+
+/// Returns the database that a PostgreSQL URL leads to. The parameter `dbname` overrides the path.
+fn connected_database(url: &str) -> Cow<'_, str> {
+    let (_, query) = url.split_once('?').unwrap_or_default();
+    let (_, path) = place(url).split_once('/').unwrap_or_default();
+    let parameter = query.rsplit('&').find_map(|parameter| parameter.strip_prefix("dbname="));
+    percent_decode_str(parameter.unwrap_or(path)).decode_utf8_lossy()
 }
 
 fn set_all(options: &mut Value, given: &BTreeMap<String, Value>, flag: &str) -> Result<(), DispatcherError> {

@@ -5,16 +5,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use millrace_connector_api::{AccessPolicy, ConnectorError};
+use millrace_connector_api::{AccessPolicy, ConnectorError, Saved};
 use millrace_job_core::declared::{Declaration, Goal};
 use millrace_types::JobId;
 
 use super::altering::explained;
+use super::plan::{MirrorPlan, Snapshots};
 use super::stored::Mirror;
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::declarations::{AcceptedChange, ChangeRequest};
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
+use crate::tables::sources::saved_source;
 use crate::tenancy::access::Principal;
 
 /// How long the source and the target may each take to release a mirror.
@@ -52,9 +54,8 @@ impl TenantDispatcher {
         let name = &name.name;
 
         // Releasing the WAL comes first, because it must not depend on the target.
-        let drop_slot =
-            async { millrace_connector_registry::source(&plan.source())?.server_objects().remove(&policy).await };
-        let dropped = within_limit(drop_slot, &policy).await.map_err(|why| {
+        let drop_slot = self.drop_own_slot(&mirror, &plan, &policy);
+        let warning = within_limit(drop_slot, &policy).await.map_err(|why| {
             DispatcherError::Conflict(format!(
                 "the mirror has stopped, but its replication slot \"{}\" could not be dropped: {why}\n\
                  Fix the cause and remove the mirror again. If the database is gone, use `millrace mirror remove \
@@ -71,20 +72,58 @@ impl TenantDispatcher {
         };
         if let Err(why) = within_limit(release_tables, &policy).await {
             return Err(DispatcherError::Conflict(format!(
-                "the mirror's slot is dropped, so it cannot resume, but it still owns the target's tables: {why}\n\
+                "the mirror has given up its slot, so it cannot resume, but it still owns the target's tables: {why}\n\
                  Fix the cause and remove the mirror again. If the target is gone, use `millrace mirror remove \
                  {name} --forget`."
             )));
         }
 
         self.delete_mirror_state(&mirror).await?;
-        if dropped.is_empty() {
-            return Ok(vec![format!(
-                "the source had no replication slot \"{}\". If the mirror has used another server, drop the slot there",
-                plan.slot()
-            )]);
+        Ok(Vec::from_iter(warning))
+    }
+
+    /// Drops a mirror's slot and publication. Returns a warning if it has not dropped the slot.
+    async fn drop_own_slot(
+        &self,
+        mirror: &Mirror,
+        plan: &MirrorPlan,
+        policy: &AccessPolicy,
+    ) -> Result<Option<String>, ConnectorError> {
+        let source = millrace_connector_registry::source(&plan.source())?;
+        let slot = plan.slot();
+
+        // Once a mirror has lost its slot, a mirror of another tenant or cluster can create one with the same name.
+        if let Some(saved) = self.saved_position(mirror).await
+            && source.server_objects().is_taken_over(&saved, policy).await?
+        {
+            return Ok(Some(format!(
+                "the replication slot \"{slot}\" was not dropped: it is ahead of this mirror, so another mirror has \
+                 probably taken it over. If none has, it retains WAL until you run `{}`",
+                plan.cleanup_sql()
+            )));
         }
-        Ok(Vec::new())
+
+        // The list may have only the publication.
+        let dropped = source.server_objects().remove(policy).await?;
+        if dropped.iter().any(|object| object.starts_with("the replication slot")) {
+            return Ok(None);
+        }
+        Ok(Some(format!(
+            "the source had no replication slot \"{slot}\". If the mirror has used another server, drop the slot there"
+        )))
+    }
+
+    /// Returns the state of a stopped mirror's source, if that tells where its slot should be.
+    async fn saved_position(&self, mirror: &Mirror) -> Option<Saved> {
+        // A job that was asked for snapshots may have moved the slot before its first checkpoint.
+        if mirror.owed != Snapshots::default() {
+            return None;
+        }
+
+        // An interrupted removal may have deleted the state already.
+        let state = mirror.declaration.current.as_ref()?.saved_state()?;
+        let (_, checkpoint) = self.read_state(state).await.ok()?;
+        checkpoint.operators.values().find_map(saved_source)
     }
 
     /// Deletes a mirror's savepoints, checkpoints and bundles.

@@ -84,7 +84,7 @@ pub(super) fn version(
 }
 
 /// This sink option takes tables away from another mirror, so it must not outlast the start that it was given for.
-const TAKE_OVER: &str = "take-over";
+pub(super) const TAKE_OVER: &str = "take-over";
 
 /// Returns the part of a definition that is stored.
 pub(super) fn persistent(definition: &MirrorDefinition) -> MirrorDefinition {

@@ -233,11 +233,11 @@ pub(super) async fn remove(mirror: &NamedMirror, forget: bool) -> Result<()> {
 
     progress.done();
     progress.warnings(&removed.warnings);
-    let slot = plan.as_ref().map(MirrorPlan::slot).unwrap_or_default();
     let sentence = if forget {
+        let cleanup = plan.as_ref().map(MirrorPlan::cleanup_sql).unwrap_or_default();
         format!(
             "The cluster has forgotten the mirror {name}. Its slot retains WAL if the source still exists. Unless \
-             another cluster has taken the mirror over, run SELECT pg_drop_replication_slot('{slot}')."
+             another cluster has taken the mirror over, run `{cleanup}` in the source database."
         )
     } else if !removed.warnings.is_empty() {
         format!("Removed the mirror {name}. The target keeps its rows.")

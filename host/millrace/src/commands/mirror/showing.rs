@@ -144,11 +144,18 @@ async fn print_source(mirror: &MirrorInfo) {
     if !matches!(mirror.status, DeploymentStatus::Stopped | DeploymentStatus::Failed) {
         return;
     }
+
+    let name = &mirror.name;
+    let mut restart = format!("resume {name}");
     let retained = match source.as_ref().zip(plan.as_ref()).map(|(source, plan)| source.slot(plan.slot())) {
         Some(Some(slot)) => format!("Its replication slot retains {} of WAL.", format_bytes(slot.retained_bytes)),
-        Some(None) => "It has no replication slot.".to_owned(),
+        Some(None) => {
+            if mirror.savepoint.is_some() {
+                restart = format!("resync {name} '*'");
+            }
+            "It has no replication slot.".to_owned()
+        }
         None => "Its replication slot may retain WAL.".to_owned(),
     };
-    let name = &mirror.name;
-    println_stdout(&format!("{retained} Use `millrace mirror resume {name}` or `millrace mirror remove {name}`."));
+    println_stdout(&format!("{retained} Use `millrace mirror {restart}` or `millrace mirror remove {name}`."));
 }
