@@ -12,7 +12,7 @@ use crate::job::interface::Interface;
 use crate::job::views::current_view;
 
 /// A restarted job can complete a checkpoint before it reaches its bad input again. So after a repeated failure, it must
-/// also run for this long to count as recovered.
+/// also make progress, or run for this long, to count as recovered.
 const RECOVERY_MS: u64 = 3_000;
 
 const HOW_TO_RESTART: &str = "After you fix the cause, run ALTER MATERIALIZED TABLE … \
@@ -24,17 +24,21 @@ pub(super) struct Confirmation {
     pub id: CheckpointId,
     pub taken_at: Timestamp,
     pub completed_at: Timestamp,
+    /// When the last checkpoint that found something changed was completed.
+    pub changed_at: Timestamp,
 }
 
 /// A checkpoint that finds nothing changed writes no pointer, so only the job's view shows that idle rows are fresh.
 pub(super) fn confirmation_of(pointer: &CheckpointPointer, view: Option<&JobView>) -> Confirmation {
+    let changed_at = pointer.completed_at;
     match view.and_then(|view| view.checkpoints.newest_at(&pointer.folder)) {
         Some(latest) => Confirmation {
             id: latest.id,
             taken_at: latest.triggered_at,
-            completed_at: latest.acknowledged_at.unwrap_or(latest.triggered_at).max(pointer.completed_at),
+            completed_at: latest.acknowledged_at.unwrap_or(latest.triggered_at).max(changed_at),
+            changed_at,
         },
-        None => Confirmation { id: pointer.id, taken_at: pointer.completed_at, completed_at: pointer.completed_at },
+        None => Confirmation { id: pointer.id, taken_at: changed_at, completed_at: changed_at, changed_at },
     }
 }
 
@@ -46,13 +50,13 @@ pub(super) fn lacks_slots(view: &JobView) -> bool {
 pub(super) fn recent_failure(view: &JobView, rows: Option<Confirmation>) -> Option<&Failure> {
     let newest = view.exceptions.entries.first()?;
     let running_ms = view.timestamps.get(&JobStatus::Running).map_or(0, |since| clock::now().since_ms(*since));
-    let checkpointed_at = rows.map(|rows| rows.completed_at);
-    (!has_recovered(newest, checkpointed_at, running_ms)).then_some(&newest.failure)
+    (!rows.is_some_and(|rows| has_recovered(newest, rows, running_ms))).then_some(&newest.failure)
 }
 
-fn has_recovered(failure: &ExceptionEntry, checkpointed_at: Option<Timestamp>, running_ms: u64) -> bool {
-    let has_checkpoint_since = checkpointed_at.is_some_and(|at| at >= failure.at);
-    let may_recur = failure.first_at() < failure.at && running_ms < RECOVERY_MS;
+fn has_recovered(failure: &ExceptionEntry, rows: Confirmation, running_ms: u64) -> bool {
+    let has_checkpoint_since = rows.completed_at >= failure.at;
+    let has_progressed = rows.changed_at >= failure.at;
+    let may_recur = failure.first_at() < failure.at && !has_progressed && running_ms < RECOVERY_MS;
     has_checkpoint_since && !may_recur
 }
 
@@ -134,12 +138,15 @@ mod tests {
     #[test]
     fn a_checkpoint_between_the_repeats_of_a_failure_is_not_a_recovery() {
         let mut failure = ExceptionEntry::of_job(Failure::new(FailureKind::Checkpoint, "bad file"), Timestamp(20));
-        let (before, after) = (Some(Timestamp(19)), Some(Timestamp(21)));
+        let old = Timestamp(19);
+        let before = Confirmation { id: CheckpointId(1), taken_at: old, completed_at: old, changed_at: old };
+        let after = Confirmation { completed_at: Timestamp(21), ..before };
         assert!(has_recovered(&failure, after, 0));
         assert!(!has_recovered(&failure, before, RECOVERY_MS));
 
         failure.repeats.first_at = Some(Timestamp(10));
         assert!(!has_recovered(&failure, after, RECOVERY_MS - 1));
         assert!(has_recovered(&failure, after, RECOVERY_MS));
+        assert!(has_recovered(&failure, Confirmation { changed_at: Timestamp(21), ..after }, 0));
     }
 }
