@@ -54,7 +54,8 @@ impl TenantDispatcher {
         let name = &name.name;
 
         // Releasing the WAL comes first, because it must not depend on the target.
-        let drop_slot = self.drop_own_slot(&mirror, &plan, &policy);
+        let saved = self.saved_position(&mirror).await?;
+        let drop_slot = Self::drop_own_slot(&plan, saved, &policy);
         let warning = within_limit(drop_slot, &policy).await.map_err(|why| {
             DispatcherError::Conflict(format!(
                 "the mirror has stopped, but its replication slot \"{}\" could not be dropped: {why}\n\
@@ -84,16 +85,15 @@ impl TenantDispatcher {
 
     /// Drops a mirror's slot and publication. Returns a warning if it has not dropped the slot.
     async fn drop_own_slot(
-        &self,
-        mirror: &Mirror,
         plan: &MirrorPlan,
+        saved: Option<Saved>,
         policy: &AccessPolicy,
     ) -> Result<Option<String>, ConnectorError> {
         let source = millrace_connector_registry::source(&plan.source())?;
         let slot = plan.slot();
 
         // Once a mirror has lost its slot, a mirror of another tenant or cluster can create one with the same name.
-        if let Some(saved) = self.saved_position(mirror).await
+        if let Some(saved) = saved
             && source.server_objects().is_taken_over(&saved, policy).await?
         {
             return Ok(Some(format!(
@@ -114,16 +114,21 @@ impl TenantDispatcher {
     }
 
     /// Returns the state of a stopped mirror's source, if that tells where its slot should be.
-    async fn saved_position(&self, mirror: &Mirror) -> Option<Saved> {
+    async fn saved_position(&self, mirror: &Mirror) -> Result<Option<Saved>, DispatcherError> {
         // A job that was asked for snapshots may have moved the slot before its first checkpoint.
         if mirror.owed != Snapshots::default() {
-            return None;
+            return Ok(None);
         }
 
-        // An interrupted removal may have deleted the state already.
-        let state = mirror.declaration.current.as_ref()?.saved_state()?;
-        let (_, checkpoint) = self.read_state(state).await.ok()?;
-        checkpoint.operators.values().find_map(saved_source)
+        let Some(state) = mirror.declaration.current.as_ref().and_then(|run| run.saved_state()) else {
+            return Ok(None);
+        };
+        match self.read_state(state).await {
+            Ok((_, checkpoint)) => Ok(checkpoint.operators.values().find_map(saved_source)),
+            Err(error @ DispatcherError::Unavailable(_)) => Err(error),
+            // An interrupted removal may have deleted the state already.
+            Err(_) => Ok(None),
+        }
     }
 
     /// Deletes a mirror's savepoints, checkpoints and bundles.
