@@ -13,6 +13,7 @@ use reqwest::Method;
 use serde_json::{Map, json};
 
 const TABLES: [&str; 4] = ["pgbench_accounts", "pgbench_branches", "pgbench_tellers", "pgbench_history"];
+const COUNT_ROWS: &str = "SELECT (SELECT count(*) FROM pgbench_accounts) + count(*) FROM pgbench_history";
 
 const CLUSTER: [&str; 10] = [
     "--file-root",
@@ -55,9 +56,28 @@ impl Drop for Load {
 /// Waits until the copy has more rows than now.
 async fn progress(server: &PostgresServer) -> Result<()> {
     let mut psql = server.psql("copy")?;
-    let count = "SELECT (SELECT count(*) FROM pgbench_accounts) + count(*) FROM pgbench_history";
-    let before = psql.run(count)?;
-    wait::until("more rows in the copy", async || Ok((psql.run(count)? != before).then_some(()))).await
+    let before = psql.run(COUNT_ROWS)?;
+    wait::until("more rows in the copy", async || Ok((psql.run(COUNT_ROWS)? != before).then_some(()))).await
+}
+
+/// Waits until the copy has all rows. The rest of the snapshot can take minutes, so only a stall is a failure.
+async fn catch_up(server: &PostgresServer) -> Result<()> {
+    let (mut original, mut copy) = (server.psql("postgres")?, server.psql("copy")?);
+    let writers = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'pgbench'";
+    wait::until("pgbench to disconnect", async || Ok((original.run(writers)? == "0").then_some(()))).await?;
+
+    // Each of pgbench's transactions adds a row to the history.
+    let total: u64 = original.run(COUNT_ROWS)?.parse()?;
+    let mut copied = 0;
+    while copied < total {
+        let what = format!("more than {copied} of {total} rows in the copy");
+        let grown = wait::until(&what, async || {
+            let rows: u64 = copy.run(COUNT_ROWS)?.parse()?;
+            Ok((rows > copied).then_some(rows))
+        });
+        copied = grown.await?;
+    }
+    Ok(())
 }
 
 async fn rescale(cluster: &Processes, job: &str, parallelism: u32) -> Result<()> {
@@ -114,16 +134,9 @@ async fn a_mirror_equals_its_tables_after_kills_a_rescale_and_a_savepoint() -> R
     }
     progress(&server).await?;
     drop(load);
+    catch_up(&server).await?;
 
     let (mut original, mut copy) = (server.psql("postgres")?, server.psql("copy")?);
-    let count = "SELECT count(*) FROM pgbench_history";
-    let busy = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'pgbench'";
-    // The history's row is the last change of its transaction.
-    wait::until("the copy to catch up", async || {
-        let (is_quiet, copied) = (original.run(busy)? == "0", copy.run(count)?.parse::<u64>()?);
-        Ok((is_quiet && copied >= original.run(count)?.parse()?).then_some(()))
-    })
-    .await?;
     for table in TABLES {
         assert_eq!(copy.digest(table)?, original.digest(table)?, "{table}");
     }
