@@ -51,6 +51,12 @@ fn cargo(arguments: &[&str]) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
+/// Returns each crate of the workspace's build with its features, following the given kinds of dependencies.
+fn crates_with_features(edges: &str) -> Result<BTreeSet<String>> {
+    let tree = cargo(&["tree", "--workspace", "--edges", edges, "--prefix", "none", "--format", "{p} {f}"])?;
+    Ok(tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect())
+}
+
 /// Returns the names of all dependencies of a package.
 fn dependencies(package: &str) -> Result<Vec<String>> {
     let tree = cargo(&["tree", "-e", "normal", "--prefix", "none", "--format", "{p}", "-p", package])?;
@@ -64,6 +70,17 @@ fn cores_can_do_no_io() -> Result<()> {
             assert!(!FORBIDDEN.contains(&name.as_str()), "{core} depends on {name}");
         }
     }
+    Ok(())
+}
+
+/// Cargo would compile such a crate a second time for `just test`, and with it every crate that depends on it.
+#[test]
+fn the_tests_enable_no_further_features_of_the_binarys_dependencies() -> Result<()> {
+    let without_tests = crates_with_features("normal,build")?;
+    let with_tests = crates_with_features("normal,build,dev")?;
+
+    let changed: Vec<_> = without_tests.difference(&with_tests).collect();
+    assert!(changed.is_empty(), "a dev-dependency adds features to {changed:?}; enable them for the binary too");
     Ok(())
 }
 
