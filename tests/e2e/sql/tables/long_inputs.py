@@ -116,9 +116,11 @@ def test_the_tables_of_the_last_release_keep_their_positions_and_names(tmp_path:
     sources = {
         "posted": table("posted", "n INT", "connector=stream stream=old format=json"),
         "named": table("named", KEYED, postgres.cdc("old") + "slot.name=old"),
+        "declared": table("declared", KEYED, postgres.cdc("old") + "slot.name=old"),
         "unnamed": table("unnamed", KEYED, postgres.cdc("old")),
     }
     models = {name: model(f"of_{name}", f"SELECT SUM(n) AS n FROM {name}") for name in sources}
+    models["declared"] = models["declared"].replace("of_declared", "of_declared WITH ('input-names' = 'declared')")
     slots = partial(postgres.run, "SELECT slot_name FROM pg_replication_slots")
 
     def add_row(user: Tenant, count: int) -> None:
@@ -149,7 +151,8 @@ def test_the_tables_of_the_last_release_keep_their_positions_and_names(tmp_path:
         user.run(models["unnamed"].replace("SUM", "MAX"))
         reaches(user, "of_unnamed", 1)
         assert [info["job"]["error"] for info in user.call("tables")["tables"]] == [None] * len(sources)
-        assert '"old"' in warnings(user, "DROP MATERIALIZED TABLE of_named; DROP MATERIALIZED TABLE of_unnamed")
+        assert warnings(user, "DROP MATERIALIZED TABLE of_named; DROP MATERIALIZED TABLE of_unnamed") == ""
+        assert '"old"' in warnings(user, "DROP MATERIALIZED TABLE of_declared")
         until(slots, sorted([*others, "old"]))
 
 
