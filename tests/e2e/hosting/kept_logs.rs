@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use millrace_client::api::{ClusterFailures, DailyUsage, DeploymentLog};
+use millrace_test_servers::S3Server;
 use millrace_tests::access::{ADMIN, Access};
 use millrace_tests::answer::Answer;
 use millrace_tests::native_bundle::Pipe;
@@ -13,6 +14,8 @@ use millrace_tests::{hosted, wait};
 use reqwest::Method;
 use reqwest::multipart::{Form, Part};
 use serde_json::json;
+
+use crate::state::object_storage::stored_in;
 
 const LOGS: &str = "/deployments/echo/logs";
 
@@ -58,6 +61,25 @@ async fn a_name_keeps_its_log_failures_and_usage_until_its_tenant_is_purged() ->
     ensure!(!stored_logs.exists());
     ensure!(admin.get("/cluster/failures").await?.ok()? == json!({ "failures": [] }));
     ensure!(billed_records(&admin).await?.is_none());
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_log_of_a_running_name_is_served_during_a_storage_outage() -> Result<()> {
+    let (folder, server) = (tempfile::tempdir()?, S3Server::start()?);
+    let storage = stored_in(&server);
+    let arguments: Vec<_> = storage.iter().map(String::as_str).collect();
+    let cluster = Processes::start_with(Access::hosted(), folder.path(), 1, 1, &arguments).await?;
+    let admin = User::new(&cluster.address(), ADMIN)?;
+    let user = User::new(&cluster.address(), &hosted::add_tenant(&admin, "acme").await?)?;
+
+    deploy_echo(&user, folder.path()).await?;
+    echo(&user, "first-record").await?;
+
+    server.freeze()?;
+    let during_outage = logs(&user).await;
+    server.thaw()?;
+    ensure!(during_outage?.log.contains("first-record"));
     Ok(())
 }
 

@@ -45,7 +45,13 @@ async fn until_stored(cluster: &Jobs, job: &str, bytes: u64) -> Result<()> {
 }
 
 async fn until_logged(cluster: &Jobs, job: &str, words: &str) -> Result<()> {
-    wait::until(words, async || Ok(cluster.client.log(job, None, None).await?.log.contains(words).then_some(()))).await
+    let look = async || match cluster.client.log(job, None, None).await {
+        Ok(answer) => Ok(answer.log.contains(words).then_some(())),
+        // During a storage outage, the log is unavailable until the job has written a line.
+        Err(error) if error.is_status(503) => Ok(None),
+        Err(error) => Err(error.into()),
+    };
+    wait::until(words, look).await
 }
 
 #[tokio::test]

@@ -37,15 +37,7 @@ impl TenantDispatcher {
         let wanted = LogRequest { tenant: self.tenant.clone(), job, vertex, subtask, bytes_max: LOG_BYTES_MAX };
         let live = self.live_logs(&wanted).await;
 
-        let mut kept = match kept {
-            Ok(kept) => kept,
-            Err(error) if live.is_empty() => return Err(error),
-            // Users need the log of a running job most when the storage fails.
-            Err(error) => {
-                tracing::warn!(%job, %error, "a stored log could not be read");
-                Vec::new()
-            }
-        };
+        let mut kept = kept_unless_unreadable(kept, &live)?;
         kept.retain(|entry| {
             entry.job == job
                 && vertex.is_none_or(|vertex| entry.vertex == vertex)
@@ -56,7 +48,7 @@ impl TenantDispatcher {
 
     /// Returns the newest log lines of all jobs that have run under a name.
     pub async fn log_of_name(&self, name: &DeclaredName) -> Result<String, DispatcherError> {
-        let kept = self.kept_log(&LogKey::of_name(name)).await?;
+        let kept = self.kept_log(&LogKey::of_name(name)).await;
 
         let mut jobs = self.job_records();
         jobs.retain(|job| DeclaredName::of_job(&job.submission).as_ref() == Some(name));
@@ -74,6 +66,8 @@ impl TenantDispatcher {
             };
             live.extend(self.live_logs(&wanted).await);
         }
+
+        let kept = kept_unless_unreadable(kept, &live)?;
         Ok(combine(&kept, &live))
     }
 
@@ -105,5 +99,19 @@ impl TenantDispatcher {
             }
         }
         logs
+    }
+}
+
+/// Users need a running job's log most when the storage fails, so that failure is an error only if there is nothing else to show.
+fn kept_unless_unreadable(
+    kept: Result<Vec<LogEntry>, DispatcherError>,
+    live: &[String],
+) -> Result<Vec<LogEntry>, DispatcherError> {
+    match kept {
+        Err(error) if !live.is_empty() => {
+            tracing::warn!(%error, "a stored log could not be read");
+            Ok(Vec::new())
+        }
+        kept => kept,
     }
 }
