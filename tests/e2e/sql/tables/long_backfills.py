@@ -119,7 +119,10 @@ def test_an_sdk_gets_all_windows_wherever_it_assigns_timestamps(sql: Sql, bundle
     if "--watch" not in flags:
         start(sql, bundle, 3, flags)
 
-    # After a rebalance, a subtask's watermark depends on the rows that it happens to get.
-    last_day = 250 if "--watch" in flags else 365
-    expected = [window for window in expected_windows(rows) if window[0] <= last_day]
-    until(lambda: [window for window in committed(sql.folder) if window[0] <= last_day] == expected)
+    def closed_windows() -> list:
+        # A rebalance distributes whole batches, so it takes several later files to advance every subtask's watermark.
+        if "--watch" in flags:
+            upload(rng, [(START + timedelta(days=364, hours=12), 0)], sql.folder / "sales", "csv")
+        return committed(sql.folder)
+
+    until(closed_windows, expected_windows(rows))
