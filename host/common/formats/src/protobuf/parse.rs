@@ -72,6 +72,8 @@ impl Parser {
         let serialized = STANDARD.decode(text).ok().and_then(|bytes| FileDescriptorProto::decode(&bytes[..]).ok());
         let is_text = serialized.is_none();
         let mut file = serialized.map_or_else(|| parse_text(name, text), Ok)?;
+        check_syntax(&file)?;
+
         for import in &file.dependency {
             // A file that is missing here cannot come later, so imports never form a circle.
             if self.pool.get_file_by_name(import).is_none() {
@@ -140,6 +142,14 @@ fn parse_text(name: &str, text: &str) -> Result<FileDescriptorProto, String> {
         }
         None => error.to_string(),
     })
+}
+
+/// `prost-reflect` panics on any other syntax, such as `editions` in a serialized descriptor.
+fn check_syntax(file: &FileDescriptorProto) -> Result<(), String> {
+    match file.syntax.as_deref() {
+        None | Some("proto2" | "proto3") => Ok(()),
+        Some(other) => Err(format!("its syntax \"{}\" is not supported: use proto2 or proto3", shortened(other))),
+    }
 }
 
 fn simplify_members<'a>(

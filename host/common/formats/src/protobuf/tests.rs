@@ -1,6 +1,10 @@
 //! Values as written by Confluent's serializers.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use prost_reflect::prost::Message;
+use prost_reflect::prost_types::FileDescriptorProto;
 use serde_json::{Value, json};
 
 use super::*;
@@ -83,6 +87,17 @@ fn a_schema_that_cannot_be_used_says_why() {
     ] {
         let error = Schema::parse([("order", schema)]).unwrap_err();
         assert!(error.contains(wrong), "{schema}: {error}");
+    }
+}
+
+#[test]
+fn a_serialized_descriptor_with_an_unknown_syntax_is_rejected() {
+    for syntax in ["editions", "proto4", ""] {
+        let file = FileDescriptorProto { syntax: Some(syntax.to_owned()), ..FileDescriptorProto::default() };
+        let serialized = STANDARD.encode(file.encode_to_vec());
+
+        let error = Schema::parse([("order", serialized.as_str())]).unwrap_err();
+        assert!(error.contains("use proto2 or proto3"), "{syntax}: {error}");
     }
 }
 
