@@ -66,7 +66,8 @@ async fn a_name_keeps_its_log_failures_and_usage_until_its_tenant_is_purged() ->
 
 #[tokio::test]
 async fn the_log_of_a_running_name_is_served_during_a_storage_outage() -> Result<()> {
-    let (folder, server) = (tempfile::tempdir()?, S3Server::start()?);
+    let folder = tempfile::tempdir()?;
+    let server = S3Server::start()?;
     let storage = stored_in(&server);
     let arguments: Vec<_> = storage.iter().map(String::as_str).collect();
     let cluster = Processes::start_with(Access::hosted(), folder.path(), 1, 1, &arguments).await?;
