@@ -5,6 +5,7 @@ import shutil
 from collections.abc import Iterator
 from datetime import timedelta
 from pathlib import Path
+from typing import Any
 
 import pytest
 from clients import BINARY, Sql, standalone, table
@@ -119,7 +120,7 @@ def test_an_sdk_gets_all_windows_wherever_it_assigns_timestamps(sql: Sql, bundle
     if "--watch" not in flags:
         start(sql, bundle, 3, flags)
 
-    def closed_windows() -> list:
+    def closed_windows() -> list[Any]:
         # A rebalance distributes whole batches, so it takes several later files to advance every subtask's watermark.
         if "--watch" in flags:
             upload(rng, [(START + timedelta(days=364, hours=12), 0)], sql.folder / "sales", "csv")
