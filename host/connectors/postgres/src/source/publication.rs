@@ -61,6 +61,12 @@ pub fn name(options: &Options, tables: &[Table], slot: &str) -> String {
     options.publication.clone().unwrap_or_else(|| format!("millrace_{hash:016x}"))
 }
 
+/// Returns whether [`name`] can have generated this name for a source with this slot.
+pub fn is_generated_name(name: &str, slot: &str) -> bool {
+    let is_hash = |text: &str| text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    name == slot || name.strip_prefix("millrace_").is_some_and(is_hash)
+}
+
 /// Checks that the changes of the tables can be read, and that publishing them harms nobody.
 pub async fn check(connection: &mut Connection, options: &Options, tables: &[Table]) -> Result<()> {
     identity::check(connection, options, tables).await?;

@@ -19,7 +19,7 @@ use crate::error::{Error, Result};
 use crate::source::describing::Describer;
 use crate::source::discovery::{self, Match};
 use crate::source::excluded_tables::WAS_EXCLUDED;
-use crate::source::offset::{Fill, Offset, Progress, Shape};
+use crate::source::offset::{Fill, Log, Offset, Progress, Shape};
 use crate::source::options::SchemaChanges;
 use crate::source::phase::{Input, Phase};
 use crate::source::publication;
@@ -67,7 +67,7 @@ pub async fn publish_before_slot(connection: &mut Connection, reading: &Reading,
     let name = reading.slot_name();
     publication::create(connection, &name).await?;
 
-    let (_, mut difference) = begin_survey(connection, reading, offset, &name).await?;
+    let (_, mut difference) = begin_survey(connection, reading, offset, &name, &name).await?;
     connection.execute("COMMIT").await?;
     difference.needs_idle_tables = false;
     difference.apply(connection, &name).await
@@ -76,14 +76,15 @@ pub async fn publish_before_slot(connection: &mut Connection, reading: &Reading,
 /// Also returns a describer that knows the types of all tables.
 pub async fn plan(connection: &mut Connection, output: &mut Output<'_>) -> Result<(Plan, Describer)> {
     let reading = output.reading;
-    let publication = output.log.publication.clone();
+    let Log { publication, slot, .. } = output.log.clone();
     publishing::check_exists(connection, &publication).await?;
 
-    let (mut candidates, mut difference) = begin_survey(connection, reading, &mut output.offset, &publication).await?;
+    let (mut candidates, mut difference) =
+        begin_survey(connection, reading, &mut output.offset, &publication, &slot).await?;
     if !difference.is_empty() {
         connection.execute("COMMIT").await?;
         difference.apply(connection, &publication).await?;
-        (candidates, difference) = begin_survey(connection, reading, &mut output.offset, &publication).await?;
+        (candidates, difference) = begin_survey(connection, reading, &mut output.offset, &publication, &slot).await?;
     }
 
     let matches = candidates.iter().map(|candidate| candidate.found.clone()).collect();
@@ -115,6 +116,7 @@ async fn begin_survey(
     reading: &Reading,
     offset: &mut Offset,
     publication: &str,
+    slot: &str,
 ) -> Result<(Vec<Candidate>, Difference)> {
     let options = &reading.options;
     connection.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await?;
@@ -132,6 +134,10 @@ async fn begin_survey(
     let mut difference = Difference::default();
     if options.publication.is_none() {
         difference = Difference::find(connection, publication, &mut candidates).await?;
+    }
+    // A job that is restored without the option still reads the user's publication, which may have other consumers.
+    if !publication::is_generated_name(publication, slot) {
+        difference.keep_all_tables();
     }
     Ok((candidates, difference))
 }

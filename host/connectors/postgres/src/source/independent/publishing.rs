@@ -74,6 +74,10 @@ impl Difference {
         Ok(difference)
     }
 
+    pub fn keep_all_tables(&mut self) {
+        self.removed.clear();
+    }
+
     pub fn is_empty(&self) -> bool {
         self.added.is_empty() && self.removed.is_empty()
     }

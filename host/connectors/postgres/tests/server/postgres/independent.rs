@@ -234,6 +234,28 @@ async fn a_dropped_publication_pauses_all_tables_until_a_resync() -> Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_restore_without_the_publication_option_removes_no_table_from_that_publication() -> Result<()> {
+    let (server, mut psql) = server(&[], TABLES)?;
+    psql.run("CREATE PUBLICATION millrace_shared FOR TABLE a, b")?;
+    let mut only_b = options(&server);
+    only_b["include"] = json!(["b"]);
+
+    let mut with_publication = only_b.clone();
+    with_publication["publication"] = json!("millrace_shared");
+    let mut replica = Replica::start(with_publication)?;
+    replica.until_equal(&mut psql, "b").await?;
+
+    replica.reading.options = only_b;
+    replica.restore()?;
+    psql.run("UPDATE b SET v = 2")?;
+    replica.until_equal(&mut psql, "b").await?;
+
+    let published = psql.run("SELECT string_agg(tablename, ',' ORDER BY tablename) FROM pg_publication_tables")?;
+    ensure!(published == "a,b", "{published}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_migration_that_refills_its_table_is_not_shown_halfway() -> Result<()> {
     let (server, mut psql) = server(&[], TABLES)?;
     psql.run("INSERT INTO b SELECT generate_series(2, 500)")?;
