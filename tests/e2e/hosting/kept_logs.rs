@@ -80,7 +80,8 @@ async fn the_log_of_a_running_name_is_served_during_a_storage_outage() -> Result
     server.freeze()?;
     let during_outage = logs(&user).await;
     server.thaw()?;
-    ensure!(during_outage?.log.contains("first-record"));
+    let log = during_outage?.log;
+    ensure!(log.contains("first-record") && log.contains("older lines may be missing"), "{log}");
     Ok(())
 }
 

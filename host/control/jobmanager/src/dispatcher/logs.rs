@@ -9,6 +9,7 @@ use millrace_metadata_core::FailureRecord;
 use millrace_protocol::{KEPT_LOG_BYTES_MAX, LogEntry, LogRequest};
 use millrace_types::{JobId, VertexId};
 
+use crate::clock::now;
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
@@ -24,6 +25,10 @@ const STORAGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of a name's newest jobs that TaskManagers are asked about. A change that is rolled back involves three.
 const LIVE_JOBS_MAX: usize = 3;
 
+/// It omits the cause, which may name the cluster's storage.
+const INCOMPLETE: &str =
+    "millrace: older lines may be missing, because the stored log could not be read: try again later";
+
 impl TenantDispatcher {
     /// Returns the newest log lines of a job's tasks: of all tasks, of one vertex, or of one subtask.
     pub async fn task_log(
@@ -35,9 +40,9 @@ impl TenantDispatcher {
         let key = LogKey::of_job(&self.job(job)?.record.submission);
         let kept = self.kept_log(&key).await;
         let wanted = LogRequest { tenant: self.tenant.clone(), job, vertex, subtask, bytes_max: LOG_BYTES_MAX };
-        let live = self.live_logs(&wanted).await;
+        let mut live = self.live_logs(&wanted).await;
 
-        let mut kept = kept_unless_unreadable(kept, &live)?;
+        let mut kept = kept_or_warning(kept, &mut live)?;
         kept.retain(|entry| {
             entry.job == job
                 && vertex.is_none_or(|vertex| entry.vertex == vertex)
@@ -67,7 +72,7 @@ impl TenantDispatcher {
             live.extend(self.live_logs(&wanted).await);
         }
 
-        let kept = kept_unless_unreadable(kept, &live)?;
+        let kept = kept_or_warning(kept, &mut live)?;
         Ok(combine(&kept, &live))
     }
 
@@ -103,13 +108,15 @@ impl TenantDispatcher {
 }
 
 /// Users need a running job's log most when the storage fails, so that failure is an error only if there is nothing else to show.
-fn kept_unless_unreadable(
+/// Otherwise this adds a warning to `live`.
+fn kept_or_warning(
     kept: Result<Vec<LogEntry>, DispatcherError>,
-    live: &[String],
+    live: &mut Vec<String>,
 ) -> Result<Vec<LogEntry>, DispatcherError> {
     match kept {
         Err(error) if !live.is_empty() => {
             tracing::warn!(%error, "a stored log could not be read");
+            live.push(format!("{} WARN  {INCOMPLETE}\n", now().rfc3339()));
             Ok(Vec::new())
         }
         kept => kept,
