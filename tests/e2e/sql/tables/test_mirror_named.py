@@ -164,10 +164,35 @@ def test_the_cluster_refuses_the_slot_of_a_mirror_that_it_does_not_know(sql: Sql
     psql(shop, "SELECT pg_drop_replication_slot('millrace_mirror_namesake')")
     assert "resync namesake '*'" in first.run("status")
     psql(shop, "SELECT pg_create_logical_replication_slot('millrace_mirror_namesake', 'pgoutput')")
+    for flags in [["resync", "*"], ["alter", "--overwrite", "--forget-renames"]]:
+        with pytest.raises(RuntimeError, match="is ahead of this mirror"):
+            first.run(*flags)
     warning = first.warnings("remove")
     assert "was not dropped" in warning and len(psql(shop, SLOTS)) == 2
     psql(shop, warning.split("`")[1])
     assert psql(shop, SLOTS) == []
+
+
+def test_a_second_attempt_to_create_a_mirror_checks_its_slot_again(sql: Sql, postgres: Postgres, tmp_path: Path) -> None:
+    shop, copy, other = (database(postgres, f"retried_{name}") for name in ["shop", "copy", "other"])
+    psql(shop, TABLES)
+
+    with standalone(tmp_path, [], {}) as address:
+        # The first job waits for more task slots than the cluster has, until the stop ends it.
+        retried = Named(Sql(address, tmp_path), "retried")
+        too_large = {"from": shop, "to": other, "options": {"parallelism.default": "100"}}
+        _, accepted = retried.request("POST", "?wait=false", too_large)
+        until(lambda: retried.request("GET")[1]["jobId"], accepted["change"])
+        retried.request("POST", "/stop")
+
+        namesake = Named(sql, "retried")
+        namesake.run("create", "--from", shop, "--to", copy)
+        until(lambda: psql(shop, "SELECT active FROM pg_replication_slots WHERE database = current_database()"), ["t"])
+        assert retried.request("GET")[0] == 200
+        with pytest.raises(RuntimeError, match="is in use, probably by another mirror"):
+            retried.run("create", "--from", shop, "--to", other)
+
+    namesake.run("remove")
 
 
 def test_a_mirror_that_was_started_with_flags_is_adopted_without_a_snapshot(sql: Sql, postgres: Postgres) -> None:
@@ -252,6 +277,11 @@ def test_a_mirror_leaves_foreign_objects_alone_and_reports_what_it_leaves(sql: S
     assert psql(shop, SLOTS) == []
 
     mirror.run(*create, "--overwrite")
+    psql(shop, "CREATE PUBLICATION app FOR TABLE t")
+    warning = mirror.warnings("alter", "--source=publication=app", "--overwrite")
+    psql(shop, warning.split("`")[1])
+    assert psql(shop, "SELECT pubname FROM pg_publication") == ["app"]
+
     mirror.run("stop")
     psql(shop, "SELECT pg_drop_replication_slot('millrace_mirror_leftovers')")
     assert "had no replication slot" in mirror.warnings("remove")

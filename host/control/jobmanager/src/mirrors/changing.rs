@@ -71,9 +71,11 @@ impl TenantDispatcher {
                     name.name
                 )));
             }
-        } else {
-            Box::pin(self.check_slot_on_server(&plan, start_from.is_some())).await?;
         }
+
+        // A failed start may have left a slot.
+        let expects_slot = start_from.is_some() || earlier.is_some();
+        Box::pin(self.check_slot_on_server(&plan, expects_slot)).await?;
 
         let start = Start { name, snapshots, definition, earlier, is_new_generation: true, start_from };
         self.start_mirror(start, self.author(by)).await.map(Some)
@@ -117,6 +119,9 @@ impl TenantDispatcher {
                 self.request_of(name, &Version { options: plan.options, ..run.version.clone() }, None)?;
             }
             return self.redefine_mirror(&mirror, &definition).await.map(|()| None);
+        }
+        if !mirror.is_active() {
+            Box::pin(self.check_slot_is_not_taken_over(&mirror, &plan)).await?;
         }
 
         let start = Start {
@@ -208,7 +213,7 @@ impl TenantDispatcher {
     }
 
     /// Keeps a new mirror away from the slot of one that belongs to another tenant or cluster.
-    async fn check_slot_on_server(&self, plan: &MirrorPlan, has_savepoint: bool) -> Result<(), DispatcherError> {
+    async fn check_slot_on_server(&self, plan: &MirrorPlan, expects_slot: bool) -> Result<(), DispatcherError> {
         let policy = self.access_policy();
         let ask = async {
             let source = millrace_connector_registry::source(&plan.source())?;
@@ -222,13 +227,33 @@ impl TenantDispatcher {
             Occupancy::InUse => Err(conflict(format!(
                 "the replication slot \"{slot}\" is in use, probably by another mirror: choose another name or slot"
             ))),
-            Occupancy::OfStoppedJob if !has_savepoint => Err(conflict(format!(
+            Occupancy::OfStoppedJob if !expects_slot => Err(conflict(format!(
                 "the replication slot \"{slot}\" belongs to a stopped mirror, perhaps of another tenant or cluster\n\
                  Choose another name or slot, or continue that mirror with --start-from SAVEPOINT. If it is no longer \
                  needed, run SELECT pg_drop_replication_slot('{slot}') in the source database."
             ))),
             Occupancy::OfStoppedJob | Occupancy::Free => Ok(()),
         }
+    }
+
+    /// New snapshots replace or advance whatever slot has the name. If the mirror has lost its own, that is another's.
+    async fn check_slot_is_not_taken_over(&self, mirror: &Mirror, plan: &MirrorPlan) -> Result<(), DispatcherError> {
+        let Some(saved) = self.saved_position(mirror).await? else { return Ok(()) };
+        let policy = self.access_policy();
+        let ask = async {
+            millrace_connector_registry::source(&plan.source())?.server_objects().is_taken_over(&saved, &policy).await
+        };
+        let is_taken_over = ask.await.map_err(|error| invalid(policy.secrets.used.hide(&explained(&error))))?;
+
+        if is_taken_over {
+            let slot = plan.slot();
+            return Err(conflict(format!(
+                "the replication slot \"{slot}\" is ahead of this mirror, so another mirror may have taken it over\n\
+                 If so, remove this mirror, and create it with another name. If not, run `SELECT \
+                 pg_drop_replication_slot('{slot}')` in the source database, and try again."
+            )));
+        }
+        Ok(())
     }
 
     /// Checks that a new address of a stopped mirror's source leads to its slot. A removal would otherwise miss that.

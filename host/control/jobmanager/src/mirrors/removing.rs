@@ -114,7 +114,7 @@ impl TenantDispatcher {
     }
 
     /// Returns the state of a stopped mirror's source, if that tells where its slot should be.
-    async fn saved_position(&self, mirror: &Mirror) -> Result<Option<Saved>, DispatcherError> {
+    pub(super) async fn saved_position(&self, mirror: &Mirror) -> Result<Option<Saved>, DispatcherError> {
         // A job that was asked for snapshots may have moved the slot before its first checkpoint.
         if mirror.owed != Snapshots::default() {
             return Ok(None);

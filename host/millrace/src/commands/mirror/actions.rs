@@ -71,11 +71,13 @@ async fn request_change(mirror: &NamedMirror, change: &MirrorChange) -> Result<(
     let client = client(&mirror.cluster)?;
     let progress = Progress::new(mirror.cluster.json);
     progress.set_step("checking the source and the destination");
-    warn_about_unmatched_patterns(&client.mirror(&mirror.name).await?, change, &progress);
+    let earlier = client.mirror(&mirror.name).await?;
+    warn_about_unmatched_patterns(&earlier, change, &progress);
     let accepted = client.alter_mirror(&mirror.name, change).await?;
 
     if change.overwrite {
         warn_about_overwrite(change, &accepted, &progress);
+        warn_about_own_publication(&earlier, change, &progress);
     }
     if accepted.change.is_none() && accepted.status != DeploymentStatus::Running {
         progress.done();
@@ -119,6 +121,20 @@ fn warn_about_overwrite(change: &MirrorChange, mirror: &MirrorInfo, progress: &P
             "Warning: an earlier target keeps its rows. Another mirror needs --overwrite --sink take-over=true to \
              replace its tables.",
         );
+    }
+}
+
+/// A mirror that reads the user's publication drops none at its removal.
+fn warn_about_own_publication(earlier: &MirrorInfo, change: &MirrorChange, progress: &Progress) {
+    let Some(plan) = definition::stored_plan(earlier) else { return };
+    let Some(publication) = change.source.get("publication").and_then(|name| name.as_str()) else { return };
+
+    let own = plan.slot();
+    if plan.source["publication"].is_null() && publication != own {
+        progress.warn(&format!(
+            "Warning: the mirror no longer uses its own publication. Run `DROP PUBLICATION IF EXISTS \"{own}\"` in the \
+             source database."
+        ));
     }
 }
 
