@@ -200,7 +200,7 @@ fn rejection(uid: &str, why: &str) -> Failure {
 fn broken_program(error: &str) -> Failure {
     let message = format!("the new program fails on recent records that the old one accepts: {error}");
     Failure::new(FailureKind::InvalidApplication, message).with_remedy(
-        "check the code, its variables and its arguments, and repeat --attach if it needs files. If it is meant to \
-         fail on these records, add --allow-non-restored-state",
+        "check the code, and repeat any --env, --attach and arguments that it needs. If it is meant to fail on these \
+         records, add --allow-non-restored-state, which also drops the state of removed operators",
     )
 }
