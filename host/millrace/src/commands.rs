@@ -35,6 +35,7 @@ pub(crate) mod runtimes;
 pub(crate) mod savepoint;
 pub(crate) mod savepoints;
 pub(crate) mod secret;
+mod slow_start;
 pub(crate) mod sql;
 mod staging;
 pub(crate) mod state;

@@ -15,7 +15,7 @@ use crate::cli::Run;
 use crate::commands::failures::Failures;
 use crate::commands::staging::Staging;
 use crate::commands::uploading::upload;
-use crate::commands::{client, data_warnings, print_json};
+use crate::commands::{client, data_warnings, print_json, slow_start};
 use crate::config::parse_definitions;
 use crate::paths::absolute_arguments;
 use crate::programs::{absolute_endpoints, with_own_arguments};
@@ -118,6 +118,16 @@ async fn run_staged(options: &Run, staging: &mut Staging) -> Result<()> {
 
 /// Follows a job until it ends. Prints collected rows as they arrive, and warns of failures that the job recovers from.
 pub(super) async fn follow(
+    client: &Client,
+    job: &str,
+    progress: &Progress,
+    output: &mut impl FnMut(String),
+) -> Result<JobDetails> {
+    let obstacle = async || slow_start::obstacle_of_job(client, job).await;
+    slow_start::explain(poll_until_end(client, job, progress, output), obstacle, |line| progress.note(line)).await
+}
+
+async fn poll_until_end(
     client: &Client,
     job: &str,
     progress: &Progress,

@@ -9,12 +9,22 @@ use crate::cli::{Token, TokenAction};
 use crate::commands::{client, print_done, print_json};
 use crate::progress::{println_stdout, rough_span};
 
+const TOKENS_IGNORED: &str = "Warning: this cluster has no authentication, so it ignores tokens. Every client is an admin, \
+                              and acts as the tenant `default` unless it passes --tenant.";
+
 pub(crate) async fn run(options: Token) -> Result<()> {
     match options.action {
         TokenAction::Create { role, stream, name, expires_in, cluster } => {
             // Fractions of a second are rounded up.
             let expires_in_seconds = expires_in.map(|span| span.div_ceil(1_000));
-            let created = client(&cluster)?.create_token(&NewToken { role, stream, name, expires_in_seconds }).await?;
+            let client = client(&cluster)?;
+
+            // This comes first, because the first token can turn authentication on.
+            let ignores_tokens = client.session().await.is_ok_and(|it| !it.authentication && !it.tokens_waived);
+            let created = client.create_token(&NewToken { role, stream, name, expires_in_seconds }).await?;
+            if ignores_tokens {
+                eprintln!("{TOKENS_IGNORED}");
+            }
             print_done(&cluster, &created, &created.token)
         }
         TokenAction::List { cluster } => {

@@ -9,7 +9,7 @@ use millrace_client::{Client, ClientError};
 use super::form;
 use super::showing::{api_name, print_field};
 use crate::cli::{Deploy, NamedJob};
-use crate::commands::{client, print_json};
+use crate::commands::{client, print_json, slow_start};
 use crate::progress::{Progress, println_stdout};
 
 /// Interval between queries for a change that has outlasted its request. The cluster ends every change at its timeout.
@@ -39,11 +39,19 @@ pub(super) async fn change(
     let progress = Progress::new(job.cluster.json);
     progress.set_step(format!("{activity} {}", name.name));
 
-    let mut change = send(&client, &name).await?;
-    while change.status == DeploymentStatus::Changing {
-        tokio::time::sleep(POLL).await;
-        refresh(&client, &name, &mut change).await?;
-    }
+    let outcome = async {
+        let mut change = send(&client, &name).await?;
+        while change.status == DeploymentStatus::Changing {
+            tokio::time::sleep(POLL).await;
+            refresh(&client, &name, &mut change).await?;
+        }
+        anyhow::Ok(change)
+    };
+    let obstacle = async || {
+        let info = client.deployment(&name).await.ok()?;
+        info.failure.filter(|_| info.status == DeploymentStatus::Changing)
+    };
+    let change = slow_start::explain(outcome, obstacle, |line| progress.note(line)).await?;
 
     progress.done();
     report(job, &change)

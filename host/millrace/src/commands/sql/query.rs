@@ -9,6 +9,7 @@ use millrace_client::api::{SqlDescription, cells};
 use super::table::{Change, Table};
 use super::view::Live;
 use crate::commands::data_warnings::Watch;
+use crate::commands::slow_start;
 use crate::text;
 
 /// How long the server waits for changes before it answers.
@@ -28,6 +29,23 @@ impl std::fmt::Display for Interrupted {
 /// Returns the query's final table, unless it has printed the changes one by one.
 pub(super) async fn read(client: &Client, job: &str, query: &SqlDescription, json: bool) -> Result<Option<Table>> {
     let is_live = !json && std::io::stdout().is_terminal();
+    let reading = read_changes(client, job, query, json, is_live);
+
+    // The live table shows the obstacle itself.
+    if is_live {
+        return reading.await;
+    }
+    let obstacle = async || slow_start::obstacle_of_job(client, job).await;
+    slow_start::explain(reading, obstacle, |line| eprintln!("{}", text::lines(line))).await
+}
+
+async fn read_changes(
+    client: &Client,
+    job: &str,
+    query: &SqlDescription,
+    json: bool,
+    is_live: bool,
+) -> Result<Option<Table>> {
     let ends = query.bounded || query.limit.is_some();
     if !ends && !is_live {
         return print_changes(client, job, query, json).await.map(|()| None);
