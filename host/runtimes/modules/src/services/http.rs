@@ -35,3 +35,10 @@ pub fn send(request: Request) -> Result<Value> {
     let headers: Vec<_> = headers.into_iter().map(|(name, value)| (name, latin1(value))).collect();
     Ok(json!({ "status": status, "headers": headers, "body": BASE64.encode(body) }))
 }
+
+#[derive(Deserialize)]
+pub enum Step {}
+
+pub fn advance(step: Step) -> Result<Value> {
+    match step {}
+}

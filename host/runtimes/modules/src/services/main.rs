@@ -1,8 +1,13 @@
 //! The services as a Wasm component, which exports `millrace:functions/services`.
 #![expect(unsafe_code, reason = "calls of the component ABI")]
 
+mod compression;
+mod crypto;
+mod files;
 mod http;
 mod platform;
+mod variables;
+mod zones;
 
 use std::cell::RefCell;
 

@@ -1,14 +1,13 @@
-//! What runtimes in Wasm lack, from well-kept crates: a log, random bytes, digests, URLs, time zones and variables.
+//! What runtimes in Wasm lack, from well-kept crates: a log, random bytes, URLs, and the services of the other modules.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use millrace::{Error, Result};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sha2::Digest;
 use url::{Url, quirks};
 
-use crate::http;
+use crate::{compression, crypto, files, http, variables, zones};
 
 /// The most that `blocking-write-and-flush` takes.
 const WRITE_BYTES: usize = 4096;
@@ -23,8 +22,6 @@ pub enum Request {
     Random(u32),
     /// Waits for milliseconds.
     Sleep(u32),
-    /// Returns the digest of bytes: `SHA-1`, `SHA-256`, `SHA-384` or `SHA-512`.
-    Digest(String, String),
     /// Parses a URL relative to a base, and then sets a part. Returns its parts as browsers name them, or `null`.
     Url(String, Option<String>, Option<(String, String)>),
     /// Returns `[name, offset in seconds, abbreviation, is summer time, from, until]` of a time zone at a time, or `null`.
@@ -32,7 +29,14 @@ pub enum Request {
     Zone(String, i64),
     /// Returns the environment variables as `[name, value]` pairs. Takes the names that the builder has looked up.
     Variables(Vec<String>),
+    /// Returns `[name, value or null]` for each variable that has changed since the last such request.
+    ChangedVariables(()),
     Http(http::Request),
+    /// A step of a request that a timer can interrupt.
+    Exchange(http::Step),
+    Crypto(crypto::Request),
+    Compression(compression::Request),
+    Files(files::Request),
 }
 
 pub fn answer(request: Request) -> Result<Value> {
@@ -48,33 +52,15 @@ pub fn answer(request: Request) -> Result<Value> {
             wasip2::clocks::monotonic_clock::subscribe_duration(u64::from(ms) * 1_000_000).block();
             Value::Null
         }
-        Request::Digest(algorithm, bytes) => digest(&algorithm, &BASE64.decode(bytes).map_err(Error::msg)?)?.into(),
         Request::Url(text, base, change) => url(&text, base.as_deref(), change).unwrap_or_default(),
-        Request::Zone(name, at_ms) => zone(&name, at_ms).unwrap_or_default(),
-        Request::Variables(read_by_builder) => variables(&read_by_builder)?,
+        Request::Zone(name, at_ms) => zones::period(&name, at_ms).unwrap_or_default(),
+        Request::Variables(read_by_builder) => variables::all(&read_by_builder)?,
+        Request::ChangedVariables(()) => variables::changed()?,
         Request::Http(request) => http::send(request)?,
-    })
-}
-
-/// Fails if the builder has missed a variable, because the application would silently continue with its default.
-fn variables(read_by_builder: &[String]) -> Result<Value> {
-    let variables = wasip2::cli::environment::get_environment();
-    if let Some((name, _)) = variables.iter().find(|(name, _)| read_by_builder.contains(name)) {
-        return Err(Error::msg(format_args!(
-            "the application read the environment variable {name} while it was loading or building its graph, before \
-             variables are set: read it inside an operator's function, or pass the value as an argument"
-        )));
-    }
-    Ok(json!(variables))
-}
-
-fn digest(algorithm: &str, bytes: &[u8]) -> Result<String> {
-    Ok(match algorithm {
-        "SHA-1" => BASE64.encode(sha1::Sha1::digest(bytes)),
-        "SHA-256" => BASE64.encode(sha2::Sha256::digest(bytes)),
-        "SHA-384" => BASE64.encode(sha2::Sha384::digest(bytes)),
-        "SHA-512" => BASE64.encode(sha2::Sha512::digest(bytes)),
-        _ => return Err(Error::msg(format_args!("there is no digest {algorithm}"))),
+        Request::Exchange(step) => http::advance(step)?,
+        Request::Crypto(request) => crypto::answer(request)?,
+        Request::Compression(request) => compression::answer(request)?,
+        Request::Files(request) => files::answer(request)?,
     })
 }
 
@@ -109,15 +95,4 @@ fn url(text: &str, base: Option<&str>, change: Option<(String, String)>) -> Opti
         "search": quirks::search(&url),
         "hash": quirks::hash(&url),
     }))
-}
-
-fn zone(name: &str, at_ms: i64) -> Option<Value> {
-    let zone = jiff::tz::db().get(name).ok().filter(|zone| !zone.is_unknown())?;
-    let (min, max) = (jiff::Timestamp::MIN.as_second(), jiff::Timestamp::MAX.as_second() - 1);
-    let second = at_ms.div_euclid(1_000).clamp(min, max);
-    let (at, next) = (jiff::Timestamp::from_second(second).ok()?, jiff::Timestamp::from_second(second + 1).ok()?);
-    let from = zone.preceding(next).next().map(|transition| transition.timestamp().as_millisecond());
-    let until = zone.following(at).next().map(|transition| transition.timestamp().as_millisecond());
-    let now = zone.to_offset_info(at);
-    Some(json!([zone.iana_name(), now.offset().seconds(), now.abbreviation(), now.dst().is_dst(), from, until]))
 }
