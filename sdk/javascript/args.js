@@ -42,6 +42,11 @@ export class Args {
     return name in this.#given;
   }
 
+  /** The names of the arguments that were given, and that the application has not read so far. */
+  get unasked() {
+    return Object.keys(this.#given).filter((name) => !this.asked.has(name));
+  }
+
   get inputs() {
     const inputs = this.all("input");
     if (inputs.length === 0) throw new Error("argument --input is missing; give it once for each path");

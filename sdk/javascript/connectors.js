@@ -1,5 +1,6 @@
 // Sources and sinks of the host: their names, options and record formats.
 
+import { shown } from "./failures.js";
 import { rememberOptions } from "./options.js";
 
 const paths = (/** @type {string | string[]} */ path) => (Array.isArray(path) ? path : [path]);
@@ -21,6 +22,27 @@ export const files = {
 
 rememberOptions(files, { csv: 2 });
 
-/** Returns a source or sink of the host by its name. */
-export const native = (/** @type {string} */ name, /** @type {object} */ options = {}, /** @type {any} */ records = "text") =>
-  connector(name, records, options);
+/**
+ * Returns a source or sink of the host by its name. The format may also precede the options, as in Python.
+ * @param {string} name @param {any} [second] @param {any} [third]
+ */
+export function native(name, second, third) {
+  const [options = {}, records = "text"] = typeof second === "string" ? [third, second] : [second, third];
+  return connector(name, records, options);
+}
+
+/** @param {string} records @param {unknown} name @param {object} [options] */
+function stream(records, name, options) {
+  if (typeof name !== "string") throw new TypeError(`streams.${records}() takes the name of a stream, but got ${shown(name)}`);
+  if (options && Object.hasOwn(options, "name")) {
+    throw new TypeError(`streams.${records}() has no option 'name': pass an operator's name to read() or write()`);
+  }
+  return connector("stream", records, { name, ...options });
+}
+
+export const streams = {
+  json: (/** @type {string} */ name, /** @type {any} */ options = {}) => stream("json", name, options),
+  text: (/** @type {string} */ name, /** @type {any} */ options = {}) => stream("text", name, options),
+};
+
+rememberOptions(streams, { json: 1, text: 1 });

@@ -4,7 +4,7 @@ import { keyOf } from "./entries.js";
 import { partialCopy } from "./partial-copy.js";
 import { shown } from "./failures.js";
 import { StoredList, StoredMap } from "./states.js";
-import { isProcessingTime, timeMs } from "./windows.js";
+import { isProcessingTime, milliseconds, timeMs } from "./windows.js";
 
 /** What the records of one call share. */
 export class Batch {
@@ -233,6 +233,13 @@ export class KeyedContext extends Context {
   /** @param {number | Date} at @param {import("./index.js").Clock} [clock] */
   setTimer(at, clock = "event") {
     this.batch.changeTimer(this, at, clock, true);
+  }
+
+  /** @param {import("./index.js").Duration} duration */
+  setTimerAfter(duration) {
+    const at = this.now + milliseconds(duration);
+    this.setTimer(at, "processing");
+    return at;
   }
 
   /** @param {number | Date} at @param {import("./index.js").Clock} [clock] */

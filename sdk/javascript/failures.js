@@ -3,6 +3,8 @@
 /** Maximum length of the record that a failure shows. */
 const SHOWN_CHARS_MAX = 500;
 
+const RUNTIME_FRAME = /millrace:sdk\/|\(native\)$/;
+
 /** An error that has its final text. */
 export class Failure {
   /** @param {string} text */
@@ -49,6 +51,10 @@ export function blameHere() {
   const here = new Error();
   return (error, what, value) => {
     if (error instanceof Failure) return error;
-    return new Failure([described(error), `The ${what}: ${shown(value)}`, "The step was added", ...framesOf(here)].join("\n"));
+
+    // The steps of a file that is only a function are added by the runtime's own code.
+    const frames = framesOf(here);
+    const place = frames.every((frame) => RUNTIME_FRAME.test(frame)) ? [] : ["The step was added", ...frames];
+    return new Failure([described(error), `The ${what}: ${shown(value)}`, ...place].join("\n"));
   };
 }

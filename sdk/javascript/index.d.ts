@@ -142,12 +142,32 @@ export const files: {
   writeCsv(folder: string): Sink<(string | number | boolean | null)[]>;
 };
 
+/** How a stream is read. Writing has no options. */
+export interface StreamOptions {
+  /** Where a new job starts: at the oldest record by default, after the newest, or at a record's number. */
+  start?: "earliest" | "latest" | number;
+  /** Whether to stop after the last record that exists when the job is submitted. */
+  bounded?: boolean;
+  /** What to do if records have expired before the job has read them. */
+  "lost-messages"?: "fail" | "skip";
+  /** What to do with records that are not valid JSON. */
+  undecodable?: "fail" | "skip";
+}
+
+/** The streams that the cluster stores. Each result is both a source and a sink. */
+export const streams: {
+  /** A stream whose records are JSON values. */
+  json<T = any>(name: string, options?: StreamOptions): Source<T> & Sink<T>;
+  /** A stream whose records are lines of text. */
+  text(name: string, options?: StreamOptions): Source<string> & Sink<string>;
+};
+
+/** The form in which a connector reads or writes records. */
+export type NativeRecords = "text" | "json" | "csv" | "bytes" | "fields";
+
 /** Returns a source or sink of the host by its name. `docs/connect/connectors.md` lists the options. */
-export function native(
-  connector: string,
-  options?: Record<string, Json>,
-  records?: "text" | "json" | "csv" | "bytes" | "fields",
-): Source<any> & Sink<any>;
+export function native(connector: string, options?: Record<string, Json>, records?: NativeRecords): Source<any> & Sink<any>;
+export function native(connector: string, records: NativeRecords, options?: Record<string, Json>): Source<any> & Sink<any>;
 
 /**
  * Returns a source whose code is the application's own. `open` runs in an instance of its own for each attempt of a subtask,
@@ -410,8 +430,10 @@ export interface KeyedContext<K, U, S> extends Context<U> {
   readonly now: number;
   /** Returns a named state, which is valid until the function ends. */
   use<View>(state: State<View>): View;
-  /** Sets a timer for the key, in milliseconds since 1970. A timer that is set twice fires once. */
+  /** Sets a timer for the key, in milliseconds since 1970, by default on event time. A timer that is set twice fires once. */
   setTimer(at: number | Date, clock?: Clock): void;
+  /** Sets a timer that fires after a duration on the wall clock. Returns its time, for `deleteTimer(time, "processing")`. */
+  setTimerAfter(duration: Duration): number;
   /** Deletes a timer of the key, if it is set. */
   deleteTimer(at: number | Date, clock?: Clock): void;
 }

@@ -74,7 +74,7 @@ export class Plan {
   /** Returns the fields of a source or sink. @param {any} given @param {"source" | "sink"} kind */
   connector(given, kind) {
     if (typeof given?.connector !== "string") {
-      throw new TypeError(`${shown(given)} is not a source or sink: use files, kafka, native, customSource or customSink`);
+      throw new TypeError(`${shown(given)} is not a source or sink: use streams, files, kafka, native, customSource or customSink`);
     }
     checkCreated(given, this.values);
     const { connector, records, options } = given;

@@ -1,6 +1,6 @@
 """Millrace SDK: write stream operators in Python, run them as WebAssembly."""
 
-from millrace import files, kafka, triggers, windows
+from millrace import files, kafka, streams, triggers, windows
 from millrace.application import Application, application
 from millrace.args import Args
 from millrace.connections import Connection
@@ -46,6 +46,7 @@ __all__ = [
     "files",
     "kafka",
     "native",
+    "streams",
     "triggers",
     "windows",
 ]

@@ -35,12 +35,24 @@ class Native(Source[Any], Sink[Any]):
     """A source or sink that is given by its name."""
 
 
-def native(connector: str, records: Records = "text", **options: Any) -> Native:
-    """Returns a source or sink of the host by its name.
+def native(connector: str, *given: Records | Mapping[str, Any], records: Records | None = None, **options: Any) -> Native:
+    """Returns a source or sink of the host by its name: ``native("mqtt", "json", url=…)``.
 
-    ``docs/connect/connectors.md`` lists the options; write ``_`` for ``-``.
+    The format of the records is ``"text"`` by default. ``docs/connect/connectors.md`` lists the options; write ``_`` for
+    ``-``. They may also be a ``dict``, before or after the format, as in JavaScript.
     """
-    return Native(connector, one_of(records, get_args(Records)), named(options))
+    formats: list[Any] = [] if records is None else [records]
+    listed: dict[str, Any] = {}
+    for argument in given:
+        if isinstance(argument, Mapping):
+            listed.update(argument)
+        else:
+            formats.append(argument)
+
+    if len(formats) > 1:
+        raise TypeError(f"native() takes one format, and options by name or as a dict, but got {formats!r}")
+    chosen: Any = formats[0] if formats else "text"
+    return Native(connector, one_of(chosen, get_args(Records)), named(listed) | named(options))
 
 
 def named(options: Mapping[str, Any]) -> dict[str, Any]:

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Callable
 from copy import deepcopy
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, NamedTuple, TypeVar, overload
 
 from millrace.entries import Cache, Entry
@@ -11,7 +11,7 @@ from millrace.states import BroadcastState, ListState, MapState, State, StoredLi
 from millrace.tags import ATOMS, is_flat_tuple
 from millrace.values import Values
 from millrace.watcher import Watcher
-from millrace.windows import Clock, is_processing_time, time_ms
+from millrace.windows import Clock, is_processing_time, length_ms, time_ms
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -245,6 +245,15 @@ class KeyedContext(Context):
     def set_timer(self, at: float | datetime, clock: Clock = "event") -> None:
         """Sets a timer for the key, in milliseconds since 1970. A timer that is set twice fires once."""
         self._change_timer(at, clock, is_set=True)
+
+    def set_timer_after(self, duration: timedelta) -> int:
+        """Sets a timer that fires after a duration on the wall clock.
+
+        Returns its time, for ``delete_timer(time, "processing")``.
+        """
+        at = self.now + length_ms(duration)
+        self.set_timer(at, "processing")
+        return at
 
     def delete_timer(self, at: float | datetime, clock: Clock = "event") -> None:
         """Deletes a timer of the key, if it is set."""

@@ -1,7 +1,7 @@
-"""Streams. The builder's calls add steps to a plan for the core."""
+"""Streams of records, whose methods add steps to a plan for the core, and the connectors of the cluster's stored streams."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from functools import partial
 from itertools import product
@@ -9,7 +9,7 @@ from typing import Any, Generic, Literal, TypedDict, TypeVar, Unpack, get_args
 
 from millrace import calls, operators
 from millrace.checks import Check
-from millrace.connectors import Crossing, Sink, named, one_of
+from millrace.connectors import Crossing, Native, Records, Sink, named, one_of
 from millrace.contexts import Context, KeyedContext
 from millrace.plan import About, Plan, options
 from millrace.results import returning
@@ -23,6 +23,27 @@ S = TypeVar("S")
 T = TypeVar("T")
 U = TypeVar("U")
 V = TypeVar("V")
+
+
+def json(name: str, options: Mapping[str, Any] | None = None, **more: Any) -> Native:
+    """Returns a stream of the cluster whose records are JSON values, to read or to write.
+
+    The options are those of the connector ``stream``, such as ``start="latest"``; write ``_`` for ``-``.
+    """
+    return _stored("json", name, {**(options or {}), **more})
+
+
+def text(name: str, options: Mapping[str, Any] | None = None, **more: Any) -> Native:
+    """Like ``json``, for a stream whose records are lines of text."""
+    return _stored("text", name, {**(options or {}), **more})
+
+
+def _stored(records: Records, name: str, given: Mapping[str, Any]) -> Native:
+    if not isinstance(name, str):
+        raise TypeError(f"streams.{records}() takes the name of a stream, but got {name!r}")
+    if "name" in given:
+        raise TypeError(f"streams.{records}() has no option 'name': pass an operator's name to read() or write()")
+    return Native("stream", records, {"name": name, **named(given)})
 
 
 class Answer(TypedDict):
