@@ -5,6 +5,7 @@
 
 import { Verbatim } from "./checks.js";
 import { encodeLines } from "./codec.js";
+import { mayChangeRecord } from "./effects.js";
 import { Failure, blameHere } from "./failures.js";
 import { SAMPLED_RECORDS, fail, fingerprint, warnOnce } from "./observing.js";
 import { after, drain, forEach } from "./promises.js";
@@ -39,6 +40,8 @@ export class Link {
   /** The number of calls that are still checked on a cluster. */
   samplesLeft = SAMPLED_RECORDS;
   warn = warnOnce();
+  /** @type {boolean | undefined} */
+  #mayChangeRecord;
 
   /**
    * @param {import("./calls.js").User} function_ @param {number} edition
@@ -48,6 +51,10 @@ export class Link {
     this.function = function_;
     this.convert = convert;
     this.report = reporter(edition, titleOf(function_, "flatMap"));
+  }
+
+  get mayChangeRecord() {
+    return (this.#mayChangeRecord ??= mayChangeRecord(this.function));
   }
 }
 
@@ -90,6 +97,8 @@ export class Chain {
   time;
   /** Its frozen form, if an operator has emitted it and no step replaces it. @type {unknown} */
   frozen;
+  /** Its JSON before the first step, if it is from the bridge and the chain looks for changes. @type {string | undefined} */
+  #received;
   /** The records of `runEarly`, if they are waiting for an async step in Node.js. @type {Promise<unknown> | void} */
   #pending = undefined;
   /** Their failure, which the emitting function may have caught. @type {unknown} */
@@ -194,6 +203,7 @@ export class Chain {
   /** @param {boolean} isEmitted @returns {Pass} */
   #compose(isEmitted) {
     let next = this.#end(isEmitted);
+    let looksForChanges = false;
 
     for (let at = this.steps.length - 1; at >= 0; at--) {
       if (this.sharing) next = this.sharing.tracking(at + 1, next);
@@ -204,11 +214,74 @@ export class Chain {
       const blamed = (error, record) =>
         error instanceof StepFailure ? error : new StepFailure(`@${at} ${link.blame(error, "record", record).text}`);
 
-      if (kind === "map") next = this.#replacing(link, blamed, this.#handOver(at, next));
-      else if (kind === "flatMap") next = this.#replacing(link, blamed, this.#spreading(link, this.#handOver(at, next), isLast));
-      else next = this.#reading(kind, link, blamed, next, isLast && !isEmitted && !this.replacesRecords);
+      if (kind === "map") {
+        next = this.#replacing(link, blamed, this.#handOver(at, next));
+      } else if (kind === "flatMap") {
+        next = this.#replacing(link, blamed, this.#spreading(link, this.#handOver(at, next), isLast));
+      } else if (!this.values.isShared || !link.mayChangeRecord) {
+        next = this.#reading(kind, link, blamed, next, isLast && !isEmitted && !this.replacesRecords);
+      } else if (kind === "key") {
+        next = this.#selectingAfter(next, link, blamed);
+      } else {
+        // Without a map or flatMap, each record would leave the chain in the form in which it came.
+        if (!this.replacesRecords && !looksForChanges) {
+          next = this.#keepingChanges(blamed, next, isEmitted);
+          looksForChanges = true;
+        }
+        next = this.#reading(kind, link, blamed, next, false);
+      }
     }
-    return next;
+    return looksForChanges && !isEmitted ? this.#remembering(next) : next;
+  }
+
+  /**
+   * Adds a record to the reply before a key selector can change it, since the bridge also calls selectors on their own.
+   * @param {Pass} end @param {Link} link @param {Blamed} blamed @returns {Pass}
+   */
+  #selectingAfter(end, link, blamed) {
+    const select = this.#reading("key", link, blamed, () => {}, false);
+    return (record) => {
+      end(record);
+      return select(record);
+    };
+  }
+
+  /** @param {Pass} next @returns {Pass} */
+  #remembering(next) {
+    const freeze = this.values.record;
+    return (record) => {
+      this.#received = typeof record === "object" ? JSON.stringify(freeze(record)) : undefined;
+      return next(record);
+    };
+  }
+
+  /**
+   * Follows the last step that may change a record, and makes the reply have the changed one.
+   * @param {Blamed} blamed @param {Pass} next @param {boolean} isEmitted @returns {Pass}
+   */
+  #keepingChanges(blamed, next, isEmitted) {
+    const { causes, records } = this;
+    const freeze = this.values.record;
+
+    return (record) => {
+      if (typeof record !== "object") return next(record);
+
+      let frozen;
+      try {
+        frozen = freeze(record);
+      } catch (error) {
+        throw blamed(error, record);
+      }
+
+      if (isEmitted) {
+        this.frozen = frozen;
+      } else if (JSON.stringify(frozen) !== this.#received) {
+        // For `null`, the bridge passes on its own text of the record.
+        while (records.length < causes.length) records.push(null);
+        records.push(frozen);
+      }
+      return next(record);
+    };
   }
 
   /** Adds a record to the reply. @param {boolean} isEmitted @returns {Pass} */

@@ -5,10 +5,12 @@ produced it continues, so that function may reuse the object.
 """
 
 from collections.abc import Callable, Sequence
+from functools import cached_property
 from typing import Any, TypeAlias
 
 from millrace import calls
 from millrace.calls import User
+from millrace.effects import may_change_record
 from millrace.results import Results
 from millrace.tags import ATOMS, Freeze
 from millrace.values import EXACT, Values
@@ -28,6 +30,11 @@ class Step:
         calls.check(function)
         self.function = function
         self.results = Results(function, values, may_be_none=False)
+
+    @cached_property
+    def may_change_record(self) -> bool:
+        """Is computed at the first call, when the globals that the function uses are defined."""
+        return may_change_record(self.function)
 
 
 class StepFailed(BaseException):
@@ -85,10 +92,18 @@ class Chain:
         has_producer = any(kind in _PRODUCERS for kind, _ in self._steps)
         self._has_records = has_producer or freeze is not None
 
+        # The bridge passes on its own text of a record, unless the reply has a changed one.
+        is_inspecting = values.shares_objects and not self._has_records
+        self._last_changer = self._last_that_may_change("filter", "timestamps") if is_inspecting else None
+        self._received: bytes | None = None
+        """The JSON of the current record before the first step, if the chain looks for changes."""
+
         self.push: Push = self._from(0, freeze)
         """Passes one record through the steps."""
 
-        if values.shares_objects and has_state and has_producer:
+        if self._last_changer is not None:
+            self.push = self._remembering(self.push)
+        elif values.shares_objects and has_state and (has_producer or self._last_that_may_change(*_OBSERVERS) is not None):
             self.push = _with_copy(self.push, values.detach)
         elif head is not None:
             self.push = self._watched(0, self.push)
@@ -99,14 +114,23 @@ class Chain:
         del self.push
 
         reply = {"from": self._origins, "times": self._times, "keys": self._keys, "latest": max(self._all_times, default=None)}
-        if self._has_records:
+        if self._has_records or self._records:
             reply["records"] = self._records
         return reply
+
+    def _last_that_may_change(self, *kinds: str) -> int | None:
+        """Returns the index of the last step of these kinds that may change its record."""
+        found = None
+        for index, (kind, step) in enumerate(self._steps):
+            if kind in kinds and step.may_change_record:
+                found = index
+        return found
 
     def _from(self, index: int, freeze: Freeze | None) -> Push:
         """Returns the steps from an index on. Without ``freeze``, their input is a record that was just decoded."""
         if index == len(self._steps) or self._steps[index][0] == "key":
-            return self._end(index, freeze)
+            end = self._end(index, freeze)
+            return end if self._last_changer is None else self._keeping_changes(self._last_changer, end)
 
         kind, step = self._steps[index]
         if kind in _PRODUCERS:
@@ -207,6 +231,32 @@ class Chain:
                 raise StepFailed(index, error, step, argument) from error
 
             rest(record)
+
+        return push
+
+    def _remembering(self, rest: Push) -> Push:
+        encode = self._values.encode_state
+
+        def push(record: Any) -> None:
+            self._received = None if type(record) in ATOMS else encode(record)
+            rest(record)
+
+        return push
+
+    def _keeping_changes(self, changer: int, end: Push) -> Push:
+        """Adds a record to the reply if it differs from the one that ``_remembering`` has seen."""
+        encode = self._values.encode_state
+
+        def push(record: Any) -> None:
+            try:
+                text = None if self._received is None else encode(record)
+            except Exception as error:
+                raise StepFailed(changer, error, self._steps[changer][1], record) from error
+
+            if text != self._received:
+                self._records += [None] * (len(self._origins) - len(self._records))
+                self._records.append(self._values.record(record))
+            end(record)
 
         return push
 

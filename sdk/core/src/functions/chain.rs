@@ -108,11 +108,11 @@ impl Call {
         Ok(())
     }
 
-    /// `unchanged` holds the inputs if the chain has only inspected them.
+    /// `inspected` holds the inputs if the chain has no map or flat map. The reply then has only the records that changed.
     fn emit_columns(
         &self,
         reply: &Reply<'_>,
-        unchanged: Option<&[Json]>,
+        inspected: Option<&[Json]>,
         time_of: &dyn Fn(usize) -> Option<i64>,
         outputs: &mut Outputs<'_, Json>,
     ) -> Result<()> {
@@ -120,7 +120,7 @@ impl Call {
         if let Some(input) = origins.find(|input| **input >= self.inputs) {
             return Err(json::fault(format_args!("a record is from input {input} of {}", self.inputs)));
         }
-        if unchanged.is_none() {
+        if inspected.is_none() {
             check_count(reply.records.len(), reply.from.len())?;
         }
 
@@ -135,7 +135,10 @@ impl Call {
         }
 
         let records = reply.from.iter().enumerate().map(|(row, input)| {
-            let record = unchanged.map_or_else(|| reply.records[row], |inputs| &inputs[*input]);
+            let record = match (inspected, reply.records.get(row)) {
+                (Some(inputs), None | Some(&"null")) => inputs[*input].as_str(),
+                _ => reply.records[row],
+            };
             let own_time = reply.times.get(row).copied().flatten();
             (record.to_owned(), own_time.or_else(|| time_of(*input)))
         });
@@ -199,9 +202,9 @@ impl Runner {
                 let call = Call::new(Some(&self.head), outputs.links(), records.values.len());
                 let answer = self.call(&call, &records).map_err(|error| call.failed(error, outputs))?;
 
-                let is_unchanged = !call.has(LinkKind::Map) && !call.has(LinkKind::FlatMap);
-                let unchanged = is_unchanged.then_some(records.values);
-                call.emit_columns(&Reply::read(&answer)?, unchanged, &|input| records.time(input), outputs)?;
+                let only_inspects = !call.has(LinkKind::Map) && !call.has(LinkKind::FlatMap);
+                let inspected = only_inspects.then_some(records.values);
+                call.emit_columns(&Reply::read(&answer)?, inspected, &|input| records.time(input), outputs)?;
             }
             Ok(())
         })

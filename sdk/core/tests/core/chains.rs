@@ -13,8 +13,8 @@ use millrace_core::settings::{Settings, Test};
 use serde_json::{Value, json};
 
 use crate::language::{
-    APPEND_ZERO, CHAIN, COUNT, COUNT_PADDED, FAIL, INCREMENT, IS_EVEN, LAST_DIGIT, Language, Log, PADDING_BYTES, SAME,
-    SIZE, TWICE,
+    APPEND_ZERO, CHAIN, CHANGE_TWO, COUNT, COUNT_PADDED, FAIL, INCREMENT, IS_EVEN, LAST_DIGIT, Language, Log,
+    PADDING_BYTES, SAME, SIZE, TWICE,
 };
 
 /// An application whose step 0 is the source `numbers`, and whose last step feeds the sink `rows`.
@@ -110,6 +110,15 @@ fn a_chain_ends_at_a_fork_and_before_a_second_flat_map_or_timestamp_function() {
     let repeated = Job::new(&[step("flatMap", 0, TWICE), step("flatMap", 1, TWICE), timestamps(2), timestamps(3)]);
     assert_eq!(repeated.run(PipelineOptions::new(), [1]).unwrap(), ["1"; 4]);
     assert_eq!(repeated.chains(), ["flatMap", "flatMap timestamps", "timestamps"]);
+}
+
+#[test]
+fn a_record_that_a_filter_has_changed_replaces_the_input() {
+    for edition in [None, Some(2027)] {
+        let mut job = Job::new(&[step("filter", 0, CHANGE_TWO)]);
+        job.settings.edition = edition;
+        assert_eq!(job.run(PipelineOptions::new(), [1, 2, 3]).unwrap(), ["1", "20", "3"]);
+    }
 }
 
 #[test]

@@ -25,6 +25,8 @@ pub const TWICE: u32 = 12;
 pub const IS_EVEN: u32 = 13;
 pub const LAST_DIGIT: u32 = 14;
 pub const FAIL: u32 = 15;
+/// A filter that keeps all records, and changes 2 to 20.
+pub const CHANGE_TWO: u32 = 16;
 
 pub const PADDING_BYTES: usize = 100_000;
 
@@ -83,6 +85,7 @@ impl Chain<'_> {
                 self.reply["latest"] = json!(self.reply["latest"].as_u64().max(Some(result)));
                 return self.push(step + 1, from, record, Some(result));
             }
+            "filter" if link[1] == CHANGE_TWO && record == 2 => return self.push(step + 1, from, 20, time),
             "filter" if result == 0 => return Ok(()),
             "flatMap" => self.push(step + 1, from, record, time)?,
             "key" => self.add("keys", json!(result)),
@@ -125,6 +128,18 @@ impl Language {
     }
 }
 
+/// Returns the column `records` of a chain that only inspects its inputs.
+fn changed_records(reply: &Value, inputs: &Value) -> Value {
+    let mut column = Vec::new();
+    for (row, (record, from)) in list(&reply["records"]).iter().zip(list(&reply["from"])).enumerate() {
+        if *record != inputs[from.as_u64().unwrap() as usize] {
+            column.resize(row, Value::Null);
+            column.push(record.clone());
+        }
+    }
+    Value::Array(column)
+}
+
 impl Layer for Language {
     fn build(&self, _: &str) -> Result<String, String> {
         Ok(self.plan.to_string())
@@ -157,7 +172,7 @@ impl Layer for Language {
         }?;
 
         if function == CHAIN && !kinds.contains(&"map") && !kinds.contains(&"flatMap") {
-            chain.reply["records"] = json!([]);
+            chain.reply["records"] = changed_records(&chain.reply, &input["records"]);
         }
 
         if self.settings.edition.is_none() {
