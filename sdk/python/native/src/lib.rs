@@ -9,6 +9,8 @@ mod allocator;
 mod copier;
 mod ffi;
 mod layout;
+#[cfg(target_family = "wasm")]
+mod local_time;
 mod object;
 mod reader;
 mod strings;
@@ -89,6 +91,13 @@ fn fill_gaps([]: &[Object; 0]) -> Result<Object> {
     Object::none()
 }
 
+/// `set_time_zone(rules)` takes the function that `local_time::set_rules` describes, or None for UTC.
+#[cfg(target_family = "wasm")]
+fn set_time_zone([rules]: &[Object; 1]) -> Result<Object> {
+    local_time::set_rules((rules.kind() != Kind::None).then(|| rules.clone()));
+    Object::none()
+}
+
 /// Calls a function with the interpreter's arguments.
 ///
 /// # Safety
@@ -148,6 +157,8 @@ extern "C" fn PyInit_millrace_native() -> *mut PyObject {
         method!(c"read_head", read_head),
         method!(c"read_part", read_part),
         method!(c"fill_gaps", fill_gaps),
+        #[cfg(target_family = "wasm")]
+        method!(c"set_time_zone", set_time_zone),
         end,
     ]);
     let definition = Box::new(PyModuleDef {
