@@ -5,14 +5,9 @@ A connection gets a stand-in for its socket, which passes each whole request to 
 
 import io
 import json
-import sys
 from base64 import b64decode, b64encode
-from collections.abc import Callable, Sequence
 from http import HTTPStatus
-from importlib.abc import Loader, MetaPathFinder
-from importlib.machinery import ModuleSpec
-from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.error import URLError
 from urllib.parse import urlsplit
 
@@ -20,24 +15,59 @@ from millrace import services
 
 _OF_CONNECTION = {"connection", "content-length", "transfer-encoding"}
 
+_TIMEOUT_ENDINGS = ("timed out", "read timeout")
+"""How the service's error ends if the time is over before the response, or during its body."""
 
-class _RequestFailed(URLError, ConnectionError):
+
+class RequestFailed(URLError, ConnectionError):
     """``urllib`` wraps errors only while it sends, and here they come with the response. So this one is both."""
 
     def __str__(self) -> str:
         return str(self.args[0])
 
 
+class Response(NamedTuple):
+    """A whole response. The names of its headers are in lower case."""
+
+    status: int
+    reason: str
+    headers: list[tuple[str, str]]
+    body: bytes
+
+
+def send(method: str, url: str, headers: list[tuple[str, str]], body: bytes, timeout: float | None) -> Response:
+    """Sends a request whose header names are in lower case. Raises ``TimeoutError`` or ``RequestFailed``."""
+    host = urlsplit(url).hostname or ""
+    for name, value in headers:
+        if name == "host" and _spelled(urlsplit(f"//{value}").hostname or "") != _spelled(host):
+            raise RequestFailed(f"a request to {host} cannot have the header 'Host: {value}': put that name into the URL")
+
+    request = {
+        "method": method,
+        "url": url,
+        "headers": [header for header in headers if header[0] not in _OF_CONNECTION],
+        "body": b64encode(body).decode(),
+        "timeoutMs": None if timeout is None else max(1, int(timeout * 1000)),
+    }
+    try:
+        answer = json.loads(services.request(json.dumps({"http": request})))
+    except services.ServiceError as error:
+        raise (TimeoutError if str(error).endswith(_TIMEOUT_ENDINGS) else RequestFailed)(str(error)) from None
+
+    reason = next((status.phrase for status in HTTPStatus if status == answer["status"]), "")
+    kept = [(name, value) for name, value in answer["headers"] if name not in ("connection", "transfer-encoding")]
+    return Response(answer["status"], reason, kept, b64decode(answer["body"]))
+
+
 class _Socket:
     def __init__(self, scheme: str, connection: Any) -> None:
         host = f"[{connection.host}]" if ":" in connection.host else connection.host
         self._origin = f"{scheme}://{host}:{connection.port}"
-        self._host = connection.host
         self._sent = io.BytesIO()
         self.settimeout(connection.timeout)
 
     def settimeout(self, seconds: object) -> None:
-        self._timeout_ms = max(1, int(seconds * 1000)) if isinstance(seconds, int | float) else None
+        self._timeout = seconds if isinstance(seconds, int | float) else None
 
     def sendall(self, data: bytes) -> None:
         self._sent.write(data)
@@ -51,28 +81,13 @@ class _Socket:
         first, *lines = head.decode("latin-1").split("\r\n")
         method, target, _ = first.split(" ")
         headers = [(name.lower(), value.strip(" \t")) for name, _, value in (line.partition(":") for line in lines)]
-        for name, value in headers:
-            if name == "host" and _spelled(urlsplit(f"//{value}").hostname or "") != _spelled(self._host):
-                raise _RequestFailed(
-                    f"a request to {self._host} cannot have the header 'Host: {value}': put that name into the URL"
-                )
         if ("transfer-encoding", "chunked") in headers:
             body = _unchunked(io.BytesIO(body))
-        request = {
-            "method": method,
-            "url": self._origin + target,
-            "headers": [header for header in headers if header[0] not in _OF_CONNECTION],
-            "body": b64encode(body).decode(),
-            "timeoutMs": self._timeout_ms,
-        }
-        try:
-            answer = json.loads(services.request(json.dumps({"http": request})))
-        except services.ServiceError as error:
-            raise (TimeoutError if str(error).endswith("timed out") else _RequestFailed)(str(error)) from None
-        reason = next((status.phrase for status in HTTPStatus if status == answer["status"]), "")
-        kept = [f"{name}: {value}" for name, value in answer["headers"] if name not in ("connection", "transfer-encoding")]
-        text = "\r\n".join([f"HTTP/1.1 {answer['status']} {reason}", *kept, "connection: close", "", ""])
-        return io.BytesIO(text.encode("latin-1") + b64decode(answer["body"]))
+
+        response = send(method, self._origin + target, headers, body, self._timeout)
+        fields = [f"{name}: {value}" for name, value in response.headers]
+        text = "\r\n".join([f"HTTP/1.1 {response.status} {response.reason}", *fields, "connection: close", "", ""])
+        return io.BytesIO(text.encode("latin-1") + response.body)
 
 
 def _spelled(host: str) -> str:
@@ -101,36 +116,14 @@ def _connection(base: Any, scheme: str, port: int) -> type:
     return type(f"{scheme.upper()}Connection", (base,), {"default_port": port, "__init__": start, "connect": connect})
 
 
-def _adapt_client(client: Any) -> None:
+def adapt_client(client: Any) -> None:
+    """Adapts ``http.client``."""
     client.HTTPConnection.connect = lambda self: setattr(self, "sock", _Socket("http", self))
     client.HTTPSConnection = _connection(client.HTTPConnection, "https", 443)
     client._create_https_context = lambda _version: None
 
 
-def _adapt_pools(pools: Any) -> None:
+def adapt_pools(pools: Any) -> None:
+    """Adapts ``urllib3.connectionpool``."""
     pools.HTTPConnectionPool.ConnectionCls = _connection(pools.HTTPConnection, "http", 80)
     pools.HTTPSConnectionPool.ConnectionCls = _connection(pools.HTTPConnection, "https", 443)
-
-
-_ADAPTERS: dict[str, Callable[[Any], None]] = {"http.client": _adapt_client, "urllib3.connectionpool": _adapt_pools}
-
-
-class _Adapting(Loader):
-    def __init__(self, loader: Any) -> None:
-        self._loader = loader
-
-    def exec_module(self, module: ModuleType) -> None:
-        self._loader.exec_module(module)
-        _ADAPTERS[module.__name__](module)
-
-
-class Adapter(MetaPathFinder):
-    """Adapts these modules when they are imported. Most applications never import them."""
-
-    def find_spec(self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None) -> ModuleSpec | None:
-        """Finds a module by the other finders."""
-        others = [finder for finder in sys.meta_path if finder is not self] if name in _ADAPTERS else []
-        spec = next(filter(None, (finder.find_spec(name, path, target) for finder in others)), None)
-        if spec is not None:
-            spec.loader = _Adapting(spec.loader)
-        return spec

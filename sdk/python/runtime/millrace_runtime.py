@@ -18,26 +18,34 @@ from importlib.util import spec_from_loader
 from pathlib import Path
 from types import CodeType, ModuleType
 
+import millrace_adapters
 import millrace_extensions
-import millrace_http
+import millrace_hashlib
 import millrace_imports
+import millrace_locale
 import millrace_native
 import millrace_random
 import millrace_select
 import millrace_socket
+import millrace_threads
 import millrace_time
 import millrace_variables
+import millrace_zone
 from componentize_py_types import Err
 from wit_world.imports import services as imported
 
 from millrace import services
 from millrace.application import SOURCE_MARKER, Application, Failed, guarded
+from millrace.function_file import application_of
 
 _FOLDERS = ["/", "/packages"]
 """Where the application's modules and its third-party packages are."""
 
-_USUAL = ["bisect", "csv", "hashlib", "heapq", "importlib.resources", "logging", "statistics", "string", "urllib.parse"]
+_USUAL = ["bisect", "csv", "heapq", "importlib.resources", "logging", "millrace_http", "statistics", "string", "urllib.parse"]
 """Modules that are imported once, here. Any other is compiled anew in each instance that imports it."""
+
+_ON_DEMAND = ["millrace_asyncio.py", "millrace_executors.py", "millrace_httpx.py"]
+"""Files of this runtime that are stored with the standard library, because few applications need them."""
 
 _LEFT_OUT = {
     "__pycache__",
@@ -99,6 +107,9 @@ def _standard_library() -> dict[str, bytes]:
         folders[:] = [name for name in folders if name not in _LEFT_OUT]
         for path in (Path(folder, name) for name in files if name.endswith(".py")):
             found[path.relative_to(library).as_posix()] = zlib.compress(path.read_bytes())
+
+    for name in _ON_DEMAND:
+        found[name] = zlib.compress(Path(__file__).with_name(name).read_bytes())
     return found
 
 
@@ -110,25 +121,34 @@ def _request(text: str) -> str:
     return answer
 
 
+millrace_zone.install()
 millrace_time.install()
+millrace_locale.install()
+millrace_hashlib.install()
+millrace_threads.install()
 millrace_socket.install()
 millrace_select.install()
 # It imports `socket`, so it has to come after these.
-sys.modules["ssl"] = importlib.import_module("millrace_ssl")
+sys.modules["ssl"] = sys.modules["_ssl"] = importlib.import_module("millrace_ssl")
 for _name in _USUAL:
     importlib.import_module(_name)
 sys.meta_path.insert(sys.meta_path.index(PathFinder), _StandardLibrary(_standard_library()))
-sys.meta_path.insert(0, millrace_http.Adapter())
-zoneinfo.reset_tzpath(["/usr/share/zoneinfo"])
+sys.meta_path.insert(0, millrace_adapters.Finder())
+zoneinfo.reset_tzpath([millrace_zone.FOLDER])
 services.request = _request
+# These variables belong to the compiler.
+os.environ.clear()
 
 _application = Application(lambda _env, _args: None)
+_has_been_called = False
 
 
 def _load() -> Application:
     """Imports the module ``app`` and returns its application."""
     if not os.path.isfile("/app.py"):
         raise ValueError("there is no app.py among the component's files: list it in `files` of millrace.toml")
+
+    millrace_variables.update()
     sys.path[:] = _FOLDERS
     millrace_extensions.install()
     sys.path_importer_cache.clear()
@@ -139,10 +159,15 @@ def _load() -> Application:
 
     import app
 
-    found = {value for value in vars(app).values() if isinstance(value, Application)}
-    if len(found) != 1:
-        raise ValueError(f"app.py has {len(found)} functions marked with @application, but needs exactly one")
-    return found.pop()
+    return application_of(app)
+
+
+def _prepare_for_calls() -> None:
+    """Replaces what the host provides only while the application loads: constant random numbers, and stand-ins for secrets."""
+    global _has_been_called
+    millrace_random.seed_anew()
+    guarded(millrace_variables.update)
+    _has_been_called = True
 
 
 class Functions:
@@ -152,7 +177,7 @@ class Functions:
         """Loads the application and returns its plan."""
         global _application
         try:
-            with millrace_random.noting_seeds(), millrace_variables.noting_reads():
+            with millrace_random.noting_seeds():
                 _application = guarded(_load)
                 return _application.build(context)
         except Failed as error:
@@ -160,12 +185,10 @@ class Functions:
 
     def call(self, function: int, input: str) -> str:
         """Calls a function of the plan."""
-        millrace_random.seed_anew()
         try:
-            millrace_variables.load()
+            if not _has_been_called:
+                _prepare_for_calls()
             return _application.call(function, input)
-        except services.ServiceError as error:
-            raise Err(str(error)) from None
         except Failed as error:
             raise Err(error.value) from None
 

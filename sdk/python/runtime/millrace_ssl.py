@@ -13,10 +13,17 @@ from millrace import services
 OPENSSL_VERSION = "OpenSSL is absent: the host does TLS"
 OPENSSL_VERSION_INFO = (3, 0, 0, 0, 0)
 OPENSSL_VERSION_NUMBER = 0x30000000
-HAS_SNI = HAS_NEVER_CHECK_COMMON_NAME = True
-PROTOCOL_TLS, PROTOCOL_TLS_CLIENT = 2, 16
-OP_NO_COMPRESSION = OP_NO_TICKET = OP_NO_SSLv2 = OP_NO_SSLv3 = VERIFY_X509_PARTIAL_CHAIN = VERIFY_X509_STRICT = 0
-SSL_ERROR_SSL, SSL_ERROR_WANT_READ, SSL_ERROR_WANT_WRITE = 1, 2, 3
+HAS_SNI = HAS_NEVER_CHECK_COMMON_NAME = HAS_TLSv1_2 = HAS_TLSv1_3 = True
+HAS_ALPN = HAS_NPN = HAS_SSLv2 = HAS_SSLv3 = HAS_TLSv1 = HAS_TLSv1_1 = False
+PROTOCOL_SSLv23 = PROTOCOL_TLS = 2
+PROTOCOL_TLSv1_2, PROTOCOL_TLS_CLIENT, PROTOCOL_TLS_SERVER = 5, 16, 17
+SSL_ERROR_SSL, SSL_ERROR_WANT_READ, SSL_ERROR_WANT_WRITE, SSL_ERROR_EOF = 1, 2, 3, 8
+
+# The host chooses all of these.
+OP_ALL = OP_IGNORE_UNEXPECTED_EOF = OP_LEGACY_SERVER_CONNECT = OP_NO_COMPRESSION = OP_NO_RENEGOTIATION = OP_NO_TICKET = 0
+OP_NO_SSLv2 = OP_NO_SSLv3 = OP_NO_TLSv1 = OP_NO_TLSv1_1 = 0
+VERIFY_DEFAULT = VERIFY_X509_PARTIAL_CHAIN = VERIFY_X509_STRICT = VERIFY_X509_TRUSTED_FIRST = 0
+Options = _SSLMethod = int
 
 TLSVersion = IntEnum("TLSVersion", "MINIMUM_SUPPORTED TLSv1 TLSv1_1 TLSv1_2 TLSv1_3 MAXIMUM_SUPPORTED")
 Purpose = IntEnum("Purpose", "SERVER_AUTH CLIENT_AUTH")
@@ -61,6 +68,14 @@ class SSLZeroReturnError(SSLError):
 
 class SSLObject:
     """Never created; clients name it."""
+
+
+class SSLSession:
+    """Never created; clients name it."""
+
+
+class MemoryBIO:
+    """Only ``wrap_bio`` takes it, which fails; clients name it."""
 
 
 class SSLSocket(socket.socket):
@@ -209,3 +224,7 @@ def create_default_context(purpose: object = None, *, cafile: Any = None, capath
     context = SSLContext()
     context.load_verify_locations(cafile, capath, cadata)
     return context
+
+
+# Scripts pick between these to turn verification off. The host verifies nonetheless.
+_create_default_https_context = _create_unverified_context = create_default_context

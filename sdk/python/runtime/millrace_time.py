@@ -7,6 +7,8 @@ import re
 import time
 from typing import Any
 
+import millrace_zone
+
 _KNOWN = "aAbBcCdDeFgGhHIjmMnprRsStTuUVwWxXyYzZ%"
 _UNUSUAL = re.compile(f"%([^{_KNOWN}]|$)")
 _DIRECTIVE = re.compile(r"%([-_0^#]*)(\d*)[EO]?(.?)", re.DOTALL)
@@ -19,12 +21,24 @@ _PADDING = {"-": "", "_": " ", "0": "0"}
 _original = time.strftime
 
 
+def _plain(code: str, moment: Any) -> str:
+    """Formats a directive without flags. The library takes the time zone only from the moment, which may have none."""
+    if millrace_zone.zone is not None:
+        if code == "s":
+            return str(int(millrace_zone.mktime(moment)))
+        if code == "Z" and moment[8] >= 0 and not getattr(moment, "tm_zone", None):
+            return time.tzname[moment[8] > 0]
+    return _original(f"%{code}", moment)
+
+
 def _formatted(directive: re.Match[str], moment: Any) -> str:
     flags, width, code = directive.groups()
     source = _ADDED.get(code, code)
     if not source or source not in _KNOWN:
         return directive[0]
-    text = _original(f"%{source}", moment)
+    text = _plain(source, moment)
+    if not flags and not width and code not in _ADDED:
+        return text
     paddings = [_PADDING[flag] for flag in flags if flag in _PADDING]
     if text.strip().isdigit():
         padding = paddings[-1] if paddings else " " if code in "ekl" else "0"
@@ -38,7 +52,8 @@ def _formatted(directive: re.Match[str], moment: Any) -> str:
 
 def _strftime(format: str, moment: Any = None, /) -> str:
     moment = time.localtime() if moment is None else moment
-    if not _UNUSUAL.search(format):
+    depends_on_zone = millrace_zone.zone is not None and ("%s" in format or "%Z" in format)
+    if not depends_on_zone and not _UNUSUAL.search(format):
         return _original(format, moment)
     return _DIRECTIVE.sub(lambda directive: _formatted(directive, moment), format)
 

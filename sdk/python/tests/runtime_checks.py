@@ -15,6 +15,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import codec_checks
+import library_checks
+import time_checks
 
 from millrace import files
 from millrace.checks import Check
@@ -113,13 +115,17 @@ def connect(url):
     socket.create_connection(("127.0.0.1", int(url.rpartition(":")[2])))
 
 
+def check_named(name):
+    return {**vars(library_checks), **vars(time_checks), **globals()}[name]
+
+
 def describe(env, args):
     url = args.get("url")
 
     def call(name):
         try:
-            return f"{name}: {globals()[name](url)}"
-        except OSError as error:
+            return f"{name}: {check_named(name)(url)}"
+        except (OSError, RuntimeError, RuntimeWarning, ValueError) as error:
             return f"{name}: {type(error).__name__}: {error}"
 
     env.read(files.lines("in"), name="names").broadcast().map(call).write(files.write_lines("out"), name="rows")

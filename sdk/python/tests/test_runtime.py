@@ -1,13 +1,47 @@
 """Compares what the runtime adds to CPython with CPython on this machine."""
 
+import gzip
 import random
+import time
+from contextlib import chdir
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 from threading import Thread
 
+import pytest
 import runtime_checks
 from app import tests
 
 from millrace.testing import run
+
+SILENCE_SECONDS = 30
+
+AS_IN_CPYTHON = [
+    "check_state",
+    "derive_keys",
+    "format_times",
+    "get_missing",
+    "overlap_blocking_calls",
+    "post",
+    "read_files",
+    "use_asyncio",
+    "use_local_time",
+    "use_temporary_files",
+    "use_thread_pool",
+]
+
+ERRORS = {
+    "connect": "only connectors have sockets",
+    "get_forbidden": "may not send requests to https://forbidden.invalid",
+    "get_other_host": "cannot have the header 'Host: other.invalid'",
+    "set_locale": "the locale 'de_DE.UTF-8' has no effect",
+    "start_processes": "does not support multiprocessing",
+    "start_thread": "has no threads. Call the function directly",
+    "use_unknown_zone": "TZ is 'Europe/Berlim', which is not a time zone",
+    "wait_for_producer": "would wait forever for another thread",
+    "wait_forever": "the event loop would wait forever",
+    "write_file": "Read-only file system",
+}
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -19,7 +53,14 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def do_GET(self):
-        self.answer(*((302, {"Location": "/gone"}, b"") if self.path == "/moved" else (404, {}, b"no")))
+        if self.path == "/moved":
+            self.answer(302, {"Location": "/gone"}, b"")
+        elif self.path == "/compressed":
+            self.answer(200, {"Content-Encoding": "gzip"}, gzip.compress(b"first\nsecond"))
+        elif self.path == "/silent":
+            time.sleep(SILENCE_SECONDS)
+        else:
+            self.answer(404, {}, b"no")
 
     def do_POST(self):
         self.answer(
@@ -27,25 +68,43 @@ class Handler(BaseHTTPRequestHandler):
         )
 
 
-def test_the_component_has_files_requests_and_its_own_random_numbers():
-    names = ["read_files", "post", "get_missing", "format_times", "check_state"]
-    names += ["write_file", "get_forbidden", "get_other_host", "connect", "draw", "compare_codecs"]
+@pytest.fixture(scope="module")
+def url():
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         Thread(target=server.serve_forever, daemon=True).start()
-        url = f"http://127.0.0.1:{server.server_port}"
-        expected = {name: str(getattr(runtime_checks, name)(url)) for name in names[:5]}
-        args = ["--case", "runtime_checks", "--url", url]
-        rows = run(tests, args=args, inputs={"names": {"text": names}}, parallelism=2, built=True, origins=[url], sinks=["rows"])[
-            "rows"
-        ]
+        yield f"http://127.0.0.1:{server.server_port}"
         server.shutdown()
-    found = {name: [row.removeprefix(f"{name}: ") for row in rows if row.startswith(f"{name}: ")] for name in names}
-    assert {name: found[name][0] for name in expected} == expected
-    assert "Read-only file system" in found["write_file"][0]
-    assert "may not send requests to https://forbidden.invalid" in found["get_forbidden"][0]
-    assert "cannot have the header 'Host: other.invalid'" in found["get_other_host"][0]
-    assert "only connectors have sockets" in found["connect"][0]
-    assert found["compare_codecs"][0] == "bytes"
-    first, second = (row.split() for row in found["draw"])
+
+
+@pytest.fixture(scope="module")
+def results(url):
+    """Runs all checks in two instances of the component, and returns both results of each."""
+    names = [*AS_IN_CPYTHON, *ERRORS, "compare_codecs", "draw", "use_implicit_loop"]
+    options = {"args": ["--case", "runtime_checks", "--url", url], "inputs": {"names": {"text": names}}, "origins": [url]}
+    with chdir(Path(__file__).parent):
+        rows = run(tests, parallelism=2, built=True, sinks=["rows"], **options)["rows"]
+    return {name: [row.removeprefix(f"{name}: ") for row in rows if row.startswith(f"{name}: ")] for name in names}
+
+
+@pytest.mark.parametrize("name", AS_IN_CPYTHON)
+def test_the_result_is_the_same_as_in_cpython(results, url, name):
+    assert results[name][0] == str(runtime_checks.check_named(name)(url))
+
+
+@pytest.mark.parametrize("name", ERRORS)
+def test_what_is_unsupported_is_explained(results, name):
+    assert ERRORS[name] in results[name][0]
+
+
+def test_get_event_loop_creates_a_loop(results):
+    assert results["use_implicit_loop"][0] == "2"
+
+
+def test_the_native_codec_is_in_use(results):
+    assert results["compare_codecs"][0] == "bytes"
+
+
+def test_each_instance_has_its_own_random_numbers_unless_they_are_seeded(results):
+    first, second = (row.split() for row in results["draw"])
     assert [one == other for one, other in zip(first, second, strict=True)] == [False, False, False, True, True, False]
     assert float(first[3]) == float(first[4]) == random.Random(7).random()

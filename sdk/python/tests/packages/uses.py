@@ -1,5 +1,6 @@
 """A typical use of each package, by its name on PyPI. As a script, prints their results in CPython."""
 
+import asyncio
 import json
 import sys
 from datetime import datetime
@@ -9,6 +10,8 @@ import bs4
 import cachetools
 import certifi
 import charset_normalizer
+import httpx
+import httpx2
 import idna
 import isodate
 import jinja2
@@ -48,12 +51,37 @@ def schema_errors(_url):
     return [error.message for error in jsonschema.Draft202012Validator(schema).iter_errors([1, 2, "x"])]
 
 
+def http_requests(package, url):
+    with package.Client(base_url=url, timeout=30) as client:
+        posted = client.post("/echo", params={"a": "é"}, content=b"\xff" * 100_000, headers={"X-Name": "ann"})
+        moved = client.get("/moved", follow_redirects=True)
+        found = [posted.status_code, posted.headers["X-Seen"], len(posted.content), moved.reason_phrase, moved.url.path]
+
+        with client.stream("GET", "/compressed") as response:
+            found += response.iter_lines()
+        try:
+            client.get("/silent", timeout=0.1)
+        except package.TimeoutException as error:
+            found.append(type(error).__name__)
+
+    return found, asyncio.run(concurrent_http_requests(package, url))
+
+
+async def concurrent_http_requests(package, url):
+    async with package.AsyncClient(base_url=url, timeout=30) as client:
+        pending = [client.get("/compressed"), client.get("/silent", timeout=0.1), asyncio.wait_for(client.get("/silent"), 0.1)]
+        response, *errors = await asyncio.gather(*pending, return_exceptions=True)
+    return response.text, [type(error).__name__ for error in errors]
+
+
 USES = {
     "attrs": lambda _: attrs.asdict(Point("7")),
     "beautifulsoup4": lambda _: bs4.BeautifulSoup("<p>a <b>b&amp;</b>", "html.parser").get_text(),
     "cachetools": lambda _: cachetools.cached(cachetools.TTLCache(2, 60))(str.upper)("a"),
     "certifi": lambda _: certifi.contents()[:200],
     "charset-normalizer": lambda _: str(charset_normalizer.from_bytes("Привет, как ваши дела сегодня?".encode("cp1251")).best()),
+    "httpx": lambda url: http_requests(httpx, url),
+    "httpx2": lambda url: http_requests(httpx2, url),
     "idna": lambda _: idna.encode("bücher.example"),
     "isodate": lambda _: isodate.parse_duration("PT1H30M"),
     "jinja2": lambda _: jinja2.Template("{% for x in xs %}{{ x | e }};{% endfor %}").render(xs=["<", 2]),
