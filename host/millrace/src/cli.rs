@@ -45,7 +45,7 @@ pub(crate) use mirror::{
 pub(crate) use program::{Check, ProgramArgs};
 pub(crate) use project::{Build, BuildWheels, Dev, Language, New, UpdateSdk};
 pub(crate) use run::Run;
-pub(crate) use runtimes::{Runtimes, RuntimesAction};
+pub(crate) use runtimes::{OfferedPackage, Runtimes, RuntimesAction, Selection};
 pub(crate) use sql::Sql;
 pub(crate) use top::Top;
 pub(crate) use upgrade::Upgrade;
@@ -385,6 +385,8 @@ pub(crate) struct Info {
     /// Print the plan as JSON, in Flink's format. A WASI program without arguments is described instead.
     #[arg(long)]
     pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) variables: VariableArgs,
     /// The application's arguments, after `--`.
     #[arg(last = true)]
     pub(crate) args: Vec<String>,

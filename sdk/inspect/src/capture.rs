@@ -39,6 +39,12 @@ pub struct Capture {
     /// Maps each argument of a WASI program that refers to secrets to its text without them.
     #[serde(default)]
     pub secret_arguments: BTreeMap<String, String>,
+    /// The variables that refer to secrets, with stand-in values. They are set only while the application loads.
+    #[serde(default)]
+    pub stand_ins: BTreeMap<String, String>,
+    /// The wall clock while the application loads, in milliseconds since 1970.
+    #[serde(default)]
+    pub deployed_at_ms: Option<u64>,
     #[serde(default)]
     pub had_secrets: bool,
     pub default_parallelism: u32,

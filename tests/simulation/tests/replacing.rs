@@ -82,6 +82,7 @@ fn version(code: Code, parallelism: u32) -> Version {
         allow_non_restored_state: false,
         timeout_ms: 20_000,
         definition: None,
+        deployed_at: None,
     }
 }
 

@@ -284,6 +284,7 @@ fn run_of(request: RunRequest, query: RunQuery) -> Result<Run, RestError> {
         entry: request.entry_class.or(query.entry_class).filter(|entry| !entry.is_empty()),
         args,
         env: request.env,
+        deployed_at: None,
         // The planner rejects an invalid parallelism, so that the error message is the same everywhere.
         parallelism: parallelism.map(|stated: i64| u32::try_from(stated).unwrap_or(0)),
         replaces: None,

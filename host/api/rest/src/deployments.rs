@@ -49,7 +49,12 @@ async fn list(Tenant(tenant): Tenant, Query(query): Query<OwnerQuery>) -> Answer
 /// `GET /deployments/:name`.
 async fn details(Tenant(tenant): Tenant, Named(name): Named) -> Answer<DeploymentInfo> {
     let declaration = tenant.deployment(&name).await?;
-    Ok(Json(views::deployment(&tenant, &name, &declaration)))
+    let mut info = views::deployment(&tenant, &name, &declaration);
+
+    if let Some(job) = declaration.running().and_then(|run| tenant.job(run.job).ok()) {
+        info.warnings.extend(tenant.starved_timers_warning(&job.view).await);
+    }
+    Ok(Json(info))
 }
 
 /// `GET /deployments/:name/versions`.

@@ -79,6 +79,8 @@ pub struct TaskUpgrade {
 pub struct StateReaderCode {
     pub component: ComponentRef,
     pub args: Vec<String>,
+    #[serde(default)]
+    pub env: JobEnvironment,
     pub default_parallelism: u32,
     /// Whether it may give records keys of another type, which leaves the state of the old keys behind.
     pub may_change_keys: bool,

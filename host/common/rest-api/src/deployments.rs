@@ -65,6 +65,9 @@ pub struct DeploymentInfo {
     pub error: Option<String>,
     /// Why the job is restarting or has failed.
     pub failure: Option<String>,
+    /// What keeps the running job from working as intended. Only the request for a single deployment fills this in.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// Whether the uploads and savepoints of expired versions are deleted.
     pub cleanup: bool,
 }

@@ -21,6 +21,7 @@ use archive::{Archive, is_zip};
 pub use error::BundleError;
 pub use files::{ComponentFiles, normalize_path, select_paths};
 pub use limits::BundleLimits;
+pub use sources::{SOURCE_MARKER, is_generated_for_source, is_in_node_modules};
 pub use wasm::EMPTY_COMPONENT;
 use wasm::Preamble;
 pub use write::write_bundle;
@@ -158,15 +159,15 @@ fn open<'a>(
 
     // A stored source file is a zip that has kept its name.
     if !is_zip(bytes)
-        && let Some(runtime) = Runtime::of_source_file(file_name)
+        && let Some(entry_file) = Runtime::entry_file_for(file_name)
     {
-        return Ok((manifest_of_source(file_name, runtime), None));
+        return Ok((manifest_of_source(file_name, entry_file), None));
     }
 
     let mut archive = Archive::open(bytes, limits)?;
     let manifest = match archive.read(MANIFEST_FILE)? {
         Some(text) => Manifest::parse(&text)?,
-        None => manifest_of_source(file_name, sources::language_of(&archive)?),
+        None => manifest_of_source(file_name, sources::entry_file_of(&archive)?),
     };
     Ok((manifest, Some(archive)))
 }
@@ -180,9 +181,9 @@ fn check_is_wasm(path: &str, bytes: &[u8]) -> Result<(), BundleError> {
     }
 }
 
-fn manifest_of_source(file_name: &str, runtime: Runtime) -> Manifest {
+fn manifest_of_source(file_name: &str, entry_file: &str) -> Manifest {
     let stem = file_name.rsplit_once('.').map_or(file_name, |(stem, _)| stem);
-    sources::manifest_for(runtime, manifest_of_bare(stem))
+    sources::manifest_for(entry_file, manifest_of_bare(stem))
 }
 
 /// Returns the manifest of a bundle that is one component, named after its file.
@@ -198,7 +199,7 @@ fn manifest_of_bare(file_name: &str) -> Manifest {
     Manifest {
         application: Application {
             name: name.clone(),
-            version: "0.0.0".to_owned(),
+            version: sources::NO_VERSION.to_owned(),
             edition: None,
             entry: Some(name.clone()),
             parallelism: None,

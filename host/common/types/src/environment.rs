@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// The texts of a job in which tasks replace `${secret:NAME}` before they pass them to its code.
+use crate::time::Timestamp;
+
+/// What a job's code sees of its surroundings. Tasks replace `${secret:NAME}` in the texts before they pass them on.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct JobEnvironment {
     /// Environment variables, by name.
@@ -12,6 +14,10 @@ pub struct JobEnvironment {
     /// The arguments of WASI programs that refer to secrets. Jobs of earlier releases list none, so their arguments
     /// keep their meaning.
     pub secret_arguments: BTreeSet<String>,
+    /// When this code, with these arguments and variables, was first deployed. The clock shows this time while a Python or
+    /// JavaScript application loads, so that all its instances compute the same values.
+    #[serde(default)]
+    pub deployed_at: Option<Timestamp>,
 }
 
 impl JobEnvironment {

@@ -18,6 +18,9 @@ pub const TCP_SCHEME: &str = "tcp";
 /// The scheme of the addresses to which jobs may send requests with the role of their machine or pod.
 pub const ROLE_SCHEME: &str = "aws-role";
 
+/// In a manifest's `http`, this requests all of the tenant's HTTP grants.
+pub const ALL_GRANTED_HOSTS: &str = "*";
+
 /// Maximum length of a host's name, in bytes.
 const HOST_BYTES_MAX: usize = 253;
 
@@ -137,11 +140,15 @@ pub struct Grants {
 }
 
 impl Grants {
-    /// Returns the part of these grants that a bundle requests. `http` lists hosts with optional ports, and `env`
-    /// lists variables.
+    /// Returns the part of these grants that a bundle requests. `http` lists hosts with optional ports, or
+    /// [`ALL_GRANTED_HOSTS`]. `env` lists variables.
     #[must_use]
     pub fn asked_for(&self, http: &[String], env: &[String]) -> Self {
         let narrowed = |grant: &Grant, asked: &str| {
+            if asked == ALL_GRANTED_HOSTS {
+                return grant.is_http().then(|| grant.clone());
+            }
+
             let (host, port) = host_and_port(asked).unwrap_or((asked, grant.port));
             let is_covered = grant.is_http() && grant.covers(&grant.scheme, host, port);
             is_covered.then(|| Grant { host: host.to_ascii_lowercase(), ..grant.clone() })
@@ -202,5 +209,10 @@ mod tests {
         let had = grants.asked_for(&["A", "b:443", "x.c", "d"].map(str::to_owned), &["KEY", "NONE"].map(str::to_owned));
         assert_eq!(had.endpoints.iter().map(Grant::to_string).collect::<Vec<_>>(), ["https://a", "https://x.c"]);
         assert_eq!(had.env, BTreeSet::from(["KEY".to_owned()]));
+
+        let all_http = grants.asked_for(&[ALL_GRANTED_HOSTS.to_owned()], &[]);
+        let endpoints: Vec<_> = all_http.endpoints.iter().map(Grant::to_string).collect();
+        assert_eq!(endpoints, ["https://*.c", "https://a", "https://b:8443"]);
+        assert!(all_http.env.is_empty());
     }
 }

@@ -44,7 +44,7 @@ pub use checkpoint::{
 pub use crash::{CrashAt, CrashAtError, CrashPoint, CrashPoints};
 pub use environment::JobEnvironment;
 pub use failure::{Failure, FailureDetail, FailureKind};
-pub use grants::{Grant, GrantError, Grants, ROLE_SCHEME, TCP_SCHEME, default_port, host_and_port};
+pub use grants::{ALL_GRANTED_HOSTS, Grant, GrantError, Grants, ROLE_SCHEME, TCP_SCHEME, default_port, host_and_port};
 pub use ids::{
     AllocationId, AttemptId, BundleId, Digest, IdError, JobId, LeaderEpoch, NodeId, SlotId, TaskManagerId, TenantId,
     TokenId, TriggerId, VertexId,

@@ -41,6 +41,8 @@ impl ProtocolVersion {
     pub const CLUSTER_RUNTIMES: Self = Self(17);
     /// A cluster may have more than 1,000 tenants, and the ended jobs of one tenant can expire separately.
     pub const MANY_TENANTS: Self = Self(17);
+    /// From this version on, Python and JavaScript applications load with their variables and their time of deployment.
+    pub const ENVIRONMENT_WHILE_LOADING: Self = Self(18);
 }
 
 impl fmt::Display for ProtocolVersion {
@@ -58,7 +60,7 @@ pub struct VersionRange {
 
 impl VersionRange {
     /// The versions of this release. Earlier ones were counted for each protocol, and none of them was above 13.
-    pub const THIS_RELEASE: Self = Self { min: ProtocolVersion(14), max: ProtocolVersion(17) };
+    pub const THIS_RELEASE: Self = Self { min: ProtocolVersion(14), max: ProtocolVersion(18) };
 
     /// Returns the range of the next release that adds a version.
     #[must_use]

@@ -13,6 +13,10 @@ use millrace_types::{Failure, FailureKind, JobEnvironment};
 /// Maximum total size of the variables and arguments once their secrets are filled in.
 const RESOLVED_BYTES_MAX: usize = 1024 * 1024;
 
+/// What replaces each secret outside tasks. Code can parse it as a number, as JSON, as hexadecimal and as Base64.
+pub const STAND_IN: &str = "11111111111111111111111111111111";
+const OTHER_STAND_IN: &str = "22222222222222222222222222222222";
+
 /// Returns the secrets that an environment refers to.
 pub fn secret_names(env: &JobEnvironment) -> BTreeSet<SecretName> {
     let mut names = BTreeSet::new();
@@ -22,18 +26,37 @@ pub fn secret_names(env: &JobEnvironment) -> BTreeSet<SecretName> {
     names
 }
 
-/// Returns the environment for code that runs outside tasks. A variable with a secret is not set. An argument has to
-/// keep its position, so only its secrets are left out.
+/// Returns the environment for code that runs outside tasks. A variable with a secret has a stand-in while the
+/// application loads, and is not set afterwards. An argument has to keep its position, so only its secrets are left out.
 pub fn without_secrets(env: &JobEnvironment) -> Arc<GuestEnvironment> {
-    let mut variables = env.variables.clone();
-    variables.retain(|_, value| !value.contains(PLACEHOLDER));
+    with_stand_in(env, STAND_IN)
+}
+
+/// Like [`without_secrets`], with another stand-in. A graph that differs between the two depends on a secret.
+pub fn with_other_stand_in(env: &JobEnvironment) -> Arc<GuestEnvironment> {
+    with_stand_in(env, OTHER_STAND_IN)
+}
+
+fn with_stand_in(env: &JobEnvironment, stand_in: &str) -> Arc<GuestEnvironment> {
+    let values = secret_names(env).into_iter().map(|name| (name, stand_in.to_owned())).collect();
+
+    let mut variables = BTreeMap::new();
+    let mut stand_ins = BTreeMap::new();
+    for (name, value) in &env.variables {
+        if value.contains(PLACEHOLDER) {
+            let filled = SecretText::parse(value).map(|text| text.pieces(&values).collect());
+            stand_ins.insert(name.clone(), filled.unwrap_or_default());
+        } else {
+            variables.insert(name.clone(), value.clone());
+        }
+    }
 
     let mut arguments = BTreeMap::new();
     for argument in &env.secret_arguments {
         let public_part = SecretText::parse(argument).map(|text| text.public_part());
         arguments.insert(argument.clone(), public_part.unwrap_or_default());
     }
-    Arc::new(GuestEnvironment { variables, arguments })
+    Arc::new(GuestEnvironment { variables, arguments, stand_ins, deployed_at: env.deployed_at })
 }
 
 /// Returns the environment for a task, with the current values of its secrets.
@@ -63,7 +86,7 @@ fn fill_in(env: &JobEnvironment, values: &BTreeMap<SecretName, String>) -> Resul
         Ok(text.pieces(values).collect())
     };
 
-    let mut resolved = GuestEnvironment::default();
+    let mut resolved = GuestEnvironment { deployed_at: env.deployed_at, ..GuestEnvironment::default() };
     for (name, value) in &env.variables {
         resolved.variables.insert(name.clone(), filled(value)?);
     }

@@ -222,6 +222,19 @@ impl Declaration {
         }
     }
 
+    /// Returns a version's time of deployment. Code sees it while it loads, so resuming or rescaling must not change it.
+    pub fn deployment_time(&self, to: &Version, now: Timestamp) -> Option<Timestamp> {
+        let pending = self.change.as_ref().and_then(|change| change.to.as_ref());
+        let current = self.current.as_ref().map(|run| &run.version);
+        let mut known = pending.into_iter().chain(current);
+
+        match known.find(|known| known.generation == to.generation && !known.computes_differently(to)) {
+            Some(same) => same.deployed_at,
+            // A rollback brings the time of its target.
+            None => to.deployed_at.or(Some(now)),
+        }
+    }
+
     /// Returns what it takes to run a version, or none.
     ///
     /// # Errors

@@ -2,6 +2,7 @@
 
 pub(crate) mod arguments;
 pub(crate) mod binding;
+mod building;
 pub(crate) mod bundle_store;
 pub(crate) mod headers;
 pub(crate) mod instance_quotas;

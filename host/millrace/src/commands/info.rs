@@ -6,12 +6,12 @@ use anyhow::Result;
 use millrace_client::api::PlanResponse;
 use millrace_connector_api::AccessPolicy;
 use millrace_graph::{JobGraph, NodeKind, SlotSharing};
-use millrace_jobmanager::{InstanceQuotas, PlanInput, Planner, inspect_components};
+use millrace_jobmanager::{InstanceQuotas, PlanInput, Planner, inspect_components, now};
 use millrace_protocol::OwnFolder;
 use millrace_rest::plan_of;
 use millrace_sandbox::{ProgramInfo, describe_program, is_program};
 use millrace_storage::Bundle;
-use millrace_types::{JobId, SandboxLimits, TenantId, format_bytes};
+use millrace_types::{JobEnvironment, JobId, SandboxLimits, TenantId, format_bytes};
 use serde_json::json;
 
 use crate::cli::Info;
@@ -63,7 +63,10 @@ pub(crate) async fn run(options: Info) -> Result<()> {
     let own = OwnFolder { path: std::env::current_dir()?.to_string_lossy().into_owned(), is_stored: false };
     let policy =
         AccessPolicy { files: AccessPolicy::unrestricted().files.with_own(Some(&own)), ..AccessPolicy::unrestricted() };
+    let env =
+        JobEnvironment { variables: options.variables.to_map(), deployed_at: Some(now()), ..JobEnvironment::default() };
     let input = PlanInput {
+        env,
         policy: &policy,
         quotas: InstanceQuotas::default(),
         manifest: &bundle.manifest,
@@ -72,6 +75,8 @@ pub(crate) async fn run(options: Info) -> Result<()> {
         programs: &programs,
     };
     let plan = planner.plan(input, &args, options.parallelism).await?;
+    Progress::new(true).warnings(&plan.warnings);
+
     if options.json {
         let plan = plan_of(&plan.job_graph, JobId::from_bytes([0; 16]), &plan.stream_graph.name);
         return print_json(&PlanResponse { plan });

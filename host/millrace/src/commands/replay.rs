@@ -3,6 +3,7 @@
 
 mod host;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, ensure};
@@ -12,7 +13,7 @@ use millrace_inspect::{Capture, CapturedCall};
 use millrace_sandbox::{GuestEnvironment, GuestError, OpenSpec, OperatorInstance, OperatorSpec};
 use millrace_sdk::testing::{ReplayHost, Replayed};
 use millrace_types::{
-    BATCH_BYTES, Digest, Failure, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, SandboxLimits, TimerClock,
+    BATCH_BYTES, Digest, Failure, NodeId, RECORD_BYTES_MAX, STATE_CACHE_BYTES, SandboxLimits, TimerClock, Timestamp,
 };
 
 use crate::cli::Replay;
@@ -66,23 +67,35 @@ pub(crate) async fn run(options: Replay) -> Result<()> {
     if capture.is_partial {
         progress.warn("The capture has only part of this key's state, including everything that the failed call read.");
     }
+
+    let environment = Arc::new(environment_of(&capture, options.variables.to_map()));
     let mut graph = StreamGraph { name: String::new(), nodes: Vec::new(), edges: Vec::new() };
     if compiled.info().exports_program {
         let args = compiled.builder_args(&capture.args, capture.operators.iter().map(|it| it.config.as_str()));
-        graph = sandbox.build_graph(&compiled, &args, capture.default_parallelism).await.map_err(Failure::from)?;
+        let built = sandbox.build_job(&compiled, &args, capture.default_parallelism, Arc::clone(&environment)).await;
+        graph = built.map_err(Failure::from)?.graph;
         let nodes: Vec<_> = graph.nodes.iter().map(|node| (&*node.uid, &*node.name)).collect();
         capture.locate(&nodes).map_err(|error| anyhow!("{error}"))?;
     }
 
-    let mut variables = capture.variables.clone();
-    variables.extend(options.variables.to_map());
-    let environment = Arc::new(GuestEnvironment { variables, arguments: capture.secret_arguments.clone() });
     let host = Box::new(Adapter { host: ReplayHost::new(capture.clone()), environment, rejection: None });
     let mut instance = sandbox.open(&compiled, spec_of(&capture), host).await.map_err(Failure::from)?;
     let states = instance.states().to_vec();
     instance.host_mut().restore(states)?;
     call(&mut instance, &capture).await.map_err(|error| instance.host_mut().explain(error))?;
     show(&instance.host_mut().outcome(&graph)?, options.json)
+}
+
+/// Returns the environment of the captured call, with the variables that the user has set for the replay.
+fn environment_of(capture: &Capture, stated: BTreeMap<String, String>) -> GuestEnvironment {
+    let mut stand_ins = capture.stand_ins.clone();
+    stand_ins.retain(|name, _| !stated.contains_key(name));
+
+    let mut variables = capture.variables.clone();
+    variables.extend(stated);
+
+    let arguments = capture.secret_arguments.clone();
+    GuestEnvironment { variables, arguments, stand_ins, deployed_at: capture.deployed_at_ms.map(Timestamp) }
 }
 
 fn spec_of(capture: &Capture) -> OpenSpec {

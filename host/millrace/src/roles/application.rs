@@ -23,6 +23,7 @@ pub(crate) fn run(options: &Application) -> Result<()> {
         entry: None,
         args: job_arguments(&options.bundle, &options.args, &folder),
         env: options.variables.to_map(),
+        deployed_at: None,
         parallelism: options.parallelism,
         options: name.chain(options.state.options(&folder)).collect(),
     };

@@ -19,6 +19,14 @@ pub(crate) struct BuildInput<'a> {
     pub parallelism: u32,
 }
 
+/// What a builder has produced.
+#[derive(Debug, Clone)]
+pub struct BuiltJob {
+    pub graph: StreamGraph,
+    /// For the user who submits the job.
+    pub warnings: Vec<String>,
+}
+
 /// Returns the builder of an instance.
 pub(crate) fn program(
     guest: &mut Guest,

@@ -20,8 +20,10 @@ mod stored_tables;
 use wasmtime::component::Linker;
 use wasmtime_wasi::WasiCtxBuilder;
 
-use crate::store::{Phase, SharedLog, StoreData};
+use crate::log_gate::SharedLog;
+use crate::store::{Phase, StoreData};
 
+pub(crate) use clocks::stop_clock_at;
 pub(crate) use http::link_refusals;
 
 trait Capability {

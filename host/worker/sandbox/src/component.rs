@@ -1,6 +1,6 @@
 //! Compiled and linked components.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use millrace_types::{Digest, TenantId};
@@ -42,10 +42,11 @@ pub(crate) struct Linked {
     pub(crate) description: Option<description::GuestIndices>,
     pub(crate) failures: Option<failures::GuestIndices>,
     pub(crate) stored_state: Option<stored_state::GuestIndices>,
+    loads_with_environment: bool,
 }
 
 millrace_types::prove_once!(Linked {
-    info, instance, program, operator, caches, description, failures, stored_state
+    info, instance, program, operator, caches, description, failures, stored_state, loads_with_environment
 }: Send + Sync);
 
 impl CompiledComponent {
@@ -74,7 +75,19 @@ impl CompiledComponent {
         let failures = has("failures").then(|| failures::GuestIndices::new(&instance)).transpose().map_err(link)?;
         let stored_state =
             has("stored-state").then(|| stored_state::GuestIndices::new(&instance)).transpose().map_err(link)?;
-        let linked = Linked { info, instance, program, operator, caches, description, failures, stored_state };
+        let loads_with_environment = has("loads-with-environment");
+
+        let linked = Linked {
+            info,
+            instance,
+            program,
+            operator,
+            caches,
+            description,
+            failures,
+            stored_state,
+            loads_with_environment,
+        };
         Ok(Self { tenant, digest, code_digest: digest, linked: Arc::new(linked), files: None, program: None })
     }
 
@@ -141,6 +154,16 @@ impl CompiledComponent {
     /// Returns whether it exports the interface `stored-state`.
     pub fn reads_stored_state(&self) -> bool {
         self.linked.stored_state.is_some()
+    }
+
+    /// Returns whether it exports the interface `loads-with-environment`, as the runtimes of release 0.7 and later do.
+    pub fn loads_with_environment(&self) -> bool {
+        self.linked.loads_with_environment
+    }
+
+    /// Returns the part of a job's variables that its builder sees.
+    pub fn builder_variables(&self, variables: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+        if self.loads_with_environment() { variables.clone() } else { BTreeMap::new() }
     }
 
     /// Returns the tenant that owns it.

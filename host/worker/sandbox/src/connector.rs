@@ -56,7 +56,8 @@ impl ConnectorInstance {
         host: Arc<dyn ConnectorHost>,
     ) -> Result<Self, GuestError> {
         let task = Box::new(StatelessHost::of_connector(Arc::clone(&host)));
-        let (mut guest, instance) = Guest::instantiate(sandbox, component, &spec.limits, Some(task)).await?;
+        let (mut guest, instance) =
+            Guest::instantiate(sandbox, component, &spec.limits, host.environment(), Some(task)).await?;
         let input = BuildInput { args: &spec.args, parallelism: spec.default_parallelism };
         builder::build_again(&mut guest, &instance, component, input, spec.graph_digest, &sandbox.options.builder)
             .await?;

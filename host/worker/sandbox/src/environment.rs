@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use millrace_types::Grants;
+use millrace_types::{Grants, Timestamp};
 
 /// A job's variables and arguments, with their references to secrets resolved.
 #[derive(Default, Clone, PartialEq, Eq)]
@@ -11,6 +11,10 @@ pub struct GuestEnvironment {
     pub variables: BTreeMap<String, String>,
     /// Maps a WASI program's own argument, as written, to its resolved text. Other arguments pass unchanged.
     pub arguments: BTreeMap<String, String>,
+    /// Outside tasks: the variables that refer to secrets, with stand-in values. They are set only while an application loads.
+    pub stand_ins: BTreeMap<String, String>,
+    /// What the wall clock shows while an application loads.
+    pub deployed_at: Option<Timestamp>,
 }
 
 impl GuestEnvironment {
@@ -28,6 +32,13 @@ impl GuestEnvironment {
         variables.retain(|(name, _)| !self.variables.contains_key(name));
         variables.extend(self.variables.clone());
         variables
+    }
+
+    /// Returns the variables of an application that is loading.
+    pub(crate) fn variables_while_loading(&self, grants: &Grants) -> Vec<(String, String)> {
+        let mut variables: BTreeMap<_, _> = self.all_variables(&[], grants).into_iter().collect();
+        variables.extend(self.stand_ins.clone());
+        variables.into_iter().collect()
     }
 
     /// Resolves the arguments in a program's command line, which begins with the program's name.

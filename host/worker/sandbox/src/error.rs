@@ -259,7 +259,7 @@ impl GuestError {
             GuestErrorKind::TooMuch => "declare fewer or smaller operators, splits or states",
             GuestErrorKind::NonDeterministicGraph => {
                 "the builder must return the same graph whenever it is given the same arguments: remove iteration \
-                 over hash maps and other nondeterminism from it"
+                 over hash maps and other nondeterminism from it, and let no secret or variable of the machine shape the graph"
             }
             GuestErrorKind::Capacity => {
                 "raise taskmanager.sandbox.max-instances or add TaskManagers, or raise the tenant's quota if that was reached"

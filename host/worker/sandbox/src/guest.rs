@@ -14,23 +14,29 @@ use millrace_types::{Failure, NodeId, SandboxLimits};
 use wasmtime::Store;
 use wasmtime::component::Instance;
 
-use crate::capability::outgoing::Outgoing;
-use crate::capability::wasi_builder;
+use crate::capability::filesystem::tree::Tree;
+use crate::capability::outgoing::Recipients;
+use crate::capability::{stop_clock_at, wasi_builder};
 use crate::component::CompiledComponent;
 use crate::connector_host::ConnectorHost;
+use crate::environment::GuestEnvironment;
 use crate::error::{GuestError, GuestErrorKind};
 use crate::faults::FaultCounts;
 use crate::host::OperatorHost;
+use crate::log_gate::SharedLog;
 use crate::meter::{BlockedTooLong, CallBudget, Meter, metered};
 use crate::program::processes::Processes;
 use crate::shared::Shared;
 use crate::shares::Member;
-use crate::store::{Call, Phase, SharedLog, StoreData, new_store};
+use crate::store::{Call, Phase, StoreData, new_store};
 use crate::ticker::Ticker;
 use crate::trap::{Circumstances, explain, explain_returned};
 
 /// A call that has run for this many slices needs the clock to interrupt it after each further one.
 const LONG_CALL_SLICES: u32 = 4;
+
+/// An interpreter gets this multiple of a builder's deadline, because it first compiles the application and its packages.
+const INTERPRETER_DEADLINE_FACTOR: u32 = 6;
 
 /// The outcome of a call: blocked for too long, a trap, an error from the guest, or a result.
 pub(crate) type Outcome<R> = Result<wasmtime::Result<Result<R, String>>, BlockedTooLong>;
@@ -88,11 +94,12 @@ impl Started {
 }
 
 impl Guest {
-    /// Creates an instance, which serves its builder until [`Guest::begin_operating`].
+    /// Creates an instance, which serves its builder until [`Guest::begin_operating`]. `host` is `None` if it runs no operators.
     pub(crate) async fn instantiate(
         sandbox: &Shared,
         component: &CompiledComponent,
         limits: &SandboxLimits,
+        environment: Arc<GuestEnvironment>,
         host: Option<Box<dyn OperatorHost>>,
     ) -> Result<(Self, Instance), GuestError> {
         let builder = &sandbox.options.builder;
@@ -102,12 +109,26 @@ impl Guest {
             ..error(GuestErrorKind::Capacity, "instantiate", None, limit.to_string())
         })?;
         let log = SharedLog::new(limits);
-        let wasi = wasi_builder(Phase::Build, &log).build();
-        let files = component.files();
+        let mut wasi = wasi_builder(Phase::Build, &log);
+        let mut deadline = Duration::from_millis(builder.sandbox.call_deadline_ms);
+        if component.loads_with_environment() {
+            deadline = deadline.saturating_mul(INTERPRETER_DEADLINE_FACTOR);
+            wasi.envs(&environment.variables_while_loading(&limits.grants));
+            if let Some(time) = environment.deployed_at {
+                stop_clock_at(time, &mut wasi);
+            }
+        }
+
+        let mut store = new_store(&sandbox.engine, limits, member.tenant_memory(), host, (wasi.build(), log));
+        let data = store.data_mut();
+        data.environment = environment;
+        let tree = Tree::read_only(component.files());
+        data.tree = if component.loads_with_environment() { tree.with_tmp(data.limiter.account()) } else { tree };
+
         let mut guest = Self {
-            store: new_store(&sandbox.engine, limits, member.tenant_memory(), files, host, (wasi, log)),
+            store,
             ticker: Arc::clone(&sandbox.ticker),
-            deadline: Duration::from_millis(builder.sandbox.call_deadline_ms),
+            deadline,
             blocked_time_max: sandbox.options.blocked_time_max,
             faults: Arc::clone(&sandbox.faults),
             member: Arc::new(member),
@@ -144,7 +165,7 @@ impl Guest {
         self.begin_operating(limits);
         self.blocked_time_max = wait;
         let data = self.store.data_mut();
-        data.outgoing = Outgoing::Connector(Arc::clone(&host));
+        data.outgoing.recipients = Recipients::OfConnector(Arc::clone(&host));
         data.connector = Some(host);
     }
 

@@ -138,7 +138,9 @@ impl<H: OperatorHost> OperatorInstance<H> {
             }
         }
 
-        let (mut guest, instance) = Guest::instantiate(sandbox, component, &spec.limits, Some(host)).await?;
+        let environment = host.environment();
+        let (mut guest, instance) =
+            Guest::instantiate(sandbox, component, &spec.limits, environment, Some(host)).await?;
         let input = BuildInput { args: &spec.args, parallelism: spec.default_parallelism };
         builder::build_again(&mut guest, &instance, component, input, spec.graph_digest, &sandbox.options.builder)
             .await?;
@@ -344,11 +346,15 @@ impl<H: OperatorHost> OperatorInstance<H> {
         self.guest.is_alive()
     }
 
+    /// Returns whether a request of its operators was denied, or was not served.
+    pub fn has_unserved_requests(&self) -> bool {
+        self.guest.store.data().outgoing.has_unserved()
+    }
+
     /// Returns whether something outside the instance has failed it since it was opened: a service has not served a
     /// request, or the tenant or the machine had no memory left.
     pub fn has_met_outage(&self) -> bool {
-        let data = self.guest.store.data();
-        data.outgoing.has_unserved() || data.limiter.was_crowded_out()
+        self.has_unserved_requests() || self.guest.store.data().limiter.was_crowded_out()
     }
 
     /// Returns the processor time used by the guest and the functions that it called.

@@ -83,6 +83,7 @@ mod trap;
 mod turns;
 mod validate;
 
+pub use builder::BuiltJob;
 pub use compile::{CACHE_SUBDIRECTORY, CompileUrgency, LoadedRuntime, compile_child_main, with_compiler_time};
 pub use component::CompiledComponent;
 pub use connector::{ConnectorContext, ConnectorInstance, ConnectorRole, ConnectorSpec};

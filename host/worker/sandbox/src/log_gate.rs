@@ -5,12 +5,18 @@
 //! - A notice reports dropped lines. It is written before the next accepted line, or at the end.
 
 use std::borrow::Cow;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use millrace_types::SandboxLimits;
 
 use crate::host::{LogLevel, LogSource};
 
 /// Maximum length of a line, in bytes; the rest is cut off.
 pub(crate) const LINE_BYTES_MAX: usize = 8 * 1024;
+
+/// Begins a line that a builder addresses to the user who submits the job.
+pub(crate) const WARNING_PREFIX: &str = "millrace warning: ";
 
 /// A line for the task's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +24,33 @@ pub(crate) struct LogLine {
     pub level: LogLevel,
     pub source: LogSource,
     pub text: String,
+}
+
+/// The lines that an instance writes, shared between its functions and its standard streams.
+#[derive(Clone)]
+pub(crate) struct SharedLog {
+    gate: Arc<Mutex<LogGate>>,
+    began: Instant,
+}
+
+impl SharedLog {
+    pub(crate) fn new(limits: &SandboxLimits) -> Self {
+        Self { gate: Arc::new(Mutex::new(LogGate::new(limits.log_lines_per_second_max))), began: Instant::now() }
+    }
+
+    /// Calls `f` with the gate and the current time.
+    pub(crate) fn with<R>(&self, f: impl FnOnce(&mut LogGate, Duration) -> R) -> R {
+        f(&mut self.lock(), self.began.elapsed())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, LogGate> {
+        // A panic inside of the gate leaves at worst a partial line.
+        self.gate.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn take(&self) -> Vec<LogLine> {
+        self.lock().take()
+    }
 }
 
 /// The lines of one instance for the log.

@@ -1,5 +1,7 @@
 //! Runs the PostgreSQL query engine, whose interface is `host/runtimes/postgres-query/wit/query.wit`.
 
+use std::sync::Arc;
+
 use millrace_types::SandboxLimits;
 
 use crate::bindings::postgres::exports::millrace::postgres::engine;
@@ -21,7 +23,7 @@ impl PostgresInstance {
         component: &CompiledComponent,
         limits: &SandboxLimits,
     ) -> Result<Self, GuestError> {
-        let (mut guest, instance) = Guest::instantiate(sandbox, component, limits, None).await?;
+        let (mut guest, instance) = Guest::instantiate(sandbox, component, limits, Arc::default(), None).await?;
 
         let indices = engine::GuestIndices::new(&component.linked().instance);
         let loaded = indices.and_then(|indices| indices.load(&mut guest.store, &instance));

@@ -7,12 +7,13 @@ use millrace_graph::StreamGraph;
 use millrace_types::{Digest, Failure, NodeId, SandboxLimits, TenantId};
 use wasmtime::component::Linker;
 
-use crate::builder::{self, BuildInput};
+use crate::builder::{self, BuildInput, BuiltJob};
 use crate::capability;
 use crate::compile::{CompileUrgency, Compiler, LoadedRuntime};
 use crate::component::CompiledComponent;
 use crate::connector::{ConnectorInstance, ConnectorSpec};
 use crate::connector_host::ConnectorHost;
+use crate::environment::GuestEnvironment;
 use crate::error::{ComponentError, GuestError, SandboxError};
 use crate::faults::GuestFaults;
 use crate::guest::Guest;
@@ -144,7 +145,7 @@ impl Sandbox {
         self.0.compiler.compiled_count()
     }
 
-    /// Runs a component's builder in an instance of its own.
+    /// Runs a component's builder in an instance of its own, without a job's environment.
     ///
     /// # Errors
     /// If the builder traps, returns an error, takes too long, or returns a graph beyond the limits. This function does
@@ -155,10 +156,27 @@ impl Sandbox {
         args: &[String],
         parallelism: u32,
     ) -> Result<StreamGraph, GuestError> {
+        self.build_job(component, args, parallelism, Arc::default()).await.map(|built| built.graph)
+    }
+
+    /// Runs a component's builder for a job, in an instance of its own.
+    ///
+    /// # Errors
+    /// As [`Sandbox::build_graph`].
+    pub async fn build_job(
+        &self,
+        component: &CompiledComponent,
+        args: &[String],
+        parallelism: u32,
+        environment: Arc<GuestEnvironment>,
+    ) -> Result<BuiltJob, GuestError> {
         let limits = &self.0.options.builder;
-        let (mut guest, instance) = Guest::instantiate(&self.0, component, &limits.sandbox, None).await?;
+        let (mut guest, instance) = Guest::instantiate(&self.0, component, &limits.sandbox, environment, None).await?;
         let program = builder::program(&mut guest, &instance, component)?;
-        builder::build(&mut guest, &program, BuildInput { args, parallelism }, limits).await
+        let graph = builder::build(&mut guest, &program, BuildInput { args, parallelism }, limits).await?;
+
+        let warnings = std::mem::take(&mut guest.store.data_mut().warnings);
+        Ok(BuiltJob { graph, warnings })
     }
 
     /// Asks a component for the description of its application, in an instance of its own.
@@ -167,7 +185,8 @@ impl Sandbox {
     /// As [`Sandbox::build_graph`], and if the component has no description.
     pub async fn describe(&self, component: &CompiledComponent, args: &[String]) -> Result<String, GuestError> {
         let limits = &self.0.options.builder;
-        let (mut guest, instance) = Guest::instantiate(&self.0, component, &limits.sandbox, None).await?;
+        let (mut guest, instance) =
+            Guest::instantiate(&self.0, component, &limits.sandbox, Arc::default(), None).await?;
         builder::describe(&mut guest, &instance, component, args, limits).await
     }
 
@@ -179,9 +198,10 @@ impl Sandbox {
         &self,
         component: &CompiledComponent,
         (args, parallelism): (&[String], u32),
+        environment: Arc<GuestEnvironment>,
         limits: &SandboxLimits,
     ) -> Result<Option<StateReader>, GuestError> {
-        StateReader::open(&self.0, component, BuildInput { args, parallelism }, limits).await
+        StateReader::open(&self.0, component, BuildInput { args, parallelism }, environment, limits).await
     }
 
     /// Runs a component's builder and asks it for the splits of a source that runs in `node_parallelism` subtasks.
@@ -197,7 +217,8 @@ impl Sandbox {
         node_parallelism: u32,
     ) -> Result<Vec<Bytes>, GuestError> {
         let limits = &self.0.options.builder;
-        let (mut guest, instance) = Guest::instantiate(&self.0, component, &limits.sandbox, None).await?;
+        let (mut guest, instance) =
+            Guest::instantiate(&self.0, component, &limits.sandbox, Arc::default(), None).await?;
         let program = builder::program(&mut guest, &instance, component)?;
         builder::build(&mut guest, &program, BuildInput { args, parallelism }, limits).await?;
         builder::splits(&mut guest, &program, node, node_parallelism, limits).await

@@ -33,7 +33,7 @@ impl StatelessHost {
     }
 
     pub(crate) fn of_connector(connector: Arc<dyn ConnectorHost>) -> Self {
-        Self { environment: connector.environment(), connector: Some(connector), ..Self::default() }
+        Self { connector: Some(connector), ..Self::default() }
     }
 
     fn check(&self, node: NodeId) -> Result<(), HostError> {

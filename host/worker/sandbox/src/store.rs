@@ -5,9 +5,8 @@
 //! - While [`Phase::Build`] lasts, the guest sees constant clocks and random numbers and none of the operators'
 //!   functions; [`StoreData::begin_operating`] replaces all of WASI's state before an operator runs.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
 
 use async_trait::async_trait;
 use millrace_types::{Grants, NodeId, SandboxLimits};
@@ -18,15 +17,14 @@ use wasmtime_wasi_http::WasiHttpCtx;
 
 pub(crate) use crate::bindings::programs::millrace::program::process::Command as ProgramCommand;
 use crate::capability::filesystem::tree::Tree;
-use crate::capability::outgoing::{Outgoing, Unserved};
+use crate::capability::outgoing::{Outgoing, Recipients};
 use crate::connector_host::ConnectorHost;
 use crate::environment::GuestEnvironment;
 use crate::error::GuestError;
-use crate::files::Files;
 use crate::gc_heap::HeapWatch;
 use crate::host::OperatorHost;
 use crate::limiter::Limiter;
-use crate::log_gate::{LogGate, LogLine};
+use crate::log_gate::{SharedLog, WARNING_PREFIX};
 use crate::meter::Meter;
 use crate::postgres_storage::PostgresStorage;
 use crate::trap;
@@ -35,6 +33,8 @@ use crate::trap;
 const HOST_CALL_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Maximum number of resource handles of an instance.
 const RESOURCES_MAX: usize = 10_000;
+/// Maximum number of warnings that are kept of one builder.
+const WARNINGS_MAX: usize = 10;
 
 /// What an instance is doing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,33 +52,6 @@ pub(crate) struct Call {
     pub node: Option<NodeId>,
     /// Size of the output that the guest handed over in this call, in bytes.
     pub output_bytes: u64,
-}
-
-/// The lines that an instance writes, shared between its functions and its standard streams.
-#[derive(Clone)]
-pub(crate) struct SharedLog {
-    gate: Arc<Mutex<LogGate>>,
-    began: Instant,
-}
-
-impl SharedLog {
-    pub(crate) fn new(limits: &SandboxLimits) -> Self {
-        Self { gate: Arc::new(Mutex::new(LogGate::new(limits.log_lines_per_second_max))), began: Instant::now() }
-    }
-
-    /// Calls `f` with the gate and the current time.
-    pub(crate) fn with<R>(&self, f: impl FnOnce(&mut LogGate, std::time::Duration) -> R) -> R {
-        f(&mut self.lock(), self.began.elapsed())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, LogGate> {
-        // A panic inside of the gate leaves at worst a partial line.
-        self.gate.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn take(&self) -> Vec<LogLine> {
-        self.lock().take()
-    }
 }
 
 /// Runs the WASI program of an adapter instance. See `process.run` in `sdk/wit/program`.
@@ -115,6 +88,8 @@ pub(crate) struct StoreData {
     pub log: SharedLog,
     /// `None` for the builder's own instance, whose lines go to the process's log.
     pub host: Option<Box<dyn OperatorHost>>,
+    /// The warnings that the builder has written in its own instance.
+    pub warnings: Vec<String>,
     pub phase: Phase,
     pub call: Call,
     pub output_bytes_max: u64,
@@ -138,15 +113,20 @@ impl StoreData {
     pub(crate) fn begin_operating(&mut self, wasi: WasiCtx) {
         self.phase = Phase::Operate;
         self.wasi = wasi;
-        self.outgoing = Outgoing::Operators(Arc::clone(&self.grants), Unserved::default());
+        self.outgoing = Outgoing::new(Recipients::Granted(Arc::clone(&self.grants)), self.log.clone());
     }
 
     /// Writes finished lines to the task's log.
     pub(crate) fn drain_log(&mut self) {
         for line in self.log.take() {
-            match &mut self.host {
-                Some(host) => host.log(line.level, &line.text, line.source),
-                None => tracing::info!(from = "builder", "{}", line.text),
+            if let Some(host) = &mut self.host {
+                host.log(line.level, &line.text, line.source);
+            } else if let Some(warning) = line.text.strip_prefix(WARNING_PREFIX) {
+                if self.warnings.len() < WARNINGS_MAX {
+                    self.warnings.push(warning.to_owned());
+                }
+            } else {
+                tracing::info!(from = "builder", "{}", line.text);
             }
         }
     }
@@ -171,7 +151,6 @@ pub(crate) fn new_store(
     engine: &Engine,
     limits: &SandboxLimits,
     tenant_memory: &Arc<AtomicU64>,
-    files: Option<Files>,
     host: Option<Box<dyn OperatorHost>>,
     (wasi, log): (WasiCtx, SharedLog),
 ) -> Store<StoreData> {
@@ -180,21 +159,21 @@ pub(crate) fn new_store(
     let data = StoreData {
         wasi,
         http: WasiHttpCtx::new(),
-        // A builder may not send requests.
-        outgoing: Outgoing::Operators(Arc::default(), Unserved::default()),
+        outgoing: Outgoing::new(Recipients::None, log.clone()),
         connector: None,
         connections: 0,
         grants: Arc::new(limits.grants.clone()),
-        environment: host.as_ref().map(|host| host.environment()).unwrap_or_default(),
+        environment: Arc::default(),
         resources,
         limiter: Limiter::new(limits, Arc::clone(tenant_memory)),
         meter: Arc::default(),
         log,
         host,
+        warnings: Vec::new(),
         phase: Phase::Build,
         call: Call { name: "instantiate", node: None, output_bytes: 0 },
         output_bytes_max: limits.output_bytes_per_call_max,
-        tree: Tree::read_only(files),
+        tree: Tree::read_only(None),
         panic: None,
         program_runner: None,
         postgres_storage: None,
@@ -235,7 +214,7 @@ pub(crate) fn new_program_store(
     adapter: &StoreData,
     wasi: WasiCtx,
 ) -> Store<StoreData> {
-    let mut store = new_store(engine, limits, &Arc::default(), None, None, (wasi, adapter.log.clone()));
+    let mut store = new_store(engine, limits, &Arc::default(), None, (wasi, adapter.log.clone()));
 
     let data = store.data_mut();
     data.phase = Phase::Operate;

@@ -1,5 +1,7 @@
 //! Calls the interface `stored-state` (`sdk/wit/diagnostics`), which describes each function.
 
+use std::sync::Arc;
+
 use millrace_types::{NodeId, SandboxLimits};
 use millrace_wire::BatchView;
 
@@ -7,6 +9,7 @@ use crate::bindings::diagnostics::exports::millrace::diagnostics::stored_state a
 pub use crate::bindings::diagnostics::exports::millrace::diagnostics::stored_state::{Role, State as StoredStateName};
 use crate::builder::{self, BuildInput};
 use crate::component::CompiledComponent;
+use crate::environment::GuestEnvironment;
 use crate::error::{GuestError, GuestErrorKind};
 use crate::guest::Guest;
 use crate::shared::Shared;
@@ -22,6 +25,7 @@ impl StateReader {
         sandbox: &Shared,
         component: &CompiledComponent,
         input: BuildInput<'_>,
+        environment: Arc<GuestEnvironment>,
         limits: &SandboxLimits,
     ) -> Result<Option<Self>, GuestError> {
         let Some(indices) = &component.linked().stored_state else { return Ok(None) };
@@ -30,7 +34,7 @@ impl StateReader {
             return Ok(None);
         }
 
-        let (mut guest, instance) = Guest::instantiate(sandbox, component, limits, None).await?;
+        let (mut guest, instance) = Guest::instantiate(sandbox, component, limits, environment, None).await?;
         builder::build_again(&mut guest, &instance, component, input, None, &sandbox.options.builder).await?;
         guest.begin_operating(limits);
         let loaded = indices.load(&mut guest.store, &instance);

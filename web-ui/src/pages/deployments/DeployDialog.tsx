@@ -72,7 +72,7 @@ export function DeployDialog({ deployment, base, takenNames = [], onClose }: Dep
       {deployment === undefined
         ? <TextInput label="Name" value={fields.name} error={isTaken && "This name is in use."} data-autofocus onChange={(event) => edit({ name: event.currentTarget.value.trim() })} />
         : <p>The new version keeps the job's state. A preview compares both versions' output on recent records, and changes nothing.</p>}
-      <FileInput size="xs" label="Code" description="A .py, .js, .mrb, .zip or .wasm file, together with any files that it reads"
+      <FileInput size="xs" label="Code" description="A .py, .js, .ts, .mrb, .zip or .wasm file, together with any files that it reads"
         placeholder={keptUpload === null ? "choose files" : `the code of version ${base?.version}`} multiple value={fields.files} onChange={(files) => edit({ files })} />
       <TextInput label="Arguments" description="For a WASI program, such as --from stream:in --to stream:out" value={fields.args}
         onChange={(event) => edit({ args: event.currentTarget.value })} />

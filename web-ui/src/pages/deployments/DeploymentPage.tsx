@@ -47,7 +47,7 @@ interface PartProps {
 }
 
 function Head({ deployment, versions }: PartProps): ReactElement {
-  const { name, owner, status, jobId, failure, error, cleanup } = deployment;
+  const { name, owner, status, jobId, failure, error, warnings = [], cleanup } = deployment;
   const [open, setOpen] = useState<Change | "Deploy" | "Roll back" | null>(null);
   const close = () => setOpen(null);
 
@@ -87,6 +87,7 @@ function Head({ deployment, versions }: PartProps): ReactElement {
           </Remedies>
         </div>
       )}
+      {warnings.map((warning) => <p key={warning} className="banner tone-warn" role="status">{warning}</p>)}
       {error != null && <div className="banner tone-warn">The last change failed. <FailureText text={error} /></div>}
 
       {open === "Deploy" && <DeployDialog deployment={deployment} base={base} onClose={close} />}

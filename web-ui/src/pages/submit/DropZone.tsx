@@ -30,7 +30,7 @@ export function DropZone({ onFiles }: { onFiles: (files: File[]) => Promise<bool
       }}>
       <Icon name="submit" size={22} />
       <strong>{busy ? "Uploading…" : "Drop a bundle here"}</strong>
-      <span className="dim small">a .py, .js, .mrb, .zip or .wasm file, together with any files that it reads</span>
+      <span className="dim small">a .py, .js, .ts, .mrb, .zip or .wasm file, together with any files that it reads</span>
       <label className="choose">
         Choose files
         <input ref={input} className="visually-hidden" type="file" multiple aria-label="Bundle" disabled={busy} onChange={(event) => void take([...event.currentTarget.files ?? []])} />

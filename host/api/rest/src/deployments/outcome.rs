@@ -48,7 +48,7 @@ impl Changed {
             change.wait().await;
         }
 
-        let AcceptedChange { id, plan, declaration, .. } = change;
+        let AcceptedChange { id, plan, declaration, mut warnings, .. } = change;
         let info = views::deployment(tenant, name, &declaration);
         let new_version = id.and_then(|id| declaration.history.entry_of(id)).map(|entry| entry.number);
         let has_ended = id.is_some() && declaration.change.is_none();
@@ -59,9 +59,8 @@ impl Changed {
             return Err(RestError::new(StatusCode::UNPROCESSABLE_ENTITY, text));
         }
 
-        let mut warnings = Vec::new();
         if has_ended && let Some(run) = declaration.running() {
-            warnings = tenant.warnings_after_change(run.job, id).unwrap_or_default();
+            warnings.extend(tenant.warnings_after_change(run.job, id).unwrap_or_default());
         }
 
         let status = if has_ended && removes { DeploymentStatus::Removed } else { info.status };

@@ -42,6 +42,7 @@ pub(crate) fn deployment(tenant: &TenantDispatcher, name: &DeclaredName, declara
         savepoint: run.and_then(|run| run.saved_state().cloned()),
         error: declaration.concluded.as_ref().and_then(|(_, error)| error.clone()),
         failure,
+        warnings: Vec::new(),
         cleanup: declaration.history.cleans_up,
     }
 }

@@ -45,6 +45,7 @@ fn version_of(stated: DeclaredVersion) -> Result<Version, RestError> {
         allow_non_restored_state: stated.allow_non_restored_state,
         timeout_ms: stated.timeout_ms,
         definition: None,
+        deployed_at: None,
     })
 }
 

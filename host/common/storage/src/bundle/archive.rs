@@ -67,6 +67,12 @@ impl<'a> Archive<'a> {
                 continue;
             }
 
+            // npm links the commands of packages, and no application runs those.
+            if entry.is_symlink() && String::from_utf8_lossy(entry.name_raw()).contains("node_modules/.bin/") {
+                has_adjusted_paths = true;
+                continue;
+            }
+
             let path = check_entry(&entry, limits)?;
             // A folder and a file with the same name are duplicates, too.
             if !seen.insert(path.clone()) {
@@ -146,8 +152,7 @@ impl<'a> Archive<'a> {
 /// Returns the folder, with its trailing '/', that holds the manifest or an entry file, and all other files. A zip has one if
 /// the user packed a folder instead of its contents.
 fn enclosing_folder(files: &BTreeMap<String, OwnedZipFileEntry>) -> Option<String> {
-    let entry_files = Runtime::INTERPRETERS.into_iter().filter_map(Runtime::entry_file);
-    std::iter::once(MANIFEST_FILE).chain(entry_files).find_map(|name| enclosing_folder_with(files, name))
+    std::iter::once(MANIFEST_FILE).chain(Runtime::all_entry_files()).find_map(|name| enclosing_folder_with(files, name))
 }
 
 fn enclosing_folder_with(files: &BTreeMap<String, OwnedZipFileEntry>, name: &str) -> Option<String> {

@@ -68,7 +68,9 @@ pub enum BundleError {
         /// The largest ratio allowed.
         ratio: u64,
     },
-    #[error("the bundle has no millrace.toml at its root, and no app.py or app.js: add one, or run `millrace build`")]
+    #[error(
+        "the bundle has no millrace.toml at its root, and no app.py, app.js or app.ts: add one, or run `millrace build`"
+    )]
     NoManifest,
     #[error("the zip has both app.py and app.js: remove one, or add a millrace.toml that names the runtime")]
     TwoLanguages,

@@ -27,9 +27,11 @@ pub fn select_paths<'a, T>(
 
 /// Returns whether a zip has a component's source instead of its Wasm.
 pub(super) fn has_source(archive: &Archive<'_>, spec: &ComponentSpec) -> bool {
-    let Some(entry_file) = spec.runtime.and_then(Runtime::entry_file) else { return false };
-    let entry_path = normalize_path(&format!("{}/{entry_file}", spec.folder.as_deref().unwrap_or_default()));
-    !archive.files.contains_key(&spec.path) && archive.files.contains_key(&entry_path)
+    let folder = spec.folder.as_deref().unwrap_or_default();
+    let exists = |entry_file: &&str| archive.files.contains_key(&normalize_path(&format!("{folder}/{entry_file}")));
+
+    let entry_files = spec.runtime.map(Runtime::entry_files).unwrap_or_default();
+    !archive.files.contains_key(&spec.path) && entry_files.iter().any(exists)
 }
 
 /// Reads the listed files, by component. A bundle from `millrace build` has none, because its components contain them.
@@ -76,7 +78,8 @@ pub(super) fn read_listed(
     }
 
     for (component, name, path) in BTreeSet::from_iter(selected) {
-        if from_source.contains(component) && is_in_tool_directory(&name) {
+        let runtime = manifest.components.get(component).and_then(|spec| spec.runtime);
+        if from_source.contains(component) && is_in_tool_directory(&name, runtime) {
             continue;
         }
         let content = archive.read(&path)?.unwrap_or_default();

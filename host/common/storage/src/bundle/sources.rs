@@ -11,34 +11,54 @@ const EDITION: u16 = 2027;
 const SETTINGS_FILE: &str = ".millrace/settings.json";
 
 /// Tells the runtime that no build has bundled the files or checked their imports.
-const SOURCE_MARKER: &str = ".millrace/source";
+pub const SOURCE_MARKER: &str = ".millrace/source";
+
+/// The version in the manifest of an upload that has none.
+pub(super) const NO_VERSION: &str = "0.0.0";
 
 /// Gives the manifest of a bare component the settings of a new project.
-pub(super) fn manifest_for(runtime: Runtime, mut manifest: Manifest) -> Manifest {
+pub(super) fn manifest_for(entry_file: &str, mut manifest: Manifest) -> Manifest {
     manifest.application.edition = Some(EDITION);
     for spec in manifest.components.values_mut() {
-        spec.runtime = Some(runtime);
-        spec.files.extend(runtime.entry_file().map(str::to_owned));
+        spec.runtime = Runtime::of_source_file(entry_file);
+        spec.files.push(entry_file.to_owned());
         spec.values = Some(Values::Exact);
     }
     manifest
 }
 
-/// Returns the language of a zip without a manifest.
-pub(super) fn language_of(archive: &Archive<'_>) -> Result<Runtime, BundleError> {
-    let has_entry = |runtime: &Runtime| runtime.entry_file().is_some_and(|file| archive.files.contains_key(file));
-    let found: Vec<_> = Runtime::INTERPRETERS.into_iter().filter(has_entry).collect();
-    match found[..] {
-        [] => Err(BundleError::NoManifest),
-        [runtime] => Ok(runtime),
-        _ => Err(BundleError::TwoLanguages),
+/// Returns whether a manifest was generated for source that had none. A client may have done that, so its content decides.
+pub fn is_generated_for_source(manifest: &Manifest) -> bool {
+    let is_source = |spec: &ComponentSpec| spec.runtime.is_some() && spec.sdk_version.is_none();
+    manifest.application.version == NO_VERSION
+        && manifest.application.edition == Some(EDITION)
+        && manifest.components.values().all(is_source)
+}
+
+/// Returns the entry file of a zip without a manifest.
+pub(super) fn entry_file_of(archive: &Archive<'_>) -> Result<&'static str, BundleError> {
+    let exists = |file: &str| archive.files.contains_key(file);
+    if exists("app.py") && exists("app.js") {
+        return Err(BundleError::TwoLanguages);
     }
+    Runtime::all_entry_files().find(|file| exists(file)).ok_or(BundleError::NoManifest)
+}
+
+/// Returns whether a file belongs to a package that npm has installed.
+pub fn is_in_node_modules(path: &str) -> bool {
+    directories_of(path).any(|name| name == "node_modules")
 }
 
 /// Returns whether a file is in a directory that tools create beside the source, such as `.git`.
-pub(super) fn is_in_tool_directory(path: &str) -> bool {
-    let mut directories = path.rsplit('/').skip(1);
-    directories.any(|name| name.starts_with('.') || matches!(name, "__pycache__" | "node_modules"))
+pub(super) fn is_in_tool_directory(path: &str, runtime: Option<Runtime>) -> bool {
+    if runtime != Some(Runtime::Javascript) && is_in_node_modules(path) {
+        return true;
+    }
+    directories_of(path).any(|name| name.starts_with('.') || name == "__pycache__")
+}
+
+fn directories_of(path: &str) -> impl Iterator<Item = &str> {
+    path.rsplit('/').skip(1)
 }
 
 /// Returns the files that a runtime needs besides the source of the component `name`.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub enum Runtime {
     /// CPython. The application is the module `app`.
     Python,
-    /// QuickJS. The application is the one bundled script among the files, or the module `app.js`.
+    /// QuickJS. The application is the one bundled script among the files, or one of [`Self::entry_files`].
     Javascript,
     /// Streaming SQL. The application is the `.sql` files, in the order of their names.
     Sql,
@@ -37,20 +37,33 @@ impl Runtime {
 
     /// Finds the interpreter of a source file by its extension.
     pub fn of_source_file(file_name: &str) -> Option<Self> {
+        let entry_file = Self::entry_file_for(file_name)?;
+        Self::INTERPRETERS.into_iter().find(|runtime| runtime.entry_files().contains(&entry_file))
+    }
+
+    /// Returns the name that a single source file gets in its component.
+    pub fn entry_file_for(file_name: &str) -> Option<&'static str> {
         match file_name.rsplit_once('.')?.1 {
-            "py" => Some(Self::Python),
-            "js" | "mjs" => Some(Self::Javascript),
+            "py" => Some("app.py"),
+            "js" | "mjs" => Some("app.js"),
+            "cjs" => Some("app.cjs"),
+            "ts" | "mts" => Some("app.ts"),
             _ => None,
         }
     }
 
-    /// Returns the file with which an uploaded application starts.
-    pub const fn entry_file(self) -> Option<&'static str> {
+    /// Returns the files with which an uploaded application can start. The runtime takes the first that exists.
+    pub const fn entry_files(self) -> &'static [&'static str] {
         match self {
-            Self::Python => Some("app.py"),
-            Self::Javascript => Some("app.js"),
-            Self::Sql => None,
+            Self::Python => &["app.py"],
+            Self::Javascript => &["app.js", "app.mjs", "app.cjs", "app.ts"],
+            Self::Sql => &[],
         }
+    }
+
+    /// Returns the entry files of all interpreters, in the order of their precedence.
+    pub fn all_entry_files() -> impl Iterator<Item = &'static str> {
+        Self::INTERPRETERS.into_iter().flat_map(Self::entry_files).copied()
     }
 }
 
@@ -63,6 +76,9 @@ pub struct SdkVersion {
 }
 
 impl SdkVersion {
+    /// From this release on, uploaded source keeps its `node_modules`, and needs no manifest to send HTTP requests.
+    pub const RUNS_ORDINARY_CODE: Self = Self { major: 0, minor: 7 };
+
     pub fn of_this_release() -> Self {
         Self {
             major: env!("CARGO_PKG_VERSION_MAJOR").parse().unwrap_or_default(),

@@ -19,11 +19,15 @@ fn file_names(bundle: &Bundle, component: &str) -> Vec<String> {
 #[test]
 fn a_single_file_becomes_the_entry_file_of_a_thin_component() {
     let limits = BundleLimits::default();
-    for (file_name, runtime) in [("orders.py", Runtime::Python), ("orders.mjs", Runtime::Javascript)] {
+    for (file_name, runtime, entry_file) in [
+        ("orders.py", Runtime::Python, "app.py"),
+        ("orders.mjs", Runtime::Javascript, "app.js"),
+        ("orders.ts", Runtime::Javascript, "app.ts"),
+    ] {
         let read = read_bundle("source".into(), file_name, &limits).unwrap();
         assert_eq!(read.manifest.components["orders"].runtime, Some(runtime));
         assert_eq!(read.components["orders"].bytes, EMPTY_COMPONENT);
-        assert_eq!(file_names(&read, "orders"), [runtime.entry_file().unwrap()]);
+        assert_eq!(file_names(&read, "orders"), [entry_file]);
     }
 
     let stored = read_bundle(bundle().into(), "app.py", &limits).unwrap();
@@ -37,6 +41,22 @@ fn a_zipped_folder_needs_no_manifest() {
     assert_eq!(file_names(&zipped, "upload"), [".prices", "app.py", "lib/app.py"]);
 
     assert_eq!(read(zip_of(&[("app.py", b""), ("app.js", b"")])).unwrap_err(), BundleError::TwoLanguages);
+}
+
+#[test]
+fn only_javascript_keeps_the_packages_of_npm() {
+    let zipped = |entry_file| {
+        let paths = [entry_file, "node_modules/zod/index.js", "node_modules/.bin/tsc"];
+        file_names(&read(zip_of(&paths.map(|path| (path, b"".as_slice())))).unwrap(), "upload")
+    };
+    assert_eq!(zipped("app.ts"), ["app.ts", "node_modules/zod/index.js"]);
+    assert_eq!(zipped("app.py"), ["app.py"]);
+}
+
+#[test]
+fn a_python_application_may_carry_a_typescript_file() {
+    let zipped = read(zip_of(&[("app.py", b""), ("app.ts", b"")])).unwrap();
+    assert_eq!(zipped.manifest.components["upload"].runtime, Some(Runtime::Python));
 }
 
 #[test]

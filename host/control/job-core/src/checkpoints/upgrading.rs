@@ -68,6 +68,7 @@ impl Coordinator {
             code.components.values().find(|component| component.has_builder).map(|component| StateReaderCode {
                 component: component.clone(),
                 args: code.args.clone(),
+                env: code.env.clone(),
                 default_parallelism: code.default_parallelism,
                 may_change_keys: allow_non_restored_state,
             });

@@ -20,6 +20,7 @@ fn version(file: u8, content: u8) -> Version {
         allow_non_restored_state: false,
         timeout_ms: 1,
         definition: None,
+        deployed_at: None,
     }
 }
 
@@ -100,6 +101,20 @@ fn deploy(declaration: &mut Declaration, to: Version, error: Option<&str>) {
 
 fn numbers(declaration: &Declaration) -> Vec<u32> {
     declaration.history.entries.iter().map(|entry| entry.number).collect()
+}
+
+#[test]
+fn only_a_version_that_computes_differently_gets_a_new_time() {
+    let [first, now] = [Timestamp(1), Timestamp(2)];
+    let mut declaration = Declaration::default();
+    deploy(&mut declaration, Version { deployed_at: Some(first), ..version(1, 1) }, None);
+    let time_of = |to: Version| declaration.deployment_time(&to, now).unwrap();
+
+    assert_eq!(time_of(version(1, 1)), first);
+    assert_eq!(time_of(Version { parallelism: Some(2), ..version(1, 1) }), first);
+    assert_eq!(time_of(version(2, 2)), now);
+    assert_eq!(time_of(Version { args: vec!["a".to_owned()], ..version(1, 1) }), now);
+    assert_eq!(time_of(Version { generation: 2, ..version(1, 1) }), now);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use millrace_types::{BundleId, Digest};
+use millrace_types::{BundleId, Digest, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Bounds of the time in which a version has to complete a checkpoint, in milliseconds.
@@ -36,6 +36,9 @@ pub struct Version {
     /// For a mirror: the JSON from which the leader has generated the bundle.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub definition: Option<String>,
+    /// When its code, arguments and variables were deployed. The leader sets this, and it is never a difference.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deployed_at: Option<Timestamp>,
 }
 
 impl Version {

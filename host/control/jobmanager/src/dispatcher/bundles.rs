@@ -6,8 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::try_join_all;
 use millrace_metadata_core::{BundleRecord, Command, Response};
-use millrace_storage::{Bundle, Manifest};
-use millrace_types::{BlobKey, BlobKind, BundleId, TenantId};
+use millrace_storage::{Bundle, Manifest, is_generated_for_source};
+use millrace_types::{BlobKey, BlobKind, BundleId, Grant, TenantId};
 
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
@@ -19,7 +19,7 @@ use crate::planning::binding::{Binding, bound_runtimes};
 use crate::planning::instance_quotas::{InstanceQuotas, check_parallelism};
 use crate::planning::offers;
 use crate::planning::planner::{Plan, PlanInput};
-use crate::planning::uploads::BundleUpload;
+use crate::planning::uploads::{BundleUpload, has_source};
 
 /// The option with which deployments and the jobs of WASI programs checkpoint by default.
 pub(super) const DEFAULT_CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
@@ -90,13 +90,29 @@ impl TenantDispatcher {
         let services = &self.services;
         // A bare component takes its application name from the file name, also when the stored bundle is read again.
         let file_name = BundleId::nearest_file_name(sent.file_name.rsplit(['/', '\\']).next().unwrap_or_default());
-        let (bundle, warnings) = services.bundles.read(BundleUpload { file_name: file_name.clone(), ..sent }).await?;
+        let (bundle, mut warnings) =
+            services.bundles.read(BundleUpload { file_name: file_name.clone(), ..sent }).await?;
+        warnings.extend(self.unrequested_http_warning(&bundle));
+
         // This precedes the measurement, because no tenant pays for compiling the cluster's runtimes.
         let (bundle, _runtimes) = Box::pin(self.bind_runtimes(bundle, binding)).await?;
 
         services.monitoring.meters.compiling(&self.tenant, services.planner.check(&self.tenant, &bundle)).await?;
         let id = BundleId::new(bundle.digest, &file_name);
         Ok(CheckedUpload { id, bundle, warnings, _runtimes })
+    }
+
+    /// Source without a manifest may use all HTTP grants. Adding a manifest for another reason takes them away.
+    fn unrequested_http_warning(&self, bundle: &Bundle) -> Option<String> {
+        let manifest = &bundle.manifest;
+        let grants = self.services.records.state().grants(&self.tenant);
+        let loses_grants = manifest.capabilities.http.is_empty() && grants.endpoints.iter().any(Grant::is_http);
+
+        (loses_grants && has_source(bundle) && !is_generated_for_source(manifest)).then(|| {
+            "millrace.toml requests no hosts, so the job cannot send HTTP requests. To use all of the tenant's grants, as \
+             source without a manifest does, add `http = [\"*\"]` under [capabilities]"
+                .to_owned()
+        })
     }
 
     pub fn bundle(&self, id: &BundleId) -> Result<Arc<BundleRecord>, DispatcherError> {
@@ -184,13 +200,15 @@ impl TenantDispatcher {
         let quotas = InstanceQuotas::of(&services.records.state(), &self.tenant, request.replaces);
         let policy = &services.calls.policy_of(&self.tenant);
         let programs = &services.bundles.programs(&self.tenant, components).await?;
-        let input = PlanInput { policy, quotas, manifest: &manifest, components, builder: builder.as_ref(), programs };
+        let builder = builder.as_ref();
+        let env = self.builder_environment(request, builder)?;
+        let input = PlanInput { policy, quotas, manifest: &manifest, components, builder, programs, env };
         let plan = services.planner.plan(input, &request.args, parallelism).await?;
         let others =
             offers::used(&plan.stream_graph).into_iter().filter_map(|name| Some((name, components.get(name)?)));
         try_join_all(others.map(|(name, digest)| async {
             let component = services.bundles.compiled(&self.tenant, *digest).await?;
-            services.planner.check_offers(&plan.stream_graph, (name, &component), &request.args, parallelism).await
+            services.planner.check_offers(&plan, (name, &component), &request.args, parallelism).await
         }))
         .await?;
         let mut job_graph = plan.job_graph;

@@ -50,6 +50,8 @@ pub struct AcceptedChange {
     pub id: Option<JobId>,
     pub plan: Plan,
     pub declaration: Declaration,
+    /// What the new version's builder has warned of.
+    pub warnings: Vec<String>,
     pub(super) ends: broadcast::Receiver<Arc<Declaration>>,
 }
 
@@ -83,7 +85,7 @@ impl TenantDispatcher {
         let name = DeclaredName::new(owner, name)?;
         let (_, declaration) = self.read_declaration(&name).await?;
         let to = to.cloned().map(portable);
-        self.checked_plan(&name, &declaration, to.as_ref()).await
+        self.checked_plan(&name, &declaration, to.as_ref()).await.map(|(plan, _)| plan)
     }
 
     /// Accepts a version, or stops the job. Returns the id of the change; `None` if nothing has to change. The leader
@@ -159,7 +161,12 @@ impl TenantDispatcher {
         // The change may be under way already, and end right after the read.
         let ends = self.services.changes.subscribe();
         let (revision, mut declaration) = self.read_declaration(name).await?;
-        let to = declaration.version_for(&request.goal).map_err(DispatcherError::Conflict)?;
+        let mut to = declaration.version_for(&request.goal).map_err(DispatcherError::Conflict)?;
+        if name.is_named_job()
+            && let Some(to) = &mut to
+        {
+            to.deployed_at = declaration.deployment_time(to, clock::now());
+        }
         let removes = request.goal == Goal::Remove;
 
         if let Some(change) = &declaration.change {
@@ -172,7 +179,7 @@ impl TenantDispatcher {
                 )));
             }
             let plan = declaration.plan(to.as_ref()).map_err(DispatcherError::Conflict)?;
-            return Ok(AcceptedChange { id: Some(change.id), plan, declaration, ends });
+            return Ok(AcceptedChange { id: Some(change.id), plan, declaration, warnings: Vec::new(), ends });
         }
 
         let definition = declaration.current.as_ref().and_then(|run| run.version.definition.as_ref());
@@ -181,12 +188,12 @@ impl TenantDispatcher {
         }
 
         let origin = self.origin_of(request, &declaration)?;
-        let plan = self.checked_plan(name, &declaration, to.as_ref()).await?;
+        let (plan, warnings) = self.checked_plan(name, &declaration, to.as_ref()).await?;
         if plan.action == Action::Keep && !removes {
             if declaration.keep(&request.goal, request.cleans_up) {
                 self.store_declaration(name, revision, &declaration).await?;
             }
-            return Ok(AcceptedChange { id: None, plan, declaration, ends });
+            return Ok(AcceptedChange { id: None, plan, declaration, warnings, ends });
         }
 
         if let Some(to) = &to {
@@ -207,7 +214,7 @@ impl TenantDispatcher {
 
         self.start_change(name, revision, &declaration, None).await?;
         tracing::info!(tenant = %self.tenant, %name, change = %id, "a change of a declared job was accepted");
-        Ok(AcceptedChange { id: Some(id), plan, declaration, ends })
+        Ok(AcceptedChange { id: Some(id), plan, declaration, warnings, ends })
     }
 
     /// Returns what the history says about a request. Refuses a rollback to code that is gone.

@@ -1,15 +1,18 @@
 //! Determines a job's environment, and checks that its tasks will be able to resolve it. Reads no secret's value.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use millrace_connector_api::secret_text::SecretText;
 use millrace_connector_api::{PLACEHOLDER, SecretName};
 use millrace_connector_registry::environment::secret_names;
 use millrace_graph::GuestCode;
+use millrace_sandbox::CompiledComponent;
 use millrace_types::{JobEnvironment, ProtocolVersion};
 use serde::Deserialize;
 
+use crate::clock;
 use crate::dispatcher::TenantDispatcher;
+use crate::dispatcher::jobs::RunRequest;
 use crate::error::DispatcherError;
 use crate::planning::planner::Plan;
 
@@ -37,14 +40,30 @@ pub(super) fn secret_arguments_of(operator: &str, code: &GuestCode) -> Result<BT
 }
 
 impl TenantDispatcher {
-    /// Returns the environment of a job that is about to be submitted or upgraded.
-    pub(super) async fn environment_of(
+    /// Returns the environment with which a run is planned. `builder` is the component that builds its graph.
+    pub(super) fn builder_environment(
         &self,
-        plan: &Plan,
-        variables: &BTreeMap<String, String>,
+        request: &RunRequest,
+        builder: Option<&CompiledComponent>,
     ) -> Result<JobEnvironment, DispatcherError> {
-        let secret_arguments = self.secret_arguments(plan).await?;
-        let env = JobEnvironment { variables: variables.clone(), secret_arguments };
+        let mut env = JobEnvironment { variables: request.env.clone(), ..JobEnvironment::default() };
+
+        let needed = ProtocolVersion::ENVIRONMENT_WHILE_LOADING;
+        if self.services.records.state().version() >= needed {
+            env.deployed_at = Some(request.deployed_at.unwrap_or_else(clock::now));
+        } else if builder.is_some_and(CompiledComponent::loads_with_environment) && !env.variables.is_empty() {
+            // An older TaskManager would load the application without them.
+            return Err(DispatcherError::Conflict(format!(
+                "variables for this release's Python and JavaScript runtimes need release 0.7 on all processes: wait \
+                 until `millrace cluster status` shows protocol version {needed}"
+            )));
+        }
+        Ok(env)
+    }
+
+    /// Returns the environment of a job that is about to be submitted or upgraded.
+    pub(super) async fn environment_of(&self, plan: &Plan) -> Result<JobEnvironment, DispatcherError> {
+        let env = JobEnvironment { secret_arguments: self.secret_arguments(plan).await?, ..plan.env.clone() };
 
         // An older process would ignore the environment, and run the job without it.
         let needed = ProtocolVersion::JOB_ENVIRONMENT;

@@ -11,7 +11,7 @@ use millrace_job_core::{CompletedCheckpoint, Input, JobView, fit_graph};
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord, JobSubmission, Rejection};
 use millrace_storage::{Manifest, StorageLocation};
-use millrace_types::{BundleId, Failure, JobEnvironment, JobId, JobStatus, StateBackendKind, TaskManagerId};
+use millrace_types::{BundleId, Failure, JobEnvironment, JobId, JobStatus, StateBackendKind, TaskManagerId, Timestamp};
 use tokio::time::Instant;
 
 use crate::checkpoints::shared_folder;
@@ -48,6 +48,8 @@ pub struct RunRequest {
     pub args: Vec<String>,
     /// Environment variables, with their references to secrets.
     pub env: BTreeMap<String, String>,
+    /// When this version of the job was deployed; by default now. Only the cluster sets it.
+    pub deployed_at: Option<Timestamp>,
     /// The default parallelism of operators.
     pub parallelism: Option<u32>,
     pub options: BTreeMap<String, String>,
@@ -66,7 +68,7 @@ pub struct JobInfo {
 #[derive(Debug, Clone)]
 pub struct Submitted {
     pub job: JobId,
-    /// Warnings about how its sources and its code differ from the savepoint that it starts from.
+    /// The builder's warnings, and how the job's sources and code differ from the savepoint that it starts from.
     pub notes: Vec<String>,
 }
 
@@ -94,6 +96,7 @@ impl TenantDispatcher {
         let services = &self.services;
         self.locate_savepoint(&mut request).await;
         self.add_default_options(id, &mut request).await?;
+        self.keep_time_of_first_submission(&mut request);
         let settings = RunSettings::parse(&request.options)?;
         settings.job_options(&services.options)?;
         let checkpoints = settings.checkpoint_options(&services.options)?;
@@ -104,7 +107,7 @@ impl TenantDispatcher {
             services.folders.check_claim(&self.tenant, &start.from.location, request.job).await?;
         }
         let (plan, parallelism) = self.planned(id, &request, &settings).await?;
-        let env = self.environment_of(&plan, &request.env).await?;
+        let env = self.environment_of(&plan).await?;
         if let Some(start) = &start_from {
             // The JobMaster checks this again; here the client learns of a mismatch at once.
             fit_graph(&plan.job_graph, &start.from.checkpoint, start.allow_non_restored_state)?;
@@ -139,7 +142,7 @@ impl TenantDispatcher {
         starts.notes.extend(foreign.and_then(warnings::of_foreign));
         starts.notes.extend(saved_by.and_then(|job| warnings::of_continued(from?, &self.job(job).ok()?.record)));
         // A named job gets only the notes above, because the trial of its new version reports on the state's types.
-        let mut notes = starts.notes.clone();
+        let mut notes = [plan.warnings.as_slice(), &starts.notes].concat();
         notes.extend(from.and_then(|saved| warnings::of_other_code(saved, &plan, &request.args)));
 
         let name = settings.name().unwrap_or(&plan.stream_graph.name).to_owned();
@@ -204,6 +207,13 @@ impl TenantDispatcher {
         }
     }
 
+    /// A repeated request has to give the same graph, which may depend on the time of deployment.
+    fn keep_time_of_first_submission(&self, request: &mut RunRequest) {
+        if let Some(Ok(earlier)) = request.job.map(|job| self.job(job)) {
+            request.deployed_at = earlier.record.submission.env.deployed_at;
+        }
+    }
+
     /// Starts the JobMaster of a job that was just recorded.
     async fn launch(
         &self,
@@ -257,7 +267,8 @@ impl TenantDispatcher {
             let first = &record.submission;
             let submitted_at = again.submitted_at;
             let submitted_in = again.submitted_in;
-            *again == JobSubmission { submitted_at, submitted_in, ..first.clone() }
+            let env = JobEnvironment { deployed_at: again.env.deployed_at, ..first.env.clone() };
+            *again == JobSubmission { submitted_at, submitted_in, env, ..first.clone() }
         })
     }
 

@@ -64,12 +64,14 @@ impl TenantDispatcher {
 
         let manifest = &upload.bundle.manifest;
         let policy = services.calls.policy_of(&self.tenant);
+        let builder = manifest.builder().and_then(|name| compiled.get(name));
         let input = PlanInput {
             policy: &policy,
             quotas: InstanceQuotas::of(&services.records.state(), &self.tenant, None),
             manifest,
             components: &digests,
-            builder: manifest.builder().and_then(|name| compiled.get(name)),
+            builder,
+            env: self.builder_environment(&run, builder)?,
             programs: &programs,
         };
         let stated = run.parallelism.or(settings.parallelism()).or(manifest.application.parallelism);
@@ -78,8 +80,7 @@ impl TenantDispatcher {
         let plan = Box::pin(planner.plan(input, &run.args, default_parallelism)).await?;
         for name in offers::used(&plan.stream_graph) {
             let Some(component) = compiled.get(name) else { continue };
-            Box::pin(planner.check_offers(&plan.stream_graph, (name, component), &run.args, default_parallelism))
-                .await?;
+            Box::pin(planner.check_offers(&plan, (name, component), &run.args, default_parallelism)).await?;
         }
 
         let mut secret_arguments = BTreeSet::new();
@@ -96,11 +97,11 @@ impl TenantDispatcher {
             components: plan.components,
             graph_digest: plan.graph_digest,
             args: run.args,
-            env: JobEnvironment { variables: run.env, secret_arguments },
+            env: JobEnvironment { secret_arguments, ..plan.env },
             default_parallelism,
             states: BTreeMap::new(),
         };
-        Ok(LoadedCode { code, compiled, warnings: upload.warnings })
+        Ok(LoadedCode { code, compiled, warnings: [upload.warnings, plan.warnings].concat() })
     }
 
     /// Loads the code that a job runs.

@@ -44,7 +44,8 @@ impl Dispatcher {
     /// Returns the cluster's runtimes, newest first.
     pub async fn runtimes(&self) -> Result<Vec<RuntimeInfo>, DispatcherError> {
         self.services.records.wait_until_current().await?;
-        let stored = self.services.runtimes.list(&Runtime::INTERPRETERS).await?;
+        let version = self.services.records.state().version();
+        let stored = self.services.runtimes.list(&Runtime::INTERPRETERS, version).await?;
 
         let distinct = stored.iter().rev().filter(|runtime| !is_duplicate(&stored, runtime));
         Ok(distinct
@@ -130,7 +131,7 @@ impl TenantDispatcher {
         check_protocol_version(&services.records).await?;
 
         let pin = services.runtimes.pin().await;
-        let stored = services.runtimes.list(&languages).await?;
+        let stored = services.runtimes.list(&languages, services.records.state().version()).await?;
         let binder = Binder::new(stored, &services.records.state(), &self.tenant, binding);
         let limits = services.options.bundle_limits.clone();
         let bundle = blocking(move || binder.bind(bundle, &limits)).await?;

@@ -14,6 +14,7 @@ use millrace_job_core::JobCode;
 use millrace_metadata_core::{JobCode as RecordedCode, JobRecord};
 use millrace_types::{BundleId, JobId, NodeId, TriggerId, VertexId};
 
+use crate::clock;
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::dry_run;
 use crate::dispatcher::jobs::{JobInfo, RunRequest};
@@ -73,9 +74,13 @@ impl TenantDispatcher {
             Some(args) => args,
             None => submission.args.clone(),
         };
+        let env = request.env.clone().unwrap_or_else(|| submission.env.variables.clone());
+        let has_same_code = request.bundle.digest() == submission.bundle.digest();
+        let computes_alike = has_same_code && args == submission.args && env == submission.env.variables;
         let run = RunRequest {
             args,
-            env: request.env.clone().unwrap_or_else(|| submission.env.variables.clone()),
+            env,
+            deployed_at: if computes_alike { submission.env.deployed_at } else { Some(clock::now()) },
             parallelism: Some(request.parallelism.unwrap_or(submission.default_parallelism)),
             // A parallelism in this request replaces the earlier per-vertex overrides.
             options: if request.parallelism.is_some() { with_overrides(options, None) } else { options },
@@ -130,7 +135,7 @@ impl TenantDispatcher {
         let settings = RunSettings::parse(&run.options)?;
         let (plan, parallelism) = self.planned(bundle, run, &settings).await?;
         check_columns_continue(record, &plan.stream_graph)?;
-        let env = self.environment_of(&plan, &run.env).await?;
+        let env = self.environment_of(&plan).await?;
         let (states, mut unverified) =
             dry_run::declared_states(&self.services.bundles, &self.tenant, &plan, &run.args, &env, parallelism).await?;
         unverified.extend(Box::pin(self.check_kept_files(&record.submission.bundle, bundle, &run.args)).await?);

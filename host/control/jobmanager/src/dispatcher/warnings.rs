@@ -16,6 +16,7 @@ use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
 use crate::job::interface::Interface;
 use crate::job::run_settings::RunSettings;
+use crate::job::starved_timers::may_be_endless;
 use crate::planning::planner::Plan;
 use crate::planning::programs::warning_of_lost_keys;
 
@@ -123,7 +124,13 @@ fn has_uncommitted_output(saved: &CompletedCheckpoint) -> bool {
 
 /// Returns the warning about restored state that other code has written, and that has no declared type to compare.
 pub(crate) fn of_other_code(saved: &CompletedCheckpoint, plan: &Plan, args: &[String]) -> Option<String> {
-    let own_code: Vec<_> = plan.components.values().map(|component| state_writer(component.digest, args)).collect();
+    let mut own_code = Vec::new();
+    for component in plan.components.values() {
+        // Only some runtimes count their variables, and a component always writes the same one of these two forms.
+        own_code.push(state_writer(component.digest, args, &plan.env.variables));
+        own_code.push(state_writer(component.digest, args, &BTreeMap::new()));
+    }
+
     let is_unverified = |fingerprints: &BTreeMap<String, String>| {
         let is_other_code = Note::WrittenBy.read(fingerprints).is_some_and(|writer| !own_code.contains(writer));
         is_other_code && fingerprints.iter().any(|(name, fingerprint)| StateType::of_json(name, fingerprint).is_some())
@@ -190,12 +197,9 @@ pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<String> {
 fn of_watermarks(graph: &StreamGraph) -> Vec<String> {
     let mut warnings = Vec::new();
     for (id, node) in (0..).map(NodeId).zip(&graph.nodes) {
-        let may_be_endless = match &node.kind {
-            NodeKind::NativeSource(connector) => source(connector).is_ok_and(|source| source.is_endless()),
-            other => other.is_source(),
-        };
-
-        if may_be_endless && let Some(starved) = graph.starved_by(id) {
+        if may_be_endless(&node.kind)
+            && let Some(starved) = graph.starved_by(id)
+        {
             warnings.push(format!(
                 "\"{}\" uses event time, but gets no watermarks from the source \"{}\": its windows do not close and \
                  its state grows while that source runs. Assign timestamps and watermarks after the source, or use \

@@ -1,5 +1,8 @@
 //! Tells users which input holds back the watermark of a running job.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use millrace_graph::{HoldUp, OperatorSubtask, Watermarks};
 use millrace_job_core::JobView;
 use millrace_protocol::{OperatorCounter, OperatorDetail};
@@ -7,6 +10,7 @@ use millrace_types::{AttemptId, EventTime, JobStatus, MAX_EVENT_TIME, MIN_EVENT_
 
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
+use crate::job::starved_timers::{source_without_watermarks, starved_timers};
 use crate::monitoring::stats::ClusterStats;
 
 /// A watermark counts as stuck when it has not advanced for this long.
@@ -15,14 +19,34 @@ const STUCK_AFTER_MS: u64 = 10_000;
 impl TenantDispatcher {
     /// Explains the first stuck watermark that an operator of a running job waits for.
     pub async fn waits_for_watermark(&self, view: &JobView) -> Option<String> {
+        let stats = self.stats_of_settled(view).await?;
+        let job = RunningJob { view, stats: &stats };
+        job.explain(*job.stuck().first()?)
+    }
+
+    /// Warns about the first operator of a running job whose event-time timers or windows no watermark can fire.
+    pub async fn starved_timers_warning(&self, view: &JobView) -> Option<String> {
+        let stats = self.stats_of_settled(view).await?;
+        let job = RunningJob { view, stats: &stats };
+
+        // All subtasks of an operator have the same generators.
+        let mut checked = BTreeSet::new();
+        for waiting in job.stuck().into_iter().filter(|waiting| checked.insert(waiting.node)) {
+            if let Some(source) = source_without_watermarks(&view.graph, waiting.node) {
+                return Some(starved_timers(&view.graph.operator(waiting)?.name, source));
+            }
+        }
+        None
+    }
+
+    /// Returns the cluster's metrics, if a job has run for long enough to have a stuck watermark.
+    async fn stats_of_settled(&self, view: &JobView) -> Option<Arc<ClusterStats>> {
         let running_since = *view.timestamps.get(&JobStatus::Running)?;
         if view.status != JobStatus::Running || clock::now().since_ms(running_since) < STUCK_AFTER_MS {
             return None;
         }
 
-        let stats = self.services.monitoring.stats.recent().await;
-        let job = RunningJob { view, stats: &stats };
-        job.explain(job.first_stuck()?)
+        Some(self.services.monitoring.stats.recent().await)
     }
 }
 
@@ -50,18 +74,20 @@ impl RunningJob<'_> {
         Some(Watermarks { input: detail.input_watermark, output: detail.output_watermark, is_idle })
     }
 
-    fn first_stuck(&self) -> Option<OperatorSubtask> {
+    /// Returns the subtasks that wait for a stuck watermark, from the sources to the sinks.
+    fn stuck(&self) -> Vec<OperatorSubtask> {
+        let mut stuck = Vec::new();
         for (vertex, chain) in self.view.graph.vertices.iter().enumerate() {
             for (id, node) in &chain.nodes {
                 for subtask in 0..chain.parallelism {
                     let candidate = OperatorSubtask { vertex, node: *id, subtask };
                     if self.detail(candidate).is_some_and(|detail| is_stuck(detail, node.needs_watermarks())) {
-                        return Some(candidate);
+                        stuck.push(candidate);
                     }
                 }
             }
         }
-        None
+        stuck
     }
 
     fn explain(&self, waiting: OperatorSubtask) -> Option<String> {

@@ -71,6 +71,17 @@ impl<'a, S: Sinks> GraphRun<'a, S> {
         self.instances.iter().map(Instance::cpu_time).sum()
     }
 
+    pub fn has_unserved_requests(&self) -> bool {
+        self.instances.iter().any(Instance::has_unserved_requests)
+    }
+
+    /// Returns whether an operator has a timer that waits for a watermark, and not merely for the end of the input.
+    pub fn awaits_watermark(&mut self, node: NodeId) -> bool {
+        let Some(&place) = self.places.get(&node) else { return false };
+        let mut timers = self.instances[place].host_mut().timers.all(node, TimerClock::EventTime);
+        timers.any(|timer| timer.timestamp() < EventTime::MAX)
+    }
+
     pub async fn set_care(&mut self, care: Care) -> Result<(), DispatcherError> {
         for instance in &mut self.instances {
             instance.set_care(care).await.map_err(Failure::from)?;

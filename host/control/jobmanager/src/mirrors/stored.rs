@@ -80,6 +80,7 @@ pub(super) fn version(
         allow_non_restored_state: false,
         timeout_ms: DEFAULT_TIMEOUT_MS,
         definition: Some(encoded(definition, snapshots)?),
+        deployed_at: None,
     })
 }
 

@@ -9,13 +9,15 @@ use millrace_graph::{
     GraphContext, GraphLimits, JobGraph, NativeConnector, NodeKind, SinkStage, StreamEdge, StreamGraph, StreamNode,
 };
 use millrace_protocol::ComponentRef;
-use millrace_sandbox::{CompiledComponent, Sandbox};
+use millrace_sandbox::{BuiltJob, CompiledComponent, Sandbox};
 use millrace_storage::{Bundle, Manifest};
-use millrace_types::{Digest, Failure, FailureKind, MAX_PARALLELISM_PER_VERTEX, NodeId, SandboxLimits, TenantId};
+use millrace_types::{
+    Digest, Failure, FailureKind, JobEnvironment, MAX_PARALLELISM_PER_VERTEX, NodeId, SandboxLimits, TenantId,
+};
 
 use crate::planning::instance_quotas::InstanceQuotas;
 use crate::planning::uploads::in_component;
-use crate::planning::{offers, programs};
+use crate::planning::{building, offers, programs};
 
 /// Begins the configuration of an operator whose uid has to change with the code of the component that it names.
 const CODE_OF: &str = "millrace.code-of=";
@@ -32,6 +34,10 @@ pub struct Plan {
     /// The bundle's components.
     pub components: BTreeMap<String, ComponentRef>,
     pub manifest: Arc<Manifest>,
+    /// The environment with which the graph was built.
+    pub env: JobEnvironment,
+    /// What the builder has warned of.
+    pub warnings: Vec<String>,
 }
 
 /// The input for a plan.
@@ -48,6 +54,8 @@ pub struct PlanInput<'a> {
     pub builder: Option<&'a CompiledComponent>,
     /// The components that are WASI programs, by name.
     pub programs: &'a BTreeMap<String, CompiledComponent>,
+    /// The job's variables and time of deployment.
+    pub env: JobEnvironment,
 }
 
 /// Makes plans; cheap to clone.
@@ -100,7 +108,7 @@ impl Planner {
                 .with_remedy(format!("choose one from 1 to {MAX_PARALLELISM_PER_VERTEX}")));
         }
         let components = self.component_refs(of.manifest, of.components, &of.quotas);
-        let mut stream_graph = self.stream_graph(&of, args, parallelism).await?;
+        let BuiltJob { graph: mut stream_graph, warnings } = self.stream_graph(&of, args, parallelism).await?;
         let graph_digest = stream_graph.digest();
         tie_uids_to_code(&mut stream_graph, of.components);
         programs::expand(&self.sandbox, &mut stream_graph, of.programs, of.manifest.application.entry.as_deref())
@@ -119,13 +127,13 @@ impl Planner {
             .await
             .map_err(|failure| of.policy.secrets.used.hide_in(failure))?;
         let manifest = Arc::new(of.manifest.clone());
-        Ok(Plan { graph_digest, stream_graph, job_graph, components, manifest })
+        Ok(Plan { graph_digest, stream_graph, job_graph, components, manifest, env: of.env, warnings })
     }
 
     /// Checks how a graph uses another component's operators, if that component describes them.
     pub async fn check_offers(
         &self,
-        graph: &StreamGraph,
+        plan: &Plan,
         (name, component): (&str, &CompiledComponent),
         args: &[String],
         parallelism: u32,
@@ -133,12 +141,12 @@ impl Planner {
         if !component.info().exports_program || component.program().is_some() {
             return Ok(());
         }
-        let offered = self.sandbox.build_graph(component, args, parallelism).await.map_err(|error| {
-            let mut failure = Failure::from(error);
+        let built = building::build(&self.sandbox, component, args, parallelism, &plan.env).await;
+        let offered = built.map_err(|mut failure| {
             failure.message = format!("the component \"{name}\": {}", failure.message);
             failure
         })?;
-        offers::check(graph, name, &offered)
+        offers::check(&plan.stream_graph, name, &offered.graph)
     }
 
     /// Returns a bundle's components in the form that tasks receive.
@@ -157,24 +165,20 @@ impl Planner {
         digests.iter().map(component).collect()
     }
 
-    async fn stream_graph(
-        &self,
-        of: &PlanInput<'_>,
-        args: &[String],
-        parallelism: u32,
-    ) -> Result<StreamGraph, Failure> {
+    async fn stream_graph(&self, of: &PlanInput<'_>, args: &[String], parallelism: u32) -> Result<BuiltJob, Failure> {
+        let without_warnings = |graph| BuiltJob { graph, warnings: Vec::new() };
         if let Some(graph) = of.manifest.stream_graph().map_err(|error| invalid(error.to_string()))? {
-            return Ok(graph);
+            return Ok(without_warnings(graph));
         }
         if let Some(program) = of.manifest.builder().filter(|entry| of.programs.contains_key(*entry)) {
-            return programs::job_graph(&of.manifest.application.name, program, args);
+            return programs::job_graph(&of.manifest.application.name, program, args).map(without_warnings);
         }
 
         let builder = of.builder.ok_or_else(|| {
             invalid("the bundle names no component with a builder and defines no graph")
                 .with_remedy("set application.entry, or define the graph under [graph], in millrace.toml")
         })?;
-        self.sandbox.build_graph(builder, args, parallelism).await.map_err(Failure::from)
+        building::build(&self.sandbox, builder, args, parallelism, &of.env).await
     }
 
     /// Checks a sink that is not part of the application.

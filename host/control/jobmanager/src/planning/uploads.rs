@@ -13,8 +13,8 @@ use millrace_sandbox::{
     ComponentError, add_files, check_entry_point, describe_program, is_program, is_thin, split_files,
 };
 use millrace_storage::{
-    Bundle, BundleError, BundleLimits, Component, ComponentFiles, ComponentSpec, HandMade, MANIFEST_FILE, Manifest,
-    digest_of, normalize_path, read_bundle, select_paths, write_bundle,
+    Application, Bundle, BundleError, BundleLimits, Component, ComponentFiles, ComponentSpec, HandMade, MANIFEST_FILE,
+    Manifest, SOURCE_MARKER, digest_of, normalize_path, read_bundle, select_paths, write_bundle,
 };
 use millrace_types::Failure;
 
@@ -62,6 +62,9 @@ impl BundleUpload {
         for ((name, component), spec) in bundle.components.iter_mut().zip(bundle.manifest.components.values()) {
             let files = files.remove(name).unwrap_or_default();
             warnings.extend(missing_file_warning(spec, component, &files));
+            if files.contains_key(SOURCE_MARKER) {
+                warnings.extend(older_defaults_warning(&bundle.manifest.application, name, spec));
+            }
             if !files.is_empty() {
                 *component = embed(name, component, files, limits)?;
             }
@@ -91,6 +94,12 @@ pub fn inspect_components(bundle: &Bundle) -> Result<Vec<String>, Failure> {
         }
     }
     Ok(warnings)
+}
+
+/// Returns whether a bundle has source that was uploaded without a build.
+pub(crate) fn has_source(bundle: &Bundle) -> bool {
+    let mut files = bundle.components.values().filter_map(|component| split_files(&component.bytes).ok());
+    files.any(|(_, files)| files.contains_key(SOURCE_MARKER))
 }
 
 /// Adds a component's name to its error.
@@ -138,6 +147,28 @@ fn missing_file_warning(spec: &ComponentSpec, component: &Component, files: &Com
         return None;
     }
     Some(format!("{MANIFEST_FILE} lists {missing:?} for {}, but the upload has no such file", spec.path))
+}
+
+/// Reports the settings that source has without a manifest, and loses if its manifest omits them. The manifest's defaults
+/// cannot change, because stored state depends on them.
+fn older_defaults_warning(application: &Application, name: &str, spec: &ComponentSpec) -> Option<String> {
+    let mut omitted = Vec::new();
+    if spec.values.is_none() {
+        omitted.push(format!(
+            "`values = \"exact\"` under [components.{name}], or else dates, tuples and bytes in records and state become \
+             plain JSON"
+        ));
+    }
+    if application.edition.is_none() {
+        omitted.push(
+            "`edition = 2027` under [application], or else each function gets its own copy of a record".to_owned(),
+        );
+    }
+
+    if omitted.is_empty() {
+        return None;
+    }
+    Some(format!("{MANIFEST_FILE} has other defaults than source without a manifest. Add {}", omitted.join(". Add ")))
 }
 
 /// Returns a component that has `files` besides those that it had before.
@@ -224,6 +255,23 @@ mod tests {
             let error = upload(MODULE, paths).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
         }
+    }
+
+    #[test]
+    fn a_manifest_for_source_causes_a_warning_until_it_states_the_edition_and_the_values() {
+        let warning = |application: &str, component: &str| {
+            let text = format!(
+                "application = {{ name = 'app', version = '1', entry = 'app'{application} }}\n\
+                 components.app = {{ path = 'app.wasm', runtime = 'python'{component} }}"
+            );
+            let manifest = Manifest::parse(&text).unwrap();
+            older_defaults_warning(&manifest.application, "app", &manifest.components["app"]).unwrap_or_default()
+        };
+
+        assert!(warning("", "").contains("`values = ") && warning("", "").contains("`edition = "));
+        assert!(!warning(", edition = 2026", "").contains("`edition = "));
+        assert_eq!(warning(", edition = 2026", ", values = 'json'"), "");
+        assert!(BundleUpload::new("app.py", "".into()).into_bundle(&BundleLimits::default()).unwrap().1.is_empty());
     }
 
     #[test]

@@ -18,6 +18,7 @@ use crate::in_memory::graph::GraphRun;
 use crate::in_memory::host::MemoryHost;
 use crate::in_memory::memory::RunMemory;
 use crate::in_memory::specs::{operators_of, without_grants};
+use crate::job::starved_timers::{source_without_watermarks, starved_timers};
 use crate::statements::service::TenantStatements;
 
 /// How many times in a row an operator's timers fire.
@@ -54,12 +55,17 @@ pub(super) struct Attempt {
     pub earlier_lines: usize,
     pub cpu_time: Duration,
     pub has_dropped_timers: bool,
+    /// Whether the code has tried to send an HTTP request.
+    pub has_sent_requests: bool,
+    /// Warnings about timers that fire here, at the end of the input, but would not in a job.
+    pub starved_timers: Vec<String>,
 }
 
 #[derive(Default)]
 struct Progress {
     record: Option<usize>,
     earlier_lines: usize,
+    starved_timers: Vec<String>,
 }
 
 #[derive(Clone)]
@@ -91,6 +97,7 @@ impl Tester {
                 Pace::Together => deliver(&mut run, records).await?,
                 Pace::Singly | Pace::WithWatermarks => deliver_singly(&mut run, records, pace, &mut progress).await?,
             }
+            progress.starved_timers = find_starved_timers(&mut run, graph);
             end_input(&mut run, graph).await
         });
         let outcome = timeout_at(deadline, running).await;
@@ -111,6 +118,8 @@ impl Tester {
         Ok(Attempt {
             end,
             cpu_time: run.cpu_time(),
+            has_sent_requests: run.has_unserved_requests(),
+            starved_timers: progress.starved_timers,
             output: run.sinks,
             log: run.log,
             earlier_lines: progress.earlier_lines,
@@ -169,7 +178,8 @@ async fn deliver_singly(
     run.set_care(Care::Careful).await?;
 
     for (position, record) in records.chunks(1).enumerate() {
-        *progress = Progress { record: Some(position), earlier_lines: run.log.len() };
+        progress.record = Some(position);
+        progress.earlier_lines = run.log.len();
         deliver(run, record).await?;
         progress.record = None;
 
@@ -178,6 +188,18 @@ async fn deliver_singly(
         }
     }
     Ok(())
+}
+
+fn find_starved_timers(run: &mut Run<'_>, graph: &JobGraph) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (id, node) in graph.vertices.iter().flat_map(|vertex| &vertex.nodes) {
+        if run.awaits_watermark(*id)
+            && let Some(source) = source_without_watermarks(graph, *id)
+        {
+            warnings.push(starved_timers(&node.name, source));
+        }
+    }
+    warnings
 }
 
 /// Lets time pass until all windows and timers have fired.

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use millrace_connector_registry::environment::secret_names;
+use millrace_connector_registry::environment::{STAND_IN, secret_names};
 use millrace_graph::NodeKind;
 use millrace_rest_api::{SinkOutput, TestResult};
-use millrace_types::{Failure, FailureKind, Grants};
+use millrace_sandbox::CompiledComponent;
+use millrace_types::{Failure, FailureKind};
 use tokio::time::Instant;
 
 use super::attempt::{Attempt, End, Pace, TIMER_ROUNDS_MAX, Tester};
@@ -43,7 +44,7 @@ pub(super) async fn test(
     mut records: Vec<Record>,
     failures_max: usize,
 ) -> Result<Tested, DispatcherError> {
-    let is_partial = records.is_empty() || uses_secrets(loaded) || uses_grants(loaded);
+    let is_partial = records.is_empty() || uses_secrets(loaded) || uses_host_variables(loaded);
     let mut tested = Tested { is_partial, ..Tested::default() };
     tested.result.notes = notes_on_code(loaded, &records);
 
@@ -52,6 +53,8 @@ pub(super) async fn test(
     if matches!(attempt.end, End::Failed { .. }) {
         attempt = tester.attempt(loaded, &records, Pace::Singly, deadline).await?;
     }
+
+    let mut has_sent_requests = attempt.has_sent_requests;
 
     // A failed instance is lost, together with the state in its cache. So each failure needs a new attempt.
     while let End::Failed { failure, record: Some(position) } = &attempt.end {
@@ -63,6 +66,12 @@ pub(super) async fn test(
         tested.result.log.extend(attempt.log.drain(attempt.earlier_lines..));
         tested.result.log.truncate(LOG_LINES_MAX);
         attempt = tester.attempt(loaded, &records, Pace::Singly, deadline).await?;
+        has_sent_requests |= attempt.has_sent_requests;
+    }
+
+    if has_sent_requests {
+        tested.is_partial = true;
+        tested.result.notes.push("A test has no grants: the code's HTTP requests were denied.".to_owned());
     }
 
     if matches!(attempt.end, End::Finished) && !tested.failed.is_empty() {
@@ -86,8 +95,8 @@ fn uses_secrets(loaded: &LoadedCode) -> bool {
     !secret_names(&loaded.code.env).is_empty()
 }
 
-fn uses_grants(loaded: &LoadedCode) -> bool {
-    loaded.code.components.values().any(|component| component.limits.grants != Grants::default())
+fn uses_host_variables(loaded: &LoadedCode) -> bool {
+    loaded.code.components.values().any(|component| !component.limits.grants.env.is_empty())
 }
 
 fn notes_on_code(loaded: &LoadedCode, records: &[Record]) -> Vec<String> {
@@ -99,12 +108,15 @@ fn notes_on_code(loaded: &LoadedCode, records: &[Record]) -> Vec<String> {
         }
     }
     if uses_secrets(loaded) {
-        notes.push(
-            "A test has no secrets: variables that use one were not set, and in arguments they were empty.".to_owned(),
-        );
+        let mut note =
+            "A test has no secrets: variables that use one were not set, and in arguments they were empty.".to_owned();
+        if loaded.compiled.values().any(CompiledComponent::loads_with_environment) {
+            note += &format!(" At the top of a file, each secret was {STAND_IN}.");
+        }
+        notes.push(note);
     }
-    if uses_grants(loaded) {
-        notes.push("A test has no grants: the code could not use the network or the host's variables.".to_owned());
+    if uses_host_variables(loaded) {
+        notes.push("A test has no grants: the code could not read the host's variables.".to_owned());
     }
     notes
 }
@@ -128,6 +140,7 @@ impl Tested {
             }
         }
 
+        notes.extend(attempt.starved_timers);
         if attempt.has_dropped_timers {
             notes.push(format!("Timers kept setting new timers, and were dropped after {TIMER_ROUNDS_MAX} rounds."));
         }

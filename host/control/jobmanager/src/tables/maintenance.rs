@@ -138,6 +138,7 @@ impl TenantTables {
             // It may have to wait for slots, and nothing else would fill its table meanwhile.
             timeout_ms: *TIMEOUT_MS.end(),
             definition: None,
+            deployed_at: None,
         })
     }
 

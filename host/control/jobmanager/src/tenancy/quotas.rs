@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use millrace_job_core::JobView;
 use millrace_storage::Capabilities;
-use millrace_types::{Grants, JobId, JobStatus, Quota};
+use millrace_types::{ALL_GRANTED_HOSTS, Grants, JobId, JobStatus, Quota};
 
 use crate::error::DispatcherError;
 use crate::job::registry::JobRegistry;
@@ -34,7 +34,9 @@ pub struct AskedCapability {
 fn asked_capabilities(asked: &Capabilities, grants: &Grants) -> Vec<AskedCapability> {
     let one = std::slice::from_ref::<String>;
     let env = asked.env.iter().map(|name| ("env", name, !grants.asked_for(&[], one(name)).env.is_empty()));
-    let http = asked.http.iter().map(|host| ("http", host, !grants.asked_for(one(host), &[]).endpoints.is_empty()));
+    let is_granted =
+        |host: &String| host == ALL_GRANTED_HOSTS || !grants.asked_for(one(host), &[]).endpoints.is_empty();
+    let http = asked.http.iter().map(|host| ("http", host, is_granted(host)));
     let sockets = asked.sockets.iter().map(|address| ("sockets", address, false));
     let all = env.chain(http).chain(sockets);
     all.map(|(kind, what, is_granted)| AskedCapability { name: format!("{kind}: {what}"), is_granted }).collect()

@@ -21,7 +21,11 @@ const WORLDS: &str = "package millrace:core;
 world core {
   import millrace:app/files@0.4.0;
   import millrace:functions/functions@0.1.0;
-        export millrace:diagnostics/stored-state@0.1.0;
+  export millrace:diagnostics/stored-state@0.1.0;
+}
+world core-of-runtime {
+  include core;
+  export millrace:diagnostics/loads-with-environment@0.1.0;
 }
 world services {
   export millrace:functions/services@0.1.0;
@@ -49,7 +53,12 @@ pub(super) const fn shared_modules() -> [&'static [u8]; 2] {
 
 /// Turns compiled code into a component that a cluster can run.
 pub(super) fn finish(compiled: Vec<u8>) -> Result<Vec<u8>> {
-    join(componentize(compiled)?)
+    join(componentize(compiled)?, "core")
+}
+
+/// Like [`finish`], for the Python or JavaScript runtime. These load an application with the job's environment.
+pub(super) fn finish_runtime(compiled: Vec<u8>) -> Result<Vec<u8>> {
+    join(componentize(compiled)?, "core-of-runtime")
 }
 
 /// Turns a core module into a component. Returns a component unchanged.
@@ -120,7 +129,9 @@ fn embed(module: &mut Vec<u8>, packages: &[&str], world: &str) -> Result<()> {
 }
 
 /// Composes a component with the bridge if it exports user functions. Returns any other component unchanged.
-fn join(component: Vec<u8>) -> Result<Vec<u8>> {
+///
+/// `bridge_world` is one of [`WORLDS`], and decides what the result exports.
+fn join(component: Vec<u8>, bridge_world: &str) -> Result<Vec<u8>> {
     let DecodedWasm::Component(resolve, world) = wit_component::decode(&component)? else { return Ok(component) };
     let world = &resolve.worlds[world];
     if !world.exports.keys().any(|key| resolve.name_world_key(key).starts_with(FUNCTIONS)) {
@@ -131,7 +142,7 @@ fn join(component: Vec<u8>) -> Result<Vec<u8>> {
     let core = folder.path().join("core.wasm");
     let functions = folder.path().join("functions.wasm");
     let services = folder.path().join("services.wasm");
-    std::fs::write(&core, shared_component(CORE, "core")?)?;
+    std::fs::write(&core, shared_component(CORE, bridge_world)?)?;
     std::fs::write(&functions, component)?;
     std::fs::write(&services, shared_component(SERVICES, "services")?)?;
     // The composer leaves out a dependency that nothing imports.

@@ -50,6 +50,9 @@ pub(super) async fn describe(job: &NamedJob) -> Result<()> {
     print_field("state", info.savepoint);
     print_field("failure", info.failure);
     print_field("last change", info.error);
+    for warning in info.warnings {
+        print_field("warning", Some(warning));
+    }
     versions.into_iter().for_each(print_version);
     Ok(())
 }

@@ -14,8 +14,7 @@ use crate::commands::uploading::pack;
 
 /// Returns the application's source file in a folder.
 pub(super) fn find(folder: &Path) -> Option<PathBuf> {
-    let names = Runtime::INTERPRETERS.into_iter().filter_map(Runtime::entry_file);
-    names.map(|name| folder.join(name)).find(|file| file.is_file())
+    Runtime::all_entry_files().map(|name| folder.join(name)).find(|file| file.is_file())
 }
 
 /// Returns a bundle for a test, with a source file and the files beside it.

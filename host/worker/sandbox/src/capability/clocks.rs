@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
+use millrace_types::Timestamp;
 use wasmtime::component::Linker;
 use wasmtime_wasi::WasiCtxBuilder;
 use wasmtime_wasi::clocks::{HostMonotonicClock, HostWallClock, WasiClocks, WasiClocksView};
 use wasmtime_wasi::p2::bindings::clocks::{monotonic_clock, wall_clock};
 
 use super::Capability;
-use crate::store::{Phase, SharedLog, StoreData};
+use crate::log_gate::SharedLog;
+use crate::store::{Phase, StoreData};
 
-/// The builder's wall clock: 2000-01-01T00:00:00Z, late enough for code that subtracts from it.
+/// The builder's default wall clock: 2000-01-01T00:00:00Z, late enough for code that subtracts from it.
 const BUILD_TIME: Duration = Duration::from_secs(946_684_800);
 
 /// The builder's monotonic clock: Go's runtime refuses to start at 0.
@@ -18,7 +20,13 @@ const BUILD_TICKS: u64 = 1;
 
 pub(super) struct Clocks;
 
-struct StandingClock;
+/// Holds the time since 1970.
+struct StandingClock(Duration);
+
+/// Makes a builder's wall clock show this time instead of the default.
+pub(crate) fn stop_clock_at(time: Timestamp, wasi: &mut WasiCtxBuilder) {
+    wasi.wall_clock(StandingClock(Duration::from_millis(time.0)));
+}
 
 impl HostWallClock for StandingClock {
     fn resolution(&self) -> Duration {
@@ -26,7 +34,7 @@ impl HostWallClock for StandingClock {
     }
 
     fn now(&self) -> Duration {
-        BUILD_TIME
+        self.0
     }
 }
 
@@ -48,7 +56,7 @@ impl Capability for Clocks {
 
     fn prepare(&self, phase: Phase, _log: &SharedLog, wasi: &mut WasiCtxBuilder) {
         if phase == Phase::Build {
-            wasi.wall_clock(StandingClock).monotonic_clock(StandingClock);
+            wasi.wall_clock(StandingClock(BUILD_TIME)).monotonic_clock(StandingClock(BUILD_TIME));
         }
     }
 }

@@ -6,8 +6,9 @@
 //!   network are excluded unless the grant allows them.
 //! - No request goes through a proxy, which would resolve the name again.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
 use http_body_util::{BodyExt, Limited};
@@ -17,6 +18,8 @@ use reqwest::Url;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
 
 use crate::connector_host::{ConnectorHost, Network};
+use crate::host::{LogLevel, LogSource};
+use crate::log_gate::{SharedLog, WARNING_PREFIX};
 
 /// Time limit for a request and its answer, unless the guest sets a shorter one.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -25,10 +28,13 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
 const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
+/// Maximum number of origins whose denial an instance logs.
+const LOGGED_ORIGINS_MAX: usize = 16;
+
 /// Counts an instance's requests that have failed or wait for their answer, or that a server has refused for reasons
 /// other than their content.
 #[derive(Clone, Default)]
-pub(crate) struct Unserved(Arc<AtomicUsize>);
+struct Unserved(Arc<AtomicUsize>);
 
 impl Unserved {
     fn add(&self) {
@@ -42,36 +48,74 @@ impl Unserved {
     }
 }
 
+/// Where an instance may send requests.
+#[derive(Clone)]
+pub(crate) enum Recipients {
+    /// A builder runs in every instance and on the leader, so it must have no effects.
+    None,
+    /// Operators have the grants that their bundle requests.
+    Granted(Arc<Grants>),
+    OfConnector(Arc<dyn ConnectorHost>),
+}
+
 /// Sends the requests of an instance.
 #[derive(Clone)]
-pub(crate) enum Outgoing {
-    /// Of operators, which have the grants that their bundle requests.
-    Operators(Arc<Grants>, Unserved),
-    Connector(Arc<dyn ConnectorHost>),
+pub(crate) struct Outgoing {
+    pub recipients: Recipients,
+    unserved: Unserved,
+    log: SharedLog,
+    /// The origins whose denial is in the log already.
+    denied: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl Outgoing {
-    fn unserved(&self) -> Unserved {
-        if let Self::Operators(_, unserved) = self { unserved.clone() } else { Unserved::default() }
+    pub(crate) fn new(recipients: Recipients, log: SharedLog) -> Self {
+        Self { recipients, unserved: Unserved::default(), log, denied: Arc::default() }
     }
 
     pub(crate) fn has_unserved(&self) -> bool {
-        self.unserved().0.load(Ordering::Relaxed) > 0
+        matches!(self.recipients, Recipients::Granted(_)) && self.unserved.0.load(Ordering::Relaxed) > 0
     }
 
     /// Returns the client that may send a request to this URL, if a grant allows it.
     fn judge(&self, url: &Url) -> Result<&'static reqwest::Client, Error> {
         let host = url.host_str().ok_or(Error::HttpRequestUriInvalid)?;
         let port = url.port_or_known_default().ok_or(Error::HttpRequestUriInvalid)?;
-        let may_be_private = match self {
-            Self::Operators(grants, _) => {
+        let may_be_private = match &self.recipients {
+            Recipients::None => None,
+            Recipients::Granted(grants) => {
                 Grant::find(&grants.endpoints, url.scheme(), host, port).map(|it| it.is_private)
             }
-            Self::Connector(rules) => rules.allows_http(url.scheme(), host, port).map(|it| it == Network::Any),
+            Recipients::OfConnector(rules) => rules.allows_http(url.scheme(), host, port).map(|it| it == Network::Any),
         };
         let may_be_private = may_be_private.ok_or(Error::HttpRequestDenied)?;
         let clients = CLIENTS.as_ref().map_err(|reason| Error::InternalError(Some(reason.clone())))?;
         Ok(if may_be_private { &clients.anywhere } else { &clients.public })
+    }
+
+    /// Logs the first denial for each origin. Code often catches the error, and continues with a default.
+    fn log_denial(&self, url: &Url, error: &Error) {
+        let origin = url.origin().ascii_serialization();
+        let text = match (&self.recipients, error) {
+            (Recipients::None, Error::HttpRequestDenied) => format!(
+                "{WARNING_PREFIX}a request to {origin} was denied, because the application was still loading: send it \
+                 inside a function"
+            ),
+            (Recipients::Granted(_), Error::HttpRequestDenied) => format!(
+                "a request to {origin} was denied. A job needs `millrace tenant allow TENANT http={origin}` before it \
+                 starts, and if it has a millrace.toml, the host under `[capabilities] http`"
+            ),
+            (Recipients::Granted(_), Error::DestinationIpProhibited) => format!(
+                "a request to {origin} was denied, because its address is private. A job needs `millrace tenant allow \
+                 TENANT http=private:{origin}` before it starts"
+            ),
+            _ => return,
+        };
+
+        let mut denied = self.denied.lock().unwrap_or_else(PoisonError::into_inner);
+        if denied.len() < LOGGED_ORIGINS_MAX && denied.insert(origin) {
+            self.log.with(|gate, now| gate.line(now, LogLevel::Warn, LogSource::Host, &text));
+        }
     }
 }
 
@@ -88,11 +132,15 @@ impl WasiHttpHooks for Outgoing {
         Box::new(async move {
             // Uses the HTTP client's own URL parser. Another parser might find a different host in the same URL.
             let url = Url::parse(&request.uri().to_string()).map_err(|_| Error::HttpRequestUriInvalid)?;
-            let unserved = outgoing.unserved();
+            let unserved = outgoing.unserved.clone();
             unserved.add();
-            let client = outgoing.judge(&url)?;
+
+            let log_denial = |error: &Error| outgoing.log_denial(&url, error);
+            let client = outgoing.judge(&url).inspect_err(log_denial)?;
             let timeout = options.and_then(|options| options.first_byte_timeout).unwrap_or(REQUEST_TIMEOUT);
-            let answer = send(client, url, request, timeout.min(REQUEST_TIMEOUT)).await?;
+            let answer =
+                send(client, url.clone(), request, timeout.min(REQUEST_TIMEOUT)).await.inspect_err(log_denial)?;
+
             unserved.answered(answer.status());
             let broken_off = move |error| {
                 unserved.add();
@@ -168,11 +216,28 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
+    fn granted(origins: &[&str]) -> Outgoing {
+        let endpoints = origins.iter().map(|origin| origin.parse().unwrap()).collect();
+        let grants = Arc::new(Grants { endpoints, ..Grants::default() });
+        Outgoing::new(Recipients::Granted(grants), SharedLog::new(&millrace_types::SandboxLimits::default()))
+    }
+
+    #[test]
+    fn a_denial_is_logged_once_for_each_origin_and_without_the_path() {
+        let outgoing = granted(&[]);
+        for url in ["https://a.example/key-1", "https://a.example/key-2", "http://user:key@b.example:81/"] {
+            outgoing.log_denial(&Url::parse(url).unwrap(), &Error::HttpRequestDenied);
+        }
+        outgoing.log_denial(&Url::parse("https://c.example").unwrap(), &Error::ConnectionRefused);
+
+        let lines: Vec<_> = outgoing.log.take().into_iter().map(|line| line.text).collect();
+        assert!(lines.len() == 2 && !lines.concat().contains("key"), "{lines:?}");
+        assert!(lines[1].contains("http=http://b.example:81`"), "{lines:?}");
+    }
+
     #[test]
     fn requests_go_where_they_may() {
-        let origins = ["https://a.example", "http://2130706433", "http://0x7f.1"];
-        let endpoints = origins.iter().map(|origin| origin.parse().unwrap()).collect();
-        let outgoing = Outgoing::Operators(Arc::new(Grants { endpoints, ..Grants::default() }), Unserved::default());
+        let outgoing = granted(&["https://a.example", "http://2130706433", "http://0x7f.1"]);
         let judged = |url: &str| outgoing.judge(&Url::parse(url).unwrap()).map(drop);
         judged("https://A.example/path?x").unwrap();
         let others = ["http://a.example/", "https://a.example:444/", "https://b.example/", "https://127.0.0.1/"];

@@ -9,7 +9,8 @@ use wasmtime_wasi::random::{WasiRandom, WasiRandomView};
 use wasmtime_wasi::{Deterministic, WasiCtxBuilder};
 
 use super::Capability;
-use crate::store::{Phase, SharedLog, StoreData};
+use crate::log_gate::SharedLog;
+use crate::store::{Phase, StoreData};
 
 /// Maximum number of random bytes per call.
 const REQUEST_BYTES_MAX: u64 = 1024 * 1024;

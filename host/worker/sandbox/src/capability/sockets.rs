@@ -9,7 +9,8 @@ use wasmtime_wasi::p2::bindings::sockets::{
 use wasmtime_wasi::sockets::{WasiSockets, WasiSocketsView};
 
 use super::Capability;
-use crate::store::{Phase, SharedLog, StoreData};
+use crate::log_gate::SharedLog;
+use crate::store::{Phase, StoreData};
 
 pub(super) struct Sockets;
 

@@ -15,7 +15,8 @@ use wasmtime_wasi_io::streams::{OutputStream, StreamResult};
 
 use super::Capability;
 use crate::host::LogSource;
-use crate::store::{Phase, SharedLog, StoreData};
+use crate::log_gate::SharedLog;
+use crate::store::{Phase, StoreData};
 
 /// Maximum size of one write, in bytes.
 const WRITE_BYTES_MAX: usize = 64 * 1024;

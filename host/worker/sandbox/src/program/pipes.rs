@@ -9,8 +9,8 @@ use bytes::Bytes;
 use super::excerpt::Excerpt;
 use crate::error::Stop;
 use crate::host::LogSource;
+use crate::log_gate::SharedLog;
 use crate::meter::Meter;
-use crate::store::SharedLog;
 
 /// How much of one write to stderr reaches the log, in bytes. The host cannot be interrupted while it handles a write.
 const STDERR_WRITE_BYTES_MAX: usize = 64 * 1024;

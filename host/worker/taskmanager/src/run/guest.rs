@@ -33,6 +33,7 @@ use millrace_sandbox::{
     Role, Sandbox, StateDescriptor, StoredStateName,
 };
 use millrace_state::TimerKey;
+use millrace_storage::state_writer;
 use millrace_types::{CheckpointId, EventTime, Failure, FailureKind, NodeId, Timer, TimerClock};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use rand::RngExt;
@@ -54,6 +55,8 @@ const DISCARD_ONE_IN: u32 = 3;
 pub(crate) struct GuestPlan {
     pub sandbox: Sandbox,
     pub component: CompiledComponent,
+    /// Identifies this code in the snapshots that it writes.
+    pub state_writer: String,
     /// The component's name in its bundle.
     pub component_name: String,
     pub spec: OpenSpec,
@@ -446,7 +449,10 @@ impl GuestSegment {
         component: CompiledComponent,
         checks_keys: bool,
     ) -> Result<(), TaskError> {
-        let is_other_code = component.digest() != self.plan.component.digest() || code.args != self.plan.spec.args;
+        let writer = state_writer(component.digest(), &code.args, &component.builder_variables(&code.env.variables));
+        let is_other_code = writer != self.plan.state_writer;
+        self.plan.state_writer = writer;
+
         let spec = &mut self.plan.spec;
         spec.args.clone_from(&code.args);
         spec.default_parallelism = code.default_parallelism;

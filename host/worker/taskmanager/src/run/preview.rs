@@ -88,6 +88,9 @@ impl Previewer {
         // This closes the file.
         self.reader.drain();
 
+        if result.is_ok() && self.has_called_services() {
+            return MIN_EVENT_TIME;
+        }
         result.unwrap_or_else(|failure| {
             tracing::debug!(kind = ?failure.kind, "a split cannot be previewed, and holds back the watermark until it is read");
             self.close();
@@ -103,10 +106,9 @@ impl Previewer {
         self.edges.iter().any(|edge| edge.target == node)
     }
 
-    fn may_call_services(&self, plan: &GuestPlan) -> bool {
-        let mut nodes = plan.spec.operators.iter().map(|operator| operator.node);
-        let has_function = nodes.any(|node| self.runs(node) && !self.generators.contains(&node));
-        has_function && !plan.spec.limits.grants.endpoints.is_empty()
+    /// Without its services, a function before the generator might drop records instead of failing.
+    fn has_called_services(&self) -> bool {
+        self.instances.iter().any(|(_, instance)| instance.has_unserved_requests())
     }
 
     async fn open(&mut self, plans: &[&GuestPlan]) -> Result<(), Failure> {
@@ -142,8 +144,7 @@ impl Previewer {
         (id, split, offset): &Preview,
         plans: &[&GuestPlan],
     ) -> Result<EventTime, Failure> {
-        // Without its services, a function before the generator might drop records instead of failing.
-        if plans.iter().any(|plan| self.may_call_services(plan)) {
+        if self.has_called_services() {
             return Ok(MIN_EVENT_TIME);
         }
 

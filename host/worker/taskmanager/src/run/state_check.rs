@@ -3,8 +3,10 @@
 //! This is for components whose fingerprints say nothing of their types (`sdk/wit/diagnostics`). The code runs in an
 //! instance of its own, and gets the state a part at a time, so the task can go on meanwhile.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use millrace_connector_registry::environment::without_secrets;
 use millrace_protocol::StateReaderCode;
 use millrace_sandbox::{
     CompiledComponent, GuestError, GuestErrorKind, Role, Sandbox, StateReader, StoredState, StoredStateName,
@@ -70,10 +72,13 @@ async fn open(
     component: &CompiledComponent,
     code: &StateReaderCode,
 ) -> Result<Option<StateReader>, Failure> {
+    // The instance writes to the process's log, where nothing would redact a secret.
+    let environment = without_secrets(&code.env);
+    let input = (code.args.as_slice(), code.default_parallelism);
+
     let mut openings = 1..OPENINGS_MAX;
     loop {
-        match sandbox.open_state_reader(component, (&code.args, code.default_parallelism), &code.component.limits).await
-        {
+        match sandbox.open_state_reader(component, input, Arc::clone(&environment), &code.component.limits).await {
             Err(error)
                 if matches!(error.kind, GuestErrorKind::Capacity | GuestErrorKind::Memory)
                     && openings.next().is_some() =>

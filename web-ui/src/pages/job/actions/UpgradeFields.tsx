@@ -51,7 +51,7 @@ export function UpgradeFields({ job, asked, form, onChange }: FieldsProps) {
       <Select label="Uploaded bundle" placeholder={choices.length === 0 ? "no bundle is uploaded" : "choose a bundle"} data={choices} value={form.bundle}
         disabled={form.files.length > 0} onChange={(bundle) => onChange({ bundle })} searchable limit={PAGE_ROWS} nothingFoundMessage="No bundle has this name"
         clearable clearButtonProps={{ "aria-label": "Clear the bundle" }} comboboxProps={{ withinPortal: true }} />
-      <FileInput size="xs" label="Or upload a file" description="Choose it together with any files that it reads" placeholder="a .py, .js, .mrb, .zip or .wasm file" multiple value={form.files} onChange={(files) => onChange({ files })}
+      <FileInput size="xs" label="Or upload a file" description="Choose it together with any files that it reads" placeholder="a .py, .js, .ts, .mrb, .zip or .wasm file" multiple value={form.files} onChange={(files) => onChange({ files })}
         clearable clearButtonProps={{ "aria-label": "Clear the file" }} />
       <TextInput label="Arguments" description="If empty: the job's current arguments" placeholder={present === "" ? "none" : present} value={form.args}
         onChange={(event) => onChange({ args: event.currentTarget.value })} />

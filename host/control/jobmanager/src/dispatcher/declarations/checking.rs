@@ -17,14 +17,15 @@ use crate::job::job_spec::repeats_output;
 use crate::job::run_settings::{DECLARATION, RECOVERY_PATH, RunSettings};
 
 impl TenantDispatcher {
+    /// Returns what it takes to reach a version, and the warnings of its builder.
     pub(super) async fn checked_plan(
         &self,
         name: &DeclaredName,
         declaration: &Declaration,
         to: Option<&Version>,
-    ) -> Result<Plan, DispatcherError> {
+    ) -> Result<(Plan, Vec<String>), DispatcherError> {
         let plan = declaration.plan(to).map_err(DispatcherError::Conflict)?;
-        let Some(to) = to.filter(|_| plan.action != Action::Keep) else { return Ok(plan) };
+        let Some(to) = to.filter(|_| plan.action != Action::Keep) else { return Ok((plan, Vec::new())) };
         if !TIMEOUT_MS.contains(&to.timeout_ms) {
             return Err(DispatcherError::Invalid("the timeout has to be between 1 s and 1 d".to_owned()));
         }
@@ -47,8 +48,10 @@ impl TenantDispatcher {
             (Some(from), _) => Some(self.read_state(from).await?.1),
             (None, _) => None,
         };
+        let mut warnings = Vec::new();
         if self.bundle(&to.bundle).is_ok() {
-            let graph = self.startable_graph(&to.bundle, &request).await?;
+            let (graph, of_builder) = self.startable_graph(&to.bundle, &request).await?;
+            warnings = of_builder;
             if let Some(run) = declaration.current.as_ref().filter(|_| plan.action == Action::Resume) {
                 self.check_repeats_nothing(run, &graph)?;
             }
@@ -67,21 +70,27 @@ impl TenantDispatcher {
         }
         // A mirror often changes because its running version can no longer connect.
         if name.is_mirror() {
-            return Ok(plan);
+            return Ok((plan, warnings));
         }
 
         // A missing bundle that both versions have is about to be uploaded again.
-        match declaration.running().filter(|run| !run.version.has_same_code(to) || self.bundle(&to.bundle).is_ok()) {
-            Some(run) => self.check_way_back(name, run).await.map(|()| plan),
-            None => Ok(plan),
+        if let Some(run) = declaration.running()
+            && (!run.version.has_same_code(to) || self.bundle(&to.bundle).is_ok())
+        {
+            self.check_way_back(name, run).await?;
         }
+        Ok((plan, warnings))
     }
 
-    /// Plans a run, and checks its environment.
-    async fn startable_graph(&self, bundle: &BundleId, request: &RunRequest) -> Result<JobGraph, DispatcherError> {
+    /// Plans a run, and checks its environment. Also returns the warnings of its builder.
+    async fn startable_graph(
+        &self,
+        bundle: &BundleId,
+        request: &RunRequest,
+    ) -> Result<(JobGraph, Vec<String>), DispatcherError> {
         let plan = self.plan(bundle, request).await?;
-        self.environment_of(&plan, &request.env).await?;
-        Ok(plan.job_graph)
+        self.environment_of(&plan).await?;
+        Ok((plan.job_graph, plan.warnings))
     }
 
     /// Refuses to drop a source's position in one of its inputs, which a misspelt name would do.

@@ -59,6 +59,7 @@ impl TenantDispatcher {
             allow_non_restored_state: settings.allow_non_restored_state,
             timeout_ms: settings.timeout_ms.unwrap_or(DEFAULT_TIMEOUT_MS),
             definition: None,
+            deployed_at: None,
         }
     }
 }

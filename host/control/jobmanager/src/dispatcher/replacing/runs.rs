@@ -115,6 +115,9 @@ impl TenantDispatcher {
             }
             run.version.args.clone_from(&submission.args);
             run.version.env.clone_from(&submission.env.variables);
+            if name.is_named_job() && submission.env.deployed_at.is_some() {
+                run.version.deployed_at = submission.env.deployed_at;
+            }
         }
         run.note_end(self);
 
@@ -136,9 +139,15 @@ impl TenantDispatcher {
             let job_name = if name.is_mirror() { None } else { Some(name.name.as_str()) };
             options = declared_options(options, job_name, name.to_string())?;
         }
-        let (args, parallelism) = (version.args.clone(), version.parallelism);
-        let request =
-            RunRequest { args, env: version.env.clone(), parallelism, options, replaces, ..RunRequest::default() };
+        let request = RunRequest {
+            args: version.args.clone(),
+            env: version.env.clone(),
+            deployed_at: version.deployed_at,
+            parallelism: version.parallelism,
+            options,
+            replaces,
+            ..RunRequest::default()
+        };
         request.check_size()?;
         RunSettings::parse(&request.options)?.job_options(&self.services.options)?;
         Ok(request)

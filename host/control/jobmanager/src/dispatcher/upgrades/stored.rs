@@ -36,6 +36,7 @@ fn run_of(info: &JobInfo) -> Run {
         allow_non_restored_state: true,
         timeout_ms: DEFAULT_TIMEOUT_MS,
         definition: None,
+        deployed_at: submission.env.deployed_at,
     };
     let from = submission.settings.get(RECOVERY_PATH).cloned();
     Run::new(submission.id, version, from)
@@ -47,6 +48,7 @@ fn version_of(current: &Run, request: &UpgradeRequest, run: RunRequest) -> Versi
         bundle: request.bundle.clone(),
         args: run.args,
         env: run.env,
+        deployed_at: run.deployed_at,
         parallelism: run.parallelism,
         options: run.options,
         allow_non_restored_state: request.allow_non_restored_state,

@@ -211,6 +211,8 @@ impl GuestSegment {
             args: spec.args.clone(),
             variables: variables.without_secrets.variables.clone(),
             secret_arguments: variables.without_secrets.arguments.clone(),
+            stand_ins: variables.without_secrets.stand_ins.clone(),
+            deployed_at_ms: variables.without_secrets.deployed_at.map(|time| time.0),
             had_secrets: variables.has_secrets(),
             default_parallelism: spec.default_parallelism,
             subtask: spec.subtask,

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use millrace_protocol::Note;
 use millrace_sandbox::{Role, StateDescriptor};
 use millrace_state::{StateId, split_state_key};
-use millrace_storage::state_writer;
 use millrace_types::{Failure, FailureKind, NodeId, StateKind};
 use millrace_wire::{BatchBuilder, BatchView, Change};
 
@@ -118,8 +117,7 @@ impl GuestSegment {
             if self.plan.component.reads_stored_state()
                 && let Some(parts) = snapshot.get_mut(&operator.uid).filter(|parts| !parts.fingerprints.is_empty())
             {
-                let writer = state_writer(self.plan.component.digest(), &self.plan.spec.args);
-                Note::WrittenBy.write(&mut parts.fingerprints, writer);
+                Note::WrittenBy.write(&mut parts.fingerprints, self.plan.state_writer.clone());
                 if self.unchecked_keys.iter().any(|(node, _)| *node == operator.node) {
                     Note::UncheckedKeys.mark(&mut parts.fingerprints);
                 }

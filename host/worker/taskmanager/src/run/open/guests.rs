@@ -82,6 +82,11 @@ impl Opener<'_> {
             spec,
             edges,
             formats,
+            state_writer: state_writer(
+                compiled.digest(),
+                &self.task.args,
+                &compiled.builder_variables(&self.task.env.variables),
+            ),
             window_functions: BTreeMap::new(),
             restored_watermarks,
             is_checkpointed: self.task.settings.checkpoints.periodic,
@@ -97,14 +102,17 @@ impl Opener<'_> {
         let restored_operators = self.task.restore.iter().flat_map(|restore| &restore.operators);
         let notes: Vec<_> =
             restored_operators.filter(|(uid, _)| uids.contains(*uid)).map(|(_, it)| &it.fingerprints).collect();
-        let own = state_writer(compiled.digest(), &self.task.args);
-        let is_other_code =
-            described.has_builder && notes.iter().any(|notes| Note::WrittenBy.read(notes) != Some(&own));
+        let own = &plan.state_writer;
+        let is_other_code = described.has_builder && notes.iter().any(|notes| Note::WrittenBy.read(notes) != Some(own));
         let has_unchecked_keys = is_other_code || notes.iter().any(|notes| Note::UncheckedKeys.is_in(notes));
         if is_other_code {
-            let (args, default_parallelism) = (self.task.args.clone(), self.task.default_parallelism);
-            let code =
-                StateReaderCode { component: described.clone(), args, default_parallelism, may_change_keys: true };
+            let code = StateReaderCode {
+                component: described.clone(),
+                args: self.task.args.clone(),
+                env: self.task.env.clone(),
+                default_parallelism: self.task.default_parallelism,
+                may_change_keys: true,
+            };
             let stored = [StoredSegment { state: host.state.clone(), inputs: Vec::new(), folding: Vec::new() }];
             Box::pin(state_check::check(&self.environment.sandbox, compiled, &code, &stored)).await?;
             if compiled.reads_stored_state() {
