@@ -1,6 +1,6 @@
 """Builds a wheel for WASI from a package's published source, and puts it into the folder ``wheels``.
 
-usage: build.py pydantic_core-VERSION.tar.gz | numpy-VERSION.tar.gz
+usage: build.py jiter-VERSION.tar.gz | numpy-VERSION.tar.gz | pydantic_core-VERSION.tar.gz
 """
 
 import base64
@@ -13,9 +13,9 @@ import zipfile
 from pathlib import Path
 
 import numpy_recipe
-import pydantic_recipe
+import rust_recipes
 
-RECIPES = {"numpy": numpy_recipe.build, "pydantic_core": pydantic_recipe.build}
+RECIPES = {"jiter": rust_recipes.build_jiter, "numpy": numpy_recipe.build, "pydantic_core": rust_recipes.build_pydantic_core}
 """Each gets the unpacked source and an empty folder, and returns the folder that has the built package."""
 
 TAG = "cp314-cp314-wasi_0_0_0_wasm32"

@@ -11,7 +11,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-import pydantic_recipe
+import rust_recipes
 import tools
 
 
@@ -25,7 +25,7 @@ def build(release: str, cache: Path) -> None:
         if release.startswith("numpy-"):
             python = tools.python_for_numpy(work / "python")
         else:
-            tools.add_rust_target(pydantic_recipe.TARGET)
+            tools.add_rust_target(rust_recipes.TARGET)
 
         subprocess.run([python, tools.HERE / "build.py", source], cwd=work, check=True)
         for wheel in work.glob("wheels/*.whl"):

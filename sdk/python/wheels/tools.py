@@ -92,10 +92,10 @@ def python_for_numpy(folder: Path) -> Path:
 def add_rust_target(target: str) -> None:
     """Installs a target of Rust, unless the compiler has it."""
     if shutil.which("cargo") is None:
-        raise Failed("pydantic-core is written in Rust: install Rust from https://rustup.rs")
+        raise Failed("pydantic-core and jiter are written in Rust: install Rust from https://rustup.rs")
 
     libraries = subprocess.check_output(["rustc", "--print", "target-libdir", "--target", target], text=True)
     if Path(libraries.strip()).is_dir():
         return
     if shutil.which("rustup") is None or subprocess.run(["rustup", "target", "add", target], check=False).returncode != 0:
-        raise Failed(f"pydantic-core needs Rust's target {target}: install it with rustup or your system's package manager")
+        raise Failed(f"the build needs Rust's target {target}: install it with rustup or your system's package manager")
