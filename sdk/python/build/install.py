@@ -37,19 +37,17 @@ HAVE_FALLBACKS = {
     "multidict",
     "pyrsistent",
     "pyyaml",
+    "rpds-py",
     "simplejson",
     "wrapt",
     "yarl",
 }
-"""Packages whose native code only makes them faster."""
-
-STAND_INS = {"rpds-py": "rpds"}
-"""Packages that a module beside this script replaces."""
+"""Packages whose native code only makes them faster, or for which the runtime has a replacement."""
 
 STRAYS = {"benchmarks", "bin", "conftest", "doc", "docs", "example", "examples", "scripts", "setup", "test", "tests"}
 """Modules that packages install by mistake."""
 
-HAVE_RECIPES = {"numpy", "pydantic-core"}
+HAVE_RECIPES = {"jiter", "numpy", "pydantic-core"}
 """Packages that ``millrace build-wheels`` can compile."""
 
 ADVICE = {
@@ -61,6 +59,12 @@ ADVICE = {
     "lxml": "use xml.etree.ElementTree",
     "confluent-kafka": "use millrace.kafka",
 }
+
+PROJECT_ADVICE = (
+    "Use pure Python packages, or put WASI wheels of exactly these versions into the directory `wheels`. List "
+    "packages that only tests need in another file. If a package can do without its native code, run "
+    "`pip install --target packages NAME` and add `packages` to `files` in millrace.toml"
+)
 
 
 class Failed(Exception):
@@ -115,27 +119,27 @@ def use_other_wheel(package: Distribution, folder: Path, caches: list[Path]) -> 
     return bool(wheels)
 
 
-def remove_native_code(folder: Path, caches: list[Path]) -> None:
+def remove_native_code(folder: Path, caches: list[Path], advice: str = PROJECT_ADVICE) -> None:
     """Removes native code from the packages in a folder, and fails if one of them needs it."""
     refused = []
     for package in list(distributions(path=[str(folder)])):
         name, native = name_of(package), native_files(package)
         for file in native:
             (folder / file).unlink(missing_ok=True)
-        if native and name in STAND_INS:
-            shutil.rmtree(folder / STAND_INS[name])
-            shutil.copy(HERE / f"{STAND_INS[name]}.py", folder)
-        elif native and name not in HAVE_FALLBACKS and not use_other_wheel(package, folder, caches):
+        if native and name not in HAVE_FALLBACKS and not use_other_wheel(package, folder, caches):
             refused.append(
                 f"  {package.name} {package.version} ({native[0].name}){'; ' + ADVICE[name] if name in ADVICE else ''}"
             )
     if refused:
-        raise Failed(
-            "these packages have native code, which cannot run in WebAssembly:\n" + "\n".join(sorted(refused)) + "\n"
-            "Use pure Python packages, or put WASI wheels of exactly these versions into the directory `wheels`. List "
-            "packages that only tests need in another file. If a package can do without its native code, run "
-            "`pip install --target packages NAME` and add `packages` to `files` in millrace.toml"
-        )
+        raise Failed("\n".join(["these packages have native code, which cannot run in WebAssembly:", *sorted(refused), advice]))
+
+
+def remove_local_paths(folder: Path) -> None:
+    """Removes the files of an installation that name paths of this machine."""
+    shutil.rmtree(folder / "bin", ignore_errors=True)
+    for name in ("RECORD", "direct_url.json"):
+        for record in folder.glob(f"*.dist-info/{name}"):
+            record.unlink()
 
 
 def modules(package: Distribution) -> list[str]:
@@ -160,7 +164,7 @@ def resolve(wanted: str, folder: Path) -> None:
         file.flush()
         done = pip("install", "--no-compile", "--no-warn-conflicts", "--target", folder, "--requirement", file.name)
     if done.returncode != 0:
-        raise Failed(f"pip cannot install the project's dependencies for Python 3.14:\n{done.stderr.strip()}")
+        raise Failed(f"pip cannot install the dependencies for Python 3.14:\n{done.stderr.strip()}")
 
 
 def missing_wheels(caches: list[Path]) -> list[str]:
@@ -183,11 +187,7 @@ def install(wanted: str, folder: Path, caches: list[Path]) -> dict[str, list[str
     resolve(wanted, folder)
     installed = {f"{package.name} {package.version}": modules(package) for package in distributions(path=[str(folder)])}
     remove_native_code(folder, caches)
-    shutil.rmtree(folder / "bin", ignore_errors=True)
-    # These name paths of this machine.
-    for name in ("RECORD", "direct_url.json"):
-        for record in folder.glob(f"*.dist-info/{name}"):
-            record.unlink()
+    remove_local_paths(folder)
     return dict(sorted(installed.items()))
 
 

@@ -35,7 +35,13 @@ _CHAIN_INPUT_START = '{"steps":'
 SOURCE_MARKER = "/.millrace/source"
 """Exists if the application was uploaded as source files, without ``millrace build``."""
 
-_NOT_UPLOADED = "Upload other modules and data files in a ZIP together with app.py. To use packages, run `millrace build`"
+explainers: list[Callable[[BaseException], str | None]] = []
+"""Functions of the runtime that know the cause of some errors better than their tracebacks do."""
+
+_NOT_UPLOADED = (
+    "Upload other modules and data files in a ZIP together with app.py. Add packages to it with `pip install --target .`, "
+    "or declare them in a `# /// script` block and run `millrace deploy app.py`"
+)
 _NOT_IN_BUNDLE = (
     "The build includes the local modules that import statements name. List other modules and data files under `files` "
     "in millrace.toml, and packages in requirements.txt"
@@ -135,7 +141,9 @@ def _told(error: BaseException) -> str:
     # The component's files are at the root of its file system. Users know them by their paths in the project.
     text = "".join(shown.format()).strip()
     text = text.replace('File "/', 'File "') if sys.platform == "wasi" else text
-    if sys.platform == "wasi" and isinstance(error, ModuleNotFoundError | FileNotFoundError):
+    if explanation := next(filter(None, (explain(error) for explain in explainers)), None):
+        text = f"{explanation}\n{text}"
+    elif sys.platform == "wasi" and isinstance(error, ModuleNotFoundError | FileNotFoundError):
         advice = _NOT_UPLOADED if Path(SOURCE_MARKER).exists() else _NOT_IN_BUNDLE
         text += f"\n{advice}"
     return text.encode(errors="backslashreplace").decode()

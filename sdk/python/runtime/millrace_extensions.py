@@ -1,31 +1,27 @@
-"""Imports the extension modules that ``millrace build`` has linked into the runtime.
-
-Each has left an empty file among the application's files. The linker knows the module by that file's path below ``/0``.
-"""
+"""Provides the application's packages with what they would otherwise need native code for."""
 
 import sys
-from importlib.machinery import (
-    BYTECODE_SUFFIXES,
-    SOURCE_SUFFIXES,
-    ExtensionFileLoader,
-    FileFinder,
-    ModuleSpec,
-    SourceFileLoader,
-    SourcelessFileLoader,
-)
-from types import ModuleType
+from functools import partial
+from pathlib import Path
 
-_SUFFIXES = [".cpython-314-wasm32-wasi.so", ".abi3.so"]
-"""The endings of the files that componentize-py links."""
+import millrace_linked
+import millrace_offered
+import millrace_packages
+import millrace_rpds
 
+from millrace.application import explainers
 
-class _LinkedLoader(ExtensionFileLoader):
-    def create_module(self, spec: ModuleSpec) -> ModuleType:
-        """Opens the linked module instead of the file."""
-        return super().create_module(ModuleSpec(spec.name, self, origin=f"/0{self.path}"))
+_ROOT = Path("/")
+
+explainers.append(partial(millrace_packages.explain, _ROOT))
 
 
 def install() -> None:
-    """Has imports from folders find linked modules."""
-    loaders = [(_LinkedLoader, _SUFFIXES), (SourceFileLoader, SOURCE_SUFFIXES), (SourcelessFileLoader, BYTECODE_SUFFIXES)]
-    sys.path_hooks.insert(0, FileFinder.path_hook(*loaders))
+    """Prepares the import system. Call this before the application loads."""
+    millrace_linked.install()
+    millrace_offered.install(_ROOT)
+
+    # jsonschema depends on this package, which has no fallback of its own.
+    rpds = millrace_packages.find(_ROOT, "rpds")
+    if rpds is not None and rpds.is_dir():
+        sys.modules["rpds"] = millrace_rpds

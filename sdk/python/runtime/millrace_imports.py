@@ -1,23 +1,26 @@
 """Checks the syntax and imports of uploaded source files, without running them.
 
-An import inside a function would otherwise fail only when a record reaches it.
+An import inside a function would otherwise fail only when a record reaches it. Installed packages are not checked,
+because they import optional dependencies in modules that never run.
 """
 
 import ast
 import importlib.util
 import re
 import sys
-from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
+
+import millrace_offered
+import millrace_packages
+from millrace_statements import unguarded_imports
 
 from millrace.application import Failed
 
 _UNUSABLE = {"bz2", "ctypes", "curses", "lzma", "pty", "tty", "turtle"}
 """Modules of the standard library that need an extension module which the runtime lacks."""
 
-_CATCHES = {"ImportError", "ModuleNotFoundError", "Exception", "BaseException"}
-_ABOUT_PLATFORM = {"TYPE_CHECKING", "__name__", "find_spec", "os", "platform", "sys"}
-"""Names in a condition which suggest that its imports are meant for another environment."""
+_installed_names = cache(millrace_packages.installed_names)
 
 
 def check(root: Path) -> None:
@@ -34,7 +37,7 @@ def check(root: Path) -> None:
         if relative != Path("app.py"):
             compile(source, path, "exec")
 
-        for statement in _unguarded(compile(source, path, "exec", ast.PyCF_ONLY_AST), is_in_function=False):
+        for statement in unguarded_imports(compile(source, path, "exec", ast.PyCF_ONLY_AST)):
             try:
                 files = _imported_files(root, statement, ".".join(relative.parent.parts))
             except ImportError as error:
@@ -42,31 +45,6 @@ def check(root: Path) -> None:
 
             waiting += sorted(set(files) - seen)
             seen.update(files)
-
-
-def _unguarded(node: ast.AST, *, is_in_function: bool) -> Iterator[ast.Import | ast.ImportFrom]:
-    """Yields the imports that have to succeed."""
-    if isinstance(node, ast.Import | ast.ImportFrom):
-        yield node
-    elif not isinstance(node, ast.expr) and not _is_guard(node, is_in_function=is_in_function):
-        for child in ast.iter_child_nodes(node):
-            yield from _unguarded(child, is_in_function=is_in_function or isinstance(node, ast.FunctionDef))
-
-
-def _is_guard(node: ast.AST, *, is_in_function: bool) -> bool:
-    match node:
-        case ast.Try(handlers=handlers) | ast.TryStar(handlers=handlers):
-            return any(handler.type is None or _mentions(handler.type, _CATCHES) for handler in handlers)
-        case ast.With(items=items):
-            return any(_mentions(item, _CATCHES) for item in items)
-        case ast.If(test=test):
-            is_switch = isinstance(test, ast.Name) and test.id.isupper()
-            return not is_in_function or is_switch or _mentions(test, _ABOUT_PLATFORM)
-    return False
-
-
-def _mentions(node: ast.AST, names: set[str]) -> bool:
-    return any(getattr(part, "id", None) in names or getattr(part, "attr", None) in names for part in ast.walk(node))
 
 
 def _imported_files(root: Path, statement: ast.Import | ast.ImportFrom, package: str) -> list[Path]:
@@ -119,8 +97,9 @@ def _source_of(root: Path, module: str) -> Path | None:
 
 
 def _is_local(root: Path, module: str) -> bool:
+    """Returns whether a module is the application's own code."""
     top = module.partition(".")[0]
-    if top == "millrace":
+    if top == "millrace" or top in _installed_names(root) or millrace_packages.needs_offer(root, top):
         return False
     if _source_of(root, top) is not None:
         return True
@@ -146,12 +125,27 @@ def _files_of(root: Path, module: str) -> list[Path]:
     if top in sys.stdlib_module_names or top == "millrace":
         if top in _UNUSABLE or not _exists(module):
             raise ModuleNotFoundError(f"No module named {module!r} in Millrace's Python, which runs as WebAssembly")
-    elif not _exists(top):
+    else:
+        _check_package(root, module)
+    return []
+
+
+def _check_package(root: Path, module: str) -> None:
+    """Raises ``ImportError`` if a third-party module is missing or is native code."""
+    top = module.partition(".")[0]
+    if millrace_packages.needs_offer(root, top):
+        if not millrace_offered.has(top):
+            raise ImportError(millrace_packages.not_offered(top))
+        millrace_offered.warn_about(top)
+    elif explanation := millrace_packages.explain_native(root, module):
+        raise ImportError(explanation)
+
+    if top not in _installed_names(root) and not _exists(top):
         raise ModuleNotFoundError(
             f"No module named {top!r}. If it is your own, upload it in a ZIP together with app.py. The cluster does not "
-            "install packages: list them in a project's requirements.txt, and run `millrace build`"
+            "install packages: declare them in a `# /// script` block of the file and run `millrace deploy app.py`, or "
+            "upload a ZIP after `pip install --target . PACKAGE`"
         )
-    return []
 
 
 def _exists(module: str) -> bool:

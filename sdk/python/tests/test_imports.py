@@ -2,10 +2,10 @@
 
 from functools import partial
 
+import millrace_imports
 import pytest
 
 from millrace.application import Failed, guarded
-from runtime import millrace_imports
 
 SIBLINGS = {
     "rules/__init__.py": "LIMIT = 1",
@@ -15,6 +15,13 @@ SIBLINGS = {
     "broken.py": "\nreturn 1",
     "random.py": "",
     "json/data.txt": "",
+    # As after `pip install --target .`
+    "client/__init__.py": "def over_http2():\n    import absent",
+    "client/_parser.cpython-311-x86_64-linux-gnu.so": "native",
+    "http_client-1.2.dist-info/RECORD": "client/__init__.py,,\nclient/_parser.cpython-311-x86_64-linux-gnu.so,,\n",
+    "pydantic/__init__.py": "",
+    "pydantic-1.10.dist-info/RECORD": "pydantic/__init__.py,,\n",
+    "numpy/__init__.py": "",
 }
 
 
@@ -33,6 +40,8 @@ def check(root, body):
         "import json.decoder, xml.dom.minidom, rules.good",
         "from millrace import files",
         "from tools.deep import text",
+        "import client, pydantic",
+        "try: import numpy\nexcept ImportError: pass",
         "try: import absent\nexcept (OSError, ImportError): pass",
         "with contextlib.suppress(ImportError): import absent",
         "if typing.TYPE_CHECKING: import absent",
@@ -47,7 +56,10 @@ def test_available_and_guarded_imports_pass(tmp_path, body):
 @pytest.mark.parametrize(
     ("body", "message"),
     [
-        ("if record: import absent.part", 'app.py", line 2.*absent.*millrace build'),
+        ("if record: import absent.part", 'app.py", line 2.*absent.*millrace deploy app.py'),
+        ("import client._parser", 'app.py", line 2.*http_client 1.2 needs its extension module client/_parser'),
+        ("import numpy", 'app.py", line 2.*millrace runtimes build --with numpy'),
+        ("from jiter import from_json", 'app.py", line 2.*millrace runtimes build --with pydantic'),
         ("try: import absent\nexcept KeyError: pass", 'app.py", line 2.*absent'),
         ("import lzma", 'app.py", line 2.*WebAssembly'),
         ("import random", 'app.py", line 2.*Rename'),
