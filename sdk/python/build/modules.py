@@ -9,7 +9,7 @@ import ast
 import json
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 PROVIDED = {"millrace", *sys.stdlib_module_names}
@@ -60,8 +60,12 @@ def dynamic_name(call: ast.Call) -> str | None:
 
 def imported_names(path: Path) -> Iterator[list[str]]:
     """Yields the parts of each name that a file imports. The last part may be an attribute instead of a module."""
-    package = path.parent.parts
-    for node in nodes(path):
+    return names_in(nodes(path), path.parent.parts)
+
+
+def names_in(statements: Iterable[ast.AST], package: tuple[str, ...]) -> Iterator[list[str]]:
+    """Yields the parts of each name that these nodes of a module in ``package`` import."""
+    for node in statements:
         if isinstance(node, ast.Import):
             yield from (alias.name.split(".") for alias in node.names)
         elif isinstance(node, ast.ImportFrom):

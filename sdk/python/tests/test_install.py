@@ -1,6 +1,7 @@
 """The build resolves packages for the runtime, and imports them. These tests need no index."""
 
 import json
+import os
 import runpy
 import subprocess
 import sys
@@ -66,6 +67,67 @@ def test_a_missing_wheel_names_the_command_and_is_then_taken_from_the_cache(tmp_
     write_wheel(cache, "pydantic_core", sources={"core.so": "wasm"}, tag="cp314-cp314-wasi_0_0_0_wasm32")
     adapt([cache])
     assert (packages / "core.so").read_text() == "wasm"
+
+
+def script(*dependencies):
+    return f"# /// script\n# requires-python = '>=3.11'\n# dependencies = {list(dependencies)}\n# ///\n"
+
+
+def install_for(folder, files):
+    """Runs the script for an upload, with the wheels in the folder. Returns the process."""
+    upload = folder / "upload"
+    upload.mkdir(exist_ok=True)
+    for name, text in files.items():
+        (upload / name).write_text(text)
+
+    environment = {**os.environ, "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(folder), "PYTHONPATH": str(SDK / "runtime")}
+    command = [sys.executable, "-B", SDK / "build/script.py", folder / "cache"]
+    return subprocess.run(command, cwd=upload, env=environment, capture_output=True, text=True, check=False)
+
+
+def installed_files(done):
+    packages = Path(done.stdout.strip(), "packages")
+    return {path.relative_to(packages).as_posix() for path in packages.rglob("*") if path.is_file()}
+
+
+def test_the_dependencies_of_a_script_are_installed_once(tmp_path):
+    write_wheel(tmp_path, "colours", "1")
+    write_wheel(tmp_path, "numpy", "2", sources={"numpy/__init__.py": "", "numpy/core.so": "native"})
+    files = {"app.py": script("colours", "numpy", "millrace") + "import util", "util.py": "def paint():\n    import colours"}
+
+    first = installed_files(install_for(tmp_path, files))
+    assert {"colours.py", "colours-1.dist-info/METADATA"} <= first
+    assert {name for name in first if name.startswith("numpy")} == {"numpy-2.dist-info/METADATA"}
+
+    write_wheel(tmp_path, "colours", "2")
+    assert installed_files(install_for(tmp_path, files)) == first
+
+
+@pytest.mark.parametrize(
+    ("code", "warning"),
+    [("import json, millrace, util", ""), ("try:\n    import colours\nexcept ImportError:\n    pass", "colours")],
+)
+def test_a_script_that_works_without_its_dependencies_gets_none(tmp_path, code, warning):
+    done = install_for(tmp_path, {"app.py": script("colours") + code, "util.py": "", "test_app.py": "import colours"})
+
+    assert (done.returncode, done.stdout) == (0, "")
+    assert warning in done.stderr if warning else done.stderr == ""
+
+
+@pytest.mark.parametrize(
+    ("block", "message"),
+    [
+        ("# /// script\n# dependencies = []\n", "end with the line"),
+        ("# /// script\n# dependencies = [fast]\n# ///\n", "not valid TOML"),
+        ("# /// script\n# dependencies = 'fast'\n# ///\n", "list of strings"),
+        ("# /// script\n# [tool.uv.sources]\n# fast = { path = '.' }\n# ///\n", "PIP_INDEX_URL"),
+    ],
+)
+def test_a_mistake_in_the_block_of_a_script_is_explained(tmp_path, block, message):
+    done = install_for(tmp_path, {"app.py": f"{block}import fast"})
+
+    assert done.returncode != 0
+    assert message in done.stderr
 
 
 def test_imported_local_modules_are_found(tmp_path):

@@ -7,9 +7,12 @@ mod component;
 pub(super) mod files;
 mod loading;
 pub(crate) mod local_runtimes;
+mod local_time;
+pub(crate) mod offered;
 mod packages;
 mod programs;
 mod runtimes;
+pub(super) mod script;
 mod sql;
 
 use std::collections::BTreeMap;

@@ -1,4 +1,5 @@
-//! Reads and uploads a local bundle, source file or program, together with the files of `--attach`.
+//! Reads and uploads a local bundle, source file or program, together with the files of `--attach` and the
+//! packages that a Python file declares.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -8,15 +9,28 @@ use bytes::Bytes;
 use millrace_client::api::UploadQuery;
 use millrace_client::{Client, Uploaded};
 use millrace_jobmanager::BundleUpload;
-use millrace_storage::{Bundle, BundleLimits};
+use millrace_storage::{Bundle, BundleLimits, Runtime};
 
-use crate::commands::build::{files, local_runtimes};
+use crate::commands::build::{files, local_runtimes, script};
 use crate::progress::{Progress, explain_if_slow};
 
 /// Returns the bundle that a cluster would store, except for the binding to a runtime, and warnings about its files.
 pub(super) fn pack(path: &Path, attached: &[PathBuf]) -> Result<(Bundle, Vec<String>)> {
+    into_bundle(path, read_upload(path, attached)?)
+}
+
+fn read_upload(path: &Path, attached: &[PathBuf]) -> Result<BundleUpload> {
     let mut upload = BundleUpload::new(&file_name(path), read(path)?);
-    upload.attached = read_all(attached)?.into_iter().map(|(name, content)| (name, content.into())).collect();
+    let mut files = read_all(attached)?;
+    if Runtime::of_source_file(&upload.file_name) == Some(Runtime::Python) {
+        script::add_dependencies(&upload.bytes, &mut files).with_context(|| path.display().to_string())?;
+    }
+
+    upload.attached = files.into_iter().map(|(name, content)| (name, content.into())).collect();
+    Ok(upload)
+}
+
+fn into_bundle(path: &Path, upload: BundleUpload) -> Result<(Bundle, Vec<String>)> {
     upload.into_bundle(&BundleLimits::highest()).with_context(|| path.display().to_string())
 }
 
@@ -34,11 +48,13 @@ pub(super) async fn upload(
 
 /// Returns the bytes to upload, and warnings about the attached files.
 pub(super) fn read_with_attachments(path: &Path, attached: &[PathBuf]) -> Result<(Bytes, Vec<String>)> {
+    let upload = read_upload(path, attached)?;
+
     // The cluster may be of a newer release, so it alone judges a file that needs no packing.
-    if attached.is_empty() {
-        return Ok((read(path)?, Vec::new()));
+    if attached.is_empty() && upload.attached.is_empty() {
+        return Ok((upload.bytes, Vec::new()));
     }
-    let (bundle, warnings) = pack(path, attached)?;
+    let (bundle, warnings) = into_bundle(path, upload)?;
     Ok((bundle.bytes, warnings))
 }
 

@@ -1,10 +1,11 @@
-"""Typical uses of NumPy and pydantic 2 on seeded random input. As a script, prints their results in CPython."""
+"""Typical uses of NumPy, pydantic 2 and jiter on seeded random input. As a script, prints their results in CPython."""
 
 import json
 import sys
 from datetime import datetime
 from decimal import Decimal
 
+import jiter
 import numpy as np
 from pydantic import BaseModel, Field, ValidationError
 
@@ -44,6 +45,7 @@ def row(order, matrix):
     whole = (matrix * 3).astype(np.int64)
     exact = [np.unique(whole), np.histogram(matrix, 5)[0], (whole * 2**40).sum(), np.datetime64("2026-01-31") + whole[0]]
     found = [order.model_dump_json(), problems({"id": 0, "at": "noon", "code": "A"})]
+    found += [jiter.from_json(order.model_dump_json().encode()[:-4], partial_mode=True)]
     singular = [[1, 2], [2, 4]]
     found += [failure(np.linalg.inv, singular), failure(np.linalg.cholesky, singular), failure(np.floor_divide, whole, 0)]
     return repr([*found, *(np.round(each, 8).tolist() for each in floats), *(each.tolist() for each in exact), f"{matrix[0]}"])

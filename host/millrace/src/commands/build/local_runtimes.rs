@@ -1,5 +1,5 @@
-//! This machine's Python and JavaScript runtimes, without extension modules. A package ships them. After a build from
-//! source, they are built on first use and kept in the user's cache.
+//! This machine's Python and JavaScript runtimes. A package ships them. After a build from source, they are built on
+//! first use and kept in the user's cache. A Python runtime from `millrace runtimes build --with` takes precedence.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -12,7 +12,8 @@ use millrace_sandbox::{CompileUrgency, CompiledComponent, Sandbox, is_thin, repl
 use millrace_storage::{Bundle, Runtime, digest_of};
 use millrace_types::{Digest, TenantId};
 
-use super::{programs, runtimes};
+use super::{offered, programs, runtimes};
+use crate::cli::OfferedPackage;
 
 /// Where a package keeps its runtimes, relative to the parent of its `bin` folder.
 const PACKAGE_FOLDER: &str = "share/millrace/runtimes";
@@ -34,7 +35,7 @@ pub(crate) fn packaged(runtime: Runtime) -> Option<PathBuf> {
 }
 
 pub(crate) fn packaged_or_cached(runtime: Runtime) -> Option<PathBuf> {
-    packaged(runtime).or_else(|| runtimes::cached(runtime))
+    offered::selected(runtime).or_else(|| packaged(runtime)).or_else(|| runtimes::cached(runtime))
 }
 
 /// Returns a runtime. If this machine has none, builds it, preferably with the compiler of `project`.
@@ -43,11 +44,22 @@ pub(crate) fn obtain(project: &Path, runtime: Runtime) -> Result<Vec<u8>> {
         return fs::read(&file).with_context(|| format!("cannot read {}", file.display()));
     }
 
-    let project = std::path::absolute(project)?;
     eprintln!("Building the {} runtime, which can take a few minutes. Later commands reuse it.", runtime.name());
+    runtimes::make(&folder_with_compiler(project, runtime)?, runtime, &mut BTreeMap::new())
+}
+
+/// Returns `project`, unless it lacks Python's compiler. Then installs the compiler, and returns its folder.
+fn folder_with_compiler(project: &Path, runtime: Runtime) -> Result<PathBuf> {
+    let project = std::path::absolute(project)?;
     let lacks_compiler = runtime == Runtime::Python && programs::find(&project, PYTHON_COMPILER).is_none();
-    let folder = if lacks_compiler { install_python_compiler()? } else { project };
-    runtimes::make(&folder, runtime, &mut BTreeMap::new())
+    if lacks_compiler { install_python_compiler() } else { Ok(project) }
+}
+
+/// Returns a Python runtime that offers packages to all applications.
+pub(crate) fn with_packages(project: &Path, packages: &[OfferedPackage]) -> Result<Vec<u8>> {
+    let files = offered::install(packages)?;
+    eprintln!("Linking the packages into the python runtime. Later commands reuse it.");
+    runtimes::make_with_packages(&folder_with_compiler(project, Runtime::Python)?, &files)
 }
 
 /// Makes sure that a standalone cluster on this machine finds the runtimes that a bundle needs.

@@ -8,10 +8,13 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 
 use super::{files, programs, runtimes};
-use crate::commands::embedded::{JavascriptBuild, PythonBuild, SdkPython, copy};
+use crate::commands::embedded::{JavascriptBuild, PythonBuild, PythonRuntime, SdkPython, copy};
 
 /// The folder of packages among a component's files, and below the project's `target`.
-const PACKAGES: &str = "packages";
+pub(super) const PACKAGES: &str = "packages";
+
+/// The module of Python's runtime that the build's scripts also import.
+const SHARED_MODULE: &str = "millrace_statements.py";
 
 /// The file with the locales of `Intl`.
 const LOCALES: &str = ".millrace/locales.json";
@@ -30,9 +33,12 @@ fn run(project: &Path, program: &str, script: &Path, arguments: &[String]) -> Re
 }
 
 /// Runs a script of `sdk/python/build`.
-fn run_python(project: &Path, script: &str, arguments: &[String]) -> Result<Vec<u8>> {
+pub(super) fn run_python(project: &Path, script: &str, arguments: &[String]) -> Result<Vec<u8>> {
     let tools = tempfile::tempdir()?;
     copy::<PythonBuild>(tools.path(), "")?;
+
+    let shared = PythonRuntime::get(&format!("runtime/{SHARED_MODULE}")).context("this binary lacks Python's SDK")?;
+    files::write(&tools.path().join(SHARED_MODULE), &shared.data)?;
     run(project, "python3", &tools.path().join(script), arguments)
 }
 

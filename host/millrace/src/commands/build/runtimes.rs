@@ -12,11 +12,14 @@ use millrace_sandbox::{InspectLimits, inspect_component};
 use millrace_storage::{Runtime, digest_of};
 use tempfile::TempDir;
 
-use super::{component, files, programs, sql};
+use super::{component, files, local_time, programs, sql};
 use crate::commands::embedded::{CoreWit, JavascriptRuntime, PythonRuntime, copy};
 
 /// The folder of Python's extension modules among the compiler's input.
 const EXTENSIONS: &str = "extensions";
+
+/// Where `millrace_offered.py` expects the folder `packages`, below [`EXTENSIONS`].
+const OFFERED: &str = ".millrace";
 
 /// The compiled extension module of `sdk/python/native`; empty in the demo's binary.
 const PYTHON_NATIVE: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/python.wasm"));
@@ -51,7 +54,19 @@ pub(super) fn make(project: &Path, runtime: Runtime, attached: &mut BTreeMap<Str
         return sql::runtime(attached);
     }
 
-    let work = write_input(runtime, attached)?;
+    make_from(project, runtime, &write_input(runtime, attached)?)
+}
+
+/// Returns a Python runtime that includes packages, which is built unless it is cached.
+pub(super) fn make_with_packages(project: &Path, packages: &BTreeMap<String, Vec<u8>>) -> Result<Vec<u8>> {
+    let work = write_input(Runtime::Python, &mut BTreeMap::new())?;
+    for (name, content) in packages {
+        files::write(&work.path().join(EXTENSIONS).join(OFFERED).join(name), content)?;
+    }
+    make_from(project, Runtime::Python, &work)
+}
+
+fn make_from(project: &Path, runtime: Runtime, work: &TempDir) -> Result<Vec<u8>> {
     let mut name = cache_name(runtime, work.path())?;
     let mut compiler;
     if runtime == Runtime::Python {
@@ -75,7 +90,12 @@ pub(super) fn make(project: &Path, runtime: Runtime, attached: &mut BTreeMap<Str
         return Ok(component);
     }
 
-    let component = component::finish(compile(compiler, work.path())?)?;
+    let mut compiled = compile(compiler, work.path())?;
+    if runtime == Runtime::Python {
+        compiled = local_time::redirect(&compiled)?;
+    }
+
+    let component = component::finish_runtime(compiled)?;
     inspect_component(&component, &InspectLimits::default())?;
     files::write(&kept, &component).with_context(|| format!("cannot write {}", kept.display()))?;
     Ok(component)
@@ -83,13 +103,18 @@ pub(super) fn make(project: &Path, runtime: Runtime, attached: &mut BTreeMap<Str
 
 /// Finds the newest cached runtime without extension modules that was made from this binary's sources. Needs no compiler.
 pub(super) fn cached(runtime: Runtime) -> Option<PathBuf> {
-    let work = write_input(runtime, &mut BTreeMap::new()).ok()?;
-    let name = cache_name(runtime, work.path()).ok()?;
+    let name = plain_name(runtime).ok()?;
 
     let entries = fs::read_dir(cache().ok()?).ok()?.flatten();
     let matching = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(&name));
     let newest = matching.max_by_key(|entry| entry.metadata().and_then(|file| file.modified()).ok())?;
     Some(newest.path())
+}
+
+/// Returns the start of the cache's name for a runtime without extension modules. It changes with this binary's sources.
+pub(super) fn plain_name(runtime: Runtime) -> Result<String> {
+    let work = write_input(runtime, &mut BTreeMap::new())?;
+    cache_name(runtime, work.path())
 }
 
 fn find_program(project: &Path, program: &str, advice: &str) -> Result<PathBuf> {
@@ -110,7 +135,8 @@ fn write_input(runtime: Runtime, attached: &mut BTreeMap<String, Vec<u8>>) -> Re
     if runtime == Runtime::Python {
         copy::<PythonRuntime>(&sdk, "")?;
         ensure!(files::is_wasm(PYTHON_NATIVE), crate::included::lacks("support for languages other than Rust"));
-        files::write(&sdk.join("runtime/millrace_native.abi3.so"), PYTHON_NATIVE)?;
+        // Below `runtime`, it would be on two of the Python paths, and would be linked twice.
+        files::write(&sdk.join("millrace_native.abi3.so"), PYTHON_NATIVE)?;
         take_extensions(attached, &work.path().join(EXTENSIONS))?;
     } else {
         copy::<JavascriptRuntime>(&sdk, "")?;
