@@ -184,6 +184,12 @@ test-python *FILES:
     cd sdk/python && PATH=$(../../scripts/python --packages)/bin:$PATH {{harness}} ../../scripts/python -m pytest -q "$@"
     cd guest-examples/flights-py && {{harness}} PYTHONPATH=../../sdk/python python3 -m unittest --quiet
 
+# Deploy the jobs in tests/ordinary-jobs, and compare their rows with those of CPython and Node.js.
+[group("suites")]
+test-ordinary-jobs *ARGS:
+    {{packages}} '{{tested_binary}}' runtimes build
+    {{packages}} scripts/python -m pytest -q -p no:cacheprovider tests/ordinary-jobs "$@"
+
 # Run the tests of the dashboard's pure functions.
 [group("suites")]
 test-dashboard:
@@ -231,7 +237,7 @@ _lint-peers:
 
 _lint-javascript:
     npm --prefix web-ui run check --silent
-    web-ui/node_modules/.bin/oxlint --deny-warnings --ignore-pattern "**/assemblyscript" web-ui sdk/javascript guest-examples tests
+    web-ui/node_modules/.bin/oxlint --deny-warnings --ignore-pattern "**/assemblyscript" --ignore-pattern "tests/ordinary-jobs/jobs" web-ui sdk/javascript guest-examples tests
     web-ui/node_modules/.bin/tsc --project sdk/javascript
 
 # One run of mypy cannot have two modules of the same name.
@@ -240,6 +246,7 @@ _lint-python:
     cd sdk/python && ../../scripts/python -m mypy
     scripts/python -m mypy --strict --scripts-are-modules scripts/{check,docs,tiers} tests/bench/languages/{measure,skipping}.py tests/platforms
     scripts/python -m mypy --strict tests/bench/state
+    scripts/python -m mypy --strict --exclude /jobs/ tests/ordinary-jobs
     scripts/python -m mypy --strict --exclude udfs tests/oracles/sql tests/bench/sql tests/oracles/datastream/ask.py
     scripts/python -m mypy --strict --ignore-missing-imports --follow-imports=skip --allow-untyped-decorators tests/e2e/sql/tables tests/bench/{mirror,processes,programs,tables,tenants}.py
 

@@ -45,6 +45,7 @@ suites! {
     // Node.js runs every test if the pattern matches their common parent, `<root>`.
     javascript: "test-javascript" "--test-name-pattern=^(?!<root>|.*built.:true)",
     javascript_built: "test-javascript" "--test-name-pattern=built.:true",
+    ordinary_jobs: "test-ordinary-jobs",
     python: "test-python" "-k" "not (test_packages.py or (test_programs.py and True))",
     python_built: "test-python" "-k" "test_packages.py or (test_programs.py and True)",
     rust_examples: "test-rust-examples",
