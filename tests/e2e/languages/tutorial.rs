@@ -107,13 +107,23 @@ async fn the_timer_guide_works() -> Result<()> {
     run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "timers").await
 }
 
-#[tokio::test]
-async fn the_guide_to_source_files_works() -> Result<()> {
-    let (script, mut promised) = script("write/source.md", "JavaScript")?;
-    promised.push(r#""status":"success""#.to_owned());
+async fn follow_guide_to_source_files(language: &str) -> Result<()> {
+    let (script, promised) = script("write/source.md", language)?;
+    assert_eq!(promised.len(), 2);
 
-    let script = format!("millrace runtimes build javascript\nmillrace standalone &\n{script}");
-    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "source").await
+    let runtime = language.to_lowercase();
+    let script = format!("millrace runtimes build {runtime}\nmillrace standalone &\n{script}");
+    run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, &format!("source-{runtime}")).await
+}
+
+#[tokio::test]
+async fn the_guide_to_source_files_works_in_javascript() -> Result<()> {
+    follow_guide_to_source_files("JavaScript").await
+}
+
+#[tokio::test]
+async fn the_guide_to_source_files_works_in_python() -> Result<()> {
+    follow_guide_to_source_files("Python").await
 }
 
 #[tokio::test]
