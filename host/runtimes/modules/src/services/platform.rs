@@ -27,6 +27,8 @@ pub enum Request {
     /// Returns `[name, offset in seconds, abbreviation, is summer time, from, until]` of a time zone at a time, or `null`.
     /// The times are milliseconds since 1970; `from` and `until` limit the answer.
     Zone(String, i64),
+    /// Like `Zone`, for a value of the variable `TZ`. A POSIX rule has no name.
+    LocalZone(String, i64),
     /// Returns the environment variables as `[name, value]` pairs. Takes the names that the builder has looked up.
     Variables(Vec<String>),
     /// Returns `[name, value or null]` for each variable that has changed since the last such request.
@@ -54,6 +56,7 @@ pub fn answer(request: Request) -> Result<Value> {
         }
         Request::Url(text, base, change) => url(&text, base.as_deref(), change).unwrap_or_default(),
         Request::Zone(name, at_ms) => zones::period(&name, at_ms).unwrap_or_default(),
+        Request::LocalZone(variable, at_ms) => zones::local_period(&variable, at_ms).unwrap_or_default(),
         Request::Variables(read_by_builder) => variables::all(&read_by_builder)?,
         Request::ChangedVariables(()) => variables::changed()?,
         Request::Http(request) => http::send(request)?,
