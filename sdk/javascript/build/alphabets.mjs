@@ -5,19 +5,21 @@ const range = (/** @type {number} */ first, /** @type {number} */ last) =>
 
 /** ASCII, signs of prose, and the Latin, Greek and Cyrillic letters that are a base letter with or without accents. */
 const CHARACTERS = [
-  ..."\t\n\r§°«»£¥€–—‘’“”„øØłŁđĐ",
+  ..."\t\n\r§°«»£¥€–—‘’“”„øØłŁđĐıșȘțȚơƠưƯіІїЇєЄґҐάέήίόύώΆΈΉΊΌΎΏ",
   ...range(0x20, 0x7e),
-  ...range(0xc0, 0x17f).filter((letter) => letter.normalize("NFD").length > 1),
+  ...[...range(0xc0, 0x17f), ...range(0x1ea0, 0x1ef9)].filter((letter) => letter.normalize("NFD").length > 1),
   ...[...range(0x391, 0x3a9), ...range(0x3b1, 0x3c9), ...range(0x410, 0x44f), ..."ёЁ"].filter(
     (letter) => /\p{L}/u.test(letter) && letter !== "ς",
   ),
 ];
 
 /**
- * Returns nothing if the locale has rules for pairs of letters or for the order of accents and capitals.
+ * Returns nothing if the locale has rules for pairs of letters, for punctuation, or for the order of accents and capitals.
  * @param {string} locale
  */
 export function alphabetOf(locale) {
+  if (new Intl.Collator(locale).resolvedOptions().ignorePunctuation) return null;
+
   const [letters, accents, capitals] = ["base", "accent", "variant"].map(
     (sensitivity) => new Intl.Collator(locale, /** @type {any} */ ({ sensitivity })).compare,
   );

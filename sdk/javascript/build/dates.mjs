@@ -4,6 +4,7 @@
 // key of a list of names, or the style of a zone. A date with a time is the date's pattern in `joined`, with the time's pattern
 // in place of the field `time`. A table is a text with a word for each combination, and in it a character for each token.
 
+import { digitsOf } from "./numbers.mjs";
 import { zoneNamesOf } from "./zones.mjs";
 
 const [DIGITS, WORDS] = [
@@ -37,6 +38,8 @@ const FIRST_TOKEN = 35;
 
 /** Each of its numbers has one digit, so that padding shows. */
 const PROBE = Date.UTC(2009, 0, 2, 3, 4, 5, 678);
+/** A day of 2008 in the first week of 2009. */
+const WEEK_YEAR_PROBE = Date.UTC(2008, 11, 30);
 const times = (/** @type {number} */ length, /** @type {(at: number) => number} */ time) =>
   Array.from({ length }, (_, at) => time(at));
 
@@ -84,13 +87,13 @@ function withoutTime(both, time) {
 }
 
 /**
- * Returns nothing for a locale with another calendar or other digits.
+ * Returns nothing for a locale whose calendar does not have the Gregorian months.
  * @param {string} locale @param {import("./zones.mjs").Sample[]} samples
  */
 export function datesOf(locale, samples) {
   const formatOf = (/** @type {Options} */ options) => new Intl.DateTimeFormat(locale, { ...options, timeZone: "UTC" });
-  const usual = formatOf({}).resolvedOptions();
-  if (usual.calendar !== "gregory" || usual.numberingSystem !== "latn") return null;
+  const { calendar } = formatOf({}).resolvedOptions();
+  if (calendar !== "gregory" && calendar !== "buddhist") return null;
   /** @type {[string[][], Pattern]} */
   const [names, tokens] = [[], []];
   const [placeOfNames, placeOfToken] = [interning(names), interning(tokens)];
@@ -101,12 +104,16 @@ export function datesOf(locale, samples) {
   /** @param {Options} options @returns {Pattern} */
   function patternOf(options) {
     const format = formatOf(options);
+    // A few patterns show the year of the week by mistake, and `formatToParts` then crashes Node.js.
+    if (options.year && format.format(WEEK_YEAR_PROBE).includes("09")) return [];
+
     const namesOf = (/** @type {string} */ field) =>
       String(placeOfNames(NAMED[field].map((ms) => format.formatToParts(ms).find(({ type }) => type === field)?.value ?? "")));
     /** @type {(type: string, value: string) => unknown} */
     const formOf = (type, value) => {
-      if (type === "timeZoneName") return options.timeZoneName ?? (value === zoneNames.long["0 0"] ? "long" : "short");
-      if (/^\d+$/.test(value)) return value.length === 2 ? 2 : 1;
+      // A few patterns have the long name, whatever is asked for.
+      if (type === "timeZoneName") return value === zoneNames.long["0 0"] ? "long" : (options.timeZoneName ?? "short");
+      if (/^\p{Nd}+$/u.test(value)) return [...value].length === 2 ? 2 : 1;
       if (type !== "dayPeriod") return namesOf(type);
       // Most patterns have the same 24, and asking for them takes longer than all the rest.
       if (!dayPeriods.has(value)) dayPeriods.set(value, namesOf(type));
@@ -138,6 +145,8 @@ export function datesOf(locale, samples) {
   const cycleOf = (/** @type {boolean | undefined} */ hour12) =>
     formatOf({ hour: "numeric", hour12 }).resolvedOptions().hourCycle;
   return {
+    calendar,
+    ...digitsOf(locale),
     cycles: { default: cycleOf(undefined), true: cycleOf(true), false: cycleOf(false) },
     styles: table(["dateStyle", "timeStyle", "hourCycle"], (options) => options.dateStyle || options.timeStyle),
     dates: table(DATE, isDate),

@@ -8,7 +8,7 @@ import { join } from "node:path";
 
 import { alphabetOf } from "./alphabets.mjs";
 import { FIELDS, datesOf } from "./dates.mjs";
-import { numbersOf } from "./numbers.mjs";
+import { currenciesOf, numbersOf } from "./numbers.mjs";
 import { ALIASES, groupZones } from "./zones.mjs";
 
 const USUAL = ["en-US", "en-GB", "en-CA", "de-DE", "fr-FR", "es-ES", "it-IT", "pt-BR", "nl-NL", "sv-SE", "ja-JP", "zh-CN"];
@@ -43,21 +43,23 @@ function checked(tag) {
   return process.exit(1);
 }
 
-const all = [...new Set([...USUAL, ...extra.map(checked)])];
 const { zones, samples } = cached("zones", groupZones);
 const partsOf = (/** @type {string} */ name) => ({
   dates: JSON.stringify(datesOf(name, samples)),
   numbers: JSON.stringify(numbersOf(name)),
+  currencies: JSON.stringify(currenciesOf(name)),
   alphabets: JSON.stringify(alphabetOf(name)),
 });
 
 /** The locales by their tags in lower case. A language alone stands for its main region. @type {Record<string, string>} */
 const names = {};
-for (const name of all) {
-  const { language } = new Intl.Locale(name);
-  if (name === `${language}-${new Intl.Locale(language).maximize().region}`) names[language] ??= name;
-  names[name.toLowerCase()] = name;
+for (const tag of [...USUAL, ...extra.map(checked)]) {
+  const name = new Intl.DateTimeFormat(tag).resolvedOptions().locale;
+  const { language } = new Intl.Locale(tag);
+  if (tag === `${language}-${new Intl.Locale(language).maximize().region}`) names[language] ??= name;
+  names[tag.toLowerCase()] = name;
 }
+const all = [...new Set(Object.values(names))];
 
 // Some versions of V8 put a plain space before "AM" in `format`, but not in `formatToParts`.
 const widensSpaces = !new Intl.DateTimeFormat("en-US", { timeStyle: "short" }).format(0).includes("\u202f");

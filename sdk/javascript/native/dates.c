@@ -56,7 +56,7 @@ static int read_fraction_ms(cursor *in) {
   return ms;
 }
 
-/* The local zone is UTC. */
+/* The caller shifts a local time. */
 static int read_offset_minutes(cursor *in) {
   if (in->at == in->end || take(in, 'Z')) return 0;
 

@@ -1,34 +1,40 @@
 // `Intl.DateTimeFormat` and the `toLocale…String` of dates. They fill in patterns that Node.js has described.
 
-import { localeOf, refuseOptions, shared, supportedLocalesOf } from "./locales.js";
-import { idOf, periodOf, zoneName } from "./zones.js";
+import { CYCLE_MS } from "./local-time.js";
+import { localeOf, refuseOptions, supportedLocalesOf, withDigits } from "./locales.js";
+import { localZoneName, zoneId, zoneName } from "./zone-names.js";
+import { zoneOf } from "./zones.js";
 
 const DATE = ["weekday", "era", "year", "month", "day"];
 const TIME = ["hour", "minute", "second"];
-const DAY_MS = 86_400_000;
-/** 400 years, after which the calendar repeats. */
-const CYCLE_MS = 146_097 * DAY_MS;
+/** By how many years the Buddhist calendar is ahead. */
+const BUDDHIST_YEARS = 543;
+/** Before this year, Node.js gives the Buddhist calendar the Julian months. */
+const BUDDHIST_YEAR_MIN = 1583;
 
 /** @typedef {Record<string, any>} Options */
 /** @typedef {(string | [type: string, form: any, resolved: Options])[]} Pattern */
 
-/** Returns the position of some options in a table of patterns. @param {string[]} fields @param {Options} options */
-function placeOf(fields, options) {
+/**
+ * Returns the position of some options in a table of patterns.
+ * @param {any} catalog @param {string[]} fields @param {Options} options
+ */
+function placeOf(catalog, fields, options) {
   return fields.reduceRight((place, field) => {
-    const values = shared().fields[field];
+    const values = catalog.fields[field];
     const at = values.indexOf(options[field] === undefined ? null : String(options[field]));
     if (at < 0) throw new RangeError(`Intl.DateTimeFormat does not support ${field}: ${JSON.stringify(options[field])} here`);
     return place * values.length + at;
   }, 0);
 }
 
-/** @param {any} dates Of a locale. @param {Options} options @returns {Pattern} */
-function patternOf(dates, options) {
+/** @param {any} catalog @param {any} dates Of a locale. @param {Options} options @returns {Pattern} */
+function patternOf(catalog, dates, options) {
   /** @type {(table: string, fields: string[]) => Pattern} */
   const find = (table, fields) => {
     if (typeof dates[table] === "string") dates[table] = dates[table].split(" ");
     return Array.from(
-      dates[table][placeOf(fields, options)],
+      dates[table][placeOf(catalog, fields, options)],
       (/** @type {string} */ token) => dates.tokens[token.charCodeAt(0) - dates.firstToken],
     );
   };
@@ -80,39 +86,45 @@ const HOURS = { h11: (hour) => hour % 12, h12: (hour) => hour % 12 || 12, h23: (
 export class DateTimeFormat {
   #locale;
   #dates;
+  #catalog;
   #zone;
   #pattern;
   #options;
 
   /** @param {unknown} [locales] @param {Options} [given] @param {string[]} defaults Only for the methods of dates. */
   constructor(locales, given = {}, ...defaults) {
-    [this.#locale, this.#dates] = localeOf(locales, "dates");
-    refuseOptions("Intl.DateTimeFormat", given, { calendar: "gregory", numberingSystem: "latn", dayPeriod: undefined });
+    [this.#locale, this.#dates, this.#catalog] = localeOf(locales, "dates");
+    const { cycles, calendar = "gregory", numberingSystem = "latn" } = this.#dates;
+    refuseOptions("Intl.DateTimeFormat", given, { calendar, numberingSystem, dayPeriod: undefined });
     const options = completed(given, defaults[0] ?? "any", defaults[1] ?? "date");
-    const { cycles } = this.#dates;
     options.hourCycle =
       options.hour12 === undefined ? (options.hourCycle ?? cycles.default) : cycles[`${Boolean(options.hour12)}`];
-    this.#zone = options.timeZone === undefined ? "UTC" : String(options.timeZone);
-    idOf(this.#zone);
+    this.#zone = zoneOf(options.timeZone);
     this.#options = options;
     if (![undefined, 1, 2, 3].includes(options.fractionalSecondDigits))
       throw new RangeError("fractionalSecondDigits value is out of range.");
-    this.#pattern = patternOf(this.#dates, { ...options, fractionalSecondDigits: options.fractionalSecondDigits && 3 });
+    const fractionalSecondDigits = options.fractionalSecondDigits && 3;
+    this.#pattern = patternOf(this.#catalog, this.#dates, { ...options, fractionalSecondDigits });
   }
 
   /** @param {Date | number} time */
   formatToParts(time = Date.now()) {
     const ms = new Date(Number(time)).getTime();
     if (Number.isNaN(ms)) throw new RangeError("Invalid time value");
-    const period = periodOf(this.#zone, ms);
+    const period = this.#zone.periodAt(ms);
     // The local time may be outside the range of dates.
     const shift = Math.abs(ms) > 8e15 ? Math.sign(ms) : 0;
     const local = new Date(ms - shift * CYCLE_MS + period.offsetMs);
     const year = local.getUTCFullYear() + 400 * shift;
+    const { calendar, digits } = this.#dates;
+    if (calendar === "buddhist" && year < BUDDHIST_YEAR_MIN) {
+      throw new RangeError(`the component has no Buddhist calendar before ${BUDDHIST_YEAR_MIN}: use another locale`);
+    }
+
     /** @type {Record<string, number>} */
     const fields = {
       era: Number(year > 0),
-      year: year > 0 ? year : 1 - year,
+      year: (year > 0 ? year : 1 - year) + (calendar === "buddhist" ? BUDDHIST_YEARS : 0),
       month: local.getUTCMonth() + 1,
       day: local.getUTCDate(),
       weekday: local.getUTCDay(),
@@ -123,7 +135,7 @@ export class DateTimeFormat {
     /** @type {(type: string, form: any, resolved: Options) => string} */
     const valueOf = (type, form, { hourCycle }) => {
       if (type === "hour") return String(HOURS[hourCycle](local.getUTCHours())).padStart(form, "0");
-      if (type === "timeZoneName") return zoneName(this.#dates.zoneNames, form, period, year);
+      if (type === "timeZoneName") return zoneName(this.#dates.zoneNames, this.#catalog, form, period, year);
       if (type === "fractionalSecond")
         return String(local.getUTCMilliseconds()).padStart(3, "0").slice(0, this.#options.fractionalSecondDigits);
       if (typeof form === "string") return this.#dates.names[form][fields[type] - Number(type === "month")];
@@ -133,7 +145,7 @@ export class DateTimeFormat {
     const parts = [];
     for (const token of this.#pattern) {
       const last = parts.at(-1);
-      if (typeof token !== "string") parts.push({ type: token[0], value: valueOf(...token) });
+      if (typeof token !== "string") parts.push({ type: token[0], value: withDigits(valueOf(...token), digits) });
       else if (last?.type === "literal") last.value += token;
       else parts.push({ type: "literal", value: token });
     }
@@ -146,7 +158,7 @@ export class DateTimeFormat {
       const text = this.formatToParts(time)
         .map(({ value }) => value)
         .join("");
-      return shared().widensSpaces ? text.replaceAll("\u202f", " ") : text;
+      return this.#catalog.widensSpaces ? text.replaceAll("\u202f", " ") : text;
     };
   }
 
@@ -162,8 +174,9 @@ export class DateTimeFormat {
     );
     const order = ["hourCycle", "hour12", ...DATE, ...TIME, "fractionalSecondDigits", "timeZoneName", "dateStyle", "timeStyle"];
     const fields = order.map((name) => [name, all[name]]).filter(([, value]) => value !== undefined);
-    const timeZone = idOf(this.#zone);
-    return { locale: this.#locale, calendar: "gregory", numberingSystem: "latn", timeZone, ...Object.fromEntries(fields) };
+    const { calendar = "gregory", numberingSystem = "latn" } = this.#dates;
+    const timeZone = zoneId(this.#catalog, this.#zone.name);
+    return { locale: this.#locale, calendar, numberingSystem, timeZone, ...Object.fromEntries(fields) };
   }
 
   static supportedLocalesOf = supportedLocalesOf;
@@ -180,7 +193,7 @@ const localized = (needs, adds) =>
 const withZone = (original) =>
   /** @this {Date} */
   function () {
-    return Number.isNaN(this.getTime()) ? "Invalid Date" : `${original.call(this)} (Coordinated Universal Time)`;
+    return Number.isNaN(this.getTime()) ? "Invalid Date" : `${original.call(this)} (${localZoneName(this.getTime())})`;
   };
 
 export const dateMethods = {

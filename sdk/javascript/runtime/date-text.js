@@ -1,13 +1,15 @@
 // Reads dates from texts. The language defines only one format, and leaves all others to the engine. These rules give what
-// Node.js gives in the time zone UTC.
+// Node.js gives.
 
 import engine from "millrace:engine";
+
+import { CYCLE_MS, fromLocal, hasLocalZone } from "./local-time.js";
 
 const { parseIsoTime } = engine;
 const EngineDate = Date;
 
 const ISO_DAY = /^(\d{4}|(?!-0{6})[+-]\d{6})(?!\d)(?:-(?:(0[1-9]|1[0-2])(?!\d)(?:-(0[1-9]|[12]\d|3[01])(?!\d)|-)?)?)?/;
-const ISO_TIME = /^T([01]\d|2[0-4]):([0-5]\d)(?::([0-5]\d)(?:\.(\d+))?)?(?:Z|([+-])([01]\d|2[0-3]):?([0-5]\d))?$/i;
+const ISO_TIME = /^T([01]\d|2[0-4]):([0-5]\d)(?::([0-5]\d)(?:\.(\d+))?)?(Z|([+-])([01]\d|2[0-3]):?([0-5]\d))?$/i;
 
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 /** Their hours ahead of UTC. */
@@ -34,14 +36,14 @@ function wordsOf(text) {
   return words;
 }
 
-/** @param {number[]} date @param {number[]} time @param {number} offsetMinutes */
+/** @param {number[]} date @param {number[]} time @param {number | undefined} offsetMinutes Nothing for a local time. */
 function timeOf([year, month, day], [hour = 0, minute = 0, second = 0, ms = 0], offsetMinutes) {
   const isTime = hour < 24 ? minute < 60 && second < 60 && ms < 1_000 : hour === 24 && minute + second + ms === 0;
   if (!isTime || month < 1 || month > 12 || day < 1 || day > 31) return NaN;
   // The calendar repeats after 400 years. `Date.UTC` moves the years below 100, and fails just beyond its range.
   const cycles = Math.floor(year / 400) - 5;
-  const local = EngineDate.UTC(year - cycles * 400, month - 1, day, hour, minute, second, ms) + cycles * 146_097 * 86_400_000;
-  return new EngineDate(local - offsetMinutes * 60_000).getTime();
+  const local = EngineDate.UTC(year - cycles * 400, month - 1, day, hour, minute, second, ms) + cycles * CYCLE_MS;
+  return new EngineDate(offsetMinutes === undefined ? fromLocal(local) : local - offsetMinutes * 60_000).getTime();
 }
 
 /** Collects the parts of a date in any order. Each `take…` returns whether the text can still be a date. */
@@ -142,13 +144,18 @@ class Parts {
     const [year, ...rest] = month ? named : isYearFirst ? [first, second, third] : [third, first, second];
     const century = year < 0 || year >= 100 ? 0 : year < 50 ? 2_000 : 1_900;
     if (halfDay !== undefined) time[0] = (time[0] % 12) + halfDay;
-    return timeOf([year + century, ...rest], time, zone ? zone.sign * (zone.hours * 60 + (zone.minutes ?? 0)) : 0);
+    return timeOf([year + century, ...rest], time, zone && zone.sign * (zone.hours * 60 + (zone.minutes ?? 0)));
   }
 }
 
-/** @param {unknown} given */
+/** Returns whether a text that `parseIsoTime` accepts has a time, but no offset. @param {string} text */
+const isLocalTime = (text) => text.length > 10 && text.at(-1) !== "Z" && !isSign(text.at(-6));
+
+/** @param {any} given */
 function parse(given) {
-  return parseIsoTime(given) ?? parseAnyFormat(`${given}`);
+  const ms = parseIsoTime(given);
+  if (ms === undefined) return parseAnyFormat(`${given}`);
+  return hasLocalZone && isLocalTime(given) ? fromLocal(ms) : ms;
 }
 
 /** @param {string} whole */
@@ -157,18 +164,30 @@ function parseAnyFormat(whole) {
   const [start = "", ...fields] = ISO_DAY.exec(text) ?? [];
   const [date, rest] = [fields.filter(Boolean).map(Number), text.slice(start.length)];
   if (start && !start.endsWith("-") && /^(?:$|T(?![^\0-@\s]))/i.test(rest)) {
-    const [found, hour = 0, minute = 0, second = 0, fraction, sign, hours = 0, minutes = 0] = ISO_TIME.exec(rest) ?? [];
+    const [found, hour = 0, minute = 0, second = 0, fraction, zone, sign, hours = 0, minutes = 0] = ISO_TIME.exec(rest) ?? [];
     if (rest && (!found || (hour === "24" && numberOf(fraction ?? "") > 0))) return NaN;
-    const offset = (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes));
+
+    // A day without a time is in UTC.
+    const offset = rest && !zone ? undefined : (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes));
     return timeOf([...date, 1, 1], [Number(hour), Number(minute), Number(second), fractionMs(fraction)], offset);
   }
   const parts = new Parts(wordsOf(start ? rest : text.replace(/^-0{6}(?!\d)/, "- ")), date);
   return parts.takeAll() ? parts.toTime() : NaN;
 }
 
+/** Reduces the arguments of the constructor to one, since the engine would take them for UTC. @param {any[]} given */
+function localArgument(given) {
+  if (given.length > 1) return fromLocal(Reflect.apply(EngineDate.UTC, undefined, given));
+
+  const [value] = given;
+  const primitive = typeof value === "object" ? value?.valueOf() : undefined;
+  return typeof primitive === "object" || typeof primitive === "string" ? `${value}` : value;
+}
+
 /** @param {unknown[]} given */
 function ParsingDate(...given) {
-  if (!new.target) return EngineDate();
+  if (!new.target) return new EngineDate().toString();
+  if (hasLocalZone && given.length > 0) given = [localArgument(given)];
   if (given.length === 1 && typeof given[0] === "string") given[0] = parse(given[0]);
   if (given.length === 1 && new.target === ParsingDate) return new EngineDate(/** @type {number} */ (given[0]));
   return Reflect.construct(EngineDate, given, new.target);

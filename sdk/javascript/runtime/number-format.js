@@ -1,12 +1,10 @@
 // `Intl.NumberFormat` and the `toLocaleString` of numbers: decimals, percentages and the usual currencies.
 
-import { localeOf, refuseOptions, supportedLocalesOf } from "./locales.js";
+import { localeOf, refuseOptions, supportedLocalesOf, withDigits } from "./locales.js";
 
 const FIXED = {
-  numberingSystem: "latn",
   notation: "standard",
   signDisplay: "auto",
-  currencyDisplay: "symbol",
   currencySign: "standard",
   minimumSignificantDigits: undefined,
   maximumSignificantDigits: undefined,
@@ -41,31 +39,54 @@ function scaled(number, power) {
   return String(shift >= 0 ? digits * unit : (digits + unit / 2n) / unit);
 }
 
+/** The values of `currencyDisplay`. A currency that has no text of one kind has that of the next. */
+const DISPLAYS = ["narrowSymbol", "symbol", "code"];
+
+/** @param {unknown} locales @param {string} currency @param {string} display */
+function currencyForm(locales, currency, display) {
+  if (!DISPLAYS.includes(display)) {
+    throw new RangeError(`Intl.NumberFormat does not support currencyDisplay: "${display}" here: use "symbol" or "code"`);
+  }
+
+  const [, currencies] = localeOf(locales, "currencies");
+  const table = DISPLAYS.slice(DISPLAYS.indexOf(display)).find((name) => Object.hasOwn(currencies[name], currency));
+  if (!table) return undefined;
+
+  const [place, symbol = currency] = currencies[table][currency];
+  return { ...currencies.forms[place], symbol };
+}
+
 export class NumberFormat {
   #form;
+  #ownDigits;
   #options;
 
   /** @param {unknown} [locales] @param {Record<string, any>} [options] */
   constructor(locales, options = {}) {
     const [locale, forms] = localeOf(locales, "numbers");
+    const { numberingSystem = "latn" } = forms;
     refuseOptions("Intl.NumberFormat", options, FIXED);
-    const { style = "decimal", useGrouping = "auto" } = options;
+    refuseOptions("Intl.NumberFormat", options, { numberingSystem });
+    const { style = "decimal", useGrouping = "auto", currencyDisplay = "symbol" } = options;
     if (style === "currency" && options.currency === undefined)
       throw new TypeError("Currency code is required with currency style.");
     const currency = style === "currency" ? String(options.currency).toUpperCase() : undefined;
-    if (!Object.hasOwn(forms, currency ?? style)) {
+    // The catalog of an earlier release has some currencies among the styles.
+    const isAmongStyles = Object.hasOwn(forms, currency ?? style) && (!currency || currencyDisplay === "symbol");
+    this.#form = isAmongStyles ? forms[currency ?? style] : currency && currencyForm(locales, currency, currencyDisplay);
+    this.#ownDigits = forms.digits;
+    if (!this.#form) {
       throw new RangeError(
         `Intl.NumberFormat does not support ${currency ?? style} here: format a decimal, and add the unit to it`,
       );
     }
-    this.#form = forms[currency ?? style];
     const [min, max] = ["minimumFractionDigits", "maximumFractionDigits"].map((name) => digitsOption(options, name, 0, 20));
     const minimumFractionDigits = min ?? Math.min(this.#form.fractionMin, max ?? Infinity);
     const maximumFractionDigits = max ?? Math.max(this.#form.fractionMax, minimumFractionDigits);
     if (minimumFractionDigits > maximumFractionDigits) throw new RangeError("maximumFractionDigits value is out of range.");
     this.#options = {
       locale,
-      numberingSystem: "latn",
+      numberingSystem,
       style,
       ...(currency && { currency }),
       minimumIntegerDigits: digitsOption(options, "minimumIntegerDigits", 1, 21) ?? 1,
@@ -105,11 +126,12 @@ export class NumberFormat {
     const isNegative = number < 0 || Object.is(number, -0);
     const size = isNegative ? -number : number;
     const special = Number.isNaN(size) ? [["nan", this.#form.nan]] : size === Infinity && [["infinity", "∞"]];
+    const templates = (special && this.#form.nonFinite) || this.#form;
     /** @type {string[][]} */
-    const template = this.#form[isNegative ? "negative" : "positive"];
+    const template = templates[isNegative ? "negative" : "positive"];
     return template
-      .flatMap((part) => (part[0] === "integer" ? special || this.#digits(size) : [part]))
-      .map(([type, text]) => ({ type, value: text }));
+      .flatMap((part) => (part[0] === "integer" || part[0] === "infinity" ? special || this.#digits(size) : [part]))
+      .map(([type, text = this.#form.symbol]) => ({ type, value: withDigits(text, this.#ownDigits) }));
   }
 
   /** Bound to its format, as in the standard. */
