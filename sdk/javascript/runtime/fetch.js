@@ -1,191 +1,124 @@
-// `fetch`, `Headers` and `Response`. A request blocks until its whole response has come.
+// `fetch`: its default headers, redirects and compressed responses.
 
-import { timedOut, timeoutsMs } from "./abort.js";
-import { TextDecoder, TextEncoder, bytesOf } from "./encoding.js";
-import { ask } from "./services.js";
-import { URL, URLSearchParams } from "./url.js";
+import { Content, contentIn } from "./body.js";
+import { Headers } from "./headers.js";
+import { lazyModule } from "./libraries.js";
+import { Request } from "./request.js";
+import { REDIRECT_STATUSES, Response } from "./response.js";
+import { STATUS_TEXTS } from "./status-texts.js";
+import { Transfer, networkError } from "./transfer.js";
+import { URL } from "./url.js";
 
 /** The limit of the Fetch standard. */
 const REDIRECTS_MAX = 20;
+const EMPTY_STATUSES = [204, 205, 304];
+const BODY_HEADERS = ["content-encoding", "content-language", "content-location", "content-type"];
+const CREDENTIAL_HEADERS = ["authorization", "proxy-authorization", "cookie"];
+/** The content codings that Node.js decodes. It passes on a body that has any other. */
+const CODINGS = ["gzip", "x-gzip", "deflate", "br"];
 
-/** @param {unknown} name */
-function nameOf(name) {
-  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(`${name}`)) throw new TypeError(`"${name}" is an invalid header name`);
-  return `${name}`.toLowerCase();
-}
+/** @typedef {import("./transfer.js").Outgoing} Outgoing */
 
-export class Headers {
-  /** @type {Map<string, string[]>} */
-  #values = new Map();
-
-  /** @param {any} given */
-  constructor(given = {}) {
-    for (const [name, value] of given[Symbol.iterator] ? given : Object.entries(given)) this.append(name, value);
-  }
-
-  /** @param {unknown} name @param {unknown} value */
-  append(name, value) {
-    this.#values.set(nameOf(name), [
-      ...(this.#values.get(nameOf(name)) ?? []),
-      `${value}`.replace(/^[ \t\r\n]+|[ \t\r\n]+$/g, ""),
-    ]);
-  }
-
-  /** @param {unknown} name @param {unknown} value */
-  set(name, value) {
-    this.delete(name);
-    this.append(name, value);
-  }
-
-  /** @param {unknown} name */
-  get(name) {
-    return this.#values.get(nameOf(name))?.join(", ") ?? null;
-  }
-
-  /** @param {unknown} name */
-  has(name) {
-    return this.#values.has(nameOf(name));
-  }
-
-  /** @param {unknown} name */
-  delete(name) {
-    this.#values.delete(nameOf(name));
-  }
-
-  getSetCookie() {
-    return [...(this.#values.get("set-cookie") ?? [])];
-  }
-
-  *entries() {
-    for (const name of [...this.#values.keys()].sort()) {
-      for (const value of name === "set-cookie" ? this.getSetCookie() : [this.get(name)]) yield [name, value];
-    }
-  }
-
-  *keys() {
-    for (const [name] of this) yield name;
-  }
-
-  *values() {
-    for (const [, value] of this) yield value;
-  }
-
-  /** @param {Function} see */
-  forEach(see) {
-    for (const [name, value] of this) see(value, name, this);
-  }
-
-  [Symbol.iterator]() {
-    return this.entries();
-  }
-}
-
-/** Returns the bytes of a body, and sets its type unless it has one. @param {unknown} body @param {Headers} headers */
-function bodyOf(body, headers) {
-  if (body === undefined || body === null) return new Uint8Array();
-  if (body instanceof ArrayBuffer || ArrayBuffer.isView(body)) return bytesOf(body).slice();
-  const type = body instanceof URLSearchParams ? "application/x-www-form-urlencoded" : "text/plain";
-  if (!headers.has("content-type")) headers.set("content-type", `${type};charset=UTF-8`);
-  return new TextEncoder().encode(`${body}`);
-}
-
-export class Response {
-  #bytes;
-  url = "";
-  redirected = false;
-  bodyUsed = false;
-
-  /** @param {unknown} [body] @param {{ status?: number, statusText?: string, headers?: unknown }} [options] */
-  constructor(body, { status = 200, statusText = "", headers } = {}) {
-    this.status = status;
-    this.statusText = statusText;
-    this.headers = new Headers(headers);
-    this.#bytes = bodyOf(body, this.headers);
-  }
-
-  get ok() {
-    return this.status >= 200 && this.status < 300;
-  }
-
-  get body() {
-    throw new TypeError("a response has no stream here: use text(), json() or arrayBuffer()");
-  }
-
-  /** @param {(bytes: Uint8Array) => unknown} convert */
-  #read(convert) {
-    return new Promise((resolve) => {
-      if (this.bodyUsed) throw new TypeError("Body is unusable: Body has already been read");
-      this.bodyUsed = true;
-      resolve(convert(this.#bytes));
-    });
-  }
-
-  bytes() {
-    return this.#read((bytes) => bytes);
-  }
-
-  arrayBuffer() {
-    return this.#read((bytes) => bytes.buffer);
-  }
-
-  text() {
-    return this.#read((bytes) => new TextDecoder().decode(bytes));
-  }
-
-  json() {
-    return this.#read((bytes) => JSON.parse(new TextDecoder().decode(bytes)));
-  }
-
-  clone() {
-    return Object.assign(new Response(this.#bytes, this), { url: this.url, redirected: this.redirected });
-  }
-
-  /** @param {unknown} value @param {ConstructorParameters<typeof Response>[1]} [options] */
-  static json(value, options) {
-    const headers = new Headers(options?.headers);
-    if (!headers.has("content-type")) headers.set("content-type", "application/json");
-    return new Response(JSON.stringify(value), { ...options, headers });
-  }
-}
-
-/** @param {{ method: string, url: URL, headers: Headers, body: Uint8Array }} request @param {number | undefined} timeoutMs */
-function send({ method, url, headers, body }, timeoutMs) {
-  const length = body.length > 0 || /^(POST|PUT|PATCH)$/.test(method) ? [["content-length", `${body.length}`]] : [];
-  const all = [...[...headers].filter(([name]) => name !== "content-length"), ...length];
-  try {
-    const answer = ask("http", { method, url: url.href, headers: all, body: body.toBase64(), timeoutMs });
-    return new Response(Uint8Array.fromBase64(answer.body), answer);
-  } catch (error) {
-    const { message } = /** @type {Error} */ (error);
-    throw timeoutMs !== undefined && message.endsWith("timed out") ? timedOut() : new TypeError(`fetch failed: ${message}`);
-  }
-}
-
-/** @param {unknown} target @param {Record<string, any>} options */
-function fetched(target, { method = "GET", headers: given, body, redirect = "follow", signal }) {
-  signal?.throwIfAborted();
+/** @param {Headers} given */
+function withDefaults(given) {
   const headers = new Headers(given);
-  if (!headers.has("accept")) headers.set("accept", "*/*");
-  const request = { method: method.toUpperCase(), url: new URL(target), headers, body: bodyOf(body, headers) };
-  if ((body ?? null) !== null && /^(GET|HEAD)$/.test(request.method))
-    throw new TypeError("Request with GET/HEAD method cannot have body.");
-  for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
-    const response = send(request, timeoutsMs.get(signal));
-    const location =
-      [301, 302, 303, 307, 308].includes(response.status) && redirect !== "manual" && response.headers.get("location");
-    if (!location) return Object.assign(response, { url: request.url.href.split("#")[0], redirected: redirects > 0 });
-    if (redirect === "error") throw new TypeError("fetch failed: unexpected redirect");
-    const next = new URL(location, request.url);
-    if (next.origin !== request.url.origin)
-      for (const name of ["authorization", "proxy-authorization", "cookie"]) headers.delete(name);
-    if (response.status === 303 ? request.method !== "HEAD" : response.status < 303 && request.method === "POST") {
-      [request.method, request.body] = ["GET", new Uint8Array()];
-      headers.delete("content-type");
-    }
-    request.url = next;
+  // A part of a compressed body could not be decoded.
+  const codings = headers.has("range") ? "identity" : "gzip, deflate";
+  for (const [name, value] of Object.entries({ accept: "*/*", "accept-encoding": codings, "user-agent": "node" })) {
+    if (!headers.has(name)) headers.set(name, value);
   }
-  throw new TypeError(`fetch failed: more than ${REDIRECTS_MAX} redirects`);
+  return headers;
+}
+
+/** @param {Outgoing} request @param {number} status @param {string} location @returns {Outgoing} */
+function redirected(request, status, location) {
+  const url = new URL(location, request.url);
+  const headers = new Headers(request.headers);
+  if (url.origin !== request.url.origin) for (const name of CREDENTIAL_HEADERS) headers.delete(name);
+
+  const becomesGet = status === 303 ? request.method !== "HEAD" : status < 303 && request.method === "POST";
+  if (!becomesGet) return { ...request, url, headers };
+
+  for (const name of BODY_HEADERS) headers.delete(name);
+  return { method: "GET", url, headers, body: new Uint8Array() };
+}
+
+/** @param {Uint8Array} bytes @param {string} coding @returns {Uint8Array} */
+function decompress(bytes, coding) {
+  if (bytes.length === 0) return bytes;
+  if (coding === "br") throw new Error('the component cannot decode Brotli: remove "br" from the header Accept-Encoding');
+
+  // Some servers leave out zlib's header, whose first byte names the method 8.
+  const deflate = (bytes[0] & 0x0f) === 8 ? "deflate" : "deflate-raw";
+  const format = coding === "deflate" ? deflate : "gzip";
+  return lazyModule("node/compression.js").decompress(bytes, format, { allowsTruncation: true });
+}
+
+/** Returns the chunks of a body without its content codings. @param {Transfer} transfer @param {Headers} headers */
+function decoded(transfer, headers) {
+  const codings = (headers.get("content-encoding") ?? "").toLowerCase().split(/\s*,\s*/);
+  if (!codings.every((coding) => CODINGS.includes(coding))) return transfer;
+
+  async function* whole() {
+    const bytes = await new Content(transfer).read();
+    try {
+      yield codings.reduceRight(decompress, bytes);
+    } catch (error) {
+      throw networkError(error, "terminated");
+    }
+  }
+  const chunks = whole();
+  return { [Symbol.asyncIterator]: () => ({ next: () => chunks.next(), return: () => transfer.return() }) };
+}
+
+/** Waits for the body of a request, unless it is aborted first. @param {Promise<Uint8Array>} body @param {Request} request */
+function collected(body, { signal }) {
+  return new Promise((resolve, reject) => {
+    const stop = () => reject(signal.reason);
+    signal.addEventListener("abort", stop);
+    body.finally(() => signal.removeEventListener("abort", stop)).then(resolve, (error) => reject(networkError(error)));
+  });
+}
+
+/** Returns the response to a `data:` URL. @param {string} url */
+function inlineResponse(url) {
+  const [, type, isBase64, data] = /^data:([^,]*?)(; *base64)?,([^#]*)/i.exec(url) ?? [];
+  if (data === undefined) throw networkError(new Error("the data URL has no comma"));
+
+  const binary = data.replace(/%([\da-f]{2})/gi, (_, digits) => String.fromCharCode(Number.parseInt(digits, 16)));
+  const bytes = isBase64 ? Uint8Array.fromBase64(binary) : Uint8Array.from(binary, (character) => character.charCodeAt(0));
+  const headers = { "content-type": type || "text/plain;charset=US-ASCII" };
+  return Object.assign(new Response(bytes, { statusText: "OK", headers }), { type: "basic", url });
 }
 
 /** @param {unknown} target @param {Record<string, any>} [options] */
-export const fetch = (target, options) => new Promise((resolve) => resolve(fetched(target, options ?? {})));
+export async function fetch(target, options) {
+  const request = new Request(target, options);
+  const { method, redirect, integrity } = /** @type {any} */ (request);
+  if (integrity) throw new TypeError("fetch() does not support integrity here: compare a digest of the body instead");
+  request.signal.throwIfAborted();
+  if (request.url.startsWith("data:")) return inlineResponse(request.url);
+
+  // Requests whose bytes are known join the queue at once, and so keep their order.
+  const content = contentIn(request)?.read() ?? new Uint8Array();
+  const body = content instanceof Uint8Array ? content : await collected(content, request);
+
+  /** @type {Outgoing} */
+  let outgoing = { method, url: new URL(request.url), headers: withDefaults(request.headers), body };
+  let redirects = 0;
+  const transfer = new Transfer(outgoing, request.signal, ({ status, headers }) => {
+    const location = REDIRECT_STATUSES.includes(status) && redirect !== "manual" && headers.get("location");
+    if (!location) return undefined;
+    if (redirect === "error") throw new Error("unexpected redirect");
+    if (++redirects > REDIRECTS_MAX) throw new Error("redirect count exceeded");
+
+    outgoing = redirected(outgoing, status, location);
+    return outgoing;
+  });
+
+  const { status, headers } = await transfer.head();
+  const hasBody = method !== "HEAD" && !EMPTY_STATUSES.includes(status);
+  const chunks = hasBody ? decoded(transfer, headers) : null;
+  const response = new Response(chunks, { status, statusText: STATUS_TEXTS[status], headers });
+  return Object.assign(response, { type: "basic", url: outgoing.url.href.split("#")[0], redirected: redirects > 0 });
+}

@@ -9,11 +9,15 @@ import { console } from "./console.js";
 import { DateTimeFormat, dateMethods } from "./date-format.js";
 import { Date } from "./date-text.js";
 import { TextDecoder, TextEncoder } from "./encoding.js";
-import { Headers, Response, fetch } from "./fetch.js";
+import { CustomEvent, Event, EventTarget } from "./event-target.js";
+import { fetch } from "./fetch.js";
+import { Headers } from "./headers.js";
 import { callable, isLenient } from "./locales.js";
-import { clearTimeout, setInterval, setTimeout } from "./loop.js";
+import { clearImmediate, clearTimeout, clockMs, setImmediate, setInterval, setTimeout } from "./loop.js";
 import { NumberFormat, numberMethods } from "./number-format.js";
 import { crypto, random } from "./random.js";
+import { Request } from "./request.js";
+import { Response } from "./response.js";
 import { sortMethods } from "./sort.js";
 import { URL, URLSearchParams } from "./url.js";
 
@@ -56,11 +60,20 @@ const Intl = {
   ...Object.fromEntries(lacking),
 };
 
+const performance = {
+  now: clockMs,
+  /** The engine's own is the time of the snapshot. */
+  get timeOrigin() {
+    return globalThis.Date.now() - clockMs();
+  },
+};
+
 // A bundled SDK cannot import the codec.
 Object.defineProperty(globalThis, Symbol.for("millrace.codec"), { value: engine.codec });
-define(globalThis, { setTimeout, setInterval, clearTimeout, clearInterval: clearTimeout });
+define(globalThis, { setTimeout, setInterval, clearTimeout, clearInterval: clearTimeout, setImmediate, clearImmediate });
 define(globalThis, { console, crypto, structuredClone, Intl, TextDecoder, TextEncoder, URL, URLSearchParams });
-define(globalThis, { fetch, Headers, Response, AbortController, AbortSignal });
+define(globalThis, { fetch, Headers, Request, Response });
+define(globalThis, { AbortController, AbortSignal, CustomEvent, Event, EventTarget, performance });
 define(globalThis, { Date });
 define(Date.prototype, { constructor: Date });
 define(Math, { random });

@@ -7,25 +7,21 @@ import { z } from "zod";
 import { files } from "../index.js";
 import { CODEC_USES } from "./codec.js";
 import { dateText } from "./date-texts.js";
+import { LOCAL_TIME_USES } from "./local-times.js";
 import { usePattern } from "./patterns.js";
+import { REQUEST_USES, SCENARIOS, overlapOf } from "./requests.js";
 import { generator, randomValue, spelled } from "./samples.js";
 
+/** The project has described the first line itself. The others are the runtime's. */
 const LOCALES = [
-  "en-US",
-  "en-GB",
-  "en-CA",
-  "de",
-  "fr-FR",
-  "es-ES",
-  "it-IT",
-  "pt-BR",
-  "nl-NL",
-  "sv-SE",
-  "ja-JP",
-  "zh-CN",
-  "pl-PL",
-  undefined,
-];
+  "en-US en-GB en-CA de fr-FR es-ES it-IT pt-BR nl-NL sv-SE ja-JP zh-CN sk-SK",
+  "ar ar-AE ar-SA cs da-DK de-AT de-CH el-GR en-AU en-IN en-NZ en-SG es-AR es-MX fi-FI fr-CA he-IL hi-IN hu-HU id-ID",
+  "ko-KR nb-NO nl-BE no pl-PL pt-PT ro-RO ru th-TH tr-TR uk-UA vi-VN zh-TW",
+]
+  .flatMap((line) => line.split(" "))
+  .concat(undefined);
+/** Those that have no rules for pairs of letters, for punctuation, or for the order of accents. */
+const SORTED_LOCALES = LOCALES.filter((locale) => !/^(cs|da|fr-CA|hu|nb|no|sk|th)/.test(locale));
 const ZONES = [
   "UTC",
   "Europe/Berlin",
@@ -71,6 +67,8 @@ const depthOf = (levels) => (levels === 0 ? 0 : 1 + depthOf(levels - 1));
 
 export const USES = {
   ...CODEC_USES,
+  ...LOCAL_TIME_USES,
+  ...REQUEST_USES,
   recursion: ({ pick }) => depthOf(pick([1_000, Infinity])),
   dateFormat(random) {
     const [locale, options, at] = [random.pick(LOCALES), dateOptions(random), time(random)];
@@ -121,6 +119,7 @@ export const USES = {
       minimumFractionDigits: [0, 2],
       maximumFractionDigits: [0, 2, 5],
       useGrouping: [true, false],
+      currencyDisplay: ["code", "symbol", "narrowSymbol"],
     };
     const number = random.pick([
       0,
@@ -137,17 +136,17 @@ export const USES = {
       -random.below(1e5) / 7,
     ]);
     return number.toLocaleString(random.pick(LOCALES), {
-      currency: random.pick(["EUR", "usd", "JPY"]),
+      currency: random.pick(["EUR", "usd", "JPY", "CHF", "INR", "PLN", "HUF", "KWD", "ILS", "AUD"]),
       ...optionsOf(random, choices),
     });
   },
   order(random) {
     const [locale, options] = [
-      random.pick(LOCALES),
+      random.pick(SORTED_LOCALES),
       optionsOf(random, { numeric: [true], sensitivity: ["base", "accent", "variant"] }),
     ];
     const words = Array.from({ length: 8 }, () =>
-      text(random, [..."aAäÄåbeéÉnñøzsß -_яЖ", "10", "9", "09", "e\u0301"]).slice(0, 4),
+      text(random, [..."aAäÄåâấbeéÉiIıİnñøzsșß -_яЖїіάα", "10", "9", "09", "e\u0301"]).slice(0, 4),
     );
     return words.sort((one, another) => one.localeCompare(another, locale, options));
   },
@@ -240,30 +239,14 @@ export const USES = {
     ];
   },
   uuid: (random) => [v5(text(random, ["a", "é"]), v5.URL), validate(v7()), validate(crypto.randomUUID())],
-  async fetch(random, origin) {
-    const body = random.pick([undefined, "grüße", Uint8Array.of(0, 255), new URLSearchParams({ a: "b c" })]);
-    // Node.js 20 fails to send bytes a second time.
-    const url = `${origin}/${random.pick(["200", "404", "302", body instanceof Uint8Array ? "303" : "307"])}?q=é`;
-    const response = await fetch(url, {
-      method: body ? "POST" : "GET",
-      body,
-      headers: { "X-Trace": "7" },
-      signal: AbortSignal.timeout(60_000),
-    });
-    return [
-      response.ok,
-      response.status,
-      response.redirected,
-      response.url,
-      response.headers.get("Content-Type"),
-      await response.json(),
-    ];
-  },
 };
 
 /** What the component cannot do like Node.js, with what it says. */
 export const REFUSALS = {
-  locale: [/add it to `locales`/, () => new Date(0).toLocaleString("ko-KR")],
+  locale: [/add it to `locales`/, () => new Date(0).toLocaleString("sw-KE")],
+  pairs: [/alphabets of the locale 'cs' are not supported/, () => "ch".localeCompare("d", "cs")],
+  currency: [/does not support DEM/, () => (1).toLocaleString("de", { style: "currency", currency: "DEM" })],
+  localZone: [/the variable TZ is "Mars\/Base"/, () => (process.env.TZ = "Mars/Base")],
   calendar: [/does not support calendar/, () => new Intl.DateTimeFormat("en", { calendar: "hebrew" })],
   zone: [/Invalid time zone/, () => new Date(0).toLocaleString("en", { timeZone: "Mars/Base" })],
   oldName: [/shortOffset/, () => new Date(0).toLocaleString("en", { timeZone: "Europe/London", timeZoneName: "long" })],
@@ -290,6 +273,14 @@ const OTHERS = {
       return error.message;
     }
   },
+  scenario: async (name, origin) => spelled(await SCENARIOS[name](origin)),
+  overlap: (_, origin) => overlapOf(origin),
+  posixZone(rule) {
+    process.env.TZ = rule;
+    const texts = [new Date(2024, 0, 1), new Date(2024, 6, 1)].map((date) => date.toISOString());
+    delete process.env.TZ;
+    return texts;
+  },
   random: () => `${Math.random()}`,
   log: () => `${console.log("a record: %d", 1, { list: [new Map([[1n, "a"]])] })}`,
   lenient: () => [
@@ -302,9 +293,10 @@ const OTHERS = {
 
 export function describe(env, args) {
   const origin = args.get("origin", "");
+  const resultOf = (name, given) => (name in USES ? outcome(name, given, origin) : OTHERS[name](given, origin));
   env
     .read(files.json("in"), { name: "in" })
     .rebalance()
-    .map(async ([name, given]) => [name, given, name in USES ? await outcome(name, given, origin) : OTHERS[name](given)])
+    .map(async ([name, given]) => [name, given, await resultOf(name, given)])
     .write(files.writeJson("out"), { name: "out" });
 }

@@ -1,15 +1,15 @@
 // Compares the built component with Node.js.
 
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:http";
-import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 
 import { run } from "../testing.js";
 import { functions } from "./app.js";
 import { REFUSALS, USES, outcome } from "./platform.js";
+import { serveRequests } from "./requests-server.js";
+import { SCENARIOS } from "./requests.js";
+import { spelled } from "./samples.js";
 
 // The component's time zone.
 process.env.TZ = "UTC";
@@ -21,9 +21,9 @@ const ROUNDS = process.env.MILLRACE_ACCEPTANCE ? 300 : 30;
 /** The uses with the most combinations get more rounds. */
 const WEIGHTS = {
   dateFormat: 20,
-  numbers: 5,
+  numbers: 15,
   longIntegers: 10,
-  order: 3,
+  order: 5,
   decoding: 5,
   dateMethods: 3,
   dateParsing: 10,
@@ -32,6 +32,9 @@ const WEIGHTS = {
   jsonReading: 10,
   copying: 10,
   isoTimes: 10,
+  localSetters: 5,
+  localConstruction: 5,
+  localParsing: 5,
 };
 
 const seedsOf = (name) => Array.from({ length: ROUNDS * (WEIGHTS[name] ?? 1) }, (_, round) => SEED * 1_000_003 + round * 7_919);
@@ -52,21 +55,14 @@ function isExpectedDifference(node, component) {
   return isRejected(node) || (isRejected(component) && /\(\?<[=!]/.test(node) && /\\q\{|RGI_/.test(node));
 }
 
-/** Answers with the status that the path names, and with what it has got. */
-async function echo(request, response) {
-  const { method, url, headers } = request;
-  const got = [method, url, headers["x-trace"], headers["content-type"], (await buffer(request)).toString("hex")];
-  response.writeHead(Number(url.slice(1, 4)), { "content-type": "application/json", location: "/201" }).end(JSON.stringify(got));
-}
-
 test(`the component does what Node.js does: seed ${SEED}`, async (context) => {
-  const server = createServer(echo).listen(0, "127.0.0.1");
-  context.after(() => server.close().closeAllConnections());
-  await once(server, "listening");
-  const origin = `http://127.0.0.1:${server.address().port}`;
+  const origin = await serveRequests(context);
   const uses = Object.keys(USES).flatMap((name) => seedsOf(name).map((seed) => [name, seed]));
   const others = [
     ...Object.keys(REFUSALS).map((name) => ["refusal", name]),
+    ...Object.keys(SCENARIOS).map((name) => ["scenario", name]),
+    ["overlap", 0],
+    ["posixZone", "CET-1CEST,M3.5.0,M10.5.0/3"],
     ["log", 0],
     ...Array.from({ length: 8 }, () => ["random", 0]),
   ];
@@ -85,6 +81,16 @@ test(`the component does what Node.js does: seed ${SEED}`, async (context) => {
       assert.ok([...found.values()].filter((text) => !text.startsWith("throws")).length > found.size / 5, "most uses throw");
     });
   }
+  for (const [name, scenario] of Object.entries(SCENARIOS)) {
+    await context.test(name, async () => assert.equal(new Map(rowsOf("scenario")).get(name), spelled(await scenario(origin))));
+  }
+  await context.test("requests are sent one at a time and in order, even if nobody awaits them", () => {
+    assert.deepEqual(rowsOf("overlap"), [[0, ["begun", "ended", "begun", "ended", "begun", "ended"]]]);
+  });
+  await context.test("TZ may be a POSIX rule", () => {
+    const [[, midnights]] = rowsOf("posixZone");
+    assert.deepEqual(midnights, ["2023-12-31T23:00:00.000Z", "2024-06-30T22:00:00.000Z"]);
+  });
   await context.test("what it cannot do is refused", () => {
     const found = new Map(rowsOf("refusal"));
     for (const [name, [message]] of Object.entries(REFUSALS)) assert.match(found.get(name), message);
