@@ -6,14 +6,18 @@
 /** Keywords that may precede a parenthesis, and global functions that leave their arguments as they are. */
 const READING_FUNCTIONS = new Set(
   `async if return switch typeof Array.isArray BigInt Boolean Date Date.parse Date.UTC JSON.parse JSON.stringify Number
-  Number.isFinite Number.isInteger Number.isNaN Object.hasOwn Object.keys String isFinite isNaN parseFloat parseInt`.split(/\s+/),
+  Number.isFinite Number.isInteger Number.isNaN Object.entries Object.hasOwn Object.keys Object.values String console.log
+  isFinite isNaN parseFloat parseInt`.split(/\s+/),
 );
 
 /** Methods of strings, numbers, dates and collections that change nothing, and pass no object to a callback. */
 const READING_METHODS = new Set(
-  `at charAt endsWith getTime has includes indexOf join match replace replaceAll slice split startsWith substring test toFixed
-  toISOString toLowerCase toString toUpperCase trim`.split(/\s+/),
+  `at charAt endsWith get getTime has includes indexOf join match replace replaceAll slice split startsWith substring test
+  toFixed toISOString toLowerCase toString toUpperCase trim`.split(/\s+/),
 );
+
+/** A method of arrays whose callback is written in place, so that its source is searched too. */
+const INLINE_CALLBACK = /\.(?:every|filter|find|map|reduce|some)\((?=\s*(?:\([^()]*\)|[\w$]+)\s*=>)/g;
 
 const HEADER = /^(?:async\s+)?function\b[^(]*/;
 const DECLARATION = /\b(?:const|let|var)\s+(?:[\w$]+|\{[\w$\s,]*\})\s*=/g;
@@ -29,7 +33,7 @@ const CALLEE = /([\w$.]+|[^-+*/%&|^!~<>=?:,;({[\s])\s*\(/g;
 export function mayChangeRecord(function_) {
   if (function_ === Boolean) return false;
 
-  const source = String(function_).replace(HEADER, "");
+  const source = String(function_).replace(HEADER, "").replace(INLINE_CALLBACK, ",(");
   if (WRITE.test(source.replace(DECLARATION, "").replace(COMPARISON_OR_ARROW, ","))) return true;
 
   return [...source.matchAll(CALLEE)].some(([, callee]) => !onlyReads(callee));

@@ -78,6 +78,7 @@ test("usual functions are known to only read", () => {
     (order) => order.kind !== "ping" && order.amount >= 5,
     (order) => Date.parse(order.placed),
     (order) => new Date(order.placed).getTime(),
+    (order) => order.lines.some((line) => line.price > 0),
     ({ user, shop }) => `${user}/${shop}`,
     async (order) => ["DE", "FR"].includes(order.to?.country.toUpperCase()),
     function isLarge(order) {
@@ -98,6 +99,7 @@ test("every way to change a record is suspected", () => {
     (order) => [complete][0](order),
     (order) => complete`${order}`,
     (order) => order.lines.some(complete),
+    (order) => order.lines.some((line) => complete(line)),
     (order) => order.tags.sort(),
     (order) => order.count++,
     (order) => (order.count >>= 1),

@@ -28,7 +28,7 @@ _IMMUTABLE_CLASSES = (
 
 _READING_GLOBALS = (
     *_IMMUTABLE_CLASSES,
-    *(abs, all, any, dict, isinstance, len, list, max, min, round, set, sorted, sum, tuple),
+    *(abs, all, any, dict, enumerate, isinstance, len, list, max, min, print, range, round, set, sorted, sum, tuple, zip),
     *(datetime, json, math, re),
 )
 
@@ -65,7 +65,7 @@ def _writes(instruction: dis.Instruction) -> bool:
 def _is_harmless(value: Any, visited: set[FunctionType]) -> bool:
     """Returns whether a value, and each of its reading attributes, can be called without changing the arguments."""
     kind = type(value)
-    if kind in ATOMS or kind in (attrgetter, itemgetter):
+    if kind in ATOMS or kind in (attrgetter, itemgetter) or isinstance(value, datetime.tzinfo):
         return True
     if kind in (tuple, list, set, frozenset, dict):
         return ATOMS.issuperset(map(type, value.values() if kind is dict else value))
