@@ -10,6 +10,8 @@ static inline void mr_add_native(JSContext *context, JSValueConst natives, const
   JS_SetPropertyStr(context, natives, name, JS_NewCFunction(context, function, name, length));
 }
 
+extern const JSMallocFunctions mr_allocator;
+
 /* Also makes JSON.parse and JSON.stringify try the codec first. */
 void mr_add_codec(JSContext *context, JSValueConst natives);
 void mr_add_dates(JSContext *context, JSValueConst natives);
