@@ -1,19 +1,23 @@
 // The JavaScript runtime, which all JavaScript applications share. `native/component.c` calls its exports.
 //
-// An application is among the component's files, either as ES modules or as one bundled script. Such a script defines
+// An application is among the component's files, either as uploaded source or as one bundled script. Such a script defines
 // `application`, may have a source map, and contains its own SDK of any released version.
 
 import engine from "millrace:engine";
 
 import "./runtime/globals.js";
+import "./runtime/lazy-globals.js";
 
+import { applicationOf } from "./function-file.js";
+import { readText } from "./runtime/files.js";
 import { useLocales } from "./runtime/locales.js";
 import { finishTurn, wait } from "./runtime/loop.js";
 import { importApplication, withOwnFrames } from "./runtime/modules.js";
-import { guardOlderScript } from "./runtime/older-sdk.js";
+import { shareVariables } from "./runtime/node-globals.js";
 import { forgetSeed } from "./runtime/random.js";
+import { evaluateScript, scriptAmong } from "./runtime/script.js";
 import { SourceMap } from "./runtime/source-map.js";
-import { loadVariables } from "./runtime/variables.js";
+import { updateVariables } from "./runtime/variables.js";
 
 /**
  * @typedef {object} Functions
@@ -26,9 +30,6 @@ import { loadVariables } from "./runtime/variables.js";
 const HOST = { request: engine.request, wait };
 
 const SETTINGS = ".millrace/settings.json";
-
-/** The cluster adds this file to source that no bundler has seen. */
-const IS_SOURCE = ".millrace/source";
 
 /** `millrace build` adds this file to find out whether the script loads. It has no arguments for the builder. */
 const ONLY_LOAD = ".millrace/only-load";
@@ -44,6 +45,8 @@ function emptyPlan(hasExactValues) {
 let functions;
 /** Only a bundled script has one. @type {SourceMap | undefined} */
 let map;
+/** Whether the variables are those for functions, which may differ from those for loading. */
+let hasFinalVariables = false;
 
 /** Describes an error, with positions in the application's source files. @param {unknown} error */
 function told(error) {
@@ -51,42 +54,26 @@ function told(error) {
   return (map ? map.translate(text) : withOwnFrames(text)).toWellFormed();
 }
 
-/** @param {string} script */
-function evaluated(script) {
-  try {
-    // oxlint-disable-next-line no-eval -- the script is the application, and the sandbox is around it
-    return (0, eval)(script);
-  } catch (error) {
-    const name = error instanceof Error && map?.packageOf(error, script);
-    if (!name) throw error;
-    throw `the package ${name} fails while the application loads. If it needs Node.js or a browser, use another: ${error}`;
-  }
-}
-
 /** Evaluates a bundled script, and returns its exports. @param {Record<string, string>} files */
 function loadScript(files) {
-  const scripts = Object.keys(files).filter((name) => name.endsWith(".js"));
-  if (scripts.length !== 1) {
-    throw new Error(`the component has ${scripts.length} scripts among its files, but needs exactly one`);
-  }
-  const [script] = scripts;
+  const script = scriptAmong(files);
   map = new SourceMap(files[`${script}.map`]);
-  return evaluated(`${guardOlderScript(files[script], map)}\n;application`);
+  return evaluateScript(files[script], map, ONLY_LOAD in files);
 }
 
 export function build() {
   try {
-    const [{ files = {}, ...context }] = engine.readInput();
-    useLocales(files[".millrace/locales.json"], context.hasExactValues);
+    // The bridge passes no files for uploaded source, which is read on demand.
+    const [{ files, ...context }] = engine.readInput();
+    useLocales(files?.[".millrace/locales.json"], context.hasExactValues);
+    updateVariables();
 
-    const exported = IS_SOURCE in files ? wait(importApplication(files)) : loadScript(files);
-    functions = exported?.functions;
-    if (typeof functions?.build !== "function") {
-      throw new Error("the application exports no `functions`: export const functions = application(…)");
-    }
+    const exported = files ? loadScript(files) : wait(importApplication());
+    if (files?.[ONLY_LOAD]) return emptyPlan(context.hasExactValues);
 
-    const host = { ...HOST, isTest: Boolean(JSON.parse(files[SETTINGS] ?? "{}").test) };
-    const plan = ONLY_LOAD in files ? emptyPlan(context.hasExactValues) : functions.build(JSON.stringify(context), host);
+    functions = /** @type {Functions} */ (applicationOf(exported));
+    const host = { ...HOST, isTest: Boolean(JSON.parse(readText(SETTINGS) ?? "{}").test) };
+    const plan = functions.build(JSON.stringify(context), host);
     finishTurn();
     return plan;
   } catch (error) {
@@ -108,7 +95,12 @@ function answer(application, number) {
 /** @param {number} number */
 export function call(number) {
   try {
-    loadVariables();
+    if (!hasFinalVariables) {
+      updateVariables();
+      shareVariables();
+      hasFinalVariables = true;
+    }
+
     const reply = answer(/** @type {Functions} */ (functions), number);
     finishTurn();
     return reply;

@@ -8,11 +8,14 @@ use std::rc::Rc;
 
 use millrace::{Args, Environment, Result};
 use wasip2::filesystem::preopens::get_directories;
-use wasip2::filesystem::types::{DescriptorFlags, OpenFlags, PathFlags};
+use wasip2::filesystem::types::{Descriptor, DescriptorFlags, OpenFlags, PathFlags};
 
 use crate::application;
 use crate::layer::Layer;
 use crate::settings::{self, Settings};
+
+/// The cluster adds this file to uploaded source.
+const SOURCE_MARKER: &str = ".millrace/source";
 
 /// The return area for a call's `result<string, string>`.
 #[repr(C)]
@@ -82,6 +85,12 @@ fn outcome_of(call: impl FnOnce(*mut Outcome)) -> Result<String, String> {
     if outcome.is_error == 0 { Ok(text) } else { Err(text) }
 }
 
+/// Opens one of the component's files, if it exists.
+fn open(path: &str) -> Option<Descriptor> {
+    let (root, _) = get_directories().pop()?;
+    root.open_at(PathFlags::empty(), path, OpenFlags::empty(), DescriptorFlags::READ).ok()
+}
+
 /// The functions of the other component.
 struct Imported;
 
@@ -107,12 +116,15 @@ impl Layer for Imported {
 
     fn settings(&self) -> Settings {
         let read = || {
-            let (root, _) = get_directories().pop()?;
-            let file =
-                root.open_at(PathFlags::empty(), settings::FILE, OpenFlags::empty(), DescriptorFlags::READ).ok()?;
+            let file = open(settings::FILE)?;
             serde_json::from_slice(&file.read(file.stat().ok()?.size, 0).ok()?.0).ok()
         };
-        read().unwrap_or_default()
+        let mut settings: Settings = read().unwrap_or_default();
+
+        // Source may come with megabytes of packages, so its runtime reads files on demand. Its settings cannot say so:
+        // the cluster recognises unchanged source by a digest that includes them.
+        settings.reads_files |= open(SOURCE_MARKER).is_some();
+        settings
     }
 
     fn call(&self, function: u32, input: &str) -> Result<String, String> {

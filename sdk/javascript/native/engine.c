@@ -16,6 +16,7 @@
 
 #include "quickjs.c"
 
+#include "buffer.h"
 #include "engine.h"
 
 _Static_assert(sizeof(JSProperty) == sizeof(JSValue), "data properties are read as an array of values");
@@ -216,4 +217,118 @@ int mr_keep_recent_shapes(JSContext *context, void *unused) {
     break;
   }
   return 0;
+}
+
+JSModuleDef *mr_compile_module(JSContext *context, const char *name, const char *text, size_t length) {
+  struct list_head *last_before = context->loaded_modules.prev;
+  JSValue compiled = JS_Eval(context, text, length, name, JS_EVAL_TYPE_MODULE | JS_EVAL_FLAG_COMPILE_ONLY);
+  if (!JS_IsException(compiled)) {
+    /* The context keeps its modules alive. */
+    JS_FreeValue(context, compiled);
+    return JS_VALUE_GET_PTR(compiled);
+  }
+
+  /* The engine has freed the module, but not those that it imports. In a cycle, they still point to it. */
+  for (struct list_head *link = last_before->next; link != &context->loaded_modules;) {
+    JSModuleDef *module = list_entry(link, JSModuleDef, link);
+    link = link->next;
+    if (module->status == JS_MODULE_STATUS_UNLINKED) js_free_module_def(context, module);
+  }
+  return NULL;
+}
+
+/* Returns the index of an import that is not resolved yet, or -1. */
+static int find_open_request(JSModuleDef *module, JSAtom specifier) {
+  for (int at = 0; module && at < module->req_module_entries_count; at++) {
+    JSReqModuleEntry *request = &module->req_module_entries[at];
+    if (request->module_name == specifier && !request->module) return at;
+  }
+  return -1;
+}
+
+JSValue mr_imported_names(JSContext *context, const char *importer, const char *specifier) {
+  JSAtom importer_atom = JS_NewAtom(context, importer);
+  JSAtom specifier_atom = JS_NewAtom(context, specifier);
+  JSModuleDef *module = js_find_loaded_module_by_name(context, importer_atom);
+  int request = find_open_request(module, specifier_atom);
+  JS_FreeAtom(context, importer_atom);
+  JS_FreeAtom(context, specifier_atom);
+  if (request < 0) return JS_UNDEFINED;
+
+  mr_buffer atoms = {0};
+  for (int at = 0; at < module->import_entries_count; at++) {
+    JSImportEntry *entry = &module->import_entries[at];
+    if (entry->req_module_idx == request) mr_append(&atoms, &entry->import_name, sizeof(JSAtom));
+  }
+  for (int at = 0; at < module->export_entries_count; at++) {
+    JSExportEntry *entry = &module->export_entries[at];
+    bool is_passed_on = entry->export_type == JS_EXPORT_TYPE_INDIRECT && entry->u.req_module_idx == request;
+    if (is_passed_on) mr_append(&atoms, &entry->local_name, sizeof(JSAtom));
+  }
+  for (int at = 0; at < module->star_export_entries_count; at++) {
+    JSAtom all = JS_ATOM_empty_string;
+    if (module->star_export_entries[at].req_module_idx == request) mr_append(&atoms, &all, sizeof all);
+  }
+
+  JSValue names = JS_NewArray(context);
+  for (uint32_t at = 0; at < atoms.length / sizeof(JSAtom) && !JS_IsException(names); at++) {
+    JS_SetPropertyUint32(context, names, at, JS_AtomToString(context, ((JSAtom *)atoms.data)[at]));
+  }
+  free(atoms.data);
+  return names;
+}
+
+void mr_set_namespace(JSModuleDef *module, JSValue object) { module->module_ns = object; }
+
+/* Returns whether a module or one of its imports is being compiled or evaluated. `seen` is a list of pointers to modules. */
+static bool is_in_progress(JSModuleDef *module, mr_buffer *seen) {
+  if (!module || module->status == JS_MODULE_STATUS_EVALUATING) return true;
+  if (module->status > JS_MODULE_STATUS_EVALUATING) return false;
+
+  for (size_t at = 0; at < seen->length / sizeof module; at++) {
+    if (((JSModuleDef **)seen->data)[at] == module) return false;
+  }
+  mr_append(seen, &module, sizeof module);
+
+  for (int at = 0; at < module->req_module_entries_count; at++) {
+    if (is_in_progress(module->req_module_entries[at].module, seen)) return true;
+  }
+  return false;
+}
+
+JSValue mr_import_now(JSContext *context, const char *name) {
+  JSModuleDef *module = js_host_resolve_imported_module(context, "millrace:engine", name, JS_UNDEFINED);
+  if (!module) return JS_EXCEPTION;
+
+  mr_buffer seen = {0};
+  bool is_cycle = is_in_progress(module, &seen);
+  free(seen.data);
+  if (is_cycle) return JS_UNDEFINED;
+
+  JSValue promise = JS_EvalFunction(context, JS_NewModuleValue(context, module));
+  if (JS_IsException(promise)) return promise;
+
+  JSValue outcome = JS_UNDEFINED;
+  JSPromiseStateEnum state = JS_PromiseState(context, promise);
+  if (state == JS_PROMISE_FULFILLED) {
+    outcome = JS_GetModuleNamespace(context, module);
+  } else if (state == JS_PROMISE_REJECTED) {
+    JS_PromiseMarkAsHandled(context, promise);
+    outcome = JS_Throw(context, JS_PromiseResult(context, promise));
+  }
+  JS_FreeValue(context, promise);
+  return outcome;
+}
+
+bool mr_is_variable_read(JSContext *context, JSAtom name) {
+  JSStackFrame *getter = context->rt->current_stack_frame->prev_frame;
+  JSStackFrame *reader = getter ? getter->prev_frame : NULL;
+  JSFunctionBytecode *code = reader ? JS_GetFunctionBytecode(reader->cur_func) : NULL;
+
+  /* The frame points behind the instruction, which is an opcode and the variable's name. */
+  int instruction_bytes = 1 + sizeof name;
+  if (!code || reader->cur_pc - code->byte_code_buf < instruction_bytes) return false;
+
+  const uint8_t *instruction = reader->cur_pc - instruction_bytes;
+  return instruction[0] == OP_get_var && get_u32(instruction + 1) == name;
 }

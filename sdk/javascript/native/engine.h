@@ -48,3 +48,20 @@ JSValue mr_shallow_copy(JSContext *context, JSValueConst object, JSValue **value
 
 /* An interrupt handler that makes the program's object literals and constructors faster. */
 int mr_keep_recent_shapes(JSContext *context, void *unused);
+
+/* Like JS_Eval for a module that is only compiled, together with those that it imports. The text is followed by a NUL. */
+JSModuleDef *mr_compile_module(JSContext *context, const char *name, const char *text, size_t length);
+
+/* While a module is compiled, returns an array of the names that it imports from a specifier: "*" for the namespace object, and
+   "" for `export *`. Returns JS_UNDEFINED at other times, which means that the importer has called `import()`. */
+JSValue mr_imported_names(JSContext *context, const char *importer, const char *specifier);
+
+/* Takes ownership of an object, which `import *` and `import()` then return for a module that has just been compiled. */
+void mr_set_namespace(JSModuleDef *module, JSValue object);
+
+/* Evaluates a module, and returns its exports. Returns JS_UNDEFINED if it would have to wait: for a top-level `await`, or for a
+   module that is itself waiting for this call. */
+JSValue mr_import_now(JSContext *context, const char *name);
+
+/* Returns whether the running getter was called for a global variable, and not for `typeof` or a property of `globalThis`. */
+bool mr_is_variable_read(JSContext *context, JSAtom name);

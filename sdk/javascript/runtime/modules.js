@@ -1,19 +1,31 @@
-// Loads an application that was uploaded as source. It can import its own files, and the runtime's SDK as "millrace".
+// Loads an application that was uploaded as source, through the engine's hooks for ES modules. `loader/` has the parts.
+//
+// A module's name is the path of its file, or starts with "millrace:" if it is the runtime's.
 
 import engine from "millrace:engine";
 
-// Puts the SDK into the snapshot.
-import "../index.js";
+import { BUILTIN_NAMES } from "./builtins.js";
+import { folderOf, isFile, readText, urlOf } from "./files.js";
+import { isLazyModule, resolveForLazyModule } from "./libraries.js";
+import { requireFile } from "./loader/commonjs.js";
+import { facadeName, facadeSource, isFacade, prepareFacade } from "./loader/facades.js";
+import { whyMissing } from "./loader/missing.js";
+import { EMPTY, SDK, isInPackage, resolve } from "./loader/resolver.js";
+import { isCommonJs, isTypeScript, takeCode } from "./loader/sources.js";
 
-const SDK = "millrace:sdk/index.js";
-const ENTRY = "app.js";
+/** The first of these that exists is the application. */
+const ENTRIES = ["app.js", "app.mjs", "app.cjs", "app.ts"];
 
-/** As in a bundler, an import may leave these out. */
-const ENDINGS = ["", ".js", ".mjs", ".json", "/index.js"];
+/** A comment, or an import with what stands before its specifier in the first group. */
+const IMPORT = /\/\/.*|\/\*[^]*?\*\/|\b(?:import|export)\b([\w$\s{},*(]*)["'](.*?)["']/g;
 
-/** Undefined if the application is a bundled script. @type {Record<string, string> | undefined} */
-let files;
-/** Noted only while the application loads. @type {{ importer: string, specifier: string, name: string }[] | undefined} */
+/** False if the application is a bundled script. */
+let isSource = false;
+
+/**
+ * Those of the application's own files. Noted only while it loads.
+ * @type {{ importer: string, specifier: string, name: string }[] | undefined}
+ */
 let imports;
 
 /**
@@ -21,8 +33,8 @@ let imports;
  * @param {string} importer @param {string} specifier @param {string} [binding] A name that it must mention.
  */
 function frameOf(importer, specifier, binding) {
-  const text = files?.[importer] ?? "";
-  for (const found of text.matchAll(/\/\/.*|\/\*[^]*?\*\/|\b(?:import|export)\b([\w$\s{},*(]*)["'](.*?)["']/g)) {
+  const text = readText(importer) ?? "";
+  for (const found of text.matchAll(IMPORT)) {
     if (found[2] !== specifier) continue;
 
     const isDefault = binding === "default" && /^\s*[\w$]/.test(found[1]);
@@ -32,88 +44,109 @@ function frameOf(importer, specifier, binding) {
   return undefined;
 }
 
-/** @param {string} specifier @param {string} importer */
-function pathOf(specifier, importer) {
-  const parts = importer.split("/").slice(0, -1);
-  for (const part of specifier.split("/")) {
-    if (part === ".." && parts.length > 0 && parts.at(-1) !== "..") parts.pop();
-    else if (part !== "." && part !== "") parts.push(part);
+/** @param {string} specifier @param {string} importer @param {boolean} isStatic */
+function targetOf(specifier, importer, isStatic) {
+  if (!isSource && !specifier.startsWith("node:")) {
+    throw new Error(`cannot import '${specifier}', because it was not bundled: write the path as a string literal`);
   }
-  return parts.join("/");
+
+  const target = resolve(specifier, importer, "import");
+  if (!target.startsWith("node:")) return target;
+
+  // A package gets a stand-in. But with `import()` it is either about to use the module, or prepared for its lack.
+  const name = target.slice("node:".length);
+  if (BUILTIN_NAMES.includes(name) || (isStatic && isInPackage(importer))) return target;
+  throw new Error(`cannot import '${specifier}': ${whyMissing(name)}`);
 }
 
-/** @param {string} specifier @param {string} importer */
-function find(specifier, importer) {
-  if (specifier === "millrace") return SDK;
-  if (!specifier.startsWith(".")) return undefined;
-
-  const candidates = ENDINGS.map((ending) => pathOf(specifier + ending, importer));
-  return candidates.find((name) => files && Object.hasOwn(files, name));
+/** @param {string} target @param {string[]} names */
+function needsFacade(target, names) {
+  if (target === SDK) return false;
+  if (target === EMPTY || target.startsWith("node:") || target.endsWith(".json")) return true;
+  return isCommonJs(target, names.length === 0 ? "effects" : "import");
 }
 
-/** @param {string} specifier */
-function adviceFor(specifier) {
-  if (specifier.startsWith(".")) return "the upload has no such file. Upload a ZIP file that contains all of your source files, as UTF-8";
-  if (specifier.startsWith("node:")) return "the modules of Node.js are not available in the sandbox";
-  return 'uploaded source can import only "millrace" and its own files. To bundle npm packages, run `millrace build`';
-}
+/** @param {string} specifier @param {string} importer @param {string[] | undefined} staticNames */
+function resolveModule(specifier, importer, staticNames) {
+  if (isLazyModule(importer)) return resolveForLazyModule(specifier, importer);
+  // The loader itself asks by name.
+  if (importer.startsWith("millrace:")) return specifier;
 
-/** @param {string} specifier @param {string} importer */
-function resolve(specifier, importer) {
-  if (!files) throw new Error(`cannot import '${specifier}', because it was not bundled: write the path as a string literal`);
-  if (importer.startsWith("millrace:")) return ENTRY;
-
-  const name = find(specifier, importer);
-  if (name === undefined) {
-    const error = new Error(`cannot import '${specifier}': ${adviceFor(specifier)}`);
-    error.stack = frameOf(importer, specifier) ?? `    at ${importer}`;
+  try {
+    const names = staticNames ?? ["*"];
+    const target = targetOf(specifier, importer, staticNames !== undefined);
+    const name = needsFacade(target, names) ? facadeName(target, names, importer) : target;
+    if (!isInPackage(importer)) imports?.push({ importer, specifier, name });
+    return name;
+  } catch (error) {
+    // A syntax error has its own position.
+    if (error instanceof Error && !(error instanceof SyntaxError))
+      error.stack = frameOf(importer, specifier) ?? `    at ${importer}`;
     throw error;
   }
-
-  imports?.push({ importer, specifier, name });
-  return name;
 }
 
 /** @param {string} name */
-function read(name) {
-  const text = files?.[name]?.replace(/^\uFEFF/, "");
-  if (text === undefined) throw new Error(`the upload has no ${name} that is UTF-8 text`);
-  if (/\.(?:[cm]?ts|[jt]sx|cjs)$/.test(name)) throw new Error(`${name} is not an ES module: run \`millrace build\` to compile it`);
-  if (!name.endsWith(".json")) return text;
-
-  try {
-    JSON.parse(text);
-  } catch (error) {
-    throw new Error(`${name} is not valid JSON: ${error}`, { cause: error });
-  }
-  return `export default JSON.parse(${JSON.stringify(text)});`;
+function readModule(name) {
+  if (isLazyModule(name)) return engine.text(name);
+  return isFacade(name) ? facadeSource(name) : /** @type {string} */ (takeCode(name));
 }
 
-engine.setModuleHooks(resolve, read);
+/** @param {Record<string, unknown>} meta @param {string} name */
+function prepareModule(meta, name) {
+  if (isFacade(name)) return prepareFacade(meta, name);
+
+  meta.url = urlOf(name);
+  meta.filename = `/${name}`;
+  meta.dirname = `/${folderOf(name)}`;
+  meta.resolve = (/** @type {string} */ specifier) => {
+    if (specifier.startsWith(".")) return new URL(specifier, urlOf(name)).href;
+
+    const target = resolve(specifier, name, "import");
+    return /^(?:node|millrace):/.test(target) ? target : urlOf(target);
+  };
+  return undefined;
+}
+
+engine.setModuleHooks(resolveModule, readModule, prepareModule);
 
 /** Adds what the engine's errors about modules lack. @param {Error} error */
 function explain(error) {
   if (/^(?:require|module|exports) is not defined$/.test(error.message)) {
-    error.message += ": use `import` and `export`, or run `millrace build` to bundle CommonJS modules";
+    error.message +=
+      " in an ES module: use `import` and `export`, or `createRequire` of node:module, or end the file's name in .cjs";
+  }
+  if (/^__(?:dir|file)name is not defined$/.test(error.message)) {
+    error.message += " in an ES module: use `import.meta.dirname` or `import.meta.filename`";
   }
 
-  const [, binding, exporter] = /^Could not find export '(.*)' in module '(.*)'$/.exec(error.message) ?? [];
+  const [, binding, exporter] = /^Could not find export '(.*?)' in module '(.*)'$/.exec(error.message) ?? [];
   for (const { importer, specifier, name } of imports ?? []) {
     const frame = name === exporter && frameOf(importer, specifier, binding);
     if (!frame) continue;
 
-    error.message = `'${specifier}' has no export named '${binding}'`;
+    const advice = isTypeScript(importer) ? ". If it is a type, write `import type` or `export type`" : "";
+    error.message = `'${specifier}' has no export named '${binding}'${advice}`;
     error.stack = frame;
     return;
   }
 }
 
-/** Evaluates the application, and returns its exports. @param {Record<string, string>} sources */
-export async function importApplication(sources) {
-  files = sources;
+/** Returns the exports of an entry file that is CommonJS, as an ES module would have them. @param {string} entry */
+function requireEntry(entry) {
+  const exports = requireFile(entry);
+  return typeof exports === "function" ? { ...exports, default: exports } : exports;
+}
+
+/** Evaluates the application, and returns its exports. */
+export async function importApplication() {
+  const entry = ENTRIES.find(isFile);
+  if (!entry) throw new Error(`the upload has none of ${ENTRIES.join(", ")}`);
+
+  isSource = true;
   imports = [];
   try {
-    return await import(ENTRY);
+    return isCommonJs(entry, "import") ? requireEntry(entry) : await import(entry);
   } catch (error) {
     if (error instanceof Error) explain(error);
     throw error;
@@ -122,7 +155,7 @@ export async function importApplication(sources) {
   }
 }
 
-/** Keeps only the application's own stack frames in the text of an error. @param {string} text */
+/** Keeps only the stack frames of the application and its packages in the text of an error. @param {string} text */
 export function withOwnFrames(text) {
   const isHidden = (/** @type {string} */ line) => /^\s+at .*(?:millrace:sdk\/|\(native\)$|<input>)/.test(line);
   const lines = text.trimEnd().split("\n");

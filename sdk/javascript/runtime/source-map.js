@@ -2,6 +2,8 @@
 
 /** The position of evaluated code in QuickJS's stack traces. */
 const PLACE = /\(<(?:eval|evalScript|input)>:(\d+)(?::(\d+))?\)/;
+/** The calls into which esbuild turns an import. */
+const BUNDLED_IMPORT = /\b(?:__require|require_\w+|init_\w+)\(/;
 const DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 /** @typedef {{ column: number, source: number, row: number, place: number }} Segment All from 0. */
@@ -97,6 +99,19 @@ export class SourceMap {
     if (error instanceof ReferenceError) frames[0] = nextUse(error.message.split(" ")[0], frames[0], script);
     const sources = frames.map((frame) => this.#map.sources[this.#segmentAt(frame)?.source ?? -1] ?? "");
     return sources.map((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1]).find(Boolean);
+  }
+
+  /**
+   * Returns whether an error has passed through the application's own code, other than its imports. Without a map, any may have.
+   * @param {Error} error @param {string} script
+   */
+  hasOwnFrame(error, script) {
+    if (!this.#text) return true;
+
+    const lines = script.split("\n");
+    const isOwnCode = (/** @type {string} */ frame) =>
+      this.#own(this.#segmentAt(frame)) && !BUNDLED_IMPORT.test(lines[Number(PLACE.exec(frame)?.[1]) - 1]);
+    return (error.stack ?? "").split("\n").some(isOwnCode);
   }
 
   /** @param {string} frame */

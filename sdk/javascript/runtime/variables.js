@@ -1,20 +1,26 @@
-// `process.env`. Packages take a global `process` for a sign of Node.js, so it exists only in jobs that have variables, and
-// only after the application has loaded.
+// The job's environment variables, which `process.env` shows.
 
 import { ask } from "./services.js";
+import { useLocalZone } from "./zones.js";
 
-let isLoaded = false;
+/** As in Node.js, values become strings, and a change of `TZ` takes effect at once. @type {Record<string, string>} */
+export const env = new Proxy(/** @type {Record<string, string>} */ ({}), {
+  set(values, name, value) {
+    if (name === "TZ") useLocalZone(String(value));
+    return Reflect.set(values, name, String(value));
+  },
+  deleteProperty(values, name) {
+    if (name === "TZ") useLocalZone(undefined);
+    return Reflect.deleteProperty(values, name);
+  },
+});
 
-/** Sets the job's environment variables, once. */
-export function loadVariables() {
-  if (isLoaded) return;
-  isLoaded = true;
-
-  const variables = ask("variables", []);
-  if (variables.length === 0) return;
-
-  // The application may have brought a `process` of its own.
-  const globals = /** @type {any} */ (globalThis);
-  globals.process ??= {};
-  globals.process.env = Object.assign(globals.process.env ?? {}, Object.fromEntries(variables));
+/** Applies the changes since the last update. A test or preview has stand-ins for secrets only while the application loads. */
+export function updateVariables() {
+  for (const [name, value] of ask("changedVariables", null)) {
+    if (value === null) delete env[name];
+    else env[name] = value;
+  }
 }
+
+export const hasVariables = () => Object.keys(env).length > 0;

@@ -1,4 +1,4 @@
-// A use of each of twenty popular packages. packages.test.js makes this the application of a new project.
+// A use of each of some popular packages. packages.test.js makes this the application of a new project.
 
 import { application, files } from "millrace";
 
@@ -10,6 +10,7 @@ export const USES = {
     () => import("ajv"),
     (Ajv) => [1, "x"].map((n) => new Ajv().compile({ type: "object", properties: { n: { type: "integer" } } })({ n })),
   ],
+  "csv-parse": [() => import("csv-parse"), ({ parse }) => parse('a,b\n1,"x,y"\n', { columns: true }).toArray()],
   "date-fns": [() => import("date-fns"), (fns) => fns.formatDistance(fns.addDays(fns.parseISO(AT), 40), new Date(AT))],
   dayjs: [() => import("dayjs"), (dayjs) => dayjs(AT).add(90, "minute").toISOString()],
   "decimal.js": [() => import("decimal.js"), (Decimal) => new Decimal("0.1").plus("0.2").sqrt().toString()],
@@ -53,11 +54,11 @@ export const USES = {
   zod: [() => import("zod"), (z) => ["https://example.com", "no"].map((url) => z.url().safeParse(url).error?.issues[0].message)],
 };
 
-async function outcome(name) {
-  const [load, use] = USES[name];
+export async function outcome([load, use]) {
   try {
     const module = await load();
-    return JSON.stringify(use(typeof module.default === "function" ? module.default : { ...module.default, ...module }));
+    const exports = typeof module.default === "function" ? module.default : { ...module.default, ...module };
+    return JSON.stringify(await use(exports));
   } catch (error) {
     return `throws ${error}`;
   }
@@ -66,6 +67,6 @@ async function outcome(name) {
 export const functions = application((env) => {
   env
     .read(files.lines("in"), { name: "in" })
-    .map(async (name) => `${name} ${await outcome(name)}`)
+    .map(async (name) => `${name} ${await outcome(USES[name])}`)
     .write(files.writeLines("out"), { name: "out" });
 });
