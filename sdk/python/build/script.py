@@ -11,6 +11,7 @@ Each list of dependencies is installed once. Otherwise a new release of a packag
 import ast
 import hashlib
 import re
+import shutil
 import sys
 import tempfile
 import tomllib
@@ -97,6 +98,10 @@ def installed(dependencies: list[str], cache: Path) -> Path:
     """Returns the folder of an installation, which is made unless it is cached."""
     wanted = "".join(f"{entry}\n" for entry in dependencies)
     folder = cache / hashlib.sha256(wanted.encode()).hexdigest()
+
+    # A package on this machine may have changed since.
+    if "file:" in wanted:
+        shutil.rmtree(folder, ignore_errors=True)
     if folder.is_dir():
         return folder
 
@@ -116,7 +121,7 @@ def installed(dependencies: list[str], cache: Path) -> Path:
             if not folder.is_dir():
                 raise
 
-    print(f"Installed {', '.join(releases)}. Later commands reuse them.", file=sys.stderr)
+    print(f"Installed {', '.join(releases)}.", file=sys.stderr)
     return folder
 
 

@@ -40,7 +40,7 @@ explainers: list[Callable[[BaseException], str | None]] = []
 
 _NOT_UPLOADED = (
     "Upload other modules and data files in a ZIP together with app.py. Add packages to it with `pip install --target .`, "
-    "or declare them in a `# /// script` block and run `millrace deploy app.py`"
+    "or declare them in a `# /// script` block and run `millrace deploy NAME app.py`"
 )
 _NOT_IN_BUNDLE = (
     "The build includes the local modules that import statements name. List other modules and data files under `files` "

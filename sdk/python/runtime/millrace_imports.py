@@ -143,8 +143,8 @@ def _check_package(root: Path, module: str) -> None:
     if top not in _installed_names(root) and not _exists(top):
         raise ModuleNotFoundError(
             f"No module named {top!r}. If it is your own, upload it in a ZIP together with app.py. The cluster does not "
-            "install packages: declare them in a `# /// script` block of the file and run `millrace deploy app.py`, or "
-            "upload a ZIP after `pip install --target . PACKAGE`"
+            "install packages: declare them in a `# /// script` block of the file and run `millrace deploy NAME app.py`, "
+            "or upload a ZIP after `pip install --target . PACKAGE`"
         )
 
 

@@ -57,7 +57,9 @@ def needs_offer(root: Path, name: str) -> bool:
     if name == "pydantic":
         # Version 1 lacks this folder, and works without its native code.
         return (uploaded / "_internal").is_dir()
-    return uploaded.is_dir()
+
+    # Anything else is the application's own module of that name.
+    return name in versions(root) or any(file.suffix in _NATIVE_SUFFIXES for file in uploaded.rglob("*"))
 
 
 def not_offered(name: str) -> str:

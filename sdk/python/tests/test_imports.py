@@ -22,6 +22,7 @@ SIBLINGS = {
     "pydantic/__init__.py": "",
     "pydantic-1.10.dist-info/RECORD": "pydantic/__init__.py,,\n",
     "numpy/__init__.py": "",
+    "numpy/core/umath.abi3.so": "native",
 }
 
 
@@ -56,7 +57,7 @@ def test_available_and_guarded_imports_pass(tmp_path, body):
 @pytest.mark.parametrize(
     ("body", "message"),
     [
-        ("if record: import absent.part", 'app.py", line 2.*absent.*millrace deploy app.py'),
+        ("if record: import absent.part", 'app.py", line 2.*absent.*millrace deploy NAME app.py'),
         ("import client._parser", 'app.py", line 2.*http_client 1.2 needs its extension module client/_parser'),
         ("import numpy", 'app.py", line 2.*millrace runtimes build --with numpy'),
         ("from jiter import from_json", 'app.py", line 2.*millrace runtimes build --with pydantic'),

@@ -103,6 +103,14 @@ def test_the_dependencies_of_a_script_are_installed_once(tmp_path):
     assert installed_files(install_for(tmp_path, files)) == first
 
 
+def test_a_local_dependency_of_a_script_is_installed_anew(tmp_path):
+    wheel = tmp_path / "colours-1-py3-none-any.whl"
+    for module in ("red.py", "green.py"):
+        write_wheel(tmp_path, "colours", sources={module: ""})
+        done = install_for(tmp_path, {"app.py": script(f"colours @ {wheel.as_uri()}") + "import colours"})
+        assert {name for name in installed_files(done) if name.endswith(".py")} == {module}
+
+
 @pytest.mark.parametrize(
     ("code", "warning"),
     [("import json, millrace, util", ""), ("try:\n    import colours\nexcept ImportError:\n    pass", "colours")],

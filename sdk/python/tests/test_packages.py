@@ -57,12 +57,11 @@ def test_packages_give_the_same_results_as_in_cpython(tmp_path, monkeypatch):
 
 def test_a_single_file_gets_the_packages_that_it_declares(tmp_path, monkeypatch):
     write_wheel(tmp_path, "shouting", "1.5", sources={"shouting.py": "shout = str.upper"})
-    monkeypatch.setenv("PIP_NO_INDEX", "1")
-    monkeypatch.setenv("PIP_FIND_LINKS", str(tmp_path))
+    wheel = next(tmp_path.glob("*.whl"))
 
     folder = tmp_path / "job"
     folder.mkdir()
-    (folder / "app.py").write_text(script("shouting") + SHOUTING)
+    (folder / "app.py").write_text(script(f"shouting @ {wheel.as_uri()}") + SHOUTING)
     monkeypatch.chdir(folder)
 
     rows = run(application(lambda _env, _args: None), built=True, inputs={"words": {"text": ["hi"]}}, sinks=["rows"])

@@ -108,3 +108,28 @@ fn parse_package(text: &str) -> Result<OfferedPackage, &'static str> {
 fn parse_language(name: &str) -> Result<Runtime, &'static str> {
     Runtime::interpreter(name).ok_or("expected python or javascript")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn releases(arguments: &[&str]) -> Result<Vec<String>, &'static str> {
+        let packages = arguments.iter().copied().map(parse_package).collect::<Result<_, _>>()?;
+        let selection = Selection { languages: vec![Runtime::Python], packages };
+        Ok(selection.packages().iter().map(|package| format!("{} {}", package.name, package.version)).collect())
+    }
+
+    #[test]
+    fn pydantic_brings_jiter_unless_a_version_of_it_is_chosen() -> Result<(), &'static str> {
+        assert_eq!(releases(&["pydantic==2.9"])?, ["jiter 0.21.0", "pydantic 2.9"]);
+        assert_eq!(releases(&["pydantic==2.9", "jiter==0.20"])?, ["jiter 0.20", "pydantic 2.9"]);
+        Ok(())
+    }
+
+    #[test]
+    fn only_exact_versions_of_known_packages_can_be_offered() {
+        for argument in ["pandas", "numpy>=2", "numpy==2.*", "pydantic==1.10"] {
+            assert!(parse_package(argument).is_err(), "{argument}");
+        }
+    }
+}
