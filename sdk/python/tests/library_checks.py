@@ -3,6 +3,7 @@
 import asyncio
 import contextvars
 import hashlib
+import io
 import locale
 import queue
 import random
@@ -11,9 +12,8 @@ import sqlite3
 import tempfile
 import threading
 import time
-import warnings
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from contextlib import closing
+from contextlib import closing, redirect_stderr
 from pathlib import Path
 
 USER = contextvars.ContextVar("user")
@@ -117,8 +117,9 @@ def start_processes(_url):
 
 
 def set_locale(_url):
-    with warnings.catch_warnings(action="error"):
+    with redirect_stderr(io.StringIO()) as log:
         locale.setlocale(locale.LC_ALL, "de_DE.UTF-8")
+    return log.getvalue().strip()
 
 
 def derive_keys(_url):

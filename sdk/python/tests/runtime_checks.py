@@ -125,7 +125,7 @@ def describe(env, args):
     def call(name):
         try:
             return f"{name}: {check_named(name)(url)}"
-        except (OSError, RuntimeError, RuntimeWarning, ValueError) as error:
+        except (OSError, RuntimeError, ValueError) as error:
             return f"{name}: {type(error).__name__}: {error}"
 
     env.read(files.lines("in"), name="names").broadcast().map(call).write(files.write_lines("out"), name="rows")
