@@ -20,8 +20,15 @@ function randomForm({ pick, some }) {
   const form = new FormData();
   const file = new File(["a,b"], 'é "1".csv', { type: "text/csv" });
   const values = ["", "grüße\n--", new Blob([Uint8Array.of(0, 13, 10, 255)]), file];
-  form.append("first", "1");
-  some(4, () => form.append(pick(["a", "a", 'q"', "größe"]), pick(values)));
+  const name = () => pick(["a", "a", 'q"', "größe"]);
+  const changes = [
+    () => form.append(name(), pick(values)),
+    () => form.append(name(), pick(values)),
+    () => form.set(name(), file, "renamed.csv"),
+    () => form.delete(name()),
+  ];
+  some(6, () => pick(changes)());
+  form.append("last", `${form.has("a")} ${form.getAll("a").length} ${form.get("b")}`);
   return form;
 }
 

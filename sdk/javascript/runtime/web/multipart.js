@@ -2,7 +2,8 @@
 
 import { TextDecoder, TextEncoder } from "../encoding.js";
 import { URLSearchParams } from "../url.js";
-import { File, FormData } from "./blobs.js";
+import { File } from "./blobs.js";
+import { FormData } from "./form-data.js";
 
 /** @param {string} text */
 const withCrLf = (text) => text.replace(/\r\n?|\n/g, "\r\n");
