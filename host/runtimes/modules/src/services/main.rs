@@ -1,6 +1,7 @@
 //! The services as a Wasm component, which exports `millrace:functions/services`.
 #![expect(unsafe_code, reason = "calls of the component ABI")]
 
+mod bytes;
 mod compression;
 mod crypto;
 mod files;
