@@ -6,7 +6,7 @@ import { codec, copyPlain } from "./codec.js";
 import { StaleGetter, inputsOf, lookUpGetter } from "./getters.js";
 import { isWatcher } from "./observing.js";
 import { VALUES_MAX, isSmall } from "./sizes.js";
-import { MARKER, TYPED_ARRAYS, copyOf, escaped, put, tag } from "./tags.js";
+import { MARKER, TYPED_ARRAYS, bufferTag, copyOf, escaped, isBuffer, put, tag } from "./tags.js";
 
 /** Maximum depth of a value. The core takes apart twice as many levels. */
 const DEPTH_MAX = 100;
@@ -178,6 +178,8 @@ function frozenInstance(value, prototype, how, depth) {
     if (typeof value.toJSON !== "function") return tag("class", encoded, registered.name);
     return tag("class", frozen(value.toJSON(), { isKey: how.isKey }, depth), registered.name, encoded);
   }
+  // Only its own bytes are kept: in Node.js, unrelated Buffers share their memory.
+  if (isBuffer(value)) return bufferTag(value);
   if (typeof value.then === "function") throw new TypeError("a promise cannot be part of a value: await it first");
   const name = value.constructor?.name || "a class";
   throw new TypeError(`an instance of ${name} cannot be a record, a key or a state: convert it, or call registerClass() for it`);

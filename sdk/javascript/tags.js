@@ -22,12 +22,21 @@ export const TYPED_ARRAYS = {
   BigUint64Array,
 };
 
+/** The runtime has `Buffer` under this name too, since it conceals the usual one from some programs. */
+const RUNTIME_BUFFER = Symbol.for("millrace.Buffer");
+
 const { hasOwn, keys } = Object;
 
 /** @param {[kind: string, plain: unknown, ...more: unknown[]]} parts `plain` is what a sink gets. */
 export function tag(...parts) {
   return { [MARKER]: parts };
 }
+
+/** Recognizes a Buffer of Node.js without making the runtime evaluate that class. @param {any} value @returns {value is Buffer} */
+export const isBuffer = (value) => value instanceof Uint8Array && Reflect.get(value.constructor, "isBuffer")?.(value) === true;
+
+/** A sink gets it as bytes, and a function as a Buffer again. @param {Buffer} buffer */
+export const bufferTag = (buffer) => tag("bytes", buffer.toString("base64"), false, true);
 
 /** Adds a field, also if its name is `__proto__`. @param {any} object @param {string} name @param {unknown} value */
 export function put(object, name, value) {
@@ -77,7 +86,7 @@ const READERS = {
   float: (_, __, text) => Number(text),
   number: (_, text) => BigInt(text),
   date: (_, text) => new Date(text ?? NaN),
-  bytes: (_, base64, isBuffer) => (isBuffer ? fromBase64(base64).buffer : fromBase64(base64)),
+  bytes: bytesOf,
   typed: (_, items, name) => TYPED_ARRAYS[name].from(thaw(items)),
   view: (shared, _, name, buffer, start, length) => new (TYPED_ARRAYS[name] ?? Uint8Array)(thaw(buffer, shared), start, length),
   hidden(shared, plain, properties, /** @type {"freeze" | "seal" | "preventExtensions" | null} */ lock, getters) {
@@ -111,6 +120,12 @@ const READERS = {
     return shared?.get(number);
   },
 };
+
+/** Reads the tag `bytes`. @param {Shared} _ @param {string} base64 @param {boolean} [isArrayBuffer] @param {boolean} [isNodeBuffer] */
+function bytesOf(_, base64, isArrayBuffer, isNodeBuffer) {
+  if (isNodeBuffer) return (Reflect.get(globalThis, RUNTIME_BUFFER) ?? Buffer).from(base64, "base64");
+  return isArrayBuffer ? fromBase64(base64).buffer : fromBase64(base64);
+}
 
 /**
  * Reads the tag `object`, which every record with an undefined field has.

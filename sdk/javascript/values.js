@@ -2,7 +2,7 @@
 
 import { toBase64 } from "./base64.js";
 import { copyPlain } from "./codec.js";
-import { copyOf, escaped, put, tag } from "./tags.js";
+import { bufferTag, copyOf, escaped, isBuffer, put, tag } from "./tags.js";
 
 /**
  * Turns values into copies that JSON can hold, so that later changes do not reach them.
@@ -29,7 +29,11 @@ const ADVICE = 'convert it, or set values = "exact" in millrace.toml';
 export function jsonValues(edition = 2026) {
   /** @param {any} given @param {string} name @param {string} role @param {number} depth @returns {unknown} */
   function frozen(given, name, role, depth) {
-    const value = typeof given?.toJSON === "function" && typeof given.then !== "function" ? given.toJSON(name) : given;
+    let value = given;
+    if (typeof given?.toJSON === "function" && typeof given.then !== "function") {
+      if (values.keepsBytes && isBuffer(given)) return bufferTag(given);
+      value = given.toJSON(name);
+    }
     if (typeof value === "string" || typeof value === "boolean" || value === null) return value;
     if (typeof value === "number") {
       // JSON has no -0.

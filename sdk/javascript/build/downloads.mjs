@@ -34,9 +34,9 @@ const COMPILER = {
 
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Runs a program, and returns its output. @param {string} program @param {string[]} args */
-export async function run(program, args) {
-  const { stdout } = await promisify(execFile)(program, args, { maxBuffer: OUTPUT_BYTES_MAX });
+/** Runs a program, and returns its output. @param {string} program @param {string[]} args @param {string} [cwd] */
+export async function run(program, args, cwd) {
+  const { stdout } = await promisify(execFile)(program, args, { cwd, maxBuffer: OUTPUT_BYTES_MAX });
   return stdout;
 }
 

@@ -28,8 +28,8 @@ function* sectionsOf(module) {
   }
 }
 
-/** @param {Uint8Array} module @param {string[]} texts */
-function preparedMemory(module, texts) {
+/** @param {Uint8Array} module @param {Record<string, string>} sources @param {Record<string, string>} texts */
+function preparedMemory(module, sources, texts) {
   const { Instance, Module } = Reflect.get(globalThis, "WebAssembly");
   const compiled = new Module(module);
 
@@ -49,20 +49,29 @@ function preparedMemory(module, texts) {
 
   const { exports } = new Instance(compiled, imports);
   const memory = () => Buffer.from(exports.memory.buffer);
-  const addresses = texts.map((text) => {
+  const addressOf = (/** @type {string} */ text) => {
     const address = exports.cabi_realloc(0, 0, 1, Buffer.byteLength(text));
     memory().write(text, address);
     return address;
-  });
+  };
 
-  const error = exports.prepare(...addresses);
+  for (const [name, text] of Object.entries(texts)) {
+    const isKept = exports["keep-text"](addressOf(name), addressOf(text));
+    if (!isKept) throw new Error(`the text ${name} exceeds the limits in native/texts.c`);
+  }
+
+  const error = exports.prepare(addressOf(JSON.stringify(sources)));
   if (error) throw new Error(memory().toString("utf8", error, memory().indexOf(0, error)));
   return memory();
 }
 
-/** @param {Uint8Array} module @param {string[]} texts The arguments of `prepare` in `native/component.c`. */
-export function snapshot(module, texts) {
-  const memory = preparedMemory(module, texts);
+/**
+ * @param {Uint8Array} module
+ * @param {Record<string, string>} sources The modules that the runtime may import as it starts, by their names.
+ * @param {Record<string, string>} texts What `engine.text` returns, by name.
+ */
+export function snapshot(module, sources, texts) {
+  const memory = preparedMemory(module, sources, texts);
   const start = memory.findIndex(Boolean);
   const data = memory.subarray(start, memory.findLastIndex(Boolean) + 1);
 

@@ -1,6 +1,8 @@
 /* Implements the world `language` of sdk/core/wit in the canonical ABI, by calling the exports of ../runtime.js. */
 
+#include "encodings.h"
 #include "natives.h"
+#include "texts.h"
 
 #define EXPORT(name) __attribute__((export_name(name)))
 #define FUNCTION(name) EXPORT("millrace:functions/functions@0.1.0#" name)
@@ -24,9 +26,6 @@ __attribute__((import_module("millrace:functions/services@0.1.0"), import_name("
 
 static JSContext *main_context;
 static JSValue build_function, call_function;
-
-/* It becomes a string only if the application uses it. */
-static const char *locales_json;
 
 /* The input of the current call. */
 static char *input;
@@ -57,8 +56,6 @@ MR_NATIVE(request) {
   JS_DefinePropertyValueStr(context, error, "message", string, JS_PROP_WRITABLE | JS_PROP_CONFIGURABLE);
   return JS_Throw(context, error);
 }
-
-MR_NATIVE(usual_locales) { return JS_NewString(context, locales_json); }
 
 MR_NATIVE(input_text) { return JS_NewStringLen(context, input, input_length); }
 
@@ -113,11 +110,13 @@ FUNCTION("build") result *mr_build(char *text, size_t length) { return answer(bu
 
 FUNCTION("call") result *mr_call(int number, char *text, size_t length) { return answer(call_function, number, text, length); }
 
+/* ../build/snapshot.mjs calls this for each text, before `prepare`. */
+EXPORT("keep-text") bool mr_keep(const char *name, const char *content) { return mr_keep_text(name, content); }
+
 /* Starts the engine and evaluates the runtime, once, before ../build/snapshot.mjs saves the memory. `sources` is a JSON
    object with the modules by their names, and is freed. Returns an error message, or NULL. */
-EXPORT("prepare") const char *mr_prepare(const char *locales, char *sources) {
-  locales_json = locales;
-  JSRuntime *runtime = JS_NewRuntime();
+EXPORT("prepare") const char *mr_prepare(char *sources) {
+  JSRuntime *runtime = JS_NewRuntime2(&mr_allocator, NULL);
   JS_SetMaxStackSize(runtime, STACK_BYTES_MAX);
   JSContext *context = JS_NewContext(runtime);
   main_context = context;
@@ -126,10 +125,11 @@ EXPORT("prepare") const char *mr_prepare(const char *locales, char *sources) {
   mr_add_native(context, natives, "request", request, 1);
   mr_add_native(context, natives, "inputText", input_text, 0);
   mr_add_native(context, natives, "readInput", read_input, 0);
-  mr_add_native(context, natives, "usualLocales", usual_locales, 0);
   mr_add_codec(context, natives);
   mr_add_dates(context, natives);
+  mr_add_encodings(context, natives);
   mr_add_jobs(context, natives);
+  mr_add_texts(context, natives);
   mr_add_modules(context, natives, JS_ParseJSON(context, sources, strlen(sources), "sources"));
   free(sources);
 

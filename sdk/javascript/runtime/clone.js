@@ -2,6 +2,9 @@
 
 const ERRORS = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
 
+/** The tags of the objects that never change, and so need no copy. */
+const IMMUTABLE = ["Blob", "File", "CryptoKey", "KeyObject"];
+
 /**
  * Copies an object, without the values that it holds.
  * @param {any} value @param {(value: unknown) => any} clone @returns {any}
@@ -37,6 +40,7 @@ export function structuredClone(original, options) {
   function clone(value) {
     if (value === null || !["object", "function", "symbol"].includes(typeof value)) return value;
     if (copies.has(value)) return copies.get(value);
+    if (IMMUTABLE.includes(value[Symbol.toStringTag])) return value;
     const copy = typeof value === "object" && shellOf(value, clone);
     if (!copy) throw new DOMException(`${String(value)} could not be cloned.`, "DataCloneError");
     copies.set(value, copy);

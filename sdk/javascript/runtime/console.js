@@ -29,6 +29,7 @@ function inspected(value, depth = 0) {
   if (Array.isArray(value)) return listed("[", value, inner, "]");
   if (value instanceof Set) return listed(`${name}(${value.size}) {`, [...value], inner, "}");
   if (value instanceof Map) return listed(`${name}(${value.size}) {`, [...value], (pair) => pair.map(inner).join(" => "), "}");
+  if (value instanceof Uint8Array && name === "Buffer" && "inspect" in value) return /** @type {any} */ (value).inspect();
   if (value.BYTES_PER_ELEMENT) return listed(`${name}(${value.length}) [`, Array.from(value), inner, "]");
   const field = (/** @type {string} */ key) => `${/^[a-z_]\w*$/i.test(key) ? key : quoted(key)}: ${inner(value[key])}`;
   return listed(name === "Object" ? "{" : `${name} {`, Object.keys(value), field, "}");

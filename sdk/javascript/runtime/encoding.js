@@ -1,4 +1,6 @@
-// `TextEncoder` and `TextDecoder`, for UTF-8 and UTF-16LE.
+// `TextEncoder` and `TextDecoder`, for UTF-8, UTF-16LE and windows-1252.
+
+import engine from "millrace:engine";
 
 /** Maximum number of arguments of one call. */
 const CHUNK = 8_192;
@@ -9,6 +11,19 @@ export function bytesOf(source) {
   if (source instanceof ArrayBuffer) return new Uint8Array(source);
   throw new TypeError("bytes have to be an ArrayBuffer or a view of one, such as a Uint8Array");
 }
+
+/** Returns a new array with the bytes of all parts. @param {Uint8Array[]} parts */
+export function concatenated(parts) {
+  const all = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
+  let at = 0;
+  for (const part of parts) {
+    all.set(part, at);
+    at += part.length;
+  }
+  return all;
+}
+
+export const encodeUtf8 = (/** @type {string} */ text) => engine.encodeUtf8(text.toWellFormed());
 
 /** @param {number[]} points */
 function textOf(points) {
@@ -23,11 +38,7 @@ export class TextEncoder {
   }
 
   encode(text = "") {
-    // The engine's own UTF-8, with a character for each byte.
-    const binary = unescape(encodeURIComponent(String(text).toWellFormed()));
-    const bytes = new Uint8Array(binary.length);
-    for (let at = 0; at < binary.length; at++) bytes[at] = binary.charCodeAt(at);
-    return bytes;
+    return encodeUtf8(String(text));
   }
 
   /** @param {string} text @param {Uint8Array} target */
@@ -50,6 +61,9 @@ export class TextEncoder {
 
 /** @type {Decode} */
 function fromUtf8(bytes, invalid) {
+  const wellFormed = engine.decodeUtf8(bytes);
+  if (wellFormed !== undefined) return [wellFormed, bytes.length];
+
   const points = [];
   let at = 0;
   while (at < bytes.length) {
@@ -82,30 +96,51 @@ function fromUtf16(bytes, invalid) {
   return [textOf(units).replace(/\p{Surrogate}/gu, () => String.fromCharCode(invalid())), 2 * units.length];
 }
 
-/** @type {Record<string, string>} */
-const ENCODINGS = { "utf-8": "utf-8", utf8: "utf-8", "unicode-1-1-utf-8": "utf-8", "utf-16": "utf-16le", "utf-16le": "utf-16le" };
+/** The characters of the bytes from 0x80 to 0x9f, where windows-1252 differs from Latin-1. */
+const WINDOWS_1252 =
+  "\u20ac\u0081\u201a\u0192\u201e\u2026\u2020\u2021\u02c6\u2030\u0160\u2039\u0152\u008d\u017d\u008f" +
+  "\u0090\u2018\u2019\u201c\u201d\u2022\u2013\u2014\u02dc\u2122\u0161\u203a\u0153\u009d\u017e\u0178";
+
+/** @type {Decode} */
+function fromWindows1252(bytes) {
+  const latin1 = atob(bytes.toBase64());
+  return [latin1.replace(/[\x80-\x9f]/g, (character) => WINDOWS_1252[character.charCodeAt(0) - 0x80]), bytes.length];
+}
+
+/** @type {Record<string, { labels: string[], decode: Decode }>} */
+const ENCODINGS = {
+  "utf-8": { labels: ["utf-8", "utf8", "unicode-1-1-utf-8"], decode: fromUtf8 },
+  "utf-16le": { labels: ["utf-16le", "utf-16"], decode: fromUtf16 },
+  "windows-1252": { labels: ["windows-1252", "cp1252", "latin1", "iso-8859-1", "iso8859-1", "ascii", "us-ascii"], decode: fromWindows1252 },
+};
+
+/** @param {unknown} label */
+function encodingOf(label) {
+  const wanted = String(label).trim().toLowerCase();
+  for (const name in ENCODINGS) if (ENCODINGS[name].labels.includes(wanted)) return name;
+  throw new RangeError(`TextDecoder has no encoding '${label}' here: use ${Object.keys(ENCODINGS).join(", ")}, or a package`);
+}
 
 export class TextDecoder {
   #rest = new Uint8Array();
   #hasBegun = false;
 
   constructor(label = "utf-8", { fatal = false, ignoreBOM = false } = {}) {
-    this.encoding = ENCODINGS[String(label).trim().toLowerCase()];
-    if (!this.encoding) throw new RangeError(`TextDecoder has no encoding '${label}' here: use utf-8, utf-16le, or a package`);
+    this.encoding = encodingOf(label);
     this.fatal = Boolean(fatal);
     this.ignoreBOM = Boolean(ignoreBOM);
   }
 
   /** @param {unknown} source */
   decode(source = new Uint8Array(), { stream = false } = {}) {
-    const bytes = this.#rest.length > 0 ? Uint8Array.from([...this.#rest, ...bytesOf(source)]) : bytesOf(source);
+    const bytes = this.#rest.length > 0 ? concatenated([this.#rest, bytesOf(source)]) : bytesOf(source);
     const dropsMark = !this.#hasBegun && !this.ignoreBOM;
     [this.#rest, this.#hasBegun] = [new Uint8Array(), false];
     const invalid = () => {
       if (this.fatal) throw new TypeError(`The encoded data was not valid for encoding ${this.encoding}`);
       return 0xfffd;
     };
-    let [text, used] = (this.encoding === "utf-8" ? fromUtf8 : fromUtf16)(bytes, invalid);
+    let [text, used] = ENCODINGS[this.encoding].decode(bytes, invalid);
     if (stream) [this.#rest, this.#hasBegun] = [bytes.slice(used), !dropsMark || used > 0];
     else if (used < bytes.length) text += String.fromCharCode(invalid());
     return dropsMark && text[0] === "\ufeff" ? text.slice(1) : text;

@@ -1,6 +1,7 @@
 // `crypto` and `Math.random`. The engine's own generator has the seed of the runtime's snapshot in every instance.
 
 import { bytesOf } from "./encoding.js";
+import { lazyModule } from "./libraries.js";
 import { ask } from "./services.js";
 
 /** The limit of `getRandomValues` in its specification. */
@@ -32,7 +33,11 @@ export function random() {
   return ((next() >>> 5) * 2 ** 26 + (next() >>> 6)) / 2 ** 53;
 }
 
-const ONLY_DIGESTS = ["encrypt", "decrypt", "sign", "verify", "generateKey", "importKey", "exportKey", "deriveKey", "deriveBits"];
+/** Fills an array of any length, and returns it. @param {Uint8Array} bytes */
+export function fillRandomly(bytes) {
+  for (let at = 0; at < bytes.length; at += RANDOM_BYTES_MAX) bytes.set(randomBytes(Math.min(RANDOM_BYTES_MAX, bytes.length - at)), at);
+  return bytes;
+}
 
 export const crypto = {
   /** @param {ArrayBufferView} array */
@@ -43,7 +48,7 @@ export const crypto = {
     if (array.byteLength > RANDOM_BYTES_MAX) {
       throw new DOMException(`getRandomValues() fills at most ${RANDOM_BYTES_MAX} bytes`, "QuotaExceededError");
     }
-    bytesOf(array).set(randomBytes(array.byteLength));
+    fillRandomly(bytesOf(array));
     return array;
   },
 
@@ -53,22 +58,12 @@ export const crypto = {
     return bytes.toHex().replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   },
 
-  subtle: {
-    /** @param {string | { name: string }} algorithm @param {unknown} data */
-    digest: (algorithm, data) =>
-      new Promise((resolve) => {
-        const name = String(typeof algorithm === "object" ? algorithm.name : algorithm).toUpperCase();
-        if (!/^SHA-(1|256|384|512)$/.test(name)) throw new DOMException("Unrecognized algorithm name", "NotSupportedError");
-        resolve(Uint8Array.fromBase64(ask("digest", [name, bytesOf(data).toBase64()])).buffer);
-      }),
-    ...Object.fromEntries(
-      ONLY_DIGESTS.map((name) => [
-        name,
-        () =>
-          Promise.reject(
-            new TypeError(`crypto.subtle has only digest() here: for ${name}(), use a package such as @noble/hashes`),
-          ),
-      ]),
-    ),
+  get subtle() {
+    return lazyModule("web/subtle.js").subtle;
+  },
+
+  // A program may have brought its own, when this one had only `digest`.
+  set subtle(value) {
+    Object.defineProperty(this, "subtle", { value, writable: true, enumerable: true, configurable: true });
   },
 };
