@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use millrace_tests::answer::Answer;
 use millrace_tests::expected::{Expected, committed_rows};
 use millrace_tests::jobs::{Jobs, Run};
 use millrace_tests::process::Process;
@@ -14,6 +15,7 @@ use millrace_tests::project::Project;
 use millrace_tests::user::User;
 use millrace_tests::{cases, repository, rows, wait};
 use reqwest::Method;
+use reqwest::multipart::{Form, Part};
 use rustix::fs::{FlockOperation, flock};
 use serde_json::json;
 
@@ -34,6 +36,8 @@ struct Release {
     has_catalog: bool,
     /// Whether it left a savepoint of `tally.go`, a plain WASI program.
     has_wasi_program: bool,
+    /// Whether it left a running and a paused deployment of `deployed.py`.
+    has_deployments: bool,
 }
 
 const RELEASE_0_1: Release = Release {
@@ -43,6 +47,7 @@ const RELEASE_0_1: Release = Release {
     has_sql_and_hosted_data: false,
     has_catalog: false,
     has_wasi_program: false,
+    has_deployments: false,
 };
 const RELEASE_0_2: Release = Release {
     name: "96b15036",
@@ -51,10 +56,12 @@ const RELEASE_0_2: Release = Release {
     has_sql_and_hosted_data: false,
     has_catalog: false,
     has_wasi_program: false,
+    has_deployments: false,
 };
 const RELEASE_0_3: Release = Release { name: "f6bced36", has_sql_and_hosted_data: true, ..RELEASE_0_2 };
 const RELEASE_0_4: Release = Release { name: "bd153a6f", has_catalog: true, ..RELEASE_0_3 };
 const RELEASE_0_5: Release = Release { name: "e46feb06", has_wasi_program: true, ..RELEASE_0_4 };
+const RELEASE_0_6: Release = Release { name: "cd998a53", has_deployments: true, ..RELEASE_0_5 };
 
 const EVENTS_PER_SECOND: u64 = 10_000;
 
@@ -156,10 +163,10 @@ impl Later {
     }
 
     /// Restores the savepoints of the programs with their old bundles, and with bundles of the current SDKs. Old
-    /// bundles above 1 MB are not in the repository: those of Python, and from 0.3 on those of JavaScript.
+    /// bundles above 1 MB are not in the repository: from 0.3 to 0.5 all of them, and before that those of Python.
     async fn resumes_programs(&self) -> Result<()> {
         let folder = tempfile::tempdir()?;
-        let mut bundles = vec![("js", self.release.join("js.mrb"))];
+        let mut bundles = vec![("js", self.release.join("js.mrb")), ("python", self.release.join("python.mrb"))];
         bundles.retain(|(_, bundle)| bundle.exists());
         for (language, source) in PROGRAMS {
             let project = Project::new(folder.path(), language, language)?;
@@ -251,6 +258,29 @@ impl Later {
         all_are_tallied(&output, total)
     }
 
+    /// Deploys the source again, and checks that it continues with its state. The release's own runtime is too large for the
+    /// repository, so the deployment gets the current one.
+    async fn resumes_deployment(&self) -> Result<()> {
+        let user = User::new(&self.jobs.address(), "unused")?;
+        let paused = user.get("/deployments/held").await?.ok()?;
+        ensure!(paused["status"] == "paused" && paused["savepoint"].is_string(), "{paused}");
+
+        let source = fs::read(repository::root().join("tests/released/programs/deployed.py"))?;
+        let form = Form::new()
+            .part("code", Part::bytes(source).file_name("deployed.py"))
+            .text("args", "--output live")
+            .text("env", "LABEL=c")
+            .text("env", "PASSWORD=${secret:password}");
+        let change = Answer::to(user.request(Method::POST, "/deployments/live").multipart(form)).await?.ok()?;
+        ensure!(change["version"] == 3, "{change}");
+
+        user.append("visits", r#"{"page": "home"}"#).await?;
+        let third_visit =
+            async || Ok(user.get("/streams/live").await?.lines()?.pop().filter(|row| row.starts_with('c')));
+        ensure!(wait::until("the third visit", third_visit).await? == "c3/11");
+        Ok(())
+    }
+
     async fn runs_bundles(&self) -> Result<()> {
         let text = repository::data("text/emma.txt")?;
         let flights = repository::data("flights.csv")?;
@@ -325,6 +355,9 @@ async fn opens_stored_data(release: Release) -> Result<()> {
         if release.has_wasi_program {
             later.resumes_wasi_program().await?;
         }
+        if release.has_deployments {
+            later.resumes_deployment().await?;
+        }
         Ok(())
     };
     with_cluster(&release, check).await
@@ -335,13 +368,16 @@ async fn runs_example_bundles(release: Release) -> Result<()> {
 }
 
 cases!(stored_data_opens, opens_stored_data:
-    of_0_1 = RELEASE_0_1, of_0_2 = RELEASE_0_2, of_0_3 = RELEASE_0_3, of_0_4 = RELEASE_0_4, of_0_5 = RELEASE_0_5);
+    of_0_1 = RELEASE_0_1, of_0_2 = RELEASE_0_2, of_0_3 = RELEASE_0_3, of_0_4 = RELEASE_0_4, of_0_5 = RELEASE_0_5,
+    of_0_6 = RELEASE_0_6);
 cases!(example_bundles_run, runs_example_bundles:
-    of_0_1 = RELEASE_0_1, of_0_2 = RELEASE_0_2, of_0_3 = RELEASE_0_3, of_0_4 = RELEASE_0_4, of_0_5 = RELEASE_0_5);
+    of_0_1 = RELEASE_0_1, of_0_2 = RELEASE_0_2, of_0_3 = RELEASE_0_3, of_0_4 = RELEASE_0_4, of_0_5 = RELEASE_0_5,
+    of_0_6 = RELEASE_0_6);
 
 #[test]
 fn each_release_has_a_test() -> Result<()> {
-    let tested = [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_5].map(|release| release.name);
+    let tested =
+        [RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_5, RELEASE_0_6].map(|release| release.name);
     for entry in fs::read_dir(repository::root().join("tests/released"))? {
         let folder = entry?.path();
         let is_tested = tested.iter().any(|name| folder.ends_with(name));
