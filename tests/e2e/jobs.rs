@@ -17,6 +17,7 @@ mod peek;
 mod recovery;
 mod returned_memory;
 mod slow_consumer;
+mod source_environment;
 mod spans;
 mod stated_graphs;
 pub(crate) mod upgrades;

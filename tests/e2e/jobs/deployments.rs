@@ -31,9 +31,9 @@ export const functions = application((env) => {
 });
 "#;
 
-const QUICK_CHECKPOINTS: &str = "execution.checkpointing.interval=100 ms";
+pub(super) const QUICK_CHECKPOINTS: &str = "execution.checkpointing.interval=100 ms";
 
-async fn start_with_javascript(options: &[&str]) -> Result<Hosted> {
+pub(super) async fn start_with_javascript(options: &[&str]) -> Result<Hosted> {
     let hosted = Hosted::start(options)?;
     let (is_installed, printed) = hosted.admin.command(&["runtimes", "install", "javascript"]).await?;
     ensure!(is_installed, "{printed}");
@@ -54,15 +54,15 @@ fn pipe(file_name: &str) -> Result<Form> {
     Ok(Form::new().part("code", code).text("option", QUICK_CHECKPOINTS))
 }
 
-async fn send(user: &User, name: &str, form: Form) -> Result<Answer> {
+pub(super) async fn send(user: &User, name: &str, form: Form) -> Result<Answer> {
     Answer::to(user.request(Method::POST, &format!("/deployments/{name}")).multipart(form)).await
 }
 
-async fn deploy(user: &User, name: &str, form: Form) -> Result<DeploymentChange> {
+pub(super) async fn deploy(user: &User, name: &str, form: Form) -> Result<DeploymentChange> {
     send(user, name, form).await?.parsed()
 }
 
-async fn post(user: &User, path: &str) -> Result<DeploymentChange> {
+pub(super) async fn post(user: &User, path: &str) -> Result<DeploymentChange> {
     user.post(&format!("/deployments/{path}"), "").await?.parsed()
 }
 

@@ -1,4 +1,4 @@
-//! Operators in every language read the job's variables, although their runtimes start before those are set.
+//! Operators in every language read the job's variables. Only Python and JavaScript can also do so while they load.
 
 use anyhow::{Result, ensure};
 use millrace_tests::cluster::Cluster;
@@ -41,7 +41,8 @@ fn reads_variables(language: &str, file: &str, edits: &[(&str, &str)]) -> Result
 
 #[test]
 fn python_reads_variables() -> Result<()> {
-    let edits = [("def count", "import os\nos.getenv('EARLY')\ndef count"), ("},{", "}{os.environ['SEPARATOR']}{")];
+    let edits =
+        [("def count", "import os\nSEPARATOR = dict(os.environ)['SEPARATOR']\ndef count"), ("},{", "}{SEPARATOR}{")];
     reads_variables("python", "app.py", &edits)
 }
 

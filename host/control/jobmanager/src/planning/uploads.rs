@@ -262,7 +262,7 @@ mod tests {
         let warning = |application: &str, component: &str| {
             let text = format!(
                 "application = {{ name = 'app', version = '1', entry = 'app'{application} }}\n\
-                 components.app = {{ path = 'app.wasm', runtime = 'python'{component} }}"
+                 components.app = {{ path = 'app.wasm', runtime = 'python', files = ['app.py']{component} }}"
             );
             let manifest = Manifest::parse(&text).unwrap();
             older_defaults_warning(&manifest.application, "app", &manifest.components["app"]).unwrap_or_default()

@@ -31,7 +31,7 @@ pub enum Request {
     LocalZone(String, i64),
     /// Returns the environment variables as `[name, value]` pairs. Takes the names that the builder has looked up.
     Variables(Vec<String>),
-    /// Returns `[name, value or null]` for each variable that has changed since the last such request.
+    /// Returns `[name, value or null]` for each variable: first for all, and later for those that differ from that answer.
     ChangedVariables(()),
     Http(http::Request),
     /// A step of a request that a timer can interrupt.

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use wasip2::cli::environment::get_environment;
 
 thread_local! {
-    /// The variables that [`changed`] has reported. `None` before its first call.
-    static REPORTED: RefCell<Option<BTreeMap<String, String>>> = const { RefCell::new(None) };
+    /// The variables with which the application has loaded. `None` before the first call of [`changed`].
+    static LOADED_WITH: RefCell<Option<BTreeMap<String, String>>> = const { RefCell::new(None) };
 }
 
 /// Returns the variables, for a language that gets them only after its builder has run.
@@ -26,13 +26,15 @@ pub fn all(read_by_builder: &[String]) -> Result<Value> {
     Ok(json!(variables))
 }
 
-/// Returns the changes since the last call, for a runtime that gets variables while it loads.
+/// Returns all variables at the first call, and then how they differ from those. This is for a runtime that gets variables
+/// while it loads.
 ///
 /// The runtime asks before it loads the application, and again before the first record. In between, a test or preview
 /// removes the stand-ins for secrets.
 pub fn changed() -> Result<Value> {
     let current: BTreeMap<_, _> = get_environment().into_iter().collect();
-    let Some(earlier) = REPORTED.replace(Some(current.clone())) else {
+    let Some(earlier) = LOADED_WITH.with_borrow(Clone::clone) else {
+        LOADED_WITH.set(Some(current.clone()));
         return Ok(json!(Vec::from_iter(current)));
     };
 
