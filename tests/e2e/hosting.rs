@@ -8,6 +8,7 @@ mod files;
 mod keeping;
 mod kept_logs;
 mod leftovers;
+mod lost_access;
 mod names;
 mod oidc;
 mod operator;

@@ -37,8 +37,9 @@ use crate::open_ended::{self, is_open_ended};
 use crate::options::RestOptions;
 use crate::origin::{OF_PAGES, Pages};
 use crate::state::RestState;
+use crate::tenant::changes_nothing;
 use crate::uploads::Uploads;
-use crate::{audit, openapi, page, payload, routes};
+use crate::{openapi, page, payload, routes};
 
 /// Marks a request that another member has forwarded.
 const FORWARDED: HeaderName = HeaderName::from_static("x-millrace-forwarded");
@@ -172,7 +173,7 @@ impl Gate {
             return RestError::new(StatusCode::SERVICE_UNAVAILABLE, text.to_owned()).into_response();
         }
         let router = self.handlers_of(services).router;
-        let reads = matches!(*request.method(), Method::GET | Method::HEAD) || audit::is_query(request.uri().path());
+        let reads = changes_nothing(request.method(), request.uri().path());
         let work = services.spawn(router.oneshot(request));
         let finished = if reads {
             tokio::select! {

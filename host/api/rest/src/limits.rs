@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use millrace_jobmanager::{DispatcherError, within_mandate};
 use millrace_types::TenantId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -153,6 +154,10 @@ impl Limit {
         amount: usize,
         wait: Duration,
     ) -> Result<Share, RestError> {
+        within_mandate(self.queue_for(tenant, amount, wait)).await.map_err(DispatcherError::from)?
+    }
+
+    async fn queue_for(&self, tenant: &TenantId, amount: usize, wait: Duration) -> Result<Share, RestError> {
         let deadline = tokio::time::Instant::now() + wait;
         let take = |semaphore: Arc<Semaphore>| {
             let taking = tokio::time::timeout_at(deadline, semaphore.acquire_many_owned(self.permits(amount)));

@@ -4,8 +4,8 @@
 //! - One layer, [`authenticate`], determines the [`Principal`] of a request. Everything that needs a principal fails
 //!   without one.
 //! - Each route states the role that it requires ([`Access`]), and [`restricted`] checks it before the handler runs.
-//! - A body, a query, a download and an open-ended response stop when their token becomes invalid, or its tenant is
-//!   suspended.
+//! - A request acts only while its token is valid and its tenant is active, however long it has waited. After that, its
+//!   writes fail, and its body, its queries, a download and an open-ended response stop.
 //! - Only a token that is limited to one stream may stand in a URL, which proxies log.
 
 use std::time::Duration;
@@ -18,7 +18,9 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use millrace_jobmanager::{AccessControl, Principal, Scoped, Services, TenantDispatcher, now};
+use millrace_jobmanager::{
+    AccessControl, DispatcherError, Principal, Scoped, Services, TenantDispatcher, check_mandate, now, within_mandate,
+};
 use millrace_metadata_core::TokenScope;
 use millrace_types::{Quota, Role, TenantId};
 
@@ -100,18 +102,11 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
         request =
             request.map(|body| open_ended::broken_off(body, revoked, "the request's token is no longer authorized"));
     }
-    let querying = if is_query(uri.path()) { asking.clone().ok() } else { None };
-    request.extensions_mut().insert(Asking(asking));
-    let answer = match querying {
-        Some(by) => tokio::select! {
-            biased;
-            answer = next.run(request) => answer,
-            () = loses_access(state.clone(), by, token.clone()) => {
-                let refusal = viewer(&state, token.as_deref()).await.err();
-                refusal.unwrap_or_else(|| RestError::try_again("The query was interrupted: try again")).into_response()
-            }
-        },
-        None => next.run(request).await,
+    request.extensions_mut().insert(Asking(asking.clone()));
+    let answer = match asking {
+        Ok(by) => serve(&state, by, token.clone(), request, next).await,
+        // The route decides whether it needs a caller.
+        Err(_) => next.run(request).await,
     };
     if let Some(entry) = audited {
         entry.write(by.clone(), answer.status(), now()).await;
@@ -123,6 +118,34 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
     }
     let lasts = is_open_ended(&answer) || answer.headers().contains_key(header::CONTENT_DISPOSITION);
     if lasts { open_ended::until(answer, loses_access(state, by, token)) } else { answer }
+}
+
+/// Runs a handler under the caller's mandate, so that it acts only while that caller still has access.
+async fn serve(state: &RestState, by: Principal, token: Option<String>, request: Request, next: Next) -> Response {
+    let can_be_dropped = changes_nothing(request.method(), request.uri().path());
+    let handling = Box::pin(async {
+        if can_be_dropped {
+            return within_mandate(next.run(request)).await;
+        }
+        check_mandate()?;
+        Ok(next.run(request).await)
+    });
+
+    let revoked = loses_access(state.clone(), by.clone(), token.clone());
+    match state.services.mandates().run(&by.tenant, revoked, handling).await {
+        Ok(answer) => answer,
+        Err(ended) => {
+            let refusal = viewer(state, token.as_deref()).await.err();
+            refusal.unwrap_or_else(|| DispatcherError::from(ended).into()).into_response()
+        }
+    }
+}
+
+/// Returns whether a request stores nothing, so that its handler may be dropped at any point.
+pub(crate) fn changes_nothing(method: &Method, path: &str) -> bool {
+    let parts: Vec<_> = path.strip_prefix("/v1").unwrap_or(path).split('/').collect();
+    let is_test = matches!(parts[..], ["", "deployments", _, "test" | "preview"]);
+    matches!(*method, Method::GET | Method::HEAD) || is_query(path) || is_test
 }
 
 /// Returns the subject of the alert for a request that a quota has rejected. A subject raises one alert an hour, so the

@@ -104,6 +104,7 @@ impl From<MetadataError> for DispatcherError {
             error if error.is_fenced() => Self::NotLeading(error.to_string()),
             MetadataError::NotLeader { .. } => Self::NotLeading(error.to_string()),
             MetadataError::OutcomeUnknown(_) | MetadataError::Closed => Self::Unavailable(error.to_string()),
+            MetadataError::Unauthorized => Self::Forbidden(error.to_string()),
             MetadataError::Membership(_) => Self::Conflict(error.to_string()),
             MetadataError::Rejected(rejection @ Rejection::OverQuota { .. }) => Self::OverQuota(rejection.to_string()),
             MetadataError::Rejected(rejection @ Rejection::TenantSuspended(_)) => {

@@ -29,6 +29,7 @@ mod inspection;
 mod job;
 mod job_master;
 mod leadership;
+mod mandates;
 mod mirrors;
 mod monitoring;
 mod options;
@@ -69,6 +70,7 @@ pub use job::run_settings::{
 pub use leadership::cluster::JobManager;
 pub use leadership::group::Group;
 pub use leadership::lead::Lead;
+pub use mandates::{Mandates, check_mandate, within_mandate};
 pub use millrace_job_core::{
     AUTOSCALER_OPTIONS, AutoscalerOptions, CHECKPOINT_OPTIONS, CheckpointOptions, RESTART_OPTIONS, RestartOptions,
     SCHEDULER_OPTIONS, SchedulerOptions,

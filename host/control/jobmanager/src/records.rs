@@ -4,6 +4,7 @@
 //! - Before [`Records::write`] returns, it forgets expired jobs and deletes unused blobs. If a deletion fails, the next
 //!   upload of the blob or the next leader retries it.
 //! - A decision that lets output be committed or files be deleted is also in the ledger by then (`leadership/ledger.rs`).
+//! - Nothing is written for a request whose mandate has ended (`mandates.rs`).
 //! - No upload begins while this leader deletes blobs of its tenant, so a slow deletion cannot hit the new bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +24,7 @@ use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::registry::JobRegistry;
 use crate::leadership::ledger::progress::LedgerProgress;
+use crate::mandates::{Mandates, check_mandate};
 use crate::mirrors::legacy::history::StoppedMirrors;
 use crate::tables::directory::Directory;
 
@@ -37,6 +39,7 @@ const FULL_EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 pub(crate) struct Records {
     pub(crate) epoch: LeaderEpoch,
     pub(crate) ledger: LedgerProgress,
+    pub(crate) mandates: Mandates,
     pub(crate) tables: Directory,
     pub(crate) mirrors: StoppedMirrors,
     metadata: MetadataHandle,
@@ -66,6 +69,7 @@ impl Records {
         Self {
             epoch,
             ledger,
+            mandates: Mandates::default(),
             metadata: metadata.in_epoch(epoch),
             blobs,
             jobs,
@@ -116,6 +120,11 @@ impl Records {
 
     /// Writes a decision, and carries out its consequences.
     pub(crate) async fn write(&self, command: Command) -> Result<Response, MetadataError> {
+        // A request that has lost its mandate still has to release what it has reserved.
+        if !matches!(command, Command::AbandonUpload { .. }) {
+            check_mandate()?;
+        }
+
         let moves_on = match &command {
             Command::SetCheckpoints { .. } | Command::CompleteUpgrade { .. } => true,
             Command::ChangeTenant { change, .. } => {
@@ -200,6 +209,7 @@ impl Records {
         let mut attempts = 1;
         loop {
             self.delete_in_turn(&blobs).await;
+            check_mandate()?;
             match self.metadata.propose(Command::BeginUpload { tenant: tenant.clone(), blobs: blobs.clone() }).await {
                 // A job may have ended, or the bundle may have been removed, just now.
                 Err(MetadataError::Rejected(Rejection::BlobBeingDeleted(_))) if attempts < UPLOAD_ATTEMPTS_MAX => {}

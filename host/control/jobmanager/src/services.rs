@@ -21,6 +21,7 @@ use crate::clock;
 use crate::dispatcher::Dispatcher;
 use crate::dispatcher::services::JobServices;
 use crate::leadership::group::Group;
+use crate::mandates::Mandates;
 use crate::previews::Previews;
 use crate::statements::service::{QueryPool, Statements};
 use crate::streams::Streams;
@@ -157,6 +158,11 @@ impl Services {
         if tokio::time::timeout(FLUSH_TIMEOUT, writes).await.is_err() {
             tracing::warn!("the latest usage and logs of tenants could not be stored");
         }
+    }
+
+    /// Returns the mandates under which requests have to run.
+    pub fn mandates(&self) -> &Mandates {
+        &self.jobs.records.mandates
     }
 
     /// Returns the group of JobManagers.

@@ -15,6 +15,9 @@ pub enum MetadataError {
     /// The state machine refused the command.
     #[error(transparent)]
     Rejected(#[from] Rejection),
+    /// The command was not proposed, because its sender has lost its right to act.
+    #[error("the request was ended, because its token is no longer valid or its tenant was suspended or removed")]
+    Unauthorized,
     /// Another process, or another service of this process, has the file open.
     #[error(
         "the metadata file {} is in use: another JobManager is using this data directory; stop it, or choose another \

@@ -20,6 +20,7 @@ use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::declarations::{AcceptedChange, ChangeRequest};
 use crate::error::DispatcherError;
 use crate::job::declaration_store::DeclaredName;
+use crate::mandates::within_mandate;
 use crate::planning::uploads::BundleUpload;
 use crate::tenancy::access::Principal;
 
@@ -39,10 +40,10 @@ impl AcceptedChange {
     }
 }
 
-/// Returns the declaration with which a change has ended; `None` if that takes too long.
+/// Returns the declaration with which a change has ended; `None` if that takes too long, or the caller has lost its mandate.
 async fn end_of(change: JobId, ends: &mut Receiver<Arc<Declaration>>) -> Option<Arc<Declaration>> {
     let deadline = Instant::now() + WAIT_MAX;
-    while let Ok(Ok(declaration)) = timeout_at(deadline, ends.recv()).await {
+    while let Ok(Ok(Ok(declaration))) = within_mandate(timeout_at(deadline, ends.recv())).await {
         if declaration.concluded.as_ref().is_some_and(|(ended, _)| *ended == change) {
             return Some(declaration);
         }

@@ -22,6 +22,7 @@ use crate::job::declaration_store::DeclaredName;
 use crate::job::operations::{Kind, OperationKey, Outcome};
 use crate::job::registry::ChangeClaim;
 use crate::job_master::inbox::PendingUpgrade;
+use crate::mandates::check_mandate;
 
 const POLL: Duration = Duration::from_millis(50);
 
@@ -40,6 +41,7 @@ impl TenantDispatcher {
         declaration: &Declaration,
         order: Option<PendingUpgrade>,
     ) -> Result<(), DispatcherError> {
+        check_mandate()?;
         if let Some(change) = &declaration.change {
             change_markers::write(&self.services.options, change.id, &self.tenant, name).await?;
         }
@@ -60,16 +62,22 @@ impl TenantDispatcher {
     pub(super) fn settle(&self, name: DeclaredName) {
         let tenant = self.clone();
         self.services.runtime.spawn(async move {
-            let (mut tries, mut claim) = (1, None);
-            while let Err(error) = Box::pin(tenant.try_to_settle(&name, &mut claim)).await {
-                tracing::warn!(tenant = %tenant.tenant, %name, %error, "a job replacement could not continue");
-                if tries == TRIES_MAX || !error.is_retryable() {
-                    return;
-                }
-                tries += 1;
-                sleep(RETRY_DELAY).await;
-            }
+            // An accepted change outlives its request and that request's token, but not its tenant.
+            let settling = Box::pin(tenant.settle_with_retries(&name));
+            tenant.services.records.mandates.run(&tenant.tenant, std::future::pending(), settling).await;
         });
+    }
+
+    async fn settle_with_retries(&self, name: &DeclaredName) {
+        let (mut tries, mut claim) = (1, None);
+        while let Err(error) = Box::pin(self.try_to_settle(name, &mut claim)).await {
+            tracing::warn!(tenant = %self.tenant, %name, %error, "a job replacement could not continue");
+            if tries == TRIES_MAX || !error.is_retryable() || check_mandate().is_err() {
+                return;
+            }
+            tries += 1;
+            sleep(RETRY_DELAY).await;
+        }
     }
 
     async fn try_to_settle(&self, name: &DeclaredName, claim: &mut Option<ChangeClaim>) -> Result<(), DispatcherError> {
@@ -133,6 +141,7 @@ impl TenantDispatcher {
     ) -> Result<Step, DispatcherError> {
         let (mut replacer, mut refusal) = (Replacer::default(), None);
         loop {
+            check_mandate()?;
             let step = replacer.step(clock::now(), declaration, refusal, self);
             if let Step::Stop(job) | Step::Abandon(job) = step
                 && let Some(change) = &declaration.change

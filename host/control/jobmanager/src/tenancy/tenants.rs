@@ -16,6 +16,7 @@ use crate::checkpoints::checkpoint_folders::of_tenant;
 use crate::clock;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::{DispatcherError, blocking};
+use crate::mandates::Removal;
 use crate::monitoring::job_logs::JobLogs;
 use crate::monitoring::metering::Meters;
 use crate::options::JobManagerOptions;
@@ -29,8 +30,8 @@ use crate::tenancy::request_rates::RequestRates;
 use crate::tenancy::savepoint_list::is_savepoint_name;
 use crate::tenancy::{folders, walk};
 
-/// How long a purge waits for a cancelled job to end.
-const JOB_END_TIMEOUT: Duration = Duration::from_secs(240);
+/// How long a removal waits for a cancelled job to end, and for the tenant's requests.
+const END_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// How often TaskManagers are told of the removals that they have missed.
 const NOTICE_INTERVAL: Duration = Duration::from_secs(5);
@@ -175,6 +176,14 @@ impl Tenants {
     /// # Errors
     /// [`DispatcherError::Conflict`] if it has uploaded bundles, unfinished jobs or tables.
     pub async fn remove_tenant(&self, tenant: TenantId) -> Result<Vec<String>, DispatcherError> {
+        // A removal that is going to be rejected must not disturb the tenant's requests.
+        if !self.is_removable(&tenant) {
+            return self.remove(tenant, false).await;
+        }
+        self.check_no_tables(&tenant, &TenantTables::new(&self.tables, &tenant))?;
+
+        let removal = self.records.mandates.begin_removal(&tenant);
+        await_idle(&removal).await?;
         self.remove(tenant, false).await
     }
 
@@ -288,10 +297,21 @@ impl Tenants {
     /// # Errors
     /// [`DispatcherError::NotFound`] if there is no such tenant, and nothing is left of one.
     pub async fn purge_tenant(&self, tenant: TenantId) -> Result<Vec<String>, DispatcherError> {
-        let mut warnings = Vec::new();
-        if !self.records.state().has_leftovers(&tenant) {
+        let is_removed = self.records.state().has_leftovers(&tenant);
+        if !is_removed {
+            // This also rejects the default tenant, before any of its requests is ended.
             self.set_suspended(&tenant, true).await?;
-            end_jobs(&self.dispatcher.as_tenant(tenant.clone())).await?;
+        }
+
+        // Some work waits for a job, and some may have been storing a new job just now.
+        let removal = self.records.mandates.begin_removal(&tenant);
+        let dispatcher = self.dispatcher.as_tenant(tenant.clone());
+        end_jobs(&dispatcher).await?;
+        await_idle(&removal).await?;
+
+        let mut warnings = Vec::new();
+        if !is_removed {
+            end_jobs(&dispatcher).await?;
             self.delete_bundles(&tenant).await?;
             warnings = self.remove(tenant.clone(), true).await?;
         }
@@ -340,6 +360,12 @@ impl Tenants {
     }
 }
 
+async fn await_idle(removal: &Removal) -> Result<(), DispatcherError> {
+    let late =
+        |_| DispatcherError::Unavailable("a request of the tenant has not ended yet: try again later".to_owned());
+    tokio::time::timeout(END_TIMEOUT, removal.idle()).await.map_err(late)
+}
+
 /// Cancels a tenant's jobs, and waits for their end.
 async fn end_jobs(dispatcher: &TenantDispatcher) -> Result<(), DispatcherError> {
     let unfinished = dispatcher.job_records().into_iter().filter(|record| !record.status.is_terminal());
@@ -350,7 +376,7 @@ async fn end_jobs(dispatcher: &TenantDispatcher) -> Result<(), DispatcherError> 
     for job in jobs {
         let late =
             |_| DispatcherError::Unavailable(format!("job {job} has not ended yet: purge the tenant again later"));
-        match tokio::time::timeout(JOB_END_TIMEOUT, dispatcher.wait_until_ended(job)).await.map_err(late)? {
+        match tokio::time::timeout(END_TIMEOUT, dispatcher.wait_until_ended(job)).await.map_err(late)? {
             // It has left the history.
             Ok(_) | Err(DispatcherError::NotFound(_)) => {}
             Err(error) => return Err(error),

@@ -18,6 +18,7 @@ use crate::job::interface::Interface;
 use crate::job::operations::Kind;
 use crate::job::run_settings::{RECOVERY_PATH, RunSettings, begin_with, declared_options, with_overrides};
 use crate::job::views::root_failure;
+use crate::mandates::check_mandate;
 
 fn head(vertex: &JobVertex) -> Option<&String> {
     vertex.nodes.first().map(|(_, node)| &node.uid)
@@ -79,12 +80,14 @@ impl TenantDispatcher {
         read: u64,
         declaration: &Declaration,
     ) -> Result<(), DispatcherError> {
+        check_mandate()?;
         self.declaration_store().write(name, read, declaration).await?;
         self.services.records.touch_storage(&self.tenant);
         Ok(())
     }
 
     pub(crate) async fn remove_declaration(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
+        check_mandate()?;
         self.declaration_store().remove(name).await?;
         self.services.records.touch_storage(&self.tenant);
         Ok(())
