@@ -58,11 +58,13 @@ pub enum Hash {
     Sha3_512,
 }
 
+type Pbkdf2 = fn(password: &[u8], salt: &[u8], rounds: u32, derived: &mut [u8]) -> Result<(), InvalidLength>;
+
 /// The functions of one hash. Each is compiled once for every hash, so there are as few as possible.
 struct Functions {
     digest: fn(data: &[u8]) -> Vec<u8>,
     hmac: fn(key: &[u8], data: &[u8]) -> Result<Vec<u8>>,
-    pbkdf2: fn(password: &[u8], salt: &[u8], rounds: u32, derived: &mut [u8]) -> std::result::Result<(), InvalidLength>,
+    pbkdf2: Pbkdf2,
 }
 
 pub fn answer(request: Request) -> Result<Value> {
