@@ -2,7 +2,17 @@
 // verifies its checksums. Each bundle is a function of `module`, `exports` and `require`, followed by its packages' licences.
 
 import { createHash } from "node:crypto";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 
@@ -20,7 +30,7 @@ const STREAMS = 'function ReadableStream(source) { return new (require("stream/w
  * @typedef {object} Library
  * @property {string} entry A file in `node_modules`.
  * @property {string} [prelude] Declares the globals that the package expects.
- * @property {[RegExp, string]} [patch] A replacement in the bundle.
+ * @property {[RegExp, string][]} [patches] Replacements in the bundle.
  */
 
 /** @type {Record<string, Library>} */
@@ -29,12 +39,16 @@ const LIBRARIES = {
   "assert/comparisons": { entry: "assert/build/internal/util/comparisons.js" },
   buffer: { entry: "buffer/index.js" },
   // The constructor must pass on its options, so that unsupported ones can be refused.
-  events: { entry: "events/events.js", patch: [/\.init\.call\(this\)/, ".init.apply(this,arguments)"] },
+  events: { entry: "events/events.js", patches: [[/\.init\.call\(this\)/, ".init.apply(this,arguments)"]] },
   "formdata-node": { entry: "formdata-node/lib/form-data.js", prelude: STREAMS },
   "node-inspect-extracted": {
     entry: "node-inspect-extracted/dist/inspect.js",
-    // Unlike V8, QuickJS does not start an error's stack with its name and message.
-    patch: [/try\{(\w+)=(\w+)\.stack\}catch\{\}/, "$&if(/^ +at /.test($1))$1=Error.prototype.toString.call($2)+`\\n`+$1.trimEnd();"],
+    patches: [
+      // The engine is built without threads.
+      [/"Atomics",/, ""],
+      // Unlike V8, QuickJS does not start an error's stack with its name and message.
+      [/try\{(\w+)=(\w+)\.stack\}catch\{\}/, "$&if(/^ +at /.test($1))$1=Error.prototype.toString.call($2)+`\\n`+$1.trimEnd();"],
+    ],
   },
   "path-browserify": { entry: "path-browserify/index.js", prelude: PROCESS },
   "readable-stream": { entry: "readable-stream/lib/stream.js" },
@@ -69,7 +83,7 @@ function licencesOf(files, work) {
 }
 
 /** @param {any} esbuild @param {Library} library @param {string} work */
-async function bundle(esbuild, { entry, prelude = "", patch }, work) {
+async function bundle(esbuild, { entry, prelude = "", patches = [] }, work) {
   const { outputFiles, metafile } = await esbuild.build({
     absWorkingDir: work,
     entryPoints: [`./node_modules/${entry}`],
@@ -85,9 +99,9 @@ async function bundle(esbuild, { entry, prelude = "", patch }, work) {
   });
 
   let code = outputFiles[0].text;
-  if (patch) {
-    if (!patch[0].test(code)) throw new Error(`the patch for ${entry} no longer applies`);
-    code = code.replace(...patch);
+  for (const [pattern, replacement] of patches) {
+    if (!pattern.test(code)) throw new Error(`the patch ${pattern} no longer applies to ${entry}`);
+    code = code.replace(pattern, replacement);
   }
 
   const licences = licencesOf(Object.keys(metafile.inputs), work).replaceAll("*/", "* /");
@@ -109,7 +123,10 @@ async function install(work) {
   }
 }
 
-/** Returns the bundles by their names. They are made unless they are cached. @param {string} cache @returns {Promise<Record<string, string>>} */
+/**
+ * Returns the bundles by their names. They are made unless they are cached.
+ * @param {string} cache @returns {Promise<Record<string, string>>}
+ */
 export async function bundledLibraries(cache) {
   const key = createHash("sha256");
   for (const name of ["libraries.mjs", "libraries/package-lock.json"]) key.update(readFileSync(new URL(name, import.meta.url)));

@@ -1,4 +1,4 @@
-// `TextEncoder` and `TextDecoder`, for UTF-8, UTF-16LE and windows-1252.
+// `TextEncoder` and `TextDecoder`, for UTF-8, UTF-16 and windows-1252.
 
 import engine from "millrace:engine";
 
@@ -89,9 +89,10 @@ function fromUtf8(bytes, invalid) {
   return [textOf(points), at];
 }
 
-/** @type {Decode} */
-function fromUtf16(bytes, invalid) {
-  const units = Array.from({ length: bytes.length >> 1 }, (_, at) => bytes[2 * at] | (bytes[2 * at + 1] << 8));
+/** @param {Uint8Array} bytes @param {() => number} invalid @returns {ReturnType<Decode>} */
+function fromUtf16(bytes, invalid, isLittleEndian = true) {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const units = Array.from({ length: bytes.length >> 1 }, (_, at) => view.getUint16(2 * at, isLittleEndian));
   if (units[units.length - 1] >> 10 === 0x36) units.pop();
   return [textOf(units).replace(/\p{Surrogate}/gu, () => String.fromCharCode(invalid())), 2 * units.length];
 }
@@ -111,7 +112,11 @@ function fromWindows1252(bytes) {
 const ENCODINGS = {
   "utf-8": { labels: ["utf-8", "utf8", "unicode-1-1-utf-8"], decode: fromUtf8 },
   "utf-16le": { labels: ["utf-16le", "utf-16"], decode: fromUtf16 },
-  "windows-1252": { labels: ["windows-1252", "cp1252", "latin1", "iso-8859-1", "iso8859-1", "ascii", "us-ascii"], decode: fromWindows1252 },
+  "utf-16be": { labels: ["utf-16be"], decode: (bytes, invalid) => fromUtf16(bytes, invalid, false) },
+  "windows-1252": {
+    labels: ["windows-1252", "cp1252", "latin1", "iso-8859-1", "iso8859-1", "ascii", "us-ascii"],
+    decode: fromWindows1252,
+  },
 };
 
 /** @param {unknown} label */

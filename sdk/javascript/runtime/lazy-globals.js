@@ -27,7 +27,10 @@ const EXPORTED = {
   ],
 };
 
-/** Defines a global that becomes an ordinary one when it is first read or assigned. @param {string | symbol} name @param {() => unknown} load */
+/**
+ * Defines a global that becomes an ordinary one when it is first read or assigned.
+ * @param {string | symbol} name @param {() => unknown} load
+ */
 function defineLazily(name, load) {
   /** @param {unknown} value */
   function settle(value) {

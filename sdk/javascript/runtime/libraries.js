@@ -13,12 +13,18 @@ const modules = new Map();
 /** @type {(name: string) => unknown} */
 let requireBuiltin;
 
-/** Sets the `require` of libraries, which use modules of Node.js that are made from other libraries. @param {typeof requireBuiltin} find */
+/**
+ * Sets the `require` of libraries, which use modules of Node.js that are made from other libraries.
+ * @param {typeof requireBuiltin} find
+ */
 export function provideBuiltins(find) {
   requireBuiltin = find;
 }
 
-/** Evaluates a package again, and returns its exports. Its memory is freed once the caller drops them. @param {string} name @returns {any} */
+/**
+ * Evaluates a package again, and returns its exports. Its memory is freed once the caller drops them.
+ * @param {string} name @returns {any}
+ */
 export function evaluateLibrary(name) {
   const module = { exports: {} };
   engine.evaluateText(`millrace:sdk/libraries/${name}`)(module, module.exports, requireBuiltin);

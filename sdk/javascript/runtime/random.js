@@ -35,7 +35,8 @@ export function random() {
 
 /** Fills an array of any length, and returns it. @param {Uint8Array} bytes */
 export function fillRandomly(bytes) {
-  for (let at = 0; at < bytes.length; at += RANDOM_BYTES_MAX) bytes.set(randomBytes(Math.min(RANDOM_BYTES_MAX, bytes.length - at)), at);
+  for (let at = 0; at < bytes.length; at += RANDOM_BYTES_MAX)
+    bytes.set(randomBytes(Math.min(RANDOM_BYTES_MAX, bytes.length - at)), at);
   return bytes;
 }
 

@@ -3,7 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { thaw } from "../tags.js";
 import { run } from "../testing.js";
+import { jsonValues } from "../values.js";
 import { REFUSALS, TASKS, USES } from "./apis/uses.js";
 import { functions } from "./app.js";
 
@@ -23,7 +25,13 @@ const APPENDED = [
 
 async function runApplication(tasks, built) {
   const inputs = { tasks: { json: tasks }, words: { text: WORDS } };
-  const rows = await run(functions, { args: ["--case", "apis"], inputs, sinks: ["results", "appended"], built, discardInstances: 1 });
+  const rows = await run(functions, {
+    args: ["--case", "apis"],
+    inputs,
+    sinks: ["results", "appended"],
+    built,
+    discardInstances: 1,
+  });
   const parsed = (sink) => rows[sink].map((row) => JSON.parse(row));
   return { results: new Map(parsed("results")), appended: parsed("appended").sort() };
 }
@@ -65,4 +73,13 @@ test(`the component's modules of Node.js do what those of Node.js do: seed ${SEE
 
 test("a Buffer stays a Buffer as a record, a key and a state in Node.js too", async () => {
   assert.deepEqual((await runApplication([], false)).appended, APPENDED);
+});
+
+test("without exact values, a Buffer becomes its JSON unless a connector has bytes", () => {
+  const values = jsonValues();
+  const record = { id: Buffer.from("ab") };
+  assert.deepEqual(values.record(record), JSON.parse(JSON.stringify(record)));
+
+  values.keepsBytes = true;
+  assert.deepEqual(thaw(values.record(record)), record);
 });

@@ -9,18 +9,25 @@ import { checkedInteger, coded, lacking, wrongType } from "./errors.js";
 
 const { Buffer, SlowBuffer, INSPECT_MAX_BYTES, kMaxLength } = library("buffer");
 const { from, prototype } = Buffer;
-const { copy, indexOf, lastIndexOf, toString: toStringInPackage } = prototype;
+const { copy, fill, toString: toStringInPackage } = prototype;
 
 const STRING_LENGTH_MAX = 2 ** 30 - 1;
 
 const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Like Node.js, accepts both alphabets, skips other characters, and stops at the padding. @param {string} text @param {"base64" | "base64url"} alphabet */
+/**
+ * Like Node.js, accepts both alphabets, skips other characters, and stops at the padding.
+ * @param {string} text @param {"base64" | "base64url"} alphabet
+ */
 function fromBase64(text, alphabet) {
   try {
     return Uint8Array.fromBase64(text, { alphabet });
   } catch {
-    const digits = text.split("=", 1)[0].replaceAll("-", "+").replaceAll("_", "/").replace(/[^A-Za-z0-9+/]/g, "");
+    const digits = text
+      .split("=", 1)[0]
+      .replaceAll("-", "+")
+      .replaceAll("_", "/")
+      .replace(/[^A-Za-z0-9+/]/g, "");
     return Uint8Array.fromBase64(digits.length % 4 === 1 ? digits.slice(0, -1) : digits);
   }
 }
@@ -68,7 +75,10 @@ const ENCODINGS = new Map([
   ["base64", { encode: (text) => fromBase64(text, "base64"), decode: (bytes) => bytes.toBase64() }],
   [
     "base64url",
-    { encode: (text) => fromBase64(text, "base64url"), decode: (bytes) => bytes.toBase64({ alphabet: "base64url", omitPadding: true }) },
+    {
+      encode: (text) => fromBase64(text, "base64url"),
+      decode: (bytes) => bytes.toBase64({ alphabet: "base64url", omitPadding: true }),
+    },
   ],
 ]);
 
@@ -87,7 +97,10 @@ export function asBuffer(view) {
 /** @param {unknown} value @returns {value is ArrayBufferView | ArrayBuffer} */
 const isBinary = (value) => ArrayBuffer.isView(value) || value instanceof ArrayBuffer;
 
-/** Returns the bytes of an argument that is a string or binary data. @param {string} name @param {unknown} value @param {unknown} [encoding] */
+/**
+ * Returns the bytes of an argument that is a string or binary data.
+ * @param {string} name @param {unknown} value @param {unknown} [encoding]
+ */
 export function bytesOfArgument(name, value, encoding) {
   if (typeof value === "string") return encodingOf(isEncoding(encoding) ? encoding : "utf8").encode(value);
   if (isBinary(value)) return bytesOf(value);
@@ -99,10 +112,10 @@ export function isEncoding(name) {
   return typeof name === "string" && ENCODINGS.has(name.toLowerCase());
 }
 
-/** @param {unknown} value */
-const asBufferIfBytes = (value) => (value instanceof Uint8Array ? asBuffer(value) : value);
-
-/** Returns how many of the bytes fit into a space without splitting a character. @param {Uint8Array} bytes @param {number} space @param {Encoding} encoding */
+/**
+ * Returns how many of the bytes fit into a space without splitting a character.
+ * @param {Uint8Array} bytes @param {number} space @param {Encoding} encoding
+ */
 function fittingLength(bytes, space, encoding) {
   if (bytes.length <= space) return bytes.length;
   if (encoding === utf16le) return space - (space % 2);
@@ -112,6 +125,29 @@ function fittingLength(bytes, space, encoding) {
     while ((bytes[length] & 0xc0) === 0x80) length--;
   }
   return length;
+}
+
+/**
+ * Lets the engine look for the first byte of a value, and compares the others.
+ * @param {Uint8Array} bytes @param {unknown} value @param {unknown} offset @param {unknown} encoding @param {1 | -1} step
+ */
+function search(bytes, value, offset, encoding, step) {
+  if (typeof offset === "string") [offset, encoding] = [undefined, offset];
+  const wanted = typeof value === "number" ? Uint8Array.of(value) : bytesOfArgument("value", value, encoding);
+
+  let at = Math.trunc(Number(offset));
+  if (Number.isNaN(at)) at = step > 0 ? 0 : bytes.length;
+  if (at < 0) at += bytes.length;
+  if (wanted.length === 0) return Math.min(Math.max(at, 0), bytes.length);
+
+  const unitBytes = typeof value !== "number" && encodingOf(encoding) === utf16le ? 2 : 1;
+  if (step > 0) at = Math.max(at, 0);
+  for (; at >= 0; at += step) {
+    at = step > 0 ? bytes.indexOf(wanted[0], at) : bytes.lastIndexOf(wanted[0], at);
+    if (at < 0) break;
+    if (at % unitBytes === 0 && wanted.every((byte, index) => bytes[at + index] === byte)) return at;
+  }
+  return -1;
 }
 
 Object.assign(Buffer, {
@@ -126,7 +162,8 @@ Object.assign(Buffer, {
     return asBuffer((isNamed ? encodingOf(encodingOrOffset) : utf8).encode(value));
   },
 
-  byteLength: (/** @type {unknown} */ value, /** @type {unknown} */ encoding) => bytesOfArgument("string", value, encoding).length,
+  byteLength: (/** @type {unknown} */ value, /** @type {unknown} */ encoding) =>
+    bytesOfArgument("string", value, encoding).length,
 
   /** @param {Uint8Array} view @param {number} [length] */
   copyBytesFrom: (view, offset = 0, length = view.length) => from(bytesOf(view.subarray(offset, offset + length))),
@@ -135,7 +172,7 @@ Object.assign(Buffer, {
 /** @type {ThisType<Uint8Array> & Record<string, Function>} */
 const methods = {
   /** @param {unknown} [encoding] */
-  toString(encoding, start = 0, end = this.length) {
+  toString(encoding, start = 0, end = Infinity) {
     const bytes = bytesOf(this).subarray(Math.max(start, 0), Math.max(end, 0));
     return encodingOf(encoding).decode(bytes);
   },
@@ -161,30 +198,27 @@ const methods = {
 
   /** @param {unknown} target @param {unknown[]} rest */
   copy(target, ...rest) {
-    return copy.call(this, asBufferIfBytes(target), ...rest);
+    return copy.call(this, target instanceof Uint8Array ? asBuffer(target) : target, ...rest);
   },
 
   /** @param {unknown} value @param {unknown[]} rest */
-  indexOf(value, ...rest) {
-    return search(indexOf, this, value, rest);
+  fill(value, ...rest) {
+    // The package sets one byte after another.
+    if (typeof value === "number" && rest.length === 0) return Uint8Array.prototype.fill.call(this, value);
+    return fill.call(this, value, ...rest);
   },
 
-  /** @param {unknown} value @param {unknown[]} rest */
-  lastIndexOf(value, ...rest) {
-    return search(lastIndexOf, this, value, rest);
+  /** @param {unknown} value @param {unknown} [offset] @param {unknown} [encoding] */
+  indexOf(value, offset, encoding) {
+    return search(bytesOf(this), value, offset, encoding, 1);
+  },
+
+  /** @param {unknown} value @param {unknown} [offset] @param {unknown} [encoding] */
+  lastIndexOf(value, offset, encoding) {
+    return search(bytesOf(this), value, offset, encoding, -1);
   },
 };
 Object.assign(prototype, methods, { toLocaleString: methods.toString });
-
-/** @param {Function} method @param {Uint8Array} bytes @param {any} value @param {any[]} rest */
-function search(method, bytes, value, rest) {
-  // The package never finds an empty value. Node.js finds it at the offset, as in a string.
-  if (value?.length === 0) {
-    const offset = typeof rest[0] === "number" ? rest[0] : method === indexOf ? 0 : bytes.length;
-    return Math.min(Math.max(offset < 0 ? bytes.length + offset : offset, 0), bytes.length);
-  }
-  return method.call(bytes, asBufferIfBytes(value), ...rest);
-}
 
 export { Buffer };
 

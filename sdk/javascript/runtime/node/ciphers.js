@@ -19,9 +19,15 @@ const invalidTag = (length) => coded(TypeError, "ERR_CRYPTO_INVALID_AUTH_TAG", `
 
 /** @param {unknown} algorithm @param {Uint8Array} key @param {Uint8Array} iv @param {boolean} decrypts */
 function modeOf(algorithm, key, iv, decrypts) {
-  const name = String(algorithm).toLowerCase().replace(/^aes-?(\d+)$/, "aes-$1-cbc");
+  const name = String(algorithm)
+    .toLowerCase()
+    .replace(/^aes-?(\d+)$/, "aes-$1-cbc");
   if (!CIPHERS.includes(name)) {
-    throw coded(Error, "ERR_CRYPTO_UNKNOWN_CIPHER", `Unknown cipher '${algorithm}'. The sandbox has AES with CBC, CTR, ECB and GCM`);
+    throw coded(
+      Error,
+      "ERR_CRYPTO_UNKNOWN_CIPHER",
+      `Unknown cipher '${algorithm}'. The sandbox has AES with CBC, CTR, ECB and GCM`,
+    );
   }
 
   const [, keyBits, mode] = name.split("-");
@@ -39,10 +45,16 @@ export class Cipher {
   #decrypts;
   #tagLength;
   #isFinal = false;
-  /** Holds an incomplete character or group of base64 between two outputs. @type {import("node:string_decoder").StringDecoder | undefined} */
+  /**
+   * Holds an incomplete character or group of base64 between two outputs.
+   * @type {import("node:string_decoder").StringDecoder | undefined}
+   */
   #decoder;
 
-  /** @param {unknown} algorithm @param {unknown} key @param {unknown} iv @param {{ authTagLength?: number } | undefined} options @param {boolean} decrypts */
+  /**
+   * @param {unknown} algorithm @param {unknown} key @param {unknown} iv @param {{ authTagLength?: number } | undefined} options
+   * @param {boolean} decrypts
+   */
   constructor(algorithm, key, iv, options, decrypts) {
     this.#mode = modeOf(algorithm, bytesOfKey("key", key), bytesOfArgument("iv", iv === null ? "" : iv).slice(), decrypts);
     this.#decrypts = decrypts;

@@ -77,6 +77,12 @@ export class Compressor {
   /** @type {Coder | undefined} */
   #coder;
   #length = 0;
+  /**
+   * Input waits here until it fills a request. So short messages do not occupy one of the services' few streams.
+   * @type {Uint8Array[]}
+   */
+  #held = [];
+  #heldLength = 0;
 
   /** @param {Format} format */
   constructor(format, level = LEVEL_DEFAULT) {
@@ -87,14 +93,23 @@ export class Compressor {
   /** Yields the output. @param {Uint8Array} input @param {Flush} flush @returns {Generator<Uint8Array>} */
   *write(input, flush = "none") {
     if (this.#coder?.hasEnded) return;
+
+    // The caller may reuse its buffer.
+    this.#held.push(new Uint8Array(input));
+    this.#heldLength += input.length;
+    if (flush === "none" && this.#heldLength < STEP_BYTES_MAX) return;
+
+    const all = concatenated(this.#held.splice(0));
+    this.#heldLength = 0;
+    this.#length += all.length;
+
     if (!this.#coder) {
       this.#coder = new Coder({ deflate: [this.#format === "deflate", this.#level] });
       const effort = this.#level === 9 ? 2 : this.#level < 2 ? 4 : 0;
       if (this.#format === "gzip") yield Uint8Array.of(...GZIP_START, 0, 0, 0, 0, 0, effort, GZIP_UNIX);
     }
 
-    this.#length += input.length;
-    yield* this.#coder.process(input, flush);
+    yield* this.#coder.process(all, flush);
     if (this.#format === "gzip" && this.#coder.hasEnded) yield gzipTrailer(this.#coder.checksum, this.#length);
   }
 
@@ -154,7 +169,7 @@ export class Decompressor {
       /** @type {Uint8Array | undefined} */
       const after = this.#expected === "body" ? yield* this.#readBody(rest) : this.#readFraming(rest);
       if (!after) {
-        this.#held = Uint8Array.from(rest);
+        this.#held = new Uint8Array(rest);
         return;
       }
       rest = after;

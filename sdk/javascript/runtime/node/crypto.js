@@ -88,15 +88,19 @@ function pbkdf2Sync(password, salt, rounds, length, algorithm) {
   return asBuffer(derived);
 }
 
-/** @param {unknown} password @param {unknown} salt @param {unknown} length @param {import("node:crypto").ScryptOptions} [options] */
+/**
+ * @param {unknown} password @param {unknown} salt @param {unknown} length @param {import("node:crypto").ScryptOptions} [options]
+ */
 function scryptSync(password, salt, length, options = {}) {
   const n = checkedInteger("N", options.N || options.cost || SCRYPT_DEFAULTS.n, 1, INT32_MAX);
   const r = checkedInteger("r", options.r || options.blockSize || SCRYPT_DEFAULTS.r, 1, INT32_MAX);
   const p = checkedInteger("p", options.p || options.parallelization || SCRYPT_DEFAULTS.p, 1, INT32_MAX);
 
-  const invalid = (/** @type {string} */ reason) => coded(RangeError, "ERR_CRYPTO_INVALID_SCRYPT_PARAMS", `Invalid scrypt params: ${reason}`);
+  const invalid = (/** @type {string} */ reason) =>
+    coded(RangeError, "ERR_CRYPTO_INVALID_SCRYPT_PARAMS", `Invalid scrypt params: ${reason}`);
   if (n < 2 || (n & (n - 1)) !== 0) throw invalid("N must be a power of two");
-  if (128 * r * (n + p + 2) > (options.maxmem || SCRYPT_DEFAULTS.memoryBytesMax)) throw invalid("memory limit exceeded: raise maxmem");
+  if (128 * r * (n + p + 2) > (options.maxmem || SCRYPT_DEFAULTS.memoryBytesMax))
+    throw invalid("memory limit exceeded: raise maxmem");
 
   const inputs = /** @type {const} */ ([bytesOfArgument("password", password), bytesOfArgument("salt", salt)]);
   return asBuffer(primitives.scrypt(...inputs, { n, r, p }, checkedInteger("keylen", length, 0, INT32_MAX)));
@@ -118,7 +122,8 @@ function hkdfSync(algorithm, key, salt, info, length) {
 /** @param {string} type @param {{ length: number }} options The length is in bits. */
 function generateKeySync(type, { length }) {
   const isValid = type === "aes" ? [128, 192, 256].includes(length) : type === "hmac";
-  if (!isValid) throw coded(TypeError, "ERR_INVALID_ARG_VALUE", "a key is of type 'hmac', or of type 'aes' with 128, 192 or 256 bits");
+  if (!isValid)
+    throw coded(TypeError, "ERR_INVALID_ARG_VALUE", "a key is of type 'hmac', or of type 'aes' with 128, 192 or 256 bits");
   return new KeyObject(bytesOf(randomBytes(checkedInteger("options.length", length, 8, INT32_MAX) >> 3)));
 }
 
@@ -157,7 +162,8 @@ export const crypto = {
   /** @param {unknown} algorithm @param {unknown} key @param {{ encoding?: string }} [options] */
   createHmac: (algorithm, key, options) => new Hash(hashOf(algorithm), bytesOfKey("key", key, options?.encoding)),
   /** @param {unknown} algorithm @param {unknown} data */
-  hash: (algorithm, data, encoding = "hex") => outputOf(primitives.digest(hashOf(algorithm), bytesOfArgument("input", data)), encoding),
+  hash: (algorithm, data, encoding = "hex") =>
+    outputOf(primitives.digest(hashOf(algorithm), bytesOfArgument("input", data)), encoding),
   getHashes: () => [...HASHES],
   timingSafeEqual,
 
@@ -166,7 +172,8 @@ export const crypto = {
   getCiphers: () => [...CIPHERS],
 
   KeyObject,
-  createSecretKey: (/** @type {unknown} */ key, /** @type {unknown} */ encoding) => new KeyObject(bytesOfArgument("key", key, encoding)),
+  createSecretKey: (/** @type {unknown} */ key, /** @type {unknown} */ encoding) =>
+    new KeyObject(bytesOfArgument("key", key, encoding)),
   generateKey: withCallback(generateKeySync),
   generateKeySync,
   hkdf: withCallback(hkdfSync),

@@ -1,5 +1,7 @@
 // The errors of Node.js, which programs tell apart by their `code`.
 
+import { setImmediate } from "../loop.js";
+
 /** @param {new (message: string) => Error} type @param {string} code @param {string} message */
 export const coded = (type, code, message) => Object.assign(new type(message), { code });
 
@@ -10,7 +12,10 @@ export function wrongType(name, expected, given) {
   return coded(TypeError, "ERR_INVALID_ARG_TYPE", `The "${name}" argument must be ${expected}. Received ${received}`);
 }
 
-/** Returns the value if it is an integer in a range. @param {string} name @param {unknown} value @param {number} min @param {number} max */
+/**
+ * Returns the value if it is an integer in a range.
+ * @param {string} name @param {unknown} value @param {number} min @param {number} max
+ */
 export function checkedInteger(name, value, min, max) {
   if (typeof value !== "number") throw wrongType(name, "of type number", value);
   if (Number.isInteger(value) && value >= min && value <= max) return value;
@@ -27,7 +32,10 @@ export function checkedFunction(name, value) {
 
 /** @param {AbortSignal} signal */
 export function abortError(signal) {
-  return Object.assign(new Error("The operation was aborted", { cause: signal.reason }), { name: "AbortError", code: "ABORT_ERR" });
+  return Object.assign(new Error("The operation was aborted", { cause: signal.reason }), {
+    name: "AbortError",
+    code: "ABORT_ERR",
+  });
 }
 
 /** @param {string} feature @param {string} advice */

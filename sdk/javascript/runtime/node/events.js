@@ -13,7 +13,8 @@ const { emit } = EventEmitter.prototype;
 
 /** @param {{ captureRejections?: boolean }} [options] */
 EventEmitter.init = function (options) {
-  if (options?.captureRejections) throw unsupported("EventEmitter's option captureRejections", "catch errors in the listener");
+  if (options?.captureRejections || EventEmitter.captureRejections)
+    throw unsupported("EventEmitter's option captureRejections", "catch errors in the listener");
   init.call(this);
 };
 
@@ -52,19 +53,23 @@ function once(source, name, options) {
       unsubscribe();
       settle(outcome);
     }
-    const unsubscribe = subscribe(source, [[name, (...given) => finish(resolve, given)]], options?.signal, (error) => finish(reject, error));
+    const unsubscribe = subscribe(source, [[name, (...given) => finish(resolve, given)]], options?.signal, (error) =>
+      finish(reject, error),
+    );
   });
 }
+
+/** @typedef {{ isError: boolean, error?: unknown }} Ending */
 
 /** @param {unknown} source @param {string | symbol} name @param {{ signal?: AbortSignal, close?: string[] }} [options] */
 function on(source, name, { signal, close = [] } = {}) {
   /** @type {unknown[][]} */
   const events = [];
-  /** @type {{ isError: boolean, error?: unknown } | undefined} */
+  /** @type {Ending | undefined} */
   let ending;
   let wake = () => {};
 
-  /** @param {NonNullable<typeof ending>} how */
+  /** @param {Ending} how */
   function end(how) {
     ending ??= how;
     unsubscribe();
@@ -102,7 +107,8 @@ Object.assign(EventEmitter, {
   once,
 
   /** @param {any} emitter @param {string | symbol} name */
-  getEventListeners: (emitter, name) => emitter.listeners?.(name) ?? listenersOf(emitter, String(name)).map(({ callback }) => callback),
+  getEventListeners: (emitter, name) =>
+    emitter.listeners?.(name) ?? listenersOf(emitter, String(name)).map(({ callback }) => callback),
 
   getMaxListeners: (/** @type {any} */ emitter) => emitter.getMaxListeners?.() ?? EventEmitter.defaultMaxListeners,
 

@@ -12,9 +12,16 @@ export const HASHES = Object.keys(DIGEST_BYTES);
 export function hashOf(algorithm) {
   if (typeof algorithm !== "string") throw wrongType("algorithm", "of type string", algorithm);
 
-  const name = algorithm.toLowerCase().replace(/^rsa-/, "").replace(/^sha2?-/, "sha");
+  const name = algorithm
+    .toLowerCase()
+    .replace(/^rsa-/, "")
+    .replace(/^sha2?-/, "sha");
   if (HASHES.includes(name)) return name;
-  throw coded(Error, "ERR_CRYPTO_INVALID_DIGEST", `Digest method not supported: '${algorithm}'. The sandbox has ${HASHES.join(", ")}`);
+  throw coded(
+    Error,
+    "ERR_CRYPTO_INVALID_DIGEST",
+    `Digest method not supported: '${algorithm}'. The sandbox has ${HASHES.join(", ")}`,
+  );
 }
 
 /** @param {Uint8Array} bytes @param {any} encoding */

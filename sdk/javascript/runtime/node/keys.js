@@ -34,7 +34,11 @@ export class KeyObject {
   export({ format = "buffer" } = {}) {
     if (format === "buffer") return asBuffer(this.#bytes.slice());
     if (format === "jwk") return { kty: "oct", k: asBuffer(this.#bytes).toString("base64url") };
-    throw coded(TypeError, "ERR_INVALID_ARG_VALUE", `The property 'options.format' must be 'buffer' or 'jwk'. Received '${format}'`);
+    throw coded(
+      TypeError,
+      "ERR_INVALID_ARG_VALUE",
+      `The property 'options.format' must be 'buffer' or 'jwk'. Received '${format}'`,
+    );
   }
 
   /** @param {KeyObject} other */

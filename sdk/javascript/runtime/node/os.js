@@ -3,7 +3,16 @@
 import { lacking } from "./errors.js";
 import { process } from "./process.js";
 
-const ABOUT_THE_MACHINE = ["freemem", "getPriority", "loadavg", "networkInterfaces", "setPriority", "totalmem", "uptime", "userInfo"];
+const ABOUT_THE_MACHINE = [
+  "freemem",
+  "getPriority",
+  "loadavg",
+  "networkInterfaces",
+  "setPriority",
+  "totalmem",
+  "uptime",
+  "userInfo",
+];
 
 export const os = {
   EOL: "\n",

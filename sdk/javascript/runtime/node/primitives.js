@@ -22,7 +22,9 @@ export const hkdf = (hash, key, salt, info, length) =>
 export const pbkdf2 = (hash, password, salt, rounds, length) =>
   compute({ pbkdf2: { hash, password: password.toBase64(), salt: salt.toBase64(), rounds, length } });
 
-/** @param {Uint8Array} password @param {Uint8Array} salt @param {{ n: number, r: number, p: number }} costs @param {number} length */
+/**
+ * @param {Uint8Array} password @param {Uint8Array} salt @param {{ n: number, r: number, p: number }} costs @param {number} length
+ */
 export const scrypt = (password, salt, costs, length) =>
   compute({ scrypt: { password: password.toBase64(), salt: salt.toBase64(), ...costs, length } });
 

@@ -31,16 +31,19 @@ Writable.fromWeb = (stream, options) => {
 
   return new Writable({
     ...options,
-    write: (/** @type {unknown} */ chunk, /** @type {string} */ _, /** @type {() => void} */ done) => report(writer.write(chunk), done),
+    write: (/** @type {unknown} */ chunk, /** @type {string} */ _, /** @type {() => void} */ done) =>
+      report(writer.write(chunk), done),
     final: (/** @type {() => void} */ done) => report(writer.close(), done),
-    destroy: (/** @type {Error | null} */ error, /** @type {(error: unknown) => void} */ done) => report(writer.abort(error), () => done(error)),
+    destroy: (/** @type {Error | null} */ error, /** @type {(error: unknown) => void} */ done) =>
+      report(writer.abort(error), () => done(error)),
   });
 };
 
 /** @param {import("node:stream").Writable} stream */
 Writable.toWeb = (stream) =>
   new (lazyModule("web/streams.js").WritableStream)({
-    start: (/** @type {WritableStreamDefaultController} */ controller) => void stream.on("error", (error) => controller.error(error)),
+    start: (/** @type {WritableStreamDefaultController} */ controller) =>
+      void stream.on("error", (error) => controller.error(error)),
     write: (/** @type {unknown} */ chunk) =>
       new Promise((resolve, reject) => stream.write(chunk, (error) => (error ? reject(error) : resolve(undefined)))),
     close: () => promises.finished(stream.end(), { readable: false }),

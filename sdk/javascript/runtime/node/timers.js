@@ -1,10 +1,11 @@
 // `node:timers` and `node:timers/promises`.
 
+import { clearImmediate, clearTimeout, setImmediate, setInterval, setTimeout } from "../loop.js";
 import { abortError } from "./errors.js";
 
 /** @typedef {{ signal?: AbortSignal }} Options */
 
-export const timers = { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate, clearImmediate };
+export const timers = { setTimeout, clearTimeout, setInterval, clearInterval: clearTimeout, setImmediate, clearImmediate };
 
 /**
  * @template Timer
@@ -28,12 +29,16 @@ function promised(set, clear, value, { signal } = {}) {
 
 export const promises = {
   /** @param {number} [delayMs] @param {unknown} [value] @param {Options} [options] */
-  setTimeout: (delayMs, value, options) => promised((fire) => timers.setTimeout(fire, delayMs), timers.clearTimeout, value, options),
+  setTimeout: (delayMs, value, options) =>
+    promised((fire) => timers.setTimeout(fire, delayMs), timers.clearTimeout, value, options),
 
   /** @param {unknown} [value] @param {Options} [options] */
   setImmediate: (value, options) => promised(timers.setImmediate, timers.clearImmediate, value, options),
 
-  /** Ticks that pass while the reader is busy are delivered afterwards. @param {number} [delayMs] @param {unknown} [value] @param {Options} [options] */
+  /**
+   * Ticks that pass while the reader is busy are delivered afterwards.
+   * @param {number} [delayMs] @param {unknown} [value] @param {Options} [options]
+   */
   async *setInterval(delayMs, value, options) {
     let tickCount = 0;
     let wake = () => {};
@@ -44,7 +49,13 @@ export const promises = {
 
     try {
       for (; ; tickCount--) {
-        if (tickCount === 0) await promised((fire) => (wake = fire), () => {}, undefined, options);
+        if (tickCount === 0)
+          await promised(
+            (fire) => (wake = fire),
+            () => {},
+            undefined,
+            options,
+          );
         yield value;
       }
     } finally {

@@ -6,9 +6,15 @@ import { lacking } from "./errors.js";
 const tagOf = (value) => Object.prototype.toString.call(value).slice("[object ".length, -1);
 
 /** @param {string[]} tags */
-const tagged = (...tags) => (/** @type {unknown} */ value) => Object(value) === value && tags.includes(tagOf(value));
+const tagged =
+  (...tags) =>
+  (/** @type {unknown} */ value) =>
+    Object(value) === value && tags.includes(tagOf(value));
 
-/** A method of a built-in class throws for any other object, whatever its tag or prototype. @param {any} prototype @param {string} name */
+/**
+ * A method of a built-in class throws for any other object, whatever its tag or prototype.
+ * @param {any} prototype @param {string} name
+ */
 function accepted(prototype, name) {
   const { get, value: method } = /** @type {PropertyDescriptor} */ (Object.getOwnPropertyDescriptor(prototype, name));
   return (/** @type {unknown} */ value) => {
@@ -26,14 +32,32 @@ const typedArrayName = /** @type {() => string | undefined} */ (
   Object.getOwnPropertyDescriptor(Object.getPrototypeOf(Int8Array.prototype), Symbol.toStringTag)?.get
 );
 
-const TYPED_ARRAYS = ["Int8", "Uint8", "Uint8Clamped", "Int16", "Uint16", "Int32", "Uint32", "Float16", "Float32", "Float64", "BigInt64", "BigUint64"];
+const TYPED_ARRAYS = [
+  "Int8",
+  "Uint8",
+  "Uint8Clamped",
+  "Int16",
+  "Uint16",
+  "Int32",
+  "Uint32",
+  "Float16",
+  "Float32",
+  "Float64",
+  "BigInt64",
+  "BigUint64",
+];
 
-const boxes = Object.fromEntries([BigInt, Boolean, Number, String, Symbol].map((type) => [`is${type.name}Object`, accepted(type.prototype, "valueOf")]));
+const boxes = Object.fromEntries(
+  [BigInt, Boolean, Number, String, Symbol].map((type) => [`is${type.name}Object`, accepted(type.prototype, "valueOf")]),
+);
 
 export const types = {
   ...boxes,
   ...Object.fromEntries(
-    TYPED_ARRAYS.map((name) => [`is${name}Array`, (/** @type {unknown} */ value) => typedArrayName.call(value) === `${name}Array`]),
+    TYPED_ARRAYS.map((name) => [
+      `is${name}Array`,
+      (/** @type {unknown} */ value) => typedArrayName.call(value) === `${name}Array`,
+    ]),
   ),
   isAnyArrayBuffer: tagged("ArrayBuffer", "SharedArrayBuffer"),
   isArgumentsObject: tagged("Arguments"),

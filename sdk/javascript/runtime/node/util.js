@@ -21,7 +21,9 @@ inspect.custom = Symbol.for("nodejs.util.inspect.custom");
 for (const name of ["colors", "defaultOptions", "styles"]) {
   Object.defineProperty(inspect, name, {
     get: () => inspection().inspect[name],
-    set: (value) => (inspection().inspect[name] = value),
+    set(value) {
+      inspection().inspect[name] = value;
+    },
   });
 }
 
@@ -33,7 +35,9 @@ function promisify(original) {
   /** @this {unknown} @param {unknown[]} given */
   function promisified(...given) {
     return new Promise((resolve, reject) => {
-      original.call(this, ...given, (/** @type {unknown} */ error, /** @type {unknown} */ value) => (error ? reject(error) : resolve(value)));
+      original.call(this, ...given, (/** @type {unknown} */ error, /** @type {unknown} */ value) =>
+        error ? reject(error) : resolve(value),
+      );
     });
   }
   Object.defineProperty(promisified, PROMISIFIED, { value: promisified, configurable: true });
@@ -104,12 +108,17 @@ export const util = {
   format: (/** @type {unknown[]} */ ...given) => inspection().format(...given),
   formatWithOptions: (/** @type {unknown[]} */ ...given) => inspection().formatWithOptions(...given),
   stripVTControlCharacters: (/** @type {string} */ text) => inspection().stripVTControlCharacters(text),
-  isDeepStrictEqual: (/** @type {unknown} */ one, /** @type {unknown} */ other) => library("assert/comparisons").isDeepStrictEqual(one, other),
+  isDeepStrictEqual: (/** @type {unknown} */ one, /** @type {unknown} */ other) =>
+    library("assert/comparisons").isDeepStrictEqual(one, other),
   isArray: Array.isArray,
   toUSVString: (/** @type {unknown} */ text) => String(text).toWellFormed(),
   // As in Node.js when the output is not a terminal.
   styleText: (/** @type {unknown} */ _, /** @type {string} */ text) => text,
   _extend: Object.assign,
   ...lacking("util", ["parseArgs"], "use the arguments that application() passes to your builder"),
-  ...lacking("util", ["MIMEParams", "MIMEType", "aborted", "getSystemErrorMap", "getSystemErrorName", "parseEnv"], "use a package"),
+  ...lacking(
+    "util",
+    ["MIMEParams", "MIMEType", "aborted", "getSystemErrorMap", "getSystemErrorName", "parseEnv"],
+    "use a package",
+  ),
 };

@@ -73,7 +73,10 @@ const CODERS = {
   Unzip: decompressing("detect"),
 };
 
-/** Returns the class and the three functions of one coder, such as `Gzip`, `createGzip`, `gzip` and `gzipSync`. @param {string} name */
+/**
+ * Returns the class and the three functions of one coder, such as `Gzip`, `createGzip`, `gzip` and `gzipSync`.
+ * @param {string} name
+ */
 function exportsFor(name) {
   /** Checks the arguments, and returns a function that does the work. @param {unknown} data @param {Options} options */
   function prepare(data, options) {
@@ -116,7 +119,8 @@ const LACKING = ["BrotliCompress", "BrotliDecompress", "ZstdCompress", "ZstdDeco
 export const zlib = Object.assign(
   {
     constants,
-    crc32: (/** @type {unknown} */ data, value = 0) => crc32(bytesOfArgument("data", data), checkedInteger("value", value, 0, 2 ** 32 - 1)),
+    crc32: (/** @type {unknown} */ data, value = 0) =>
+      crc32(bytesOfArgument("data", data), checkedInteger("value", value, 0, 2 ** 32 - 1)),
   },
   constants,
   ...Object.keys(CODERS).map(exportsFor),

@@ -3,7 +3,10 @@
 import { bytesOf } from "../encoding.js";
 import { CryptoKey, secretOf } from "./crypto-key.js";
 
-/** The hash functions by their standard names, with their names in the services. @type {Record<string, { hash: string, blockBits: number }>} */
+/**
+ * The hash functions by their standard names, with their names in the services.
+ * @type {Record<string, { hash: string, blockBits: number }>}
+ */
 const HASHES = {
   "SHA-1": { hash: "sha1", blockBits: 512 },
   "SHA-256": { hash: "sha256", blockBits: 512 },
@@ -93,7 +96,10 @@ function checkFormat(format) {
   throw new DOMException(`a secret key has the format raw or jwk, and not ${format}`, "NotSupportedError");
 }
 
-/** @param {string} format @param {any} data @param {unknown} algorithm @param {boolean} extractable @param {Iterable<string>} wantedUsages */
+/**
+ * @param {string} format @param {any} data @param {unknown} algorithm @param {boolean} extractable
+ * @param {Iterable<string>} wantedUsages
+ */
 export function importKey(format, data, algorithm, extractable, wantedUsages) {
   const name = nameOf(algorithm, Object.keys(USAGES));
   checkFormat(format);

@@ -33,7 +33,10 @@ export class TextEncoderStream {
       held = /[\ud800-\udbff]/.test(text.slice(-1)) ? text.slice(-1) : "";
       return encodeUtf8(text.slice(0, text.length - held.length));
     }
-    Object.assign(this, converting(convert, () => encodeUtf8(held)));
+    Object.assign(
+      this,
+      converting(convert, () => encodeUtf8(held)),
+    );
   }
 }
 

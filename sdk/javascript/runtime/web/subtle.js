@@ -14,12 +14,18 @@ const TAG_BITS = [32, 64, 96, 104, 112, 120, 128];
 /** @param {string} message */
 const operationError = (message) => new DOMException(message, "OperationError");
 
-/** Returns the secret of a key, if the key allows a usage with an algorithm. @param {Key} key @param {unknown} algorithm @param {string} usage */
+/**
+ * Returns the secret of a key, if the key allows a usage with an algorithm.
+ * @param {Key} key @param {unknown} algorithm @param {string} usage
+ */
 function secretFor(key, algorithm, usage) {
   const name = nameOf(algorithm, algorithmsFor(usage));
   const secret = secretOf(key);
   if (key.algorithm.name === name && key.usages.includes(usage)) return secret;
-  throw new DOMException(`The requested operation is not valid for the provided key: ${usage} with ${name}`, "InvalidAccessError");
+  throw new DOMException(
+    `The requested operation is not valid for the provided key: ${usage} with ${name}`,
+    "InvalidAccessError",
+  );
 }
 
 /** @param {Uint8Array} secret @param {any} algorithm @param {Uint8Array} data @param {boolean} decrypts */
@@ -54,7 +60,9 @@ function blockOf(name, source) {
   return bytes;
 }
 
-/** @param {"encrypt" | "decrypt" | "wrapKey" | "unwrapKey"} usage @param {any} algorithm @param {Key} key @param {unknown} source */
+/**
+ * @param {"encrypt" | "decrypt" | "wrapKey" | "unwrapKey"} usage @param {any} algorithm @param {Key} key @param {unknown} source
+ */
 function applyCipher(usage, algorithm, key, source) {
   const secret = secretFor(key, algorithm, usage);
   const data = bytesOf(source);
@@ -63,8 +71,10 @@ function applyCipher(usage, algorithm, key, source) {
   if (key.algorithm.name === "AES-CBC") return applyMode(new BlockMode(secret, blockOf("iv", algorithm.iv), decrypts), data);
 
   const { counter, length } = algorithm;
-  if (!Number.isInteger(length) || length < 1 || length > BLOCK_BYTES * 8) throw operationError("algorithm.length must be from 1 to 128");
-  if (Math.ceil(data.length / BLOCK_BYTES) > 2 ** length) throw operationError("the counter would repeat: raise algorithm.length");
+  if (!Number.isInteger(length) || length < 1 || length > BLOCK_BYTES * 8)
+    throw operationError("algorithm.length must be from 1 to 128");
+  if (Math.ceil(data.length / BLOCK_BYTES) > 2 ** length)
+    throw operationError("the counter would repeat: raise algorithm.length");
   return applyMode(new CounterMode(secret, blockOf("counter", counter), length), data);
 }
 

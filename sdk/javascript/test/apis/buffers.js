@@ -26,7 +26,12 @@ export const USES = {
     const { below, pick } = random;
     const buffer = pick([bytes(random), Buffer.from(text(random))]);
     const range = pick([[], [below(9) - 2], [below(9), below(40) - 2]]);
-    return [buffer.toString(pick(ENCODINGS), ...range), `${buffer}`, isUtf8(buffer), attempt(() => Buffer.from("a").toString("utf7"))];
+    return [
+      buffer.toString(pick(ENCODINGS), ...range),
+      `${buffer}`,
+      isUtf8(buffer),
+      attempt(() => Buffer.from("a").toString("utf7")),
+    ];
   },
 
   bufferWriting(random) {
@@ -58,7 +63,12 @@ export const USES = {
     const target = new Uint8Array(8);
     const view = buffer.slice(1, -1).fill(below(256), 0, 0);
     return [
-      [buffer.indexOf(wanted), buffer.indexOf(wanted, below(9) - 3), buffer.lastIndexOf(wanted), buffer.includes(wanted)],
+      [
+        buffer.indexOf(wanted),
+        buffer.indexOf(wanted, below(9) - 3),
+        buffer.lastIndexOf(wanted, pick([undefined, below(50) - 25])),
+        buffer.includes(wanted),
+      ],
       [buffer.equals(plain), buffer.compare(plain), Buffer.compare(plain, buffer), buffer.copy(target, below(4)), [...target]],
       [Buffer.concat([buffer, plain]), Buffer.concat([plain, buffer], below(30)), view, view.buffer === buffer.buffer],
       [Buffer.isBuffer(view), Buffer.isBuffer(buffer.subarray(1)), Buffer.isBuffer(plain), buffer instanceof Uint8Array],
@@ -72,6 +82,8 @@ export const USES = {
     const parts = split(random, Buffer.from(text(random).toWellFormed(), decoder.encoding === "utf16le" ? "utf16le" : "utf8"));
     return parts.map((part) => decoder.write(Uint8Array.from(part))).join("") + decoder.end();
   },
+
+  bigEndianText: (random) => new TextDecoder("utf-16be").decode(Buffer.from(text(random), "utf16le").swap16()),
 
   // Releases of Node.js disagree about the bytes from 0x80 to 0x9f.
   westernText: (random) => new TextDecoder(random.pick(["latin1", "ascii"])).decode(bytes(random).map((byte) => byte | 0x20)),

@@ -59,8 +59,20 @@ export const USES = {
       Buffer.concat([NAMED, Buffer.alloc(below(9))]),
       Buffer.concat([NAMED, Buffer.from("garbage")]),
     ]);
-    const options = pick([{}, {}, { maxOutputLength: 1 + below(12) }, { finishFlush: zlib.constants.Z_SYNC_FLUSH }]);
-    return settled(promisify(zlib.gunzip)(input, options));
+    const options = pick([{}, { finishFlush: zlib.constants.Z_SYNC_FLUSH }]);
+    const gunzip = promisify(zlib.gunzip);
+    return Promise.all([gunzip(input, options), gunzip(NAMED, { maxOutputLength: 1 + below(9) })].map(settled));
+  },
+
+  missingDictionary() {
+    // Raw deflate has no checksum, so only its reference to before the start reveals the damage.
+    const referringBack = Buffer.from("43620200", "hex");
+    return settled(promisify(zlib.inflateRaw)(referringBack));
+  },
+
+  longRepetitions({ below }) {
+    const content = Buffer.from("abc".repeat(below(150_000)));
+    return fingerprint(zlib.inflateSync(zlib.deflateSync(content)));
   },
 
   async flushing(random) {
@@ -78,6 +90,14 @@ export const USES = {
     }
     gzip.destroy();
     return fingerprint(Buffer.concat(received));
+  },
+
+  async manyStreamsAtOnce({ below }) {
+    const roundTrip = (_, number) =>
+      buffer(
+        new Blob([`${number}`]).stream().pipeThrough(new CompressionStream("gzip")).pipeThrough(new DecompressionStream("gzip")),
+      );
+    return (await Promise.all(Array.from({ length: below(10) === 0 ? 100 : 1 }, roundTrip))).join();
   },
 
   checksum: (random) => zlib.crc32(compressible(random), random.below(2 ** 32)),

@@ -18,7 +18,12 @@ const { subtle } = globalThis.crypto;
 function cipherArguments(random) {
   const { pick } = random;
   const [bits, mode] = [pick([128, 192, 256]), pick(["cbc", "ctr", "ecb", "gcm"])];
-  const ivs = { cbc: bytes(random, 16), ctr: bytes(random, 16).fill(255, pick([16, 8, 0])), ecb: null, gcm: bytes(random, pick([12, 16, 7])) };
+  const ivs = {
+    cbc: bytes(random, 16),
+    ctr: bytes(random, 16).fill(255, pick([16, 8, 0])),
+    ecb: null,
+    gcm: bytes(random, pick([12, 16, 7])),
+  };
   return [`aes-${bits}-${mode}`, bytes(random, bits / 8), ivs[mode]];
 }
 
@@ -104,7 +109,12 @@ export const USES = {
     const decipher = crypto.createDecipheriv(name, key, iv);
     if (name.endsWith("gcm")) decipher.setAuthTag(cipher.getAuthTag());
     const decrypted = decipher.update(encrypted, encoding, "utf8") + decipher.final("utf8");
-    return [encrypted, decrypted, attempt(() => crypto.createCipheriv(name, "short", iv)), attempt(() => crypto.createCipheriv(name, key, ""))?.length];
+    return [
+      encrypted,
+      decrypted,
+      attempt(() => crypto.createCipheriv(name, "short", iv)),
+      attempt(() => crypto.createCipheriv(name, key, ""))?.length,
+    ];
   },
 
   async randomValues({ below }) {
@@ -120,7 +130,9 @@ export const USES = {
 
   comparison(random) {
     const one = bytes(random, 4);
-    return attempt(() => crypto.timingSafeEqual(one, random.pick([Uint8Array.from(one), bytes(random, 4), bytes(random, 3), "text"])));
+    return attempt(() =>
+      crypto.timingSafeEqual(one, random.pick([Uint8Array.from(one), bytes(random, 4), bytes(random, 3), "text"])),
+    );
   },
 
   async webSignatures(random) {
@@ -131,7 +143,15 @@ export const USES = {
     const verifying = await subtle.importKey("jwk", { ...jwk, key_ops: undefined }, { name: "HMAC", hash }, false, ["verify"]);
     const signature = await subtle.sign("HMAC", key, data);
     return [
-      [signature, await subtle.digest(hash, data), jwk.k, jwk.alg, key.algorithm.hash, key.algorithm.length, key instanceof CryptoKey],
+      [
+        signature,
+        await subtle.digest(hash, data),
+        jwk.k,
+        jwk.alg,
+        key.algorithm.hash,
+        key.algorithm.length,
+        key instanceof CryptoKey,
+      ],
       await subtle.verify({ name: "HMAC" }, verifying, signature, pick([data, bytes(random)])),
       await settled(subtle.sign("HMAC", verifying, data)),
       await subtle.exportKey("raw", verifying).catch((error) => error.message),

@@ -39,7 +39,13 @@ const TYPE_TESTS = Object.keys(util.types).filter((name) => !/Proxy|Float16|Even
 
 export const USES = {
   inspecting(random) {
-    const options = random.pick([undefined, { depth: null }, { depth: 0 }, { breakLength: Infinity, sorted: true }, { compact: false }]);
+    const options = random.pick([
+      undefined,
+      { depth: null },
+      { depth: 0 },
+      { breakLength: Infinity, sorted: true },
+      { compact: false },
+    ]);
     const inspected = value(random);
     const custom = { [util.inspect.custom]: () => "custom" };
     const error = util.inspect(new RangeError("too far")).split("\n")[0];
@@ -62,7 +68,14 @@ export const USES = {
   },
 
   types(random) {
-    const others = [new Error("a"), Promise.resolve(), async () => {}, new WeakMap(), new Map().keys(), new DataView(new ArrayBuffer(1))];
+    const others = [
+      new Error("a"),
+      Promise.resolve(),
+      async () => {},
+      new WeakMap(),
+      new Map().keys(),
+      new DataView(new ArrayBuffer(1)),
+    ];
     const tested = random.pick([value(random, 1), random.pick(others)]);
     return TYPE_TESTS.filter((name) => util.types[name](tested)).sort();
   },
@@ -77,7 +90,12 @@ export const USES = {
     return [
       ["normalize", "dirname", "basename", "extname", "isAbsolute", "parse"].map((name) => path[name](one)),
       [path.join(one, other), path.resolve("/base", one, other), path.posix.relative(`/${one}`, `/${other}`)],
-      [path.basename(one, ".txt"), path.format(path.parse(one)), path.format({ name: "a", ext: "txt" }), attempt(() => path.join(1))],
+      [
+        path.basename(one, ".txt"),
+        path.format(path.parse(one)),
+        path.format({ name: "a", ext: "txt" }),
+        attempt(() => path.join(1)),
+      ],
     ];
   },
 
@@ -92,10 +110,18 @@ export const USES = {
   },
 
   urls({ pick }) {
-    const address = pick(["http://u:p@Example.com:81", "https://bücher.de", "", "file://"]) + pick(["/a/b c", "/"]) + pick(["?x=1&x=2#h", ""]);
+    const address =
+      pick(["http://u:p@Example.com:81", "https://bücher.de", "", "file://"]) + pick(["/a/b c", "/"]) + pick(["?x=1&x=2#h", ""]);
     const parsed = url.parse(address, true);
     return [
-      [parsed, url.format(parsed), url.resolve(address, "../d"), url.format(new url.URL("http://a/b?c#d"))],
+      [
+        Object.keys(parsed)
+          .sort()
+          .map((name) => parsed[name]),
+        url.format(parsed),
+        url.resolve(address, "../d"),
+        url.format(new url.URL("http://a/b?c#d")),
+      ],
       [url.fileURLToPath("file:///a%20b/c"), url.pathToFileURL("/a b/#c").href, url.domainToASCII("bücher.de")],
     ];
   },
