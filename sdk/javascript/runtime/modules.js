@@ -12,6 +12,7 @@ import { facadeName, facadeSource, isFacade, prepareFacade } from "./loader/faca
 import { whyMissing } from "./loader/missing.js";
 import { EMPTY, SDK, isInPackage, resolve } from "./loader/resolver.js";
 import { isCommonJs, isTypeScript, takeCode } from "./loader/sources.js";
+import { forgetCompiler } from "./loader/typescript.js";
 
 /** The first of these that exists is the application. */
 const ENTRIES = ["app.js", "app.mjs", "app.cjs", "app.ts"];
@@ -152,6 +153,7 @@ export async function importApplication() {
     throw error;
   } finally {
     imports = undefined;
+    forgetCompiler();
   }
 }
 

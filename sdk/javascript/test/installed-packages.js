@@ -71,7 +71,7 @@ export const USES = {
     ({ UAParser }) => UAParser("Mozilla/5.0 (X11; Linux x86_64) Firefox/128.0").browser,
   ],
   xml2js: [() => import("xml2js"), (xml) => xml.parseStringPromise('<a b="1"><c>ü</c></a>')],
-  yaml: [() => import("yaml"), (yaml) => yaml.stringify(yaml.parse("a: [1, 2.5e3]\nb: {c: ü}"))],
+  yaml: [() => import("yaml"), (yaml) => yaml.stringify(yaml.parse("a: [1, !!binary AQI=]\nb: {c: ü}"))],
   yup: [
     () => import("yup"),
     (yup) =>

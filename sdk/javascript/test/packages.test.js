@@ -46,14 +46,14 @@ test("popular packages work in a bundle as in Node.js", { skip: !process.env.MIL
   }
 
   await context.test("the build refuses a package that fails while it loads", () => {
-    writeFiles("node_modules/greedy", { "index.js": "exports.title = document.title;" });
+    writeFiles("node_modules/greedy", { "index.js": "export const title = document.title;" });
     const { succeeds, output } = build('export { title as functions } from "greedy";');
     assert.ok(!succeeds);
     assert.match(output, /the package greedy fails[^]*document is not defined/);
   });
 
   await context.test("the build refuses a missing module of Node.js", () => {
-    const { succeeds, output } = build('export { connect as functions } from "node:net";');
+    const { succeeds, output } = build('export { z } from "zod";\nexport { connect as functions } from "node:net";');
     assert.ok(!succeeds);
     assert.match(output, /node:net is not available/);
   });

@@ -34,9 +34,12 @@ export function folderWith(context, files) {
 }
 
 /** Returns what `millrace info` prints about a ZIP file of a folder. */
-export function infoOf(cwd) {
+export function infoOf(cwd, options = []) {
   execFileSync("python3", ["-m", "zipfile", "--create", "../app.zip", ...readdirSync(cwd)], { cwd });
-  const { stdout, stderr } = spawnSync(MILLRACE, ["info", "../app.zip", "--", "--output", "out"], { cwd, encoding: "utf8" });
+  const { stdout, stderr } = spawnSync(MILLRACE, ["info", "../app.zip", ...options, "--", "--output", "out"], {
+    cwd,
+    encoding: "utf8",
+  });
   return stdout + stderr;
 }
 
@@ -47,5 +50,5 @@ function resultIn(output) {
 }
 
 /** These return the result of an application that has the files of `REPORTING`. */
-export const resultInRuntime = (folder) => resultIn(infoOf(folder));
+export const resultInRuntime = (folder, options) => resultIn(infoOf(folder, options));
 export const resultInNode = (cwd) => resultIn(spawnSync(process.execPath, ["app.mjs"], { cwd, encoding: "utf8" }).stderr);

@@ -196,7 +196,7 @@ test("attached files are read as in Node.js", (context) => {
         entries: fs.readdirSync("data", { withFileTypes: true }).map((entry) => [entry.name, entry.parentPath, entry.isFile()]),
         streams: [
           await chunks(fs.createReadStream("data/large.bin")),
-          await chunks(fs.createReadStream("data/large.bin", { start: 5, end: 2_500, highWaterMark: 1_000, encoding: "utf8" })),
+          (await fs.createReadStream("data/large.bin", { start: 5, end: 2_500, highWaterMark: 99, encoding: "hex" }).toArray()).join(""),
         ],
         handle: [await handle.read(Buffer.alloc(4), 1, 3, 7), await handle.read({ buffer: Buffer.alloc(2) })],
         rest: [digest(await handle.readFile()), await handle.close()],
@@ -210,6 +210,16 @@ test("attached files are read as in Node.js", (context) => {
         ],
       };`,
   });
+});
+
+test("variables and the time zone are set before the application loads", (context) => {
+  const probe = `
+    import { env } from "node:process";
+    const { REGION } = process.env;
+    env.LIMIT = 5;
+    export default [REGION, typeof process, process.env.LIMIT, new Date(0).getHours()];`;
+  const folder = folderWith(context, { ...REPORTING, "probe.mjs": probe });
+  assert.deepEqual(resultInRuntime(folder, ["--env", "REGION=east", "--env", "TZ=Asia/Tokyo"]), ["east", "object", "5", 9]);
 });
 
 test("code that tests for a global of Node.js finds none, as in earlier releases, but can use it", (context) => {

@@ -7,6 +7,7 @@
 import { BUILTIN_NAMES } from "../builtins.js";
 import { folderOf, isFile, joined, pathOfUrl, readCodeText, stat } from "../files.js";
 import { library } from "../libraries.js";
+import { keepsNodeVariant } from "./adapters.js";
 import { isNodeModule } from "./missing.js";
 
 export const SDK = "millrace:sdk/index.js";
@@ -17,11 +18,10 @@ export const EMPTY = "millrace:empty";
 /** A path may leave these out. */
 const ENDINGS = [".js", ".mjs", ".json", ".cjs", ".ts", ".mts", ".cts", ".node"];
 
-/** The conditions of `exports` and `imports`, besides "import" or "require". The first list that has a match is used. */
-const CONDITIONS = [
-  ["worker", "browser"],
-  ["node", "module-sync", "import", "require"],
-];
+/** The conditions of `exports` and `imports`, besides "import" or "require". The last ones match whatever is left. */
+const BROWSER_CONDITIONS = ["worker", "browser"];
+const NODE_CONDITIONS = ["node"];
+const LAST_CONDITIONS = ["node", "module-sync", "import", "require"];
 
 /**
  * @typedef {"import" | "require"} Kind
@@ -61,7 +61,8 @@ export function readJson(path) {
 function manifestIn(folder) {
   if (!manifests.has(folder)) {
     const parsed = readJson(joined(folder, "package.json"));
-    const { name, type, main, module, browser, exports, imports } = parsed ?? {};
+    const { name, type, main, module, exports, imports } = parsed ?? {};
+    const browser = keepsNodeVariant(name) ? undefined : parsed?.browser;
     manifests.set(folder, parsed ? { folder, name, type, main, module, browser, exports, imports } : undefined);
   }
   return manifests.get(folder);
@@ -127,7 +128,8 @@ function findPath(folder, relative, kind) {
  * @returns {string | undefined}
  */
 function findMapped(manifest, field, key, kind) {
-  for (const conditions of CONDITIONS) {
+  const preferred = keepsNodeVariant(manifest.name) ? NODE_CONDITIONS : BROWSER_CONDITIONS;
+  for (const conditions of [preferred, LAST_CONDITIONS]) {
     /** @type {string[]} */
     let mapped;
     try {

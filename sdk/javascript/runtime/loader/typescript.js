@@ -1,6 +1,6 @@
 // Turns TypeScript into JavaScript without checking its types. Every line stays where it is, so errors need no source map.
 
-import { library } from "../libraries.js";
+import { evaluateLibrary } from "../libraries.js";
 
 /** A namespace, from its first line to the brace with the same indentation. */
 const NAMESPACE = /^([ \t]*)(?:export\s+)?(?:namespace|module)\s+[\w$.]+\s*\{(?:.*\}|[^]*?^\1\})/gm;
@@ -8,6 +8,14 @@ const VALUE = /\bexport\s+(?:abstract|async|class|const|enum|function|let|var)\b
 
 /** These work only in the output of a compiler that writes CommonJS. */
 const NEEDS_COMMONJS = /(?<![\w$.])(?:require\(|__dirname\b|__filename\b|export\s*=)/;
+
+/** @type {any} */
+let sucrase;
+
+/** Lets the engine collect the compiler, which takes megabytes. */
+export function forgetCompiler() {
+  sucrase = undefined;
+}
 
 /** @param {string} message @param {string} path @param {number} line */
 function syntaxError(message, path, line) {
@@ -33,8 +41,10 @@ export function withoutTypes(source, path) {
   const mayBeCommonJs = !path.endsWith(".mts") && !source.includes("import.meta");
   const isCommonJs = path.endsWith(".cts") || (mayBeCommonJs && NEEDS_COMMONJS.test(source));
   const transforms = isCommonJs ? ["typescript", "imports"] : ["typescript"];
+
+  sucrase ??= evaluateLibrary("sucrase");
   try {
-    return library("sucrase").transform(source, { transforms, disableESTransforms: true, preserveDynamicImport: true }).code;
+    return sucrase.transform(source, { transforms, disableESTransforms: true, preserveDynamicImport: true }).code;
   } catch (error) {
     const { message, loc } = /** @type {Error & { loc?: { line: number } }} */ (error);
     throw loc ? syntaxError(message.replace(/ \(\d+:\d+\)$/, ""), path, loc.line) : error;
