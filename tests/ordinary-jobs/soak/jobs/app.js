@@ -18,7 +18,11 @@ const WORK = [
   (text, number) => console.error({ text, number }),
   (text) => JSON.parse(JSON.stringify({ text }, (_, value) => value)),
   (text, number) => JSON.stringify({ [`field ${number}`]: [text, number / 7] }),
-  (text) => text.replace(/(\S)\s/gu, "$1-").toUpperCase().split("-", 5),
+  (text) =>
+    text
+      .replace(/(\S)\s/gu, "$1-")
+      .toUpperCase()
+      .split("-", 5),
   (text) => new TextDecoder().decode(new TextEncoder().encode(text)),
   (text) => {
     try {
@@ -40,26 +44,24 @@ const WORK = [
   (_, number) => (number % 10 === 0 ? readFileSync(import.meta.filename) : new Date(number * 60_000).toISOString()),
 ];
 
-/** It would start again in a new instance, which would hide a leak. */
+/** The reports have this count. It would start again in a new instance, which could hide a leak. */
 let seen = 0;
 
 async function work(record) {
   const number = Number(record);
-  if (number !== seen++) throw new Error(`the instance was replaced before record ${number}`);
-
   const text = ALPHABETS[number % ALPHABETS.length].repeat(1 + ((number * 7) % 251));
   await WORK[number % WORK.length](text, number);
-  return { number, text: text.slice(0, 24).toWellFormed() };
+  return { number, seen: ++seen, text: text.slice(0, 24).toWellFormed() };
 }
 
 export const functions = application((env, args) => {
   const every = Number(args.get("every"));
 
-  function remember({ number, text }, context) {
+  function remember({ number, seen: count, text }, context) {
     context.state = { count: (context.state?.count ?? 0) + 1, text, at: new Date(number) };
     if (number % 7 === 0) context.use(recent).set(number % 3, text);
     if (number % 101 === 0) context.state = undefined;
-    if ((number + 1) % every === 0) context.emit(number + 1);
+    if ((number + 1) % every === 0) context.emit(count);
   }
 
   env

@@ -24,8 +24,8 @@ KEYS = 1_000
 ALPHABETS = ["plain ", "grüße ", "東京 ", "😀 "]
 RECENT = MapState[int, str]("recent")
 
-# It would start again in a new instance, which would hide a leak.
-SEEN = itertools.count()
+# The reports have this count. It would start again in a new instance, which could hide a leak.
+SEEN = itertools.count(1)
 
 
 def fail(text: str, number: int) -> object:
@@ -67,12 +67,9 @@ WORK: list[Callable[[str, int], object]] = [
 
 def work(record: str) -> dict[str, Any]:
     number = int(record)
-    if number != next(SEEN):
-        raise RuntimeError(f"the instance was replaced before record {number}")
-
     text = ALPHABETS[number % len(ALPHABETS)] * (1 + number * 7 % 251)
     WORK[number % len(WORK)](text, number)
-    return {"number": number, "text": text[:24]}
+    return {"number": number, "seen": next(SEEN), "text": text[:24]}
 
 
 @application
@@ -88,7 +85,7 @@ def soak(env: Environment, args: Args) -> None:
         if number % 101 == 0:
             context.state = None
         if (number + 1) % every == 0:
-            yield number + 1
+            yield record["seen"]
 
     (
         env.read(native("datagen"), uid="numbers")
