@@ -311,6 +311,72 @@ fn files_do_not_import_each_other_in_circles() -> Result<()> {
     Ok(())
 }
 
+/// The JobManager's top-level modules that import each other. Remove pairs from this list, and add none.
+const MUTUAL_IMPORTS: [(&str, &str); 21] = [
+    ("checkpoints", "tables"),
+    ("checkpoints", "tenancy"),
+    ("dispatcher", "leadership"),
+    ("dispatcher", "tables"),
+    ("dispatcher", "tenancy"),
+    ("job", "job_master"),
+    ("job", "planning"),
+    ("job", "records"),
+    ("job", "tenancy"),
+    ("job_master", "resources"),
+    ("leadership", "records"),
+    ("leadership", "resources"),
+    ("leadership", "services"),
+    ("monitoring", "options"),
+    ("monitoring", "resources"),
+    ("monitoring", "tenancy"),
+    ("named_jobs", "tenancy"),
+    ("records", "tables"),
+    ("resources", "tenancy"),
+    ("streams", "tenancy"),
+    ("tables", "tenancy"),
+];
+
+/// Returns each top-level module of the JobManager with the other ones that its files import.
+fn imports_in_jobmanager() -> Result<BTreeMap<String, BTreeSet<String>>> {
+    let top_level = |file: &str| file.split("::").next().unwrap_or(file).to_owned();
+    let files = modules(&repository::root().join("host/control/jobmanager/src"))?;
+
+    let mut by_module: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for (file, used) in imports(&files) {
+        let module = top_level(&file);
+        let others: Vec<String> = used.iter().map(|file| top_level(file)).filter(|used| *used != module).collect();
+        by_module.entry(module).or_default().extend(others);
+    }
+    Ok(by_module)
+}
+
+#[test]
+fn no_further_modules_of_the_jobmanager_import_each_other() -> Result<()> {
+    let imports = imports_in_jobmanager()?;
+    let mut found = BTreeSet::new();
+    for (module, used) in &imports {
+        let mutual = used.iter().filter(|other| module < *other && imports[*other].contains(module));
+        found.extend(mutual.map(|other| (module.as_str(), other.as_str())));
+    }
+
+    let known = BTreeSet::from(MUTUAL_IMPORTS);
+    let new: Vec<_> = found.difference(&known).collect();
+    assert!(new.is_empty(), "these modules now import each other: {new:?}");
+    let gone: Vec<_> = known.difference(&found).collect();
+    assert!(gone.is_empty(), "remove these pairs from MUTUAL_IMPORTS: {gone:?}");
+    Ok(())
+}
+
+#[test]
+fn the_dispatcher_imports_neither_named_jobs_nor_mirrors() -> Result<()> {
+    let imports = imports_in_jobmanager()?;
+    for service in ["named_jobs", "mirrors"] {
+        assert!(imports[service].contains("dispatcher"), "{service} is above the Dispatcher");
+        assert!(!imports["dispatcher"].contains(service), "the Dispatcher imports {service}");
+    }
+    Ok(())
+}
+
 #[test]
 fn a_circle_is_found_however_its_import_is_written() {
     let is_circle = |text: &str| {

@@ -7,6 +7,7 @@ use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::{DefaultBodyLimit, State};
 use millrace_job_core::declared::{Goal, VERSIONS_KEPT};
+use millrace_jobmanager::TenantNamedJobs;
 use millrace_rest_api::{DeploymentInfo, DeploymentList, DeploymentVersion, DeploymentVersions, RollbackRequest};
 
 use self::outcome::{Changed, WaitQuery};
@@ -40,25 +41,29 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 type Answer<T> = Result<Json<T>, RestError>;
 
 /// `GET /deployments`.
-async fn list(Tenant(tenant): Tenant, Query(query): Query<OwnerQuery>) -> Answer<DeploymentList> {
+async fn list(Tenant(tenant): Tenant<TenantNamedJobs>, Query(query): Query<OwnerQuery>) -> Answer<DeploymentList> {
     let found = tenant.deployments(query.owner.as_deref()).await?;
     let deployments = found.iter().map(|(name, declaration)| views::deployment(&tenant, name, declaration)).collect();
     Ok(Json(DeploymentList { deployments }))
 }
 
 /// `GET /deployments/:name`.
-async fn details(Tenant(tenant): Tenant, Named(name): Named) -> Answer<DeploymentInfo> {
+async fn details(Tenant(tenant): Tenant<TenantNamedJobs>, Named(name): Named) -> Answer<DeploymentInfo> {
     let declaration = tenant.deployment(&name).await?;
     let mut info = views::deployment(&tenant, &name, &declaration);
 
-    if let Some(job) = declaration.running().and_then(|run| tenant.job(run.job).ok()) {
-        info.warnings.extend(tenant.starved_timers_warning(&job.view).await);
+    if let Some(job) = declaration.running().and_then(|run| tenant.dispatcher().job(run.job).ok()) {
+        info.warnings.extend(tenant.dispatcher().starved_timers_warning(&job.view).await);
     }
     Ok(Json(info))
 }
 
 /// `GET /deployments/:name/versions`.
-async fn versions(Tenant(tenant): Tenant, Caller(user): Caller, Named(name): Named) -> Answer<DeploymentVersions> {
+async fn versions(
+    Tenant(tenant): Tenant<TenantNamedJobs>,
+    Caller(user): Caller,
+    Named(name): Named,
+) -> Answer<DeploymentVersions> {
     let history = tenant.deployment(&name).await?.history;
     let versions = history.entries.iter().rev().map(|entry| views::version(&tenant, &history, entry, user.role));
     Ok(Json(DeploymentVersions { versions: versions.collect() }))
@@ -66,7 +71,7 @@ async fn versions(Tenant(tenant): Tenant, Caller(user): Caller, Named(name): Nam
 
 /// `GET /deployments/:name/versions/:version`.
 async fn version(
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     Named(name): Named,
     Path((_, number)): Path<(String, String)>,
@@ -83,14 +88,14 @@ async fn version(
 /// `POST /deployments/:name`.
 async fn deploy(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     audit: Audit,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
     form: VersionForm,
 ) -> Result<Changed, RestError> {
-    let sent = form.receive(&state, &tenant).await?;
+    let sent = form.receive(&state, &tenant.dispatcher()).await?;
     let (change, warnings) = Box::pin(tenant.deploy(&name, sent.code, sent.settings, &user)).await?;
     // Other uploads need not wait for the outcome.
     drop(sent.permit);
@@ -103,7 +108,7 @@ async fn deploy(
 
 /// `POST /deployments/:name/rollback`.
 async fn rollback(
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
@@ -117,7 +122,7 @@ async fn rollback(
 
 /// `POST /deployments/:name/pause`.
 async fn pause(
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
@@ -128,7 +133,7 @@ async fn pause(
 
 /// `POST /deployments/:name/resume`.
 async fn resume(
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
@@ -139,7 +144,7 @@ async fn resume(
 
 /// `DELETE /deployments/:name`.
 async fn remove(
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     Named(name): Named,
     Query(query): Query<WaitQuery>,

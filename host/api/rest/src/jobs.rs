@@ -127,7 +127,7 @@ pub(crate) async fn details(Tenant(tenant): Tenant, Path(id): Path<String>) -> A
         None => waiting.to_string(),
     });
     let waiting_for = if waits { waiting_for } else { tenant.waits_for_watermark(view).await };
-    let named = DeclaredName::of_job(&job.record.submission).filter(DeclaredName::is_named_job);
+    let named = DeclaredName::of_job(&job.record.submission).filter(|name| name.rules().is_listed_as_deployment);
     Ok(Json(JobDetails {
         jid: view.job.to_string(),
         application_id: view.job.to_string(),

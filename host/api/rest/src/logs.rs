@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
+use millrace_jobmanager::TenantNamedJobs;
 use millrace_metadata_core::FailureRecord;
 use millrace_rest_api::{ClusterFailures, DeploymentLog, JobFailure};
 use millrace_types::TenantId;
@@ -38,12 +39,16 @@ fn described(tenant: &TenantId, failure: &FailureRecord) -> JobFailure {
 }
 
 /// `GET /deployments/:deployment/logs`.
-async fn of_deployment(Tenant(tenant): Tenant, Named(name): Named) -> Result<Json<DeploymentLog>, RestError> {
+async fn of_deployment(
+    Tenant(tenant): Tenant,
+    Tenant(named_jobs): Tenant<TenantNamedJobs>,
+    Named(name): Named,
+) -> Result<Json<DeploymentLog>, RestError> {
     let log = tenant.log_of_name(&name).await?;
     let failures = tenant.failures_of_name(&name);
     if log.is_empty() && failures.is_empty() {
         // A misspelt name must not look like a quiet job.
-        tenant.deployment(&name).await?;
+        named_jobs.deployment(&name).await?;
     }
 
     let failures = failures.iter().map(|failure| described(tenant.tenant(), failure)).collect();

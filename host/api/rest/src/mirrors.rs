@@ -6,7 +6,7 @@ use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use millrace_jobmanager::{AcceptedChange, DeclaredName, Mirror, mirror_name};
+use millrace_jobmanager::{AcceptedChange, DeclaredName, Mirror, TenantMirrors, mirror_name};
 use millrace_rest_api::{
     DeploymentStatus, MirrorChange, MirrorDefinition, MirrorInfo, MirrorList, MirrorResync, MirrorStart,
 };
@@ -50,7 +50,7 @@ fn declared(name: &str) -> Result<DeclaredName, RestError> {
 /// `GET /mirrors`.
 async fn list(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
 ) -> Result<Json<MirrorList>, RestError> {
     let viewer = Viewer { state: &state, tenant: &tenant, role: user.role };
@@ -64,7 +64,7 @@ async fn list(
 /// `GET /mirrors/:name`.
 async fn status(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
     Path(name): Path<String>,
 ) -> Result<Json<MirrorInfo>, RestError> {
@@ -75,7 +75,7 @@ async fn status(
 /// `POST /mirrors/:name`.
 async fn create(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
     Path(name): Path<String>,
     Query(start): Query<MirrorStart>,
@@ -90,7 +90,7 @@ async fn create(
 /// `PATCH /mirrors/:name`.
 async fn alter(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
     Path(name): Path<String>,
     Query(query): Query<WaitQuery>,
@@ -104,7 +104,7 @@ async fn alter(
 /// `POST /mirrors/:name/resync`.
 async fn resync(
     state: State<RestState>,
-    tenant: Tenant,
+    tenant: Tenant<TenantMirrors>,
     user: Caller,
     name: Path<String>,
     query: Query<WaitQuery>,
@@ -119,7 +119,7 @@ async fn resync(
 /// `POST /mirrors/:name/stop`.
 async fn stop(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
     Path(name): Path<String>,
     Query(query): Query<WaitQuery>,
@@ -132,7 +132,7 @@ async fn stop(
 /// `POST /mirrors/:name/resume`.
 async fn resume(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
     Path(name): Path<String>,
     Query(query): Query<WaitQuery>,
@@ -145,7 +145,7 @@ async fn resume(
 /// `DELETE /mirrors/:name`.
 async fn remove(
     State(state): State<RestState>,
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantMirrors>,
     Caller(user): Caller,
     Path(name): Path<String>,
     Query(removal): Query<RemovalQuery>,

@@ -4,7 +4,7 @@ use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::StatusCode;
-use millrace_jobmanager::{Binding, RunRequest, TenantPreviews, TestRequest, VersionSettings};
+use millrace_jobmanager::{Binding, RunRequest, TenantNamedJobs, TenantPreviews, TestRequest, VersionSettings};
 use millrace_rest_api::{TestResult, VersionPreview};
 
 use crate::deployment_name::Named;
@@ -49,11 +49,12 @@ async fn preview(
     State(state): State<RestState>,
     Tenant(tenant): Tenant,
     Tenant(previews): Tenant<TenantPreviews>,
+    Tenant(named_jobs): Tenant<TenantNamedJobs>,
     Named(name): Named,
     form: VersionForm<true>,
 ) -> Result<Json<VersionPreview>, RestError> {
     let sent = form.receive(&state, &tenant).await?;
-    let declaration = tenant.deployment(&name).await?;
+    let declaration = named_jobs.deployment(&name).await?;
     let Some(running) = declaration.running() else {
         let name = &name.name;
         let text = format!("{name} has no running version to compare with: use POST /deployments/{name}/test");

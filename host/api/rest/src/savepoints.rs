@@ -4,7 +4,7 @@
 use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_job_core::StopMode;
-use millrace_jobmanager::{Outcome, SavepointRequest};
+use millrace_jobmanager::{Outcome, SavepointRequest, TenantNamedJobs};
 use millrace_rest_api::{
     CheckpointOutcome, CheckpointTriggerRequest, DisposalOutcome, DisposalRequest, FailureCause, OperationStatus,
     SavepointOutcome, SavepointTriggerRequest, StopRequest, TriggerResponse,
@@ -106,7 +106,10 @@ async fn checkpoint_outcome(
 }
 
 /// `POST /savepoint-disposal`. Flink answers with 200 here, unlike for the other operations.
-async fn dispose(Tenant(tenant): Tenant, Body(request): Body<DisposalRequest>) -> Answer<TriggerResponse> {
+async fn dispose(
+    Tenant(tenant): Tenant<TenantNamedJobs>,
+    Body(request): Body<DisposalRequest>,
+) -> Answer<TriggerResponse> {
     let trigger = tenant.dispose(request.savepoint_path)?;
     Ok(Json(TriggerResponse { request_id: trigger.to_string() }))
 }

@@ -4,7 +4,7 @@ use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use millrace_jobmanager::{StoredSavepoint, TenantDispatcher};
+use millrace_jobmanager::{StoredSavepoint, TenantDispatcher, TenantNamedJobs};
 use millrace_rest_api::{Empty, SavepointInfo, SavepointList};
 
 use crate::audit::Audit;
@@ -80,7 +80,7 @@ async fn download(
 }
 
 /// `DELETE /savepoints/:id`.
-async fn remove(Tenant(tenant): Tenant, Path(id): Path<String>) -> Result<Json<Empty>, RestError> {
+async fn remove(Tenant(tenant): Tenant<TenantNamedJobs>, Path(id): Path<String>) -> Result<Json<Empty>, RestError> {
     tenant.remove_savepoint(&id).await?;
     Ok(Json(Empty {}))
 }

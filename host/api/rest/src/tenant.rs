@@ -19,7 +19,8 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header}
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use millrace_jobmanager::{
-    AccessControl, DispatcherError, Principal, Scoped, Services, TenantDispatcher, check_mandate, now, within_mandate,
+    AccessControl, DispatcherError, Principal, Scoped, Services, TenantDispatcher, TenantMirrors, check_mandate, now,
+    within_mandate,
 };
 use millrace_metadata_core::TokenScope;
 use millrace_types::{Quota, Role, TenantId};
@@ -332,6 +333,12 @@ impl TenantHandle for TenantDispatcher {
     }
 }
 
+impl TenantHandle for TenantMirrors {
+    fn of(services: &Services, tenant: &TenantId) -> Self {
+        Self::new(Scoped::new(&services.named_jobs, tenant))
+    }
+}
+
 macro_rules! tenant_handles {
     ($($handle:ident => $service:ident,)*) => {$(
         impl TenantHandle for millrace_jobmanager::$handle {
@@ -346,6 +353,7 @@ tenant_handles! {
     TenantAccounting => accounting,
     TenantAlerts => alerting,
     TenantFiles => files,
+    TenantNamedJobs => named_jobs,
     TenantPreviews => previews,
     TenantQuotas => quotas,
     TenantSecrets => secrets,

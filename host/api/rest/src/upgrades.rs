@@ -4,7 +4,7 @@ mod declarations;
 
 use aide::axum::ApiRouter;
 use axum::Json;
-use millrace_jobmanager::{Outcome, UpgradeRequest as Request};
+use millrace_jobmanager::{Outcome, TenantNamedJobs, UpgradeRequest as Request};
 use millrace_rest_api::{OperationStatus, UPGRADE_BY_RESTART, UPGRADED_AT_A_BARRIER, UpgradeOutcome, UpgradeRequest};
 use millrace_types::{FailureDetail, JobId, TriggerId};
 
@@ -25,7 +25,11 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 }
 
 /// `POST /jobs/:id/upgrade`.
-async fn trigger(Tenant(tenant): Tenant, Path(id): Path<String>, Body(request): Body<UpgradeRequest>) -> Triggered {
+async fn trigger(
+    Tenant(tenant): Tenant<TenantNamedJobs>,
+    Path(id): Path<String>,
+    Body(request): Body<UpgradeRequest>,
+) -> Triggered {
     let job: JobId = path_parameter("jobid", &id)?;
     let is_rescue = request.from_checkpoint.unwrap_or(false);
     if !is_rescue && request.flink_configuration.is_some() {
@@ -49,7 +53,7 @@ async fn trigger(Tenant(tenant): Tenant, Path(id): Path<String>, Body(request): 
 
 /// `GET /jobs/:id/upgrade/:trigger`.
 async fn outcome(
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
     Path((id, trigger)): Path<(String, String)>,
 ) -> Answer<OperationStatus<UpgradeOutcome>> {
     let job: JobId = path_parameter("jobid", &id)?;

@@ -3,6 +3,7 @@
 //! The leader stores a [`Declaration`] as JSON, so new fields need defaults.
 
 mod history;
+mod kind;
 mod upgrade;
 mod version;
 
@@ -12,6 +13,7 @@ use millrace_types::{Failure, FailureKind, JobId, JobStatus, Timestamp};
 use serde::{Deserialize, Serialize};
 
 pub use history::{Artifact, Entry, History, Origin, VERSIONS_KEPT, Verdict};
+pub use kind::{Kind, Rules};
 pub use upgrade::{FinishedUpgrade, Upgrade};
 pub use version::{DEFAULT_TIMEOUT_MS, TIMEOUT_MS, Version};
 

@@ -37,8 +37,8 @@ const ORPHAN_AGE: Duration = Duration::from_secs(3_600);
 /// Starts the work on the runtime of the tenure, with which it ends.
 pub(crate) fn start(services: &Arc<Services>) {
     tokio::spawn(services.dispatcher.clone().autoscale_jobs());
-    tokio::spawn(services.dispatcher.clone().watch_declared_jobs());
-    tokio::spawn(services.dispatcher.clone().resume_changes());
+    tokio::spawn(services.named_jobs.clone().watch_declared_jobs());
+    tokio::spawn(services.named_jobs.clone().resume_changes());
     tokio::spawn(services.dispatcher.clone().stop_suspended_jobs());
     tokio::spawn(services.tables.clone().maintain());
     tokio::spawn(services.statements.clone().cancel_unread_queries());

@@ -2,9 +2,7 @@
 
 pub(crate) mod archive;
 pub(crate) mod autoscaling;
-pub(crate) mod change_markers;
-pub(crate) mod changes;
-pub(crate) mod declaration_store;
+pub(crate) mod declared_name;
 pub(crate) mod dropped_inputs;
 pub(crate) mod failed_record_options;
 pub(crate) mod failed_record_store;
@@ -15,6 +13,7 @@ pub(crate) mod registry;
 pub(crate) mod results;
 pub(crate) mod run_settings;
 pub(crate) mod runtime_mode;
+pub(crate) mod slot_claim;
 pub(crate) mod starved_timers;
 pub(crate) mod unready_jobs;
 pub(crate) mod views;

@@ -1,7 +1,7 @@
 //! The JobManager: the JobMasters, the ResourceManager, and the services that answer clients.
 //!
-//! [`Services`] lists those services. The [`Dispatcher`] runs jobs; tables, SQL statements, streams and tenancy have
-//! services of their own. The JobMasters and the ResourceManager are shells around pure cores.
+//! [`Services`] lists those services. The [`Dispatcher`] runs jobs; named jobs, tables, SQL statements, streams and
+//! tenancy have services of their own. The JobMasters and the ResourceManager are shells around pure cores.
 //!
 //! A shell owns one core. It feeds the core with messages from a bounded inbox, IO results and deadlines. It then
 //! executes the commands that the core returns.
@@ -32,6 +32,7 @@ mod leadership;
 mod mandates;
 mod mirrors;
 mod monitoring;
+mod named_jobs;
 mod options;
 mod planning;
 mod previews;
@@ -50,17 +51,14 @@ mod trial;
 pub use admin_token::AdminToken;
 pub use alerts::service::{Alerting, TenantAlerts};
 pub use clock::now;
-pub use dispatcher::declarations::AcceptedChange;
-pub use dispatcher::deployments::settings::VersionSettings;
 pub use dispatcher::flows::{JobFlow, VertexFlow, input_watermark, time_share};
 pub use dispatcher::jobs::{JobInfo, RunRequest, Submitted};
 pub use dispatcher::peeks::PeekedRecords;
 pub use dispatcher::savepoints::SavepointRequest;
-pub use dispatcher::upgrades::UpgradeRequest;
 pub use dispatcher::{Dispatcher, Overview, TenantDispatcher};
 pub use error::DispatcherError;
 pub use inspection::Inspection;
-pub use job::declaration_store::DeclaredName;
+pub use job::declared_name::DeclaredName;
 pub use job::operations::Outcome;
 pub use job::results::{ResultRows, ResultsError};
 pub use job::run_settings::{
@@ -79,11 +77,16 @@ pub use millrace_metadata::{GroupStatus, MemberAddresses, MemberId, MemberRole, 
 pub use millrace_resource_core::{SLOTS_PER_TASK_MANAGER_MAX, WORKER_OPTIONS, WorkerId, WorkerOptions};
 pub use millrace_streams::{Appended, Stream, StreamError};
 pub use mirrors::plan::{MirrorPlan, Snapshots, mirror_name};
+pub use mirrors::service::TenantMirrors;
 pub use mirrors::stored::Mirror;
 pub use monitoring::data_warnings::data_warnings;
 pub use monitoring::flame_graphs::{FlameGraph, FlameOptions, FlameSample, SubtaskSamples};
 pub use monitoring::stats::ClusterStats;
 pub use monitoring::traces::TraceOptions;
+pub use named_jobs::declarations::AcceptedChange;
+pub use named_jobs::service::{NamedJobs, TenantNamedJobs};
+pub use named_jobs::settings::VersionSettings;
+pub use named_jobs::upgrades::UpgradeRequest;
 pub use options::JobManagerOptions;
 pub use planning::arguments::split_arguments;
 pub use planning::binding::Binding;

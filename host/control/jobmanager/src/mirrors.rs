@@ -13,4 +13,6 @@ pub(crate) mod legacy;
 pub(crate) mod plan;
 mod reading;
 mod removing;
+pub(crate) mod service;
+pub(crate) mod steps;
 pub(crate) mod stored;

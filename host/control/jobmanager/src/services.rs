@@ -1,9 +1,11 @@
 //! The services of a leading JobManager, and what each of them is given.
 //!
 //! ```text
-//! Statements ──▶ Tables ──▶ Dispatcher ──▶ Catalogs, Quotas
+//! Statements ──▶ Tables ──▶ NamedJobs ──▶ Dispatcher ──▶ Catalogs, Quotas
+//!               Mirrors ──▶ NamedJobs
 //!              Previews ──▶ Dispatcher, Statements
-//!   Tenants, Accounting ──▶ Dispatcher
+//!               Tenants ──▶ NamedJobs, Dispatcher
+//!            Accounting ──▶ Dispatcher
 //!  Alerting, Accounting ──▶ Quotas
 //! ```
 //!
@@ -22,6 +24,8 @@ use crate::dispatcher::Dispatcher;
 use crate::dispatcher::services::JobServices;
 use crate::leadership::group::Group;
 use crate::mandates::Mandates;
+use crate::mirrors;
+use crate::named_jobs::service::NamedJobs;
 use crate::previews::Previews;
 use crate::statements::service::{QueryPool, Statements};
 use crate::streams::Streams;
@@ -42,6 +46,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// The services of one tenure. [`crate::Scoped`] and [`Dispatcher::as_tenant`] restrict them to a tenant.
 pub struct Services {
     pub dispatcher: Dispatcher,
+    pub named_jobs: Arc<NamedJobs>,
     pub tables: Arc<Tables>,
     pub statements: Arc<Statements>,
     pub previews: Arc<Previews>,
@@ -58,7 +63,7 @@ pub struct Services {
 }
 
 millrace_types::prove_once!(Services {
-    dispatcher, tables, statements, previews,
+    dispatcher, named_jobs, tables, statements, previews,
     streams, tenants, access, quotas, accounting, files, secrets, alerting, jobs
 }: Send + Sync);
 
@@ -69,9 +74,19 @@ impl Services {
         let meters = &jobs.monitoring.meters;
 
         let dispatcher = Dispatcher::new(jobs.clone());
+        let named_jobs = Arc::new(NamedJobs::new(
+            dispatcher.clone(),
+            options.clone(),
+            records.clone(),
+            registry.clone(),
+            jobs.resources.clone(),
+            Box::new(mirrors::steps::Steps),
+            jobs.runtime.clone(),
+        ));
         let tables = Arc::new(Tables::new(
             jobs.catalogs.clone(),
             dispatcher.clone(),
+            named_jobs.clone(),
             calls.clone(),
             options.storage.clone(),
             readers,
@@ -98,6 +113,7 @@ impl Services {
             }),
             statements,
             tenants: Arc::new(Tenants {
+                named_jobs: named_jobs.clone(),
                 tables: tables.clone(),
                 options: options.clone(),
                 records: records.clone(),
@@ -141,6 +157,7 @@ impl Services {
             streams: Arc::new(streams),
             quotas: quotas.clone(),
             dispatcher,
+            named_jobs,
             tables,
             jobs,
         }

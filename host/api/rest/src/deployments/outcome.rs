@@ -8,7 +8,7 @@ use aide::openapi::{Operation, Response as Described};
 use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use millrace_jobmanager::{AcceptedChange, DeclaredName, TenantDispatcher};
+use millrace_jobmanager::{AcceptedChange, DeclaredName, TenantNamedJobs};
 use millrace_rest_api::{DeploymentChange, DeploymentStatus};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -38,7 +38,7 @@ pub(crate) struct Changed<T = DeploymentChange> {
 impl Changed {
     /// Waits for a change unless the query says otherwise. A change that has failed is an error.
     pub(super) async fn of(
-        tenant: &TenantDispatcher,
+        tenant: &TenantNamedJobs,
         name: &DeclaredName,
         mut change: AcceptedChange,
         query: WaitQuery,
@@ -60,7 +60,7 @@ impl Changed {
         }
 
         if has_ended && let Some(run) = declaration.running() {
-            warnings.extend(tenant.warnings_after_change(run.job, id).unwrap_or_default());
+            warnings.extend(tenant.dispatcher().warnings_after_change(run.job, id).unwrap_or_default());
         }
 
         let status = if has_ended && removes { DeploymentStatus::Removed } else { info.status };

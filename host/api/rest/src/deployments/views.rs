@@ -2,17 +2,17 @@
 
 use millrace_job_core::declared::{Declaration, End, Entry, History, Stage, Verdict};
 use millrace_job_core::replacing::Jobs;
-use millrace_jobmanager::{DeclaredName, TenantDispatcher, now, visible_arguments};
+use millrace_jobmanager::{DeclaredName, TenantNamedJobs, now, visible_arguments};
 use millrace_rest_api::{DeploymentInfo, DeploymentStatus, DeploymentVersion, VersionOutcome};
 use millrace_types::{JobId, JobStatus, Role};
 
 /// A job that has run this long since a failure counts as recovered, even without a checkpoint.
 const RECOVERED_AFTER_MS: u64 = 60_000;
 
-pub(crate) fn deployment(tenant: &TenantDispatcher, name: &DeclaredName, declaration: &Declaration) -> DeploymentInfo {
+pub(crate) fn deployment(tenant: &TenantNamedJobs, name: &DeclaredName, declaration: &Declaration) -> DeploymentInfo {
     let run = declaration.current.as_ref();
     let job_status = run.and_then(|run| match &run.end {
-        None => tenant.job(run.job).ok().map(|job| job.view.status),
+        None => tenant.dispatcher().job(run.job).ok().map(|job| job.view.status),
         Some(End::Interrupted { status, .. }) => Some(*status),
         Some(End::Completed) => Some(JobStatus::Finished),
         Some(End::Unknown) => None,
@@ -48,8 +48,8 @@ pub(crate) fn deployment(tenant: &TenantDispatcher, name: &DeclaredName, declara
 }
 
 /// A job that fails on some record runs for a moment after each restart, but completes no checkpoint.
-fn has_just_failed(tenant: &TenantDispatcher, job: JobId) -> bool {
-    let Ok(job) = tenant.job(job) else { return false };
+fn has_just_failed(tenant: &TenantNamedJobs, job: JobId) -> bool {
+    let Ok(job) = tenant.dispatcher().job(job) else { return false };
     let Some(failure) = job.view.exceptions.entries.first() else { return false };
 
     let has_checkpointed = job.record.checkpoints.last().is_some_and(|newest| newest.completed_at >= failure.at);
@@ -73,7 +73,7 @@ fn status_of(declaration: &Declaration, job_status: Option<JobStatus>) -> Deploy
     }
 }
 
-pub(super) fn version(tenant: &TenantDispatcher, history: &History, entry: &Entry, role: Role) -> DeploymentVersion {
+pub(super) fn version(tenant: &TenantNamedJobs, history: &History, entry: &Entry, role: Role) -> DeploymentVersion {
     let outcome = match entry.verdict {
         Verdict::Pending => VersionOutcome::Pending,
         Verdict::Succeeded => VersionOutcome::Succeeded,
@@ -93,7 +93,7 @@ pub(super) fn version(tenant: &TenantDispatcher, history: &History, entry: &Entr
         deployed_at: entry.origin.at.or(entry.started_at).map(|at| at.0),
         rollback_to: entry.origin.rollback_to,
         jar_id: version.bundle.to_string(),
-        jar_deleted: tenant.bundle(&version.bundle).is_err(),
+        jar_deleted: tenant.dispatcher().bundle(&version.bundle).is_err(),
         args: visible_arguments(&version.args, role),
         env: version.env.clone(),
         parallelism: version.parallelism,

@@ -1,7 +1,7 @@
 //! Describes mirrors to clients.
 
 use millrace_job_core::declared::Stage;
-use millrace_jobmanager::{Mirror, TenantDispatcher};
+use millrace_jobmanager::{Mirror, TenantMirrors};
 use millrace_rest_api::{DeploymentStatus, MirrorInfo};
 use millrace_types::{JobId, JobStatus, Role};
 
@@ -11,13 +11,13 @@ use crate::state::RestState;
 
 pub(super) struct Viewer<'a> {
     pub(super) state: &'a RestState,
-    pub(super) tenant: &'a TenantDispatcher,
+    pub(super) tenant: &'a TenantMirrors,
     pub(super) role: Role,
 }
 
 impl Viewer<'_> {
     pub(super) async fn describe(&self, Mirror { name, declaration, definition, .. }: Mirror) -> MirrorInfo {
-        let named = deployment(self.tenant, &name, &declaration);
+        let named = deployment(self.tenant.named_jobs(), &name, &declaration);
         let mut info = MirrorInfo {
             name: named.name,
             status: if named.status == DeploymentStatus::Paused { DeploymentStatus::Stopped } else { named.status },
@@ -55,8 +55,9 @@ impl Viewer<'_> {
     async fn add_progress(&self, info: &mut MirrorInfo, job: JobId) {
         let id = job.to_string();
         // These fail only if the job has just left the history.
-        let Ok(reported) = accumulators::of_job(self.state, self.tenant, &id, false).await else { return };
-        let Ok(status) = self.tenant.job(job).map(|job| job.view.status) else { return };
+        let dispatcher = self.tenant.named_jobs().dispatcher();
+        let Ok(reported) = accumulators::of_job(self.state, &dispatcher, &id, false).await else { return };
+        let Ok(status) = dispatcher.job(job).map(|job| job.view.status) else { return };
 
         info.job_id = Some(id);
         info.job_status = Some(status);

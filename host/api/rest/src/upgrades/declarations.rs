@@ -3,7 +3,7 @@
 use aide::axum::ApiRouter;
 use axum::Json;
 use millrace_job_core::declared::{Declaration, End, Version};
-use millrace_jobmanager::TenantDispatcher;
+use millrace_jobmanager::TenantNamedJobs;
 use millrace_rest_api::{DeclarationPlan, DeclarationRequest, DeclaredJob, DeclaredJobs, DeclaredVersion, Empty};
 use millrace_types::JobStatus;
 
@@ -49,10 +49,10 @@ fn version_of(stated: DeclaredVersion) -> Result<Version, RestError> {
     })
 }
 
-fn described(tenant: &TenantDispatcher, name: String, declaration: Declaration) -> DeclaredJob {
+fn described(tenant: &TenantNamedJobs, name: String, declaration: Declaration) -> DeclaredJob {
     let run = declaration.current.as_ref();
     let (status, state) = match run.map(|run| (run.job, &run.end)) {
-        Some((job, None)) => (tenant.job(job).ok().map(|job| job.view.status), None),
+        Some((job, None)) => (tenant.dispatcher().job(job).ok().map(|job| job.view.status), None),
         Some((_, Some(End::Interrupted { status, state }))) => (Some(*status), state.clone()),
         Some((_, Some(End::Completed))) => (Some(JobStatus::Finished), None),
         Some((_, Some(End::Unknown))) | None => (None, None),
@@ -73,13 +73,13 @@ fn described(tenant: &TenantDispatcher, name: String, declaration: Declaration) 
 }
 
 /// `GET /declarations/:owner`.
-async fn list(Tenant(tenant): Tenant, Path(owner): Path<String>) -> Answer<DeclaredJobs> {
+async fn list(Tenant(tenant): Tenant<TenantNamedJobs>, Path(owner): Path<String>) -> Answer<DeclaredJobs> {
     let jobs = tenant.declarations(&owner).await?.into_iter();
     Ok(Json(DeclaredJobs { jobs: jobs.map(|(name, declaration)| described(&tenant, name, declaration)).collect() }))
 }
 
 /// `GET /declarations/:owner/:name`.
-async fn one(Tenant(tenant): Tenant, Path((owner, name)): Named) -> Answer<DeclaredJob> {
+async fn one(Tenant(tenant): Tenant<TenantNamedJobs>, Path((owner, name)): Named) -> Answer<DeclaredJob> {
     let declaration = tenant.declaration(&owner, &name).await?;
     if declaration == Declaration::default() {
         return Err(RestError::not_found(format!("{owner} has declared no job {name}")));
@@ -87,13 +87,14 @@ async fn one(Tenant(tenant): Tenant, Path((owner, name)): Named) -> Answer<Decla
 
     let running = declaration.running().map(|run| run.job);
     let last_change = declaration.concluded.as_ref().map(|(id, _)| *id);
-    let warnings = running.and_then(|job| tenant.warnings_after_change(job, last_change).ok()).unwrap_or_default();
+    let warnings =
+        running.and_then(|job| tenant.dispatcher().warnings_after_change(job, last_change).ok()).unwrap_or_default();
     Ok(Json(DeclaredJob { warnings, ..described(&tenant, name, declaration) }))
 }
 
 /// `PUT /declarations/:owner/:name`.
 async fn declare(
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     Path((owner, name)): Named,
     Body(request): Body<DeclarationRequest>,
@@ -104,14 +105,14 @@ async fn declare(
 }
 
 /// `DELETE /declarations/:owner/:name`.
-async fn forget(Tenant(tenant): Tenant, Path((owner, name)): Named) -> Answer<Empty> {
+async fn forget(Tenant(tenant): Tenant<TenantNamedJobs>, Path((owner, name)): Named) -> Answer<Empty> {
     tenant.forget_declaration(&owner, &name).await?;
     Ok(Json(Empty {}))
 }
 
 /// `POST /declarations/:owner/:name/preview`.
 async fn preview(
-    Tenant(tenant): Tenant,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
     Path((owner, name)): Named,
     Body(request): Body<DeclarationRequest>,
 ) -> Answer<DeclarationPlan> {

@@ -22,7 +22,7 @@ use crate::planning::planner::{Plan, PlanInput};
 use crate::planning::uploads::{BundleUpload, has_source};
 
 /// The option with which deployments and the jobs of WASI programs checkpoint by default.
-pub(super) const DEFAULT_CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
+pub(crate) const DEFAULT_CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
 
 pub(super) struct CheckedUpload<'a> {
     id: BundleId,
@@ -236,6 +236,12 @@ impl TenantDispatcher {
             check_parallelism(&services.records.state(), &self.tenant, widest.unwrap_or_default())?;
         }
         Ok((Plan { job_graph, ..plan }, parallelism))
+    }
+
+    /// Returns a stored bundle as if it had been sent again.
+    pub async fn stored_upload(&self, id: &BundleId) -> Result<BundleUpload, DispatcherError> {
+        self.bundle(id)?;
+        Ok(BundleUpload::new(id.file_name(), self.services.bundles.bytes(&self.tenant, id).await?))
     }
 }
 

@@ -12,7 +12,7 @@ use millrace_types::{JobId, JobStatus};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
-use crate::mirrors::plan::slot_claim;
+use crate::job::slot_claim::slot_claim;
 
 /// How long a submission waits for the other job to end. A job that is stopped ends a moment after its savepoint.
 const ENDING: Duration = Duration::from_secs(3);

@@ -62,7 +62,7 @@ impl TenantDispatcher {
     }
 
     /// Returns the environment of a job that is about to be submitted or upgraded.
-    pub(super) async fn environment_of(&self, plan: &Plan) -> Result<JobEnvironment, DispatcherError> {
+    pub(crate) async fn environment_of(&self, plan: &Plan) -> Result<JobEnvironment, DispatcherError> {
         let env = JobEnvironment { secret_arguments: self.secret_arguments(plan).await?, ..plan.env.clone() };
 
         // An older process would ignore the environment, and run the job without it.

@@ -88,7 +88,7 @@ impl TenantDispatcher {
     }
 
     /// As [`Self::run`], whatever the tenant has stored. The caller has checked that earlier.
-    pub(super) async fn run_admitted(
+    pub(crate) async fn run_admitted(
         &self,
         id: &BundleId,
         mut request: RunRequest,

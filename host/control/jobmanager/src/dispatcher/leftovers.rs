@@ -80,7 +80,6 @@ impl TenantDispatcher {
                 options.storage.delete_folder(folder).await?;
             }
         }
-        self.forget_upgrades().await?;
         Ok(next)
     }
 

@@ -12,7 +12,7 @@ use millrace_types::{JobId, VertexId};
 use crate::clock::now;
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::monitoring::job_logs::entries::combine;
 use crate::monitoring::job_logs::store::LogKey;
 

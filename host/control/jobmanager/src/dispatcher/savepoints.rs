@@ -71,14 +71,17 @@ impl TenantDispatcher {
         self.outcome(Some(job), trigger, Kind::Checkpoint)
     }
 
-    /// Starts to delete a savepoint, or a checkpoint that no job retains any more.
-    pub fn dispose(&self, path: String) -> Result<TriggerId, DispatcherError> {
+    /// Runs the deletion of a savepoint as an operation whose outcome clients can query.
+    pub(crate) fn begin_disposal(
+        &self,
+        deletion: impl Future<Output = Result<(), DispatcherError>> + Send + 'static,
+    ) -> Result<TriggerId, DispatcherError> {
         let trigger = TriggerId::from_bytes(rand::random());
         let key = OperationKey { tenant: self.tenant.clone(), job: None, trigger };
         self.services.operations.begin(key.clone(), Kind::Disposal)?;
         let dispatcher = self.clone();
         tokio::spawn(async move {
-            let deleted = dispatcher.delete_savepoint_on_request(&path).await;
+            let deleted = deletion.await;
             dispatcher.services.operations.end(&key, |_| match deleted {
                 Ok(()) => Outcome::Disposed,
                 Err(error) => Outcome::Failed(Box::new(Failure::new(FailureKind::Checkpoint, error.to_string()))),
@@ -90,12 +93,6 @@ impl TenantDispatcher {
     /// Returns the outcome of a disposal; `None` while it is under way.
     pub fn disposal_outcome(&self, trigger: TriggerId) -> Result<Option<Outcome>, DispatcherError> {
         self.outcome(None, trigger, Kind::Disposal)
-    }
-
-    /// Also refuses the only state of a deployment that is not running.
-    pub(super) async fn delete_savepoint_on_request(&self, path: &str) -> Result<(), DispatcherError> {
-        Box::pin(self.check_no_deployment_needs(path)).await?;
-        self.delete_savepoint(path).await
     }
 
     pub(crate) async fn delete_savepoint(&self, path: &str) -> Result<(), DispatcherError> {

@@ -6,7 +6,6 @@ use millrace_sandbox::ProcessLoad;
 use tokio::runtime::Handle;
 
 use crate::checkpoints::users::FolderUsers;
-use crate::job::changes::Changes;
 use crate::job::operations::Operations;
 use crate::job::registry::JobRegistry;
 use crate::job::unready_jobs::UnreadyJobs;
@@ -41,7 +40,6 @@ pub(crate) struct JobServices {
     /// The unfinished jobs that have no JobMaster yet.
     pub(crate) unready: UnreadyJobs,
     pub(crate) operations: Operations,
-    pub(crate) changes: Changes,
     pub(crate) launcher: Arc<Launcher>,
     pub(crate) monitoring: Monitoring,
     /// Serves the connectors that run while a job is planned.
@@ -55,7 +53,7 @@ pub(crate) struct JobServices {
 
 millrace_types::prove_once!(JobServices {
     options, records, bundles, runtimes, planner, folders, gateways, resources, registry, unready, operations, launcher,
-    changes, monitoring, calls, quotas, catalogs, runtime
+    monitoring, calls, quotas, catalogs, runtime
 }: Send + Sync);
 
 /// The sources of metrics, flame graphs, logs and usage.

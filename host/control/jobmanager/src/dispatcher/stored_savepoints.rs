@@ -26,7 +26,7 @@ impl TenantDispatcher {
         Ok(savepoint_list::find(&self.services.options, &self.services.records.state(), &self.tenant).await?.savepoints)
     }
 
-    pub(super) async fn find_savepoint(&self, id: &str) -> Result<StoredSavepoint, DispatcherError> {
+    pub(crate) async fn find_savepoint(&self, id: &str) -> Result<StoredSavepoint, DispatcherError> {
         self.find_savepoints().await?.into_iter().find(|savepoint| savepoint.id == id).ok_or_else(|| {
             let id: String = id.chars().take(200).collect();
             DispatcherError::NotFound(format!("there is no savepoint \"{id}\": `millrace savepoints list` lists them"))
@@ -52,21 +52,6 @@ impl TenantDispatcher {
             savepoint.job = described.ok().map(|description| description.job);
         }
         Ok(savepoints)
-    }
-
-    pub async fn remove_savepoint(&self, id: &str) -> Result<(), DispatcherError> {
-        let StoredSavepoint { location, is_checkpoint, .. } = self.find_savepoint(id).await?;
-        let storage = &self.services.options.storage;
-        match checkpoint_files::read_foreign(storage, &location).await {
-            // A damaged savepoint still counts against the quota.
-            Err(failure) if failure.kind == FailureKind::StateUnreadable && !is_checkpoint => {
-                let _held = self.services.folders.hold_unused(&self.tenant, &location, None).await?;
-                storage.delete_folder(&location).await?;
-                self.services.records.touch_storage(&self.tenant);
-                Ok(())
-            }
-            _ => self.delete_savepoint_on_request(&location.to_string()).await,
-        }
     }
 
     /// Returns the most bytes that an archive may have.
@@ -163,5 +148,20 @@ impl TenantDispatcher {
             created_at: clock::now(),
             expires_at: None,
         })
+    }
+
+    /// Deletes a savepoint that cannot be read, since it still counts against the quota. Returns whether it was damaged.
+    pub(crate) async fn remove_if_damaged(&self, stored: &StoredSavepoint) -> Result<bool, DispatcherError> {
+        let storage = &self.services.options.storage;
+        let read = checkpoint_files::read_foreign(storage, &stored.location).await;
+        let is_damaged = read.is_err_and(|failure| failure.kind == FailureKind::StateUnreadable);
+        if stored.is_checkpoint || !is_damaged {
+            return Ok(false);
+        }
+
+        let _held = self.services.folders.hold_unused(&self.tenant, &stored.location, None).await?;
+        storage.delete_folder(&stored.location).await?;
+        self.services.records.touch_storage(&self.tenant);
+        Ok(true)
     }
 }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use crate::dispatcher::savepoints::SavepointRequest;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::tenancy::visits::Visits;
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
@@ -59,8 +59,8 @@ impl Dispatcher {
                 let view = tenant.job_of(record).view;
                 let lacks_slots = view.waiting.as_ref().is_some_and(|it| it.slots_have < it.slots_needed);
                 let name = DeclaredName::of_job(&record.submission);
-                let is_named = name.is_some_and(|name| name.is_named_job() || name.is_mirror());
-                if is_named && lacks_slots && view.status == JobStatus::Created && record.checkpoints.is_empty() {
+                let resumes_later = name.is_some_and(|name| name.rules().resumes_after_suspension);
+                if resumes_later && lacks_slots && view.status == JobStatus::Created && record.checkpoints.is_empty() {
                     // It would start in the slot of a job that stops, and compete with that job after the suspension.
                     tenant.ask_to_abandon(job, "the tenant was suspended while the job waited for slots").await;
                 } else {

@@ -54,4 +54,18 @@ impl TenantDispatcher {
     ) -> Result<Option<Outcome>, DispatcherError> {
         self.services.operations.outcome(&OperationKey { tenant: self.tenant.clone(), job, trigger }, kind)
     }
+
+    /// Returns whether this leader runs a job, or is about to.
+    pub(crate) fn has_job_master(&self, job: JobId) -> bool {
+        self.services.registry.get(job).is_some() || self.services.unready.because(job).is_some()
+    }
+
+    /// Waits for an operation, and returns its outcome unless that is a failure.
+    pub(crate) async fn ended(&self, job: JobId, trigger: TriggerId, kind: Kind) -> Result<Outcome, DispatcherError> {
+        let key = OperationKey { tenant: self.tenant.clone(), job: Some(job), trigger };
+        match self.services.operations.ended(&key, kind).await? {
+            Outcome::Failed(failure) => Err(DispatcherError::Application(failure)),
+            outcome => Ok(outcome),
+        }
+    }
 }

@@ -106,6 +106,10 @@ async fn visit(services: &Services, tenant: TenantId) -> NextVisit {
             delays.push(retry_delay);
         }
     }
+    if let Err(error) = Scoped::new(&services.named_jobs, &tenant).forget_upgrades().await {
+        tracing::warn!(%tenant, %error, "the upgrades of expired jobs could not be deleted");
+        delays.push(retry_delay);
+    }
     if let Err(error) = jobs.calls.failed_records.clean_up(&tenant).await {
         tracing::warn!(%tenant, %error, "the failed records of expired jobs could not be deleted");
         delays.push(retry_delay);

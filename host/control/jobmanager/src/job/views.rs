@@ -13,6 +13,7 @@ use millrace_types::{AttemptId, Failure, JobStatus, TaskManagerId, TenantId};
 
 use crate::job::archive;
 use crate::job::registry::JobRegistry;
+use crate::job::run_settings::RECOVERY_PATH;
 use crate::job::unready_jobs::UnreadyJobs;
 
 /// Returns the current state of a job: from its JobMaster, else from its archive, else from its record alone.
@@ -133,4 +134,10 @@ pub(crate) fn view_of_record(tenant: &TenantId, record: &JobRecord) -> JobView {
         takeovers: record.takeovers.clone(),
         dropped: Dropped::default(),
     }
+}
+
+/// Returns where a job would restart from.
+pub(crate) fn last_state(record: &JobRecord) -> Option<String> {
+    let newest = record.checkpoints.last().map(|pointer| &pointer.folder);
+    newest.or(record.submission.settings.get(RECOVERY_PATH)).cloned()
 }

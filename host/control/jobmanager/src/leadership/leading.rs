@@ -23,7 +23,6 @@ use crate::checkpoints::users::FolderUsers;
 use crate::dispatcher::services::{JobServices, Monitoring};
 use crate::error::DispatcherError;
 use crate::housekeeping;
-use crate::job::changes::Changes;
 use crate::job::operations::Operations;
 use crate::job::registry::JobRegistry;
 use crate::job::unready_jobs::UnreadyJobs;
@@ -237,7 +236,6 @@ async fn services(
 
     let quotas = Quotas::new(options.clone(), records.clone(), registry.clone(), resources.clone(), files.clone());
     let jobs = Arc::new(JobServices {
-        changes: Changes::new(records.state().version()),
         calls,
         quotas: Arc::new(quotas),
         catalogs: Arc::new(Catalogs::new(records.clone(), registry.clone(), unready.clone())),

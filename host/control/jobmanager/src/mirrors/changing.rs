@@ -10,10 +10,10 @@ use super::altering::{
 };
 use super::plan::{MirrorPlan, Snapshots, invalid};
 use super::stored::{self, Mirror};
-use crate::dispatcher::TenantDispatcher;
-use crate::dispatcher::declarations::{AcceptedChange, ChangeRequest};
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
+use crate::mirrors::service::TenantMirrors;
+use crate::named_jobs::declarations::{AcceptedChange, ChangeRequest};
 use crate::planning::uploads::BundleUpload;
 use crate::tables::sources::saved_source;
 use crate::tenancy::access::Principal;
@@ -36,7 +36,7 @@ fn conflict(text: String) -> DispatcherError {
     DispatcherError::Conflict(text)
 }
 
-impl TenantDispatcher {
+impl TenantMirrors {
     /// Accepts a new mirror. Returns `None` for a repeated request.
     pub async fn create_mirror(
         &self,
@@ -78,7 +78,7 @@ impl TenantDispatcher {
         Box::pin(self.check_slot_on_server(&plan, expects_slot)).await?;
 
         let start = Start { name, snapshots, definition, earlier, is_new_generation: true, start_from };
-        self.start_mirror(start, self.author(by)).await.map(Some)
+        self.start_mirror(start, self.named_jobs().author(by)).await.map(Some)
     }
 
     /// Accepts a change of a mirror's settings. A stopped mirror stays stopped, unless the change asks for snapshots.
@@ -116,7 +116,7 @@ impl TenantDispatcher {
 
             // Errors in the job's options should not wait until the mirror is resumed.
             if let Some(run) = &mirror.declaration.current {
-                self.request_of(name, &Version { options: plan.options, ..run.version.clone() }, None)?;
+                self.named_jobs().request_of(name, &Version { options: plan.options, ..run.version.clone() }, None)?;
             }
             return self.redefine_mirror(&mirror, &definition).await.map(|()| None);
         }
@@ -132,7 +132,7 @@ impl TenantDispatcher {
             is_new_generation: change.overwrite,
             start_from: None,
         };
-        let accepted = self.start_mirror(start, self.author(by)).await?;
+        let accepted = self.start_mirror(start, self.named_jobs().author(by)).await?;
         if accepted.id.is_none() {
             // The job is the same, for example because an option was set to its default.
             return self.redefine_mirror(&mirror, &definition).await.map(|()| None);
@@ -151,11 +151,11 @@ impl TenantDispatcher {
         if mirror.is_active() {
             return Ok(None);
         }
-        self.restart_mirror(&mirror, self.author(by)).await.map(Some)
+        self.restart_mirror(&mirror, self.named_jobs().author(by)).await.map(Some)
     }
 
     /// Starts the job of a stopped mirror. Its bundle is generated again, since the definition may have changed.
-    pub(crate) async fn restart_mirror(
+    pub(super) async fn restart_mirror(
         &self,
         mirror: &Mirror,
         by: Option<String>,
@@ -174,8 +174,13 @@ impl TenantDispatcher {
     /// Accepts a mirror's stop. Its sink first commits everything that the source has read.
     pub async fn stop_mirror(&self, name: &DeclaredName, by: &Principal) -> Result<AcceptedChange, DispatcherError> {
         self.mirror_to_change(name).await?;
-        self.await_start_or_end_it(name).await?;
-        self.request_change(name, &ChangeRequest { by: self.author(by), ..ChangeRequest::new(Goal::Pause) }).await
+        self.named_jobs().await_start_or_end_it(name).await?;
+        self.named_jobs()
+            .request_change(
+                name,
+                &ChangeRequest { by: self.named_jobs().author(by), ..ChangeRequest::new(Goal::Pause) },
+            )
+            .await
     }
 
     async fn start_mirror(&self, start: Start<'_>, by: Option<String>) -> Result<AcceptedChange, DispatcherError> {
@@ -188,9 +193,10 @@ impl TenantDispatcher {
         let narrows = earlier.is_some_and(|earlier| excludes_more(&earlier.definition, definition));
         let is_one_way = is_new_generation || narrows;
 
-        let protection = self.protect_artifacts().await;
-        let known = self.bundles();
-        let (bundle, _) = self.upload_bundle(BundleUpload::new(BUNDLE_FILE_NAME, plan.bundle()?.into())).await?;
+        let protection = self.named_jobs().protect_artifacts().await;
+        let known = self.dispatcher().bundles();
+        let (bundle, _) =
+            self.dispatcher().upload_bundle(BundleUpload::new(BUNDLE_FILE_NAME, plan.bundle()?.into())).await?;
         let is_new_bundle = known.iter().all(|known| known.id != bundle);
         let created = if is_new_bundle { vec![Artifact::Bundle(bundle.clone())] } else { Vec::new() };
 
@@ -205,16 +211,16 @@ impl TenantDispatcher {
             replaces_definition: current.and_then(|version| version.definition.clone()),
             ..ChangeRequest::new(Goal::Run(Box::new(version)))
         };
-        let accepted = self.request_change(name, &request).await;
+        let accepted = self.named_jobs().request_change(name, &request).await;
         drop(protection);
 
-        self.delete_unused_upload(&request, &accepted).await;
+        self.named_jobs().delete_unused_upload(&request, &accepted).await;
         accepted
     }
 
     /// Keeps a new mirror away from the slot of one that belongs to another tenant or cluster.
     async fn check_slot_on_server(&self, plan: &MirrorPlan, expects_slot: bool) -> Result<(), DispatcherError> {
-        let policy = self.access_policy();
+        let policy = self.dispatcher().access_policy();
         let ask = async {
             let source = millrace_connector_registry::source(&plan.source())?;
             source.check(&policy).await?;
@@ -239,7 +245,7 @@ impl TenantDispatcher {
     /// New snapshots replace or advance whatever slot has the name. If the mirror has lost its own, that is another's.
     async fn check_slot_is_not_taken_over(&self, mirror: &Mirror, plan: &MirrorPlan) -> Result<(), DispatcherError> {
         let Some(saved) = self.saved_position(mirror).await? else { return Ok(()) };
-        let policy = self.access_policy();
+        let policy = self.dispatcher().access_policy();
         let ask = async {
             millrace_connector_registry::source(&plan.source())?.server_objects().is_taken_over(&saved, &policy).await
         };
@@ -263,9 +269,9 @@ impl TenantDispatcher {
             return if plan.reads_same_database_as(&mirror.plan()?) { Ok(()) } else { Err(invalid(OTHER_SOURCE)) };
         };
 
-        let (_, checkpoint) = self.read_state(state).await?;
+        let (_, checkpoint) = self.dispatcher().read_state(state).await?;
         let saved = checkpoint.operators.values().find_map(saved_source).unwrap_or_default();
-        let policy = self.access_policy();
+        let policy = self.dispatcher().access_policy();
         let check = async { millrace_connector_registry::source(&plan.source())?.revise(&saved, &policy).await };
 
         check.await.map(drop).map_err(|error| {
@@ -276,7 +282,7 @@ impl TenantDispatcher {
 
     /// Stores a definition without touching the mirror's job.
     async fn redefine_mirror(&self, mirror: &Mirror, definition: &MirrorDefinition) -> Result<(), DispatcherError> {
-        let (revision, mut declaration) = self.read_declaration(&mirror.name).await?;
+        let (revision, mut declaration) = self.named_jobs().read_declaration(&mirror.name).await?;
         if declaration.change.is_some() || declaration.current != mirror.declaration.current {
             return Err(conflict(format!("the mirror {} has just changed: try again", mirror.name.name)));
         }
@@ -284,7 +290,7 @@ impl TenantDispatcher {
         if let Some(run) = &mut declaration.current {
             run.version.definition = Some(stored::encoded(definition, &mirror.owed)?);
         }
-        self.store_declaration(&mirror.name, revision, &declaration).await
+        self.named_jobs().store_declaration(&mirror.name, revision, &declaration).await
     }
 }
 

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::error::DispatcherError;
+use crate::job::slot_claim::place;
 
 pub(super) const APPLICATION: &str = "mirror";
 pub(super) const GRAPH_NAME_PREFIX: &str = "mirror of ";
@@ -65,17 +66,6 @@ pub fn mirror_name(name: &str) -> Result<String, DispatcherError> {
 
     // A slot's name cannot have hyphens, and two mirrors must not share a slot.
     Ok(name.replace('-', "_"))
-}
-
-/// Describes a mirror's replication slot, if the source reads one. Only one job may do that at a time.
-pub(crate) fn slot_claim(source: &NativeConnector) -> Option<String> {
-    if source.connector != "postgres" {
-        return None;
-    }
-
-    let options: Value = serde_json::from_str(&source.options).ok()?;
-    let slot = options["slot"].as_str().filter(|slot| slot.starts_with(MIRROR_SLOT_PREFIX))?;
-    Some(format!("the replication slot \"{slot}\" of {}", place(options["url"].as_str()?)))
 }
 
 impl MirrorPlan {
@@ -296,12 +286,6 @@ fn decoded(text: &str) -> Result<String, DispatcherError> {
         Ok(text) => Ok(text.into_owned()),
         Err(_) => Err(invalid("the URL in --from or --to is not valid UTF-8 after percent-decoding")),
     }
-}
-
-/// Returns the host and the path of a URL.
-fn place(url: &str) -> &str {
-    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-    rest.split('?').next().and_then(|rest| rest.rsplit('@').next()).unwrap_or_default()
 }
 
 fn server_of(url: &str) -> &str {

@@ -1,22 +1,22 @@
 //! Lists and finds a tenant's mirrors.
 
-use super::stored::Mirror;
-use crate::dispatcher::TenantDispatcher;
-use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use millrace_job_core::declared::Kind;
 
-impl TenantDispatcher {
+use super::stored::Mirror;
+use crate::error::DispatcherError;
+use crate::job::declared_name::DeclaredName;
+use crate::mirrors::service::TenantMirrors;
+
+impl TenantMirrors {
     /// Returns the tenant's mirrors, ordered by name.
     pub async fn mirrors(&self) -> Result<Vec<Mirror>, DispatcherError> {
-        self.check_release_supports("mirrors with names")?;
+        self.named_jobs().check_release_supports("mirrors with names")?;
         Box::pin(self.adopt_mirrors(None)).await?;
 
         let mut mirrors = Vec::new();
-        for name in self.declaration_store().all().await? {
-            if name.is_mirror() {
-                let declaration = self.current_declaration(&name).await?;
-                mirrors.extend(Mirror::of(name, declaration)?);
-            }
+        for name in self.named_jobs().names_of(Kind::Mirror).await? {
+            let declaration = self.named_jobs().current_declaration(&name).await?;
+            mirrors.extend(Mirror::of(name, declaration)?);
         }
         Ok(mirrors)
     }
@@ -39,8 +39,8 @@ impl TenantDispatcher {
     }
 
     async fn find_mirror(&self, name: &DeclaredName) -> Result<Option<Mirror>, DispatcherError> {
-        self.check_release_supports("mirrors with names")?;
+        self.named_jobs().check_release_supports("mirrors with names")?;
         Box::pin(self.adopt_mirrors(Some(&name.name))).await?;
-        Mirror::of(name.clone(), self.current_declaration(name).await?)
+        Mirror::of(name.clone(), self.named_jobs().current_declaration(name).await?)
     }
 }

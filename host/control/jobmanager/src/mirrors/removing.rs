@@ -12,22 +12,27 @@ use millrace_types::JobId;
 use super::altering::explained;
 use super::plan::{MirrorPlan, Snapshots};
 use super::stored::Mirror;
-use crate::dispatcher::TenantDispatcher;
-use crate::dispatcher::declarations::{AcceptedChange, ChangeRequest};
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
+use crate::mirrors::service::TenantMirrors;
+use crate::named_jobs::declarations::{AcceptedChange, ChangeRequest};
 use crate::tables::sources::saved_source;
 use crate::tenancy::access::Principal;
 
 /// How long the source and the target may each take to release a mirror.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
 
-impl TenantDispatcher {
+impl TenantMirrors {
     /// Accepts the removal of a mirror.
     pub async fn remove_mirror(&self, name: &DeclaredName, by: &Principal) -> Result<AcceptedChange, DispatcherError> {
         self.mirror_to_change(name).await?;
-        self.await_start_or_end_it(name).await?;
-        self.request_change(name, &ChangeRequest { by: self.author(by), ..ChangeRequest::new(Goal::Remove) }).await
+        self.named_jobs().await_start_or_end_it(name).await?;
+        self.named_jobs()
+            .request_change(
+                name,
+                &ChangeRequest { by: self.named_jobs().author(by), ..ChangeRequest::new(Goal::Remove) },
+            )
+            .await
     }
 
     /// Deletes a stopped mirror and its state, without contacting its source or its target.
@@ -38,19 +43,19 @@ impl TenantDispatcher {
         }
 
         self.delete_mirror_state(&mirror).await?;
-        self.remove_declaration(name).await?;
+        self.named_jobs().remove_declaration(name).await?;
         Ok(mirror)
     }
 
     /// Releases everything but the declaration of a mirror whose job has ended. Returns warnings.
-    pub(crate) async fn release_mirror(
+    pub(super) async fn release_mirror(
         &self,
         name: &DeclaredName,
         declaration: &Declaration,
     ) -> Result<Vec<String>, DispatcherError> {
         let Some(mirror) = Mirror::of(name.clone(), declaration.clone())? else { return Ok(Vec::new()) };
         let plan = mirror.plan()?;
-        let policy = self.access_policy();
+        let policy = self.dispatcher().access_policy();
         let name = &name.name;
 
         // Releasing the WAL comes first, because it must not depend on the target.
@@ -123,7 +128,7 @@ impl TenantDispatcher {
         let Some(state) = mirror.declaration.current.as_ref().and_then(|run| run.saved_state()) else {
             return Ok(None);
         };
-        match self.read_state(state).await {
+        match self.dispatcher().read_state(state).await {
             Ok((_, checkpoint)) => Ok(checkpoint.operators.values().find_map(saved_source)),
             Err(error @ DispatcherError::Unavailable(_)) => Err(error),
             // An interrupted removal may have deleted the state already.
@@ -138,15 +143,15 @@ impl TenantDispatcher {
         jobs.extend(history.entries.iter().flat_map(|entry| &entry.jobs));
         jobs.extend(current.iter().map(|run| run.job));
 
-        for savepoint in self.savepoints().await? {
+        for savepoint in self.dispatcher().savepoints().await? {
             if savepoint.job.is_some_and(|job| jobs.contains(&job)) {
-                unless_gone(self.remove_savepoint(&savepoint.id).await)?;
+                unless_gone(self.named_jobs().remove_savepoint(&savepoint.id).await)?;
             }
         }
 
         let versions = history.entries.iter().map(|entry| &entry.version).chain(current.iter().map(|run| &run.version));
         for version in versions {
-            unless_gone(self.delete_bundle(&version.bundle).await)?;
+            unless_gone(self.dispatcher().delete_bundle(&version.bundle).await)?;
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::plan::{MirrorPlan, Snapshots};
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::job::run_settings::portable_options;
 
 /// A mirror's declaration, and the definition in it.

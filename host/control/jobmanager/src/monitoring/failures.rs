@@ -8,7 +8,7 @@ use futures::{StreamExt, stream};
 use millrace_metadata_core::{FailureRecord, JobRecord, MetadataState, TenantChange, add_failures};
 use millrace_types::{Failure, JobId, JobStatus, ProtocolVersion, TenantId, Timestamp};
 
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::job::registry::JobRegistry;
 use crate::records::Records;
 use crate::tenancy::visits::Visits;

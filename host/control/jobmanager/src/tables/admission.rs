@@ -11,7 +11,7 @@ use millrace_types::{BundleId, ProtocolVersion};
 use super::catalogs::{CATALOG_FULL_BYTES, TenantCatalog};
 use super::directory::table_of;
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::job::run_settings::DECLARATION;
 
 impl TenantCatalog {

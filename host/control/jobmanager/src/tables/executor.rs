@@ -15,7 +15,7 @@ use super::service::TenantTables;
 use super::sources::{needs_consent, unbounded_sources};
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 
 /// Executes the commands of one pass.
 pub(super) struct Executor<'a> {
@@ -29,7 +29,7 @@ pub(super) struct Executor<'a> {
 impl TenantTables {
     /// Returns whether a version has read all its bounded input. Its text and options then no longer matter.
     pub(super) async fn is_complete(&self, version: &TableVersion) -> Result<bool, DispatcherError> {
-        let (_, declaration) = self.dispatcher().read_declaration(&DeclaredName::of_table(&version.table)).await?;
+        let (_, declaration) = self.named_jobs().read_declaration(&DeclaredName::of_table(&version.table)).await?;
         Ok(declaration.current.is_some_and(|run| run.end == Some(End::Completed)))
     }
 }
@@ -67,7 +67,7 @@ impl<'a> Executor<'a> {
             }
             Command::Cancel(job) => self.dispatcher.cancel(job).await?,
             Command::RemoveDeclaration(table) => {
-                self.dispatcher.declaration_store().remove(&DeclaredName::of_table(table)).await?;
+                self.tables.named_jobs().remove_declaration(&DeclaredName::of_table(table)).await?;
             }
 
             Command::CheckReplay { next, current } => return self.check_replay(next, current).await,
@@ -108,7 +108,7 @@ impl<'a> Executor<'a> {
     }
 
     async fn read_declaration(&self, table: &str) -> Result<Input, DispatcherError> {
-        let (_, declaration) = self.dispatcher.read_declaration(&DeclaredName::of_table(table)).await?;
+        let (_, declaration) = self.tables.named_jobs().read_declaration(&DeclaredName::of_table(table)).await?;
         let status = match declaration.change.map(|change| change.stage) {
             None => DeclarationStatus::Concluded { error: declaration.concluded.and_then(|(_, error)| error) },
             Some(Stage::Trying(trial)) if self.lacks_slots(trial.job) => DeclarationStatus::WaitingForSlots(trial.job),
@@ -125,7 +125,7 @@ impl<'a> Executor<'a> {
     }
 
     async fn declare(&self, version: &TableVersion, job: Option<Version>) -> Input {
-        match Box::pin(self.dispatcher.declare_as(DeclaredName::of_table(&version.table), job)).await {
+        match Box::pin(self.tables.named_jobs().declare_as(DeclaredName::of_table(&version.table), job)).await {
             Ok(change) => Input::Accepted { is_changing: change.is_some() },
             Err(error) => not_accepted(&error),
         }

@@ -16,7 +16,7 @@ use super::executor::Executor;
 use super::service::{Tables, TenantTables};
 use crate::clock;
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::planning::planner::Plan;
 use crate::planning::sql::{TABLE_VARIABLE, arguments, catalog_argument};
 use crate::tenancy::visits::Visits;
@@ -150,7 +150,7 @@ impl TenantTables {
     /// Plans the job of a version, which also probes its connectors.
     pub(super) async fn plan_version(&self, version: &TableVersion) -> Result<Plan, DispatcherError> {
         let job = self.job_version(version).await?;
-        let request = self.dispatcher().request_of(&DeclaredName::of_table(&version.table), &job, None)?;
+        let request = self.named_jobs().request_of(&DeclaredName::of_table(&version.table), &job, None)?;
         self.dispatcher().plan(&job.bundle, &request).await
     }
 }

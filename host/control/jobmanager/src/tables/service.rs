@@ -10,6 +10,7 @@ use super::readers::Readers;
 use super::snapshot::Snapshots;
 use super::warnings::StoredWarnings;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
+use crate::named_jobs::service::{NamedJobs, TenantNamedJobs};
 use crate::records::Records;
 use crate::scoped::Scoped;
 use crate::tenancy::calls::Calls;
@@ -19,6 +20,7 @@ pub struct Tables {
     pub(super) records: Records,
     pub(super) catalogs: Arc<Catalogs>,
     pub(super) dispatcher: Dispatcher,
+    named_jobs: Arc<NamedJobs>,
     pub(super) calls: Calls,
     pub(super) storage: StorageAccess,
     pub(super) readers: Readers,
@@ -33,6 +35,7 @@ impl Tables {
     pub(crate) fn new(
         catalogs: Arc<Catalogs>,
         dispatcher: Dispatcher,
+        named_jobs: Arc<NamedJobs>,
         calls: Calls,
         storage: StorageAccess,
         readers: Readers,
@@ -43,6 +46,7 @@ impl Tables {
             records: catalogs.records.clone(),
             catalogs,
             dispatcher,
+            named_jobs,
             calls,
             storage,
             readers,
@@ -55,6 +59,10 @@ impl Tables {
 impl TenantTables {
     pub(crate) fn catalog(&self) -> TenantCatalog {
         Scoped::new(&self.service.catalogs, &self.tenant)
+    }
+
+    pub(super) fn named_jobs(&self) -> TenantNamedJobs {
+        Scoped::new(&self.service.named_jobs, &self.tenant)
     }
 
     pub(super) fn dispatcher(&self) -> TenantDispatcher {

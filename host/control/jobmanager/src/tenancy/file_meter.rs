@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::{folders, walk};
 use crate::error::{DispatcherError, blocking};
-use crate::job::declaration_store::UPGRADES;
+use crate::job::declared_name::UPGRADES;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 

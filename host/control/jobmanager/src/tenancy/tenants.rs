@@ -19,10 +19,12 @@ use crate::error::{DispatcherError, blocking};
 use crate::mandates::Removal;
 use crate::monitoring::job_logs::JobLogs;
 use crate::monitoring::metering::Meters;
+use crate::named_jobs::service::NamedJobs;
 use crate::options::JobManagerOptions;
 use crate::records::Records;
 use crate::resources::gateway::Gateways;
 use crate::resources::resource_manager::ResourceManager;
+use crate::scoped::Scoped;
 use crate::streams::Streams;
 use crate::tables::service::{Tables, TenantTables};
 use crate::tenancy::file_meter::FileMeter;
@@ -41,6 +43,7 @@ pub struct Tenants {
     pub(crate) options: Arc<JobManagerOptions>,
     pub(crate) records: Records,
     pub(crate) dispatcher: Dispatcher,
+    pub(crate) named_jobs: Arc<NamedJobs>,
     pub(crate) gateways: Gateways,
     pub(crate) resources: ResourceManager,
     pub(crate) sandbox: Sandbox,
@@ -154,7 +157,7 @@ impl Tenants {
 
         let mut resumed = Vec::new();
         let mut failures = Vec::new();
-        for (job, outcome) in self.dispatcher.as_tenant(tenant.clone()).resume_named_jobs().await? {
+        for (job, outcome) in Scoped::new(&self.named_jobs, tenant).resume_named_jobs().await? {
             match outcome {
                 Ok(()) => resumed.push(job.name),
                 Err(error) => failures.push(format!("{}: {error}", job.name)),

@@ -6,18 +6,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use millrace_graph::JobGraph;
-use millrace_job_core::declared::{Declaration, Run, Version};
+use millrace_job_core::declared::{Declaration, Kind, Run, Version};
 use millrace_metadata_core::JobRecord;
 use millrace_rest_api::MirrorDefinition;
 use millrace_types::JobId;
 
 use super::definition::definition_of;
 use super::history::is_mirror_bundle;
-use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::job::run_settings::RECOVERY_PATH;
 use crate::mirrors::plan::{GRAPH_NAME_PREFIX, MirrorPlan, Snapshots};
+use crate::mirrors::service::TenantMirrors;
 use crate::mirrors::stored::{self, Mirror};
 
 /// Returns `NAME` for `mirror of DATABASE (NAME)`.
@@ -43,7 +43,7 @@ fn uses_slot_of(job: &JobRecord, mirror: &Mirror) -> Result<bool, DispatcherErro
     Ok(plan_of(&mirror.name.name, job).is_some_and(|(_, plan)| plan.shares_slot_with(&own)))
 }
 
-impl TenantDispatcher {
+impl TenantMirrors {
     /// Adopts one mirror, or all of them. An adopted mirror is adopted again if a client has resumed it as a plain job.
     pub(in crate::mirrors) async fn adopt_mirrors(&self, only: Option<&str>) -> Result<(), DispatcherError> {
         for (name, jobs) in self.jobs_by_mirror().await? {
@@ -64,7 +64,7 @@ impl TenantDispatcher {
             return Ok(());
         }
 
-        let (revision, declaration) = self.read_declaration(name).await?;
+        let (revision, declaration) = self.named_jobs().read_declaration(name).await?;
         if declaration.change.is_some() {
             return Ok(());
         }
@@ -82,7 +82,7 @@ impl TenantDispatcher {
                 && let Some(mirror) = Mirror::of(name.clone(), declaration)?
                 && uses_slot_of(job, &mirror)?
             {
-                self.remove_declaration(name).await?;
+                self.named_jobs().remove_declaration(name).await?;
             }
             return Ok(());
         }
@@ -91,7 +91,7 @@ impl TenantDispatcher {
         if (has_taken_over || is_unknown)
             && let Some(adopted) = self.adopted(name, job, declaration)
         {
-            self.store_declaration(name, revision, &adopted).await?;
+            self.named_jobs().store_declaration(name, revision, &adopted).await?;
         }
         Ok(())
     }
@@ -127,7 +127,7 @@ impl TenantDispatcher {
         declaration.current = Some(Run::new(submission.id, version, submission.settings.get(RECOVERY_PATH).cloned()));
         declaration.concluded = None;
         declaration.history.is_paused = false;
-        self.update(name, &mut declaration);
+        self.named_jobs().update(name, &mut declaration);
         Some(declaration)
     }
 
@@ -137,7 +137,8 @@ impl TenantDispatcher {
             return Ok(true);
         }
 
-        let saved: BTreeSet<JobId> = self.savepoints().await?.iter().filter_map(|savepoint| savepoint.job).collect();
+        let saved: BTreeSet<JobId> =
+            self.dispatcher().savepoints().await?.iter().filter_map(|savepoint| savepoint.job).collect();
         Ok(jobs.iter().any(|job| saved.contains(&job.submission.id)))
     }
 
@@ -163,20 +164,23 @@ impl TenantDispatcher {
     /// Returns a mirror's jobs in the history, including those from before its adoption.
     pub(in crate::mirrors) async fn jobs_of_mirror(&self, name: &str) -> Result<BTreeSet<JobId>, DispatcherError> {
         let jobs = self.jobs_by_mirror().await?.remove(name).unwrap_or_default();
-        let is_own =
-            |job: &&Arc<JobRecord>| DeclaredName::of_job(&job.submission).is_none_or(|owner| owner.is_mirror());
+        let is_own = |job: &&Arc<JobRecord>| {
+            DeclaredName::of_job(&job.submission).is_none_or(|owner| owner.kind() == Kind::Mirror)
+        };
         Ok(jobs.iter().filter(is_own).map(|job| job.submission.id).collect())
     }
 
     async fn jobs_by_mirror(&self) -> Result<BTreeMap<String, Vec<Arc<JobRecord>>>, DispatcherError> {
         let mut by_mirror: BTreeMap<String, Vec<Arc<JobRecord>>> = BTreeMap::new();
-        for job in self.job_records() {
+        for job in self.dispatcher().job_records() {
             let submission = &job.submission;
             let mut name = name_in(&submission.name);
 
             // `millrace apply` and `pipeline.name` rename the job, but not the graph in its bundle.
-            if name.is_none() && self.bundle(&submission.bundle).is_ok_and(|bundle| is_mirror_bundle(&bundle)) {
-                let graph = self.manifest(&submission.bundle).await?.graph;
+            if name.is_none()
+                && self.dispatcher().bundle(&submission.bundle).is_ok_and(|bundle| is_mirror_bundle(&bundle))
+            {
+                let graph = self.dispatcher().manifest(&submission.bundle).await?.graph;
                 name = graph.and_then(|graph| name_in(&graph.name?));
             }
             if let Some(name) = name {

@@ -13,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::entries::merge;
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 
 /// Limits on the number and the total size of a tenant's logs.
 pub(super) const LOGS_MAX: usize = 1_000;

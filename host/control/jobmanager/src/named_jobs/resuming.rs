@@ -3,25 +3,24 @@
 use std::time::Duration;
 
 use millrace_job_core::CheckpointStatus;
-use millrace_job_core::declared::Goal;
+use millrace_job_core::declared::{Goal, Kind};
 use millrace_types::{JobId, SnapshotKind, Timestamp};
 use tokio::time::{Instant, timeout_at};
 
 use crate::clock;
-use crate::dispatcher::TenantDispatcher;
-use crate::dispatcher::declarations::ChangeRequest;
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
-use crate::mirrors::stored::Mirror;
+use crate::job::declared_name::DeclaredName;
+use crate::named_jobs::declarations::ChangeRequest;
+use crate::named_jobs::service::TenantNamedJobs;
 
 /// How long a request waits for jobs that are still stopping.
 const STOPPING_WAIT_MAX: Duration = Duration::from_secs(30);
 
-impl TenantDispatcher {
+impl TenantNamedJobs {
     /// Accepts a change for each named job that the latest suspension has stopped, and returns whether it could. Paused
     /// jobs stay paused. Repeating the call is harmless.
     pub async fn resume_named_jobs(&self) -> Result<Vec<(DeclaredName, Result<(), DispatcherError>)>, DispatcherError> {
-        let state = self.services.records.state();
+        let state = self.service.records.state();
         let Some(suspension) = state.tenant(&self.tenant).and_then(|record| record.suspensions.last_ended()) else {
             return Ok(Vec::new());
         };
@@ -29,7 +28,7 @@ impl TenantDispatcher {
         let deadline = Instant::now() + STOPPING_WAIT_MAX;
         let mut results = Vec::new();
         let names = self.declaration_store().all().await?;
-        for name in names.into_iter().filter(|name| name.is_named_job() || name.is_mirror()) {
+        for name in names.into_iter().filter(|name| name.rules().resumes_after_suspension) {
             match Box::pin(self.resume_if_suspended(&name, suspension, deadline)).await {
                 Ok(true) => results.push((name, Ok(()))),
                 Ok(false) => {}
@@ -56,7 +55,7 @@ impl TenantDispatcher {
             && self.was_asked_to_stop_by(job, ended)
         {
             let late = |_| DispatcherError::Unavailable(format!("job {job} is still stopping: try again"));
-            timeout_at(deadline, self.wait_until_ended(job)).await.map_err(late)??;
+            timeout_at(deadline, self.dispatcher().wait_until_ended(job)).await.map_err(late)??;
             self.update(name, &mut declaration);
             until = clock::now();
         }
@@ -65,15 +64,16 @@ impl TenantDispatcher {
             return Ok(false);
         }
 
-        match Mirror::of(name.clone(), declaration)? {
-            Some(mirror) => self.restart_mirror(&mirror, None).await?,
-            None => self.request_change(name, &ChangeRequest::new(Goal::Resume)).await?,
-        };
+        if name.kind() == Kind::Mirror {
+            self.service.mirrors.resume(self, name, declaration).await?;
+        } else {
+            self.request_change(name, &ChangeRequest::new(Goal::Resume)).await?;
+        }
         Ok(true)
     }
 
     fn was_asked_to_stop_by(&self, job: JobId, time: Timestamp) -> bool {
-        let Ok(info) = self.job(job) else { return false };
+        let Ok(info) = self.dispatcher().job(job) else { return false };
         let mut snapshots = info.view.checkpoints.history.iter().filter(|snapshot| snapshot.triggered_at <= time);
         snapshots.any(|snapshot| {
             snapshot.kind == (SnapshotKind::Savepoint { stop: true }) && snapshot.status != CheckpointStatus::Failed

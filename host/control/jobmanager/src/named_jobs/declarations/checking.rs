@@ -3,20 +3,20 @@
 use std::collections::BTreeMap;
 
 use millrace_graph::JobGraph;
-use millrace_job_core::declared::{Action, Declaration, End, Plan, Run, TIMEOUT_MS, Version};
+use millrace_job_core::declared::{Action, Declaration, End, Kind, Plan, Run, TIMEOUT_MS, Version};
 use millrace_job_core::{CompletedCheckpoint, fit_graph};
 use millrace_types::{BundleId, JobStatus, SnapshotKind};
 
 use crate::checkpoints::checkpoint_folders;
-use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::jobs::RunRequest;
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::job::dropped_inputs::dropped_inputs;
 use crate::job::job_spec::repeats_output;
 use crate::job::run_settings::{DECLARATION, RECOVERY_PATH, RunSettings};
+use crate::named_jobs::service::TenantNamedJobs;
 
-impl TenantDispatcher {
+impl TenantNamedJobs {
     /// Returns what it takes to reach a version, and the warnings of its builder.
     pub(super) async fn checked_plan(
         &self,
@@ -29,37 +29,39 @@ impl TenantDispatcher {
         if !TIMEOUT_MS.contains(&to.timeout_ms) {
             return Err(DispatcherError::Invalid("the timeout has to be between 1 s and 1 d".to_owned()));
         }
-        if !name.is_mirror() {
+
+        let rules = name.rules();
+        if rules.refuses_namesake {
             self.check_namesake(name, declaration)?;
         }
         let replaces = declaration.running().map(|run| run.job);
         let request = self.request_of(name, to, replaces)?;
-        self.quotas().check_state_beside(plan.from.as_deref()).await?;
+        self.dispatcher().quotas().check_state_beside(plan.from.as_deref()).await?;
         if replaces.is_some() {
-            self.quotas().check_place()?;
-        } else if name.is_deployment() || name.is_mirror() {
-            // `apply` checks all its jobs before it stops those that make room.
-            self.quotas().check_room_for_job()?;
+            self.dispatcher().quotas().check_place()?;
+        } else if rules.checks_job_quota_first {
+            self.dispatcher().quotas().check_room_for_job()?;
         }
         self.check_savepoint_dir(&request.options).await?;
         let state = match (&plan.from, plan.action) {
-            (Some(from), Action::Resume) if name.is_mirror() => Some(self.state_of_mirror(name, from).await?),
+            (Some(from), Action::Resume) if name.kind() == Kind::Mirror => {
+                Some(self.service.mirrors.state(self, name, from).await?)
+            }
             (Some(from), Action::Resume) => Some(self.state_to_resume(name, from, to.generation).await?),
-            (Some(from), _) => Some(self.read_state(from).await?.1),
+            (Some(from), _) => Some(self.dispatcher().read_state(from).await?.1),
             (None, _) => None,
         };
         let mut warnings = Vec::new();
-        if self.bundle(&to.bundle).is_ok() {
+        if self.dispatcher().bundle(&to.bundle).is_ok() {
             let (graph, of_builder) = self.startable_graph(&to.bundle, &request).await?;
             warnings = of_builder;
             if let Some(run) = declaration.current.as_ref().filter(|_| plan.action == Action::Resume) {
                 self.check_repeats_nothing(run, &graph)?;
             }
-            // `apply` has always accepted other inputs, and only warns of them.
             let keeps_state = plan.action != Action::Reset && (replaces.is_some() || state.is_some());
             if let Some(run) = &declaration.current
                 && keeps_state
-                && name.is_deployment()
+                && rules.refuses_dropped_input
                 && !to.allow_non_restored_state
             {
                 Box::pin(self.check_keeps_inputs(name, run, &graph)).await?;
@@ -68,14 +70,13 @@ impl TenantDispatcher {
                 fit_graph(&graph, state, to.allow_non_restored_state)?;
             }
         }
-        // A mirror often changes because its running version can no longer connect.
-        if name.is_mirror() {
+        if !rules.needs_way_back {
             return Ok((plan, warnings));
         }
 
         // A missing bundle that both versions have is about to be uploaded again.
         if let Some(run) = declaration.running()
-            && (!run.version.has_same_code(to) || self.bundle(&to.bundle).is_ok())
+            && (!run.version.has_same_code(to) || self.dispatcher().bundle(&to.bundle).is_ok())
         {
             self.check_way_back(name, run).await?;
         }
@@ -88,8 +89,8 @@ impl TenantDispatcher {
         bundle: &BundleId,
         request: &RunRequest,
     ) -> Result<(JobGraph, Vec<String>), DispatcherError> {
-        let plan = self.plan(bundle, request).await?;
-        self.environment_of(&plan).await?;
+        let plan = self.dispatcher().plan(bundle, request).await?;
+        self.dispatcher().environment_of(&plan).await?;
         Ok((plan.job_graph, plan.warnings))
     }
 
@@ -100,19 +101,21 @@ impl TenantDispatcher {
         run: &Run,
         graph: &JobGraph,
     ) -> Result<(), DispatcherError> {
-        let dropped = match self.job(run.job) {
+        let dropped = match self.dispatcher().job(run.job) {
             Ok(job) => {
                 let old: JobGraph = postcard::from_bytes(&job.record.submission.job_graph)
                     .map_err(|error| DispatcherError::Internal(format!("the stored graph cannot be read: {error}")))?;
                 dropped_inputs(&old, graph)
             }
             // The job of a paused name may have left the history.
-            Err(_) => match self.plan(&run.version.bundle, &self.request_of(name, &run.version, None)?).await {
-                Ok(old) => dropped_inputs(&old.job_graph, graph),
-                Err(error) if error.is_retryable() => return Err(error),
-                // There is no rollback to a version that cannot be planned.
-                Err(_) => Vec::new(),
-            },
+            Err(_) => {
+                match self.dispatcher().plan(&run.version.bundle, &self.request_of(name, &run.version, None)?).await {
+                    Ok(old) => dropped_inputs(&old.job_graph, graph),
+                    Err(error) if error.is_retryable() => return Err(error),
+                    // There is no rollback to a version that cannot be planned.
+                    Err(_) => Vec::new(),
+                }
+            }
         };
 
         let Some(why) = dropped.first() else { return Ok(()) };
@@ -124,8 +127,8 @@ impl TenantDispatcher {
     /// Refuses to resume a job that has failed after it wrote output which no checkpoint covers.
     fn check_repeats_nothing(&self, run: &Run, graph: &JobGraph) -> Result<(), DispatcherError> {
         if matches!(run.end, Some(End::Interrupted { status: JobStatus::Failed, .. }))
-            && self.job(run.job).ok().is_none_or(|job| job.record.has_progressed)
-            && repeats_output(&self.services.options, &RunSettings::parse(&run.version.options)?, graph)?
+            && self.dispatcher().job(run.job).ok().is_none_or(|job| job.record.has_progressed)
+            && repeats_output(&self.service.options, &RunSettings::parse(&run.version.options)?, graph)?
         {
             return Err(DispatcherError::Conflict(format!(
                 "job {} has failed without periodic checkpoints, so a new job would repeat its output: set generation \
@@ -142,7 +145,7 @@ impl TenantDispatcher {
     async fn check_savepoint_dir(&self, options: &BTreeMap<String, String>) -> Result<(), DispatcherError> {
         match RunSettings::parse(options)?.savepoint_dir() {
             Some(stated) => {
-                checkpoint_folders::within_roots(&self.services.options, &self.tenant, stated).await.map(drop)
+                checkpoint_folders::within_roots(&self.service.options, &self.tenant, stated).await.map(drop)
             }
             None => Ok(()),
         }
@@ -161,7 +164,7 @@ impl TenantDispatcher {
                 generation.saturating_add(1)
             ))
         };
-        let (folder, state) = self.read_state(from).await.map_err(|error| match error {
+        let (folder, state) = self.dispatcher().read_state(from).await.map_err(|error| match error {
             DispatcherError::Invalid(why) => refused(why, "another savepoint if there is one"),
             other => other,
         })?;
@@ -170,11 +173,11 @@ impl TenantDispatcher {
             let why = "the job was stopped with --drain or at the end of its input, so its results are final";
             return Err(refused(why.to_owned(), "an earlier savepoint if there is one"));
         }
-        for other in self.job_records() {
+        for other in self.dispatcher().job_records() {
             let settings = &other.submission.settings;
             if let Some(path) =
                 settings.get(RECOVERY_PATH).filter(|_| settings.get(DECLARATION) != Some(&name.to_string()))
-                && let Ok(began) = checkpoint_folders::restore_folder(&self.services.options, &self.tenant, path).await
+                && let Ok(began) = checkpoint_folders::restore_folder(&self.service.options, &self.tenant, path).await
                 && began.location == folder
             {
                 let why = format!(
@@ -189,20 +192,6 @@ impl TenantDispatcher {
             }
         }
         Ok(state)
-    }
-
-    /// Reads the state with which a mirror has ended. Its source checks that no other job has advanced the slot since.
-    async fn state_of_mirror(&self, name: &DeclaredName, from: &str) -> Result<CompletedCheckpoint, DispatcherError> {
-        match self.read_state(from).await {
-            Ok((_, state)) => Ok(state),
-            Err(DispatcherError::Invalid(why)) => Err(DispatcherError::Conflict(format!(
-                "the mirror has lost its position: {why}
-To copy all tables again, run `millrace mirror alter {} \
-                 --overwrite`.",
-                name.name
-            ))),
-            Err(error) => Err(error),
-        }
     }
 
     /// Checks that the version of a running job could be started again.
@@ -222,7 +211,7 @@ To copy all tables again, run `millrace mirror alter {} \
         if declaration.running().is_some() || declaration.change.is_some() {
             return Ok(());
         }
-        let records = self.job_records();
+        let records = self.dispatcher().job_records();
         let Some(other) = records.iter().find(|job| !job.status.is_terminal() && job.submission.name == name.name)
         else {
             return Ok(());

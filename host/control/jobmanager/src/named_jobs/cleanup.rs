@@ -1,30 +1,52 @@
-//! Deletes the uploads and savepoints of expired versions, if their deployment asks for that.
+//! Deletes the uploads and savepoints of expired versions, if their deployment asks for that, and the savepoints that users
+//! ask to delete.
 //!
 //! Invariant: nothing is deleted that an unfinished job or any of the tenant's declarations may still need.
 
 use std::collections::BTreeSet;
 
 use millrace_job_core::declared::{Artifact, Declaration};
+use millrace_types::TriggerId;
 
-use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
+use crate::named_jobs::service::TenantNamedJobs;
 
-impl TenantDispatcher {
+impl TenantNamedJobs {
     /// Deletes a declaration's leftovers. Those that have to stay are tried again after its next change.
-    pub(in crate::dispatcher) async fn clean_up(&self, name: &DeclaredName, declaration: &mut Declaration) {
+    pub(super) async fn clean_up(&self, name: &DeclaredName, declaration: &mut Declaration) {
         if declaration.history.cleans_up && !declaration.history.leftovers.is_empty() {
             let deleted = self.delete_unneeded(&declaration.history.leftovers, Some((name, declaration))).await;
             declaration.history.leftovers.retain(|artifact| !deleted.contains(artifact));
         }
     }
 
+    /// Starts to delete a savepoint, or a checkpoint that no job retains any more.
+    pub fn dispose(&self, path: String) -> Result<TriggerId, DispatcherError> {
+        let named_jobs = self.clone();
+        self.dispatcher().begin_disposal(async move { named_jobs.delete_unprotected(&path).await })
+    }
+
+    /// Deletes a stored savepoint or checkpoint by its id.
+    pub async fn remove_savepoint(&self, id: &str) -> Result<(), DispatcherError> {
+        let stored = self.dispatcher().find_savepoint(id).await?;
+        if self.dispatcher().remove_if_damaged(&stored).await? {
+            return Ok(());
+        }
+        self.delete_unprotected(&stored.location.to_string()).await
+    }
+
+    async fn delete_unprotected(&self, path: &str) -> Result<(), DispatcherError> {
+        Box::pin(self.check_no_deployment_needs(path)).await?;
+        self.dispatcher().delete_savepoint(path).await
+    }
+
     /// Fails if a deployment would resume from this savepoint or checkpoint.
-    pub(in crate::dispatcher) async fn check_no_deployment_needs(&self, path: &str) -> Result<(), DispatcherError> {
+    async fn check_no_deployment_needs(&self, path: &str) -> Result<(), DispatcherError> {
         let Some(wanted) = self.locate(&Artifact::State(path.to_owned())).await? else { return Ok(()) };
 
         for name in self.declaration_store().all().await? {
-            if !name.is_deployment() {
+            if !name.rules().protects_saved_state {
                 continue;
             }
 
@@ -46,7 +68,7 @@ impl TenantDispatcher {
         artifacts: &[Artifact],
         newer: Option<(&DeclaredName, &Declaration)>,
     ) -> Vec<Artifact> {
-        let Some(_cleaning) = self.services.changes.begin_cleanup(&self.tenant) else { return Vec::new() };
+        let Some(_cleaning) = self.service.changes.begin_cleanup(&self.tenant) else { return Vec::new() };
         let needed = match self.needed_artifacts(newer).await {
             Ok(needed) => needed,
             Err(error) => {
@@ -77,8 +99,8 @@ impl TenantDispatcher {
 
         // These refuse a bundle with SQL functions, and state that a job or a table depends on.
         match &artifact {
-            Artifact::Bundle(bundle) => self.delete_bundle(bundle).await?,
-            Artifact::State(folder) => self.delete_savepoint(folder).await?,
+            Artifact::Bundle(bundle) => self.dispatcher().delete_bundle(bundle).await?,
+            Artifact::State(folder) => self.dispatcher().delete_savepoint(folder).await?,
         }
         Ok(true)
     }
@@ -99,7 +121,7 @@ impl TenantDispatcher {
         for artifact in stated {
             needed.extend(self.locate(&artifact).await?);
         }
-        for record in self.job_records().iter().filter(|record| !record.status.is_terminal()) {
+        for record in self.dispatcher().job_records().iter().filter(|record| !record.status.is_terminal()) {
             needed.insert(Artifact::Bundle(record.submission.bundle.clone()));
         }
         Ok(needed)
@@ -109,8 +131,8 @@ impl TenantDispatcher {
     /// does not exist.
     async fn locate(&self, artifact: &Artifact) -> Result<Option<Artifact>, DispatcherError> {
         match artifact {
-            Artifact::Bundle(bundle) => Ok(self.bundle(bundle).is_ok().then(|| artifact.clone())),
-            Artifact::State(stated) => match self.read_state(stated).await {
+            Artifact::Bundle(bundle) => Ok(self.dispatcher().bundle(bundle).is_ok().then(|| artifact.clone())),
+            Artifact::State(stated) => match self.dispatcher().read_state(stated).await {
                 Ok((folder, _)) => Ok(Some(Artifact::State(folder.to_string()))),
                 Err(DispatcherError::Invalid(_) | DispatcherError::NotFound(_)) => Ok(None),
                 Err(error) => Err(error),

@@ -7,13 +7,13 @@ use millrace_job_core::declared::{
 use millrace_types::{JobId, TriggerId};
 
 use super::{UpgradeRequest, required_parallelism};
-use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::jobs::{JobInfo, RunRequest};
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::job::operations::{Kind, Outcome};
 use crate::job::run_settings::{RECOVERY_PATH, RETENTION, with_overrides};
 use crate::job_master::inbox::PendingUpgrade;
+use crate::named_jobs::service::TenantNamedJobs;
 
 /// Returns a job as the run to go back to.
 fn run_of(info: &JobInfo) -> Run {
@@ -57,7 +57,7 @@ fn version_of(current: &Run, request: &UpgradeRequest, run: RunRequest) -> Versi
     }
 }
 
-impl TenantDispatcher {
+impl TenantNamedJobs {
     /// Stores an upgrade, and begins to carry it out. Without a reason, it resumes from the job's last checkpoint.
     pub(super) async fn accept_upgrade(
         &self,
@@ -73,13 +73,16 @@ impl TenantDispatcher {
             return Err(DispatcherError::Invalid("the timeout has to be between 1 s and 1 d".to_owned()));
         }
         // The repair may be wrong, too.
-        if is_from_checkpoint && self.services.options.checkpoints.retention == Retention::NoExternalized {
+        if is_from_checkpoint && self.service.options.checkpoints.retention == Retention::NoExternalized {
             to.options.entry(RETENTION.to_owned()).or_insert_with(|| "DELETE_ON_CANCELLATION".to_owned());
         }
         self.request_of(&name, &to, None)?;
-        self.quotas().check_state_beside(info.record.checkpoints.last().map(|newest| newest.folder.as_str())).await?;
+        self.dispatcher()
+            .quotas()
+            .check_state_beside(info.record.checkpoints.last().map(|newest| newest.folder.as_str()))
+            .await?;
         if was_running {
-            self.quotas().check_place()?;
+            self.dispatcher().quotas().check_place()?;
         }
         let (revision, earlier) = self.declaration_store().read(&name).await?;
         self.check_not_replaced(current.job).await?;
@@ -120,7 +123,7 @@ impl TenantDispatcher {
         }
 
         // An earlier upgrade may have replaced the code while this one was planned.
-        let current = run_of(&self.running(job)?);
+        let current = run_of(&self.dispatcher().running(job)?);
         let to = Some(version_of(&current, request, run));
         let id = JobId::from_bytes(rand::random());
         let change =
@@ -135,27 +138,31 @@ impl TenantDispatcher {
     /// Returns the declaration of a job's next upgrade, which remembers the earlier ones.
     fn next_upgrade(&self, earlier: Declaration, current: Run, change: Change, mut upgrade: Upgrade) -> Declaration {
         upgrade.earlier = earlier.finished_upgrades();
-        let tried = earlier.upgrade.into_iter().flat_map(|upgrade| upgrade.jobs).filter(|job| self.job(*job).is_ok());
+        let tried = earlier
+            .upgrade
+            .into_iter()
+            .flat_map(|upgrade| upgrade.jobs)
+            .filter(|job| self.dispatcher().job(*job).is_ok());
         upgrade.jobs = tried.chain([current.job, change.id, change.spare]).collect();
 
         Declaration { current: Some(current), change: Some(change), upgrade: Some(upgrade), ..Declaration::default() }
     }
 
     /// Passes a declaration's upgrade to the JobMaster. Only the first call of a leader has an effect.
-    pub(in crate::dispatcher) async fn send_upgrade(
+    pub(in crate::named_jobs) async fn send_upgrade(
         &self,
         declaration: &Declaration,
         order: PendingUpgrade,
     ) -> Result<(), DispatcherError> {
         if let Declaration { current: Some(run), change: Some(change), upgrade: Some(upgrade), .. } = declaration {
             let may_drop_state = change.to.as_ref().is_some_and(|to| to.allow_non_restored_state);
-            self.ask(run.job, Kind::Upgrade, Some(upgrade.trigger), order.asked(may_drop_state)).await?;
+            self.dispatcher().ask(run.job, Kind::Upgrade, Some(upgrade.trigger), order.asked(may_drop_state)).await?;
         }
         Ok(())
     }
 
     /// Notes the JobMaster's answer to an upgrade that keeps its job. A new leader first repeats the request.
-    pub(in crate::dispatcher) async fn upgrade_in_place(
+    pub(in crate::named_jobs) async fn upgrade_in_place(
         &self,
         name: &DeclaredName,
         job: JobId,
@@ -164,17 +171,18 @@ impl TenantDispatcher {
     ) -> Result<(), DispatcherError> {
         let incomplete = || DispatcherError::Internal(format!("the declaration {name} has no upgrade"));
         let mut upgrade = declaration.upgrade.clone().ok_or_else(incomplete)?;
-        let record = self.job(job)?.record;
+        let record = self.dispatcher().job(job)?.record;
 
-        if self.outcome(Some(job), upgrade.trigger, Kind::Upgrade).is_err() {
-            let mut order = self.order(&record, &to.bundle, &self.request_of(name, to, Some(job))?).await?;
+        if self.dispatcher().outcome(Some(job), upgrade.trigger, Kind::Upgrade).is_err() {
+            let mut order =
+                self.dispatcher().order(&record, &to.bundle, &self.request_of(name, to, Some(job))?).await?;
             if !upgrade.reason.is_empty() {
                 order.restart_because = Some(upgrade.reason.clone());
             }
             self.send_upgrade(declaration, order).await?;
         }
 
-        declaration.unverified = match self.ended(job, upgrade.trigger, Kind::Upgrade).await? {
+        declaration.unverified = match self.dispatcher().ended(job, upgrade.trigger, Kind::Upgrade).await? {
             Outcome::Upgraded { checkpoint, unverified } => {
                 upgrade.checkpoint = checkpoint;
                 unverified
@@ -197,7 +205,7 @@ impl TenantDispatcher {
     /// Refuses a job whose state another one has or is about to get. Both would write the same output.
     async fn check_not_replaced(&self, job: JobId) -> Result<(), DispatcherError> {
         for (_, Declaration { current, change, upgrade, .. }) in self.declaration_store().upgrades().await? {
-            let heir = current.map(|run| run.job).filter(|heir| *heir != job && self.job(*heir).is_ok());
+            let heir = current.map(|run| run.job).filter(|heir| *heir != job && self.dispatcher().job(*heir).is_ok());
             let why = match (change, heir) {
                 _ if upgrade.is_none_or(|upgrade| !upgrade.jobs.contains(&job)) => continue,
                 (Some(_), _) => "is part of an upgrade that is under way: try again when that has ended".to_owned(),
@@ -211,7 +219,7 @@ impl TenantDispatcher {
 
     /// Returns the outcome of an upgrade; `None` while it is under way.
     pub async fn upgrade_outcome(&self, job: JobId, trigger: TriggerId) -> Result<Option<Outcome>, DispatcherError> {
-        let in_memory = self.outcome(Some(job), trigger, Kind::Upgrade);
+        let in_memory = self.dispatcher().outcome(Some(job), trigger, Kind::Upgrade);
         if matches!(in_memory, Ok(None)) {
             return in_memory;
         }
@@ -229,7 +237,7 @@ impl TenantDispatcher {
 
     fn outcome_of(&self, upgraded: JobId, finished: FinishedUpgrade) -> Outcome {
         let FinishedUpgrade { reason, keeps_job, checkpoint, job, from, unverified, failure, .. } = finished;
-        let runs = self.job(job).is_ok_and(|info| !info.record.status.is_terminal());
+        let runs = self.dispatcher().job(job).is_ok_and(|info| !info.record.status.is_terminal());
 
         match failure.map(Box::new) {
             None if !keeps_job => Outcome::Replaced { reason, location: from.unwrap_or_default(), job, unverified },
@@ -241,11 +249,11 @@ impl TenantDispatcher {
     }
 
     /// Deletes the declarations of upgrades whose ended jobs the cluster has forgotten.
-    pub(in crate::dispatcher) async fn forget_upgrades(&self) -> Result<(), DispatcherError> {
+    pub(crate) async fn forget_upgrades(&self) -> Result<(), DispatcherError> {
         for (name, Declaration { current, change, upgrade, .. }) in self.declaration_store().upgrades().await? {
             let heir = current.map(|run| run.job).filter(|heir| DeclaredName::of_upgrade(*heir) != name);
             let Some(upgrade) = upgrade.filter(|_| change.is_none()) else { continue };
-            if upgrade.jobs.iter().all(|job| Some(*job) == heir || self.job(*job).is_err()) {
+            if upgrade.jobs.iter().all(|job| Some(*job) == heir || self.dispatcher().job(*job).is_err()) {
                 self.remove_declaration(&name).await?;
             }
         }

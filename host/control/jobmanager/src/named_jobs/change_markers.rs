@@ -7,7 +7,7 @@ use millrace_storage::StorageLocation;
 use millrace_types::{JobId, TenantId, Timestamp};
 
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::options::JobManagerOptions;
 use crate::tenancy::folders;
 

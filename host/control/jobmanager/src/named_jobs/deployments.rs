@@ -1,10 +1,6 @@
 //! Named jobs as `/deployments` offers them: an upload and a declaration in one request
 //! (`docs/decisions/106-deployments.md`).
 
-mod cleanup;
-mod resuming;
-pub(crate) mod settings;
-
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +11,12 @@ use millrace_types::{BundleId, JobId, JobStatus, ProtocolVersion};
 use tokio::sync::broadcast::Receiver;
 use tokio::time::{Instant, timeout_at};
 
-use self::settings::VersionSettings;
-use crate::dispatcher::TenantDispatcher;
-use crate::dispatcher::declarations::{AcceptedChange, ChangeRequest};
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::mandates::within_mandate;
+use crate::named_jobs::declarations::{AcceptedChange, ChangeRequest};
+use crate::named_jobs::service::TenantNamedJobs;
+use crate::named_jobs::settings::VersionSettings;
 use crate::planning::uploads::BundleUpload;
 use crate::tenancy::access::Principal;
 
@@ -51,7 +47,7 @@ async fn end_of(change: JobId, ends: &mut Receiver<Arc<Declaration>>) -> Option<
     None
 }
 
-impl TenantDispatcher {
+impl TenantNamedJobs {
     /// Returns the named jobs of an owner, or all of them, ordered by name.
     pub async fn deployments(&self, owner: Option<&str>) -> Result<Vec<(DeclaredName, Declaration)>, DispatcherError> {
         let mut names = match owner {
@@ -95,8 +91,9 @@ impl TenantDispatcher {
         let (_, declaration) = self.read_declaration(name).await?;
 
         let protection = self.protect_artifacts().await;
-        let earlier: BTreeSet<BundleId> = self.bundles().iter().map(|bundle| bundle.id.clone()).collect();
-        let (bundle, warnings) = Box::pin(self.upload_bundle_with(code, settings.binding(&declaration))).await?;
+        let earlier: BTreeSet<BundleId> = self.dispatcher().bundles().iter().map(|bundle| bundle.id.clone()).collect();
+        let (bundle, warnings) =
+            Box::pin(self.dispatcher().upload_bundle_with(code, settings.binding(&declaration))).await?;
         let created = if earlier.contains(&bundle) { Vec::new() } else { vec![Artifact::Bundle(bundle.clone())] };
 
         let cleans_up = settings.cleanup;
@@ -145,12 +142,12 @@ impl TenantDispatcher {
 
     /// Ends a version that waits for slots or for a restart. It would keep the job from being stopped until its timeout.
     async fn end_waiting_trial(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
-        let mut ends = self.services.changes.subscribe();
+        let mut ends = self.service.changes.subscribe();
         if let Some(change) = self.current_declaration(name).await?.change
             && let Stage::Trying(trial) = &change.stage
-            && self.job(trial.job).is_ok_and(|job| job.view.status != JobStatus::Running)
+            && self.dispatcher().job(trial.job).is_ok_and(|job| job.view.status != JobStatus::Running)
         {
-            self.abandon(trial.job).await?;
+            self.dispatcher().abandon(trial.job).await?;
             end_of(change.id, &mut ends).await;
         }
         Ok(())
@@ -160,7 +157,7 @@ impl TenantDispatcher {
     pub(crate) async fn await_start_or_end_it(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
         self.end_waiting_trial(name).await?;
 
-        let mut ends = self.services.changes.subscribe();
+        let mut ends = self.service.changes.subscribe();
         if let Some(change) = self.current_declaration(name).await?.change
             && change.to.is_some()
         {
@@ -169,14 +166,14 @@ impl TenantDispatcher {
         Ok(())
     }
 
-    /// Returns a stored bundle as if it had been sent again.
-    pub async fn stored_upload(&self, id: &BundleId) -> Result<BundleUpload, DispatcherError> {
-        self.bundle(id)?;
-        Ok(BundleUpload::new(id.file_name(), self.services.bundles.bytes(&self.tenant, id).await?))
-    }
-
     async fn named_jobs(&self) -> Result<Vec<DeclaredName>, DispatcherError> {
-        Ok(self.declaration_store().all().await?.into_iter().filter(DeclaredName::is_named_job).collect())
+        Ok(self
+            .declaration_store()
+            .all()
+            .await?
+            .into_iter()
+            .filter(|name| name.rules().is_listed_as_deployment)
+            .collect())
     }
 
     /// Refuses a feature whose declarations a leader of release 0.5 would not understand.

@@ -2,27 +2,25 @@
 //! out the steps. Any leader goes on with a replacement that an earlier one has begun.
 
 mod checks;
-mod runs;
-mod watching;
 
 use std::time::Duration;
 
 use millrace_job_core::StopMode;
 use millrace_job_core::declared::{Declaration, Stage};
 use millrace_job_core::replacing::{Refusal, Replacer, Step};
-use millrace_types::{Failure, FailureKind, JobId, JobStatus, TriggerId};
+use millrace_types::{Failure, FailureKind, JobId, JobStatus};
 use tokio::time::sleep;
 
 use crate::clock;
-use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::savepoints::SavepointRequest;
 use crate::error::DispatcherError;
-use crate::job::change_markers;
-use crate::job::declaration_store::DeclaredName;
-use crate::job::operations::{Kind, OperationKey, Outcome};
+use crate::job::declared_name::DeclaredName;
+use crate::job::operations::Kind;
 use crate::job::registry::ChangeClaim;
 use crate::job_master::inbox::PendingUpgrade;
 use crate::mandates::check_mandate;
+use crate::named_jobs::change_markers;
+use crate::named_jobs::service::TenantNamedJobs;
 
 const POLL: Duration = Duration::from_millis(50);
 
@@ -31,7 +29,7 @@ const POLL: Duration = Duration::from_millis(50);
 const TRIES_MAX: u32 = 600;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-impl TenantDispatcher {
+impl TenantNamedJobs {
     /// Stores a declaration with a new change, and begins to carry that out. `order` is the planned code of an upgrade
     /// that keeps its job, which saves planning it again.
     pub(super) async fn start_change(
@@ -43,7 +41,7 @@ impl TenantDispatcher {
     ) -> Result<(), DispatcherError> {
         check_mandate()?;
         if let Some(change) = &declaration.change {
-            change_markers::write(&self.services.options, change.id, &self.tenant, name).await?;
+            change_markers::write(&self.service.options, change.id, &self.tenant, name).await?;
         }
 
         let mut outcome = self.store_declaration(name, revision, declaration).await;
@@ -61,10 +59,10 @@ impl TenantDispatcher {
     /// Brings a declaration up to date in the background: completes its change, or notes the end of its job.
     pub(super) fn settle(&self, name: DeclaredName) {
         let tenant = self.clone();
-        self.services.runtime.spawn(async move {
+        self.service.runtime.spawn(async move {
             // An accepted change outlives its request and that request's token, but not its tenant.
             let settling = Box::pin(tenant.settle_with_retries(&name));
-            tenant.services.records.mandates.run(&tenant.tenant, std::future::pending(), settling).await;
+            tenant.service.records.mandates.run(&tenant.tenant, std::future::pending(), settling).await;
         });
     }
 
@@ -92,7 +90,7 @@ impl TenantDispatcher {
                 Some(change) if claim.as_ref().is_none_or(|claim| claim.change != change.id) => {
                     let replaced = declaration.current.as_ref().filter(|_| change.was_running && change.to.is_some());
                     let place = replaced.map(|run| (self.tenant.clone(), [run.job, change.id, change.spare]));
-                    *claim = self.services.registry.claim_change(change.id, place);
+                    *claim = self.service.registry.claim_change(change.id, place);
                     if claim.is_none() {
                         return Ok(());
                     }
@@ -122,13 +120,13 @@ impl TenantDispatcher {
         }
 
         tracing::info!(tenant = %self.tenant, %name, error, "a job replacement has ended");
-        self.services.changes.announce_end(declaration);
+        self.service.changes.announce_end(declaration);
         self.delete_marker(change).await;
         Ok(())
     }
 
-    async fn delete_marker(&self, change: JobId) {
-        if let Err(error) = change_markers::delete(&self.services.options, change).await {
+    pub(super) async fn delete_marker(&self, change: JobId) {
+        if let Err(error) = change_markers::delete(&self.service.options, change).await {
             tracing::warn!(%change, %error, "the marker of a change could not be deleted yet");
         }
     }
@@ -150,7 +148,7 @@ impl TenantDispatcher {
             {
                 // The spare id is that of the rollback, which follows a new version that has failed.
                 let successor = if change.stage == Stage::Accepted { change.id } else { change.spare };
-                self.services.resources.reserve_for_successor(&self.tenant, job, successor).await;
+                self.service.resources.reserve_for_successor(&self.tenant, job, successor).await;
             }
 
             let outcome = match step {
@@ -165,13 +163,13 @@ impl TenantDispatcher {
                 }
                 Step::Upgrade { job, to } => Box::pin(self.upgrade_in_place(name, job, &to, declaration)).await,
                 Step::Stop(job) => self.stop(job, declaration.upgrade.as_ref().and_then(|it| it.target.clone())).await,
-                Step::Abandon(job) => self.abandon(job).await,
+                Step::Abandon(job) => self.dispatcher().abandon(job).await,
                 Step::Release => {
-                    let released = Box::pin(self.release_mirror(name, declaration)).await;
+                    let released = self.service.mirrors.release(self, name, declaration).await;
                     released.map(|warnings| declaration.unverified = warnings)
                 }
                 Step::Submit { run, replaces } => Box::pin(self.submit(name, &run, replaces)).await,
-                Step::Checkpoint(job) => self.checkpoint(job, None).await.map(drop),
+                Step::Checkpoint(job) => self.dispatcher().checkpoint(job, None).await.map(drop),
             };
             refusal = match outcome {
                 Ok(()) => None,
@@ -184,20 +182,11 @@ impl TenantDispatcher {
         }
     }
 
-    /// Waits for an operation, and returns its outcome unless that is a failure.
-    pub(super) async fn ended(&self, job: JobId, trigger: TriggerId, kind: Kind) -> Result<Outcome, DispatcherError> {
-        let key = OperationKey { tenant: self.tenant.clone(), job: Some(job), trigger };
-        match self.services.operations.ended(&key, kind).await? {
-            Outcome::Failed(failure) => Err(DispatcherError::Application(failure)),
-            outcome => Ok(outcome),
-        }
-    }
-
     /// Stops a job with a savepoint, and waits for its end.
     async fn stop(&self, job: JobId, target: Option<String>) -> Result<(), DispatcherError> {
         let request = SavepointRequest { target, trigger: None, stop: Some(StopMode { drain: false }) };
-        self.ended(job, self.savepoint(job, request).await?, Kind::Savepoint).await?;
-        match self.wait_until_ended(job).await? {
+        self.dispatcher().ended(job, self.dispatcher().savepoint(job, request).await?, Kind::Savepoint).await?;
+        match self.dispatcher().wait_until_ended(job).await? {
             JobStatus::Finished => Ok(()),
             status => Err(Failure::new(FailureKind::Checkpoint, format!("job {job} is {status}")).into()),
         }

@@ -1,4 +1,4 @@
-//! The Dispatcher's declared jobs: list, preview, accept a change, forget (`docs/decisions/069-declared-jobs.md`).
+//! Declared jobs: list, preview, accept a change, forget (`docs/decisions/069-declared-jobs.md`).
 //!
 //! Invariants:
 //! - A declaration has at most one change at a time, which is stored before anything is done for it.
@@ -8,15 +8,15 @@ mod checking;
 
 use std::sync::Arc;
 
-use millrace_job_core::declared::{Action, Artifact, Change, Declaration, Goal, Origin, Plan, Stage, Version};
+use millrace_job_core::declared::{Action, Artifact, Change, Declaration, Goal, Kind, Origin, Plan, Stage, Version};
 use millrace_types::JobId;
 use tokio::sync::{OwnedRwLockReadGuard, broadcast};
 
 use crate::clock;
-use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
-use crate::job::declaration_store::DeclaredName;
+use crate::job::declared_name::DeclaredName;
 use crate::job::run_settings::portable_options;
+use crate::named_jobs::service::TenantNamedJobs;
 use crate::tenancy::access::Principal;
 
 /// Maximum number of a tenant's declarations, including those of jobs that have ended.
@@ -55,7 +55,7 @@ pub struct AcceptedChange {
     pub(super) ends: broadcast::Receiver<Arc<Declaration>>,
 }
 
-impl TenantDispatcher {
+impl TenantNamedJobs {
     /// Returns the declarations of an owner, by name.
     pub async fn declarations(&self, owner: &str) -> Result<Vec<(String, Declaration)>, DispatcherError> {
         let mut found = Vec::new();
@@ -128,7 +128,7 @@ impl TenantDispatcher {
 
     /// Prevents the cleanup of the tenant's bundles and savepoints, for as long as the guard exists.
     pub(crate) async fn protect_artifacts(&self) -> OwnedRwLockReadGuard<()> {
-        self.services.changes.protect_artifacts(&self.tenant).await
+        self.service.changes.protect_artifacts(&self.tenant).await
     }
 
     /// Returns how the history names a user; `None` if the cluster requires no tokens.
@@ -138,7 +138,7 @@ impl TenantDispatcher {
         }
 
         let id = user.token?;
-        let state = self.services.records.state();
+        let state = self.service.records.state();
         // The names of an administrator's tokens are not for tenants to see.
         let own = state.tokens_of(&self.tenant).find(|(known, token)| *known == id && !token.name.is_empty());
         match own {
@@ -159,10 +159,10 @@ impl TenantDispatcher {
 
     async fn accept(&self, name: &DeclaredName, request: &ChangeRequest) -> Result<AcceptedChange, DispatcherError> {
         // The change may be under way already, and end right after the read.
-        let ends = self.services.changes.subscribe();
+        let ends = self.service.changes.subscribe();
         let (revision, mut declaration) = self.read_declaration(name).await?;
         let mut to = declaration.version_for(&request.goal).map_err(DispatcherError::Conflict)?;
-        if name.is_named_job()
+        if name.rules().keeps_deployment_time
             && let Some(to) = &mut to
         {
             to.deployed_at = declaration.deployment_time(to, clock::now());
@@ -197,7 +197,7 @@ impl TenantDispatcher {
         }
 
         if let Some(to) = &to {
-            self.bundle(&to.bundle)?;
+            self.dispatcher().bundle(&to.bundle)?;
         }
         if revision == 0 {
             self.check_room_for_declaration().await?;
@@ -222,7 +222,7 @@ impl TenantDispatcher {
         let mut rollback_to = None;
         if let Goal::RollBack { number, .. } = request.goal {
             let target = declaration.history.rollback_target(number).map_err(DispatcherError::Conflict)?;
-            if self.bundle(&target.version.bundle).is_err() {
+            if self.dispatcher().bundle(&target.version.bundle).is_err() {
                 return Err(DispatcherError::Conflict(format!(
                     "the upload of version {}, {}, was deleted: deploy its code again, or choose another version",
                     target.number, target.version.bundle
@@ -235,7 +235,7 @@ impl TenantDispatcher {
 
     async fn check_room_for_declaration(&self) -> Result<(), DispatcherError> {
         let names = self.declaration_store().all().await?;
-        if names.iter().filter(|name| !name.is_upgrade()).count() < DECLARATIONS_MAX {
+        if names.iter().filter(|name| name.kind() != Kind::Upgrade).count() < DECLARATIONS_MAX {
             return Ok(());
         }
         Err(DispatcherError::OverQuota(format!(

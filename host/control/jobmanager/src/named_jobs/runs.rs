@@ -3,35 +3,37 @@
 use std::collections::BTreeMap;
 
 use millrace_graph::JobVertex;
-use millrace_job_core::declared::{Declaration, Run, Version};
+use millrace_job_core::declared::{Declaration, Kind, Run, Version};
 use millrace_job_core::replacing::{JobFacts, Jobs};
 use millrace_metadata_core::JobSubmission;
 use millrace_types::{ExecutionState, JobId, JobStatus, ProtocolVersion, Quota, TriggerId};
 
 use crate::checkpoints::checkpoint_folders::restore_folder;
 use crate::clock;
-use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::jobs::{JobInfo, RunRequest};
 use crate::error::DispatcherError;
-use crate::job::declaration_store::{DeclarationStore, DeclaredName};
+use crate::job::declared_name::DeclaredName;
 use crate::job::interface::Interface;
-use crate::job::operations::Kind;
+use crate::job::operations;
 use crate::job::run_settings::{RECOVERY_PATH, RunSettings, begin_with, declared_options, with_overrides};
 use crate::job::views::root_failure;
 use crate::mandates::check_mandate;
+use crate::named_jobs::service::TenantNamedJobs;
+use crate::named_jobs::store::DeclarationStore;
 
 fn head(vertex: &JobVertex) -> Option<&String> {
     vertex.nodes.first().map(|(_, node)| &node.uid)
 }
 
-impl Jobs for TenantDispatcher {
+impl Jobs for TenantNamedJobs {
     fn job(&self, job: JobId) -> Option<JobFacts> {
-        let JobInfo { record, view } = Self::job(self, job).ok()?;
+        let JobInfo { record, view } = self.dispatcher().job(job).ok()?;
         let mut tasks = view.vertices.iter().flat_map(|vertex| &vertex.subtasks);
         let required = view.graph.vertices.iter().zip(&record.requirements);
         let waiting = || {
             let waiting = view.waiting.as_ref()?;
-            let quota = self.quotas().waits_for_quota(&view).map(|quota| format!("; {quota}")).unwrap_or_default();
+            let quota =
+                self.dispatcher().quotas().waits_for_quota(&view).map(|quota| format!("; {quota}")).unwrap_or_default();
             Some(format!("it {waiting}{quota}"))
         };
         let checkpoint = || Some(view.checkpoints.latest_failed.as_ref()?.failure.as_deref()?.to_owned());
@@ -57,13 +59,18 @@ impl Jobs for TenantDispatcher {
     }
 
     fn has_requested_upgrade(&self, job: JobId, trigger: TriggerId) -> bool {
-        self.outcome(Some(job), trigger, Kind::Upgrade).is_ok()
+        self.dispatcher().outcome(Some(job), trigger, operations::Kind::Upgrade).is_ok()
     }
 }
 
-impl TenantDispatcher {
-    pub(crate) fn declaration_store(&self) -> DeclarationStore<'_> {
-        DeclarationStore::of(&self.services.options, &self.tenant)
+impl TenantNamedJobs {
+    pub(super) fn declaration_store(&self) -> DeclarationStore<'_> {
+        DeclarationStore::of(&self.service.options, &self.tenant)
+    }
+
+    /// Returns the names of the tenant's declarations of one kind.
+    pub(crate) async fn names_of(&self, kind: Kind) -> Result<Vec<DeclaredName>, DispatcherError> {
+        Ok(self.declaration_store().all().await?.into_iter().filter(|name| name.kind() == kind).collect())
     }
 
     /// Returns the newest revision of a declaration, with what has become of its job since.
@@ -82,43 +89,43 @@ impl TenantDispatcher {
     ) -> Result<(), DispatcherError> {
         check_mandate()?;
         self.declaration_store().write(name, read, declaration).await?;
-        self.services.records.touch_storage(&self.tenant);
+        self.service.records.touch_storage(&self.tenant);
         Ok(())
     }
 
     pub(crate) async fn remove_declaration(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
         check_mandate()?;
         self.declaration_store().remove(name).await?;
-        self.services.records.touch_storage(&self.tenant);
+        self.service.records.touch_storage(&self.tenant);
         Ok(())
     }
 
     /// Returns false while a leader of release 0.5 might rewrite a declaration, and drop what it does not know.
-    pub(in crate::dispatcher) fn supports_deployments(&self) -> bool {
-        self.services.records.state().version() >= ProtocolVersion::DEPLOYMENTS
+    pub(super) fn supports_deployments(&self) -> bool {
+        self.service.records.state().version() >= ProtocolVersion::DEPLOYMENTS
     }
 
-    pub(in crate::dispatcher) fn has_history(&self, name: &DeclaredName) -> bool {
-        (name.is_named_job() || name.is_mirror()) && self.supports_deployments()
+    pub(super) fn has_history(&self, name: &DeclaredName) -> bool {
+        name.rules().keeps_history && self.supports_deployments()
     }
 
     /// Notes what has become of a declaration's job.
     pub(crate) fn update(&self, name: &DeclaredName, declaration: &mut Declaration) {
         // Rewriting a finished upgrade could collide with the next one.
-        if name.is_upgrade() && declaration.change.is_none() {
+        if name.kind() == Kind::Upgrade && declaration.change.is_none() {
             return;
         }
 
         let Some(run) = &mut declaration.current else { return };
         // Somebody may have upgraded the job by hand. During a change, the run keeps the version to go back to.
-        if let (None, None, Ok(job)) = (&declaration.change, &run.end, self.job(run.job)) {
+        if let (None, None, Ok(job)) = (&declaration.change, &run.end, self.dispatcher().job(run.job)) {
             let submission = &job.record.submission;
             if submission.bundle != run.version.bundle {
                 (run.version.bundle, run.version.content) = (submission.bundle.clone(), None);
             }
             run.version.args.clone_from(&submission.args);
             run.version.env.clone_from(&submission.env.variables);
-            if name.is_named_job() && submission.env.deployed_at.is_some() {
+            if name.rules().keeps_deployment_time && submission.env.deployed_at.is_some() {
                 run.version.deployed_at = submission.env.deployed_at;
             }
         }
@@ -137,9 +144,9 @@ impl TenantDispatcher {
         replaces: Option<JobId>,
     ) -> Result<RunRequest, DispatcherError> {
         let mut options = version.options.clone();
-        if !name.is_upgrade() {
+        if name.kind() != Kind::Upgrade {
             // Clients of releases 0.4 and 0.5 find a mirror by the name of its graph.
-            let job_name = if name.is_mirror() { None } else { Some(name.name.as_str()) };
+            let job_name = if name.kind() == Kind::Mirror { None } else { Some(name.name.as_str()) };
             options = declared_options(options, job_name, name.to_string())?;
         }
         let request = RunRequest {
@@ -152,21 +159,16 @@ impl TenantDispatcher {
             ..RunRequest::default()
         };
         request.check_size()?;
-        RunSettings::parse(&request.options)?.job_options(&self.services.options)?;
+        RunSettings::parse(&request.options)?.job_options(&self.service.options)?;
         Ok(request)
     }
 
     /// Refuses the state of an ended job if its owner has since started another job than `heir` from it.
-    pub(in crate::dispatcher) async fn check_not_resumed(
-        &self,
-        from: &str,
-        ended: JobId,
-        heir: JobId,
-    ) -> Result<(), DispatcherError> {
-        let options = &self.services.options;
-        let ended_at = self.job(ended).ok().and_then(|ended| ended.record.ended_at());
+    pub(super) async fn check_not_resumed(&self, from: &str, ended: JobId, heir: JobId) -> Result<(), DispatcherError> {
+        let options = &self.service.options;
+        let ended_at = self.dispatcher().job(ended).ok().and_then(|ended| ended.record.ended_at());
         let Ok(state) = restore_folder(options, &self.tenant, from).await else { return Ok(()) };
-        for other in self.job_records() {
+        for other in self.dispatcher().job_records() {
             let JobSubmission { id, settings, submitted_at, .. } = &other.submission;
             // A cancel deletes a job's checkpoints, and not what they have committed.
             let may_have_written = other.status != JobStatus::Failed || !other.checkpoints.is_empty();
@@ -191,21 +193,27 @@ impl TenantDispatcher {
         run: &Run,
         replaces: Option<JobId>,
     ) -> Result<(), DispatcherError> {
-        let services = &self.services;
-        let has_master = |job: JobId| services.registry.get(job).is_some() || services.unready.because(job).is_some();
-        if self.job(run.job).is_ok_and(|job| job.record.status.is_terminal() || has_master(run.job)) {
+        let service = &self.service;
+        if self
+            .dispatcher()
+            .job(run.job)
+            .is_ok_and(|job| job.record.status.is_terminal() || self.dispatcher().has_job_master(run.job))
+        {
             return Ok(());
         }
         let Run { job, version, from, scaled, .. } = run;
-        if let Some((from, replaced)) = from.as_ref().zip(replaces).filter(|_| name.is_upgrade()) {
+        let is_upgrade = name.kind() == Kind::Upgrade;
+        if is_upgrade && let Some((from, replaced)) = from.as_ref().zip(replaces) {
             self.check_not_resumed(from, replaced, *job).await?;
         }
         let mut request = RunRequest { job: Some(*job), ..self.request_of(name, version, replaces)? };
-        let scheduler = RunSettings::parse(&request.options)?.scheduler_options(&services.options)?;
-        if scheduler.autoscaler().is_some() && !scaled.is_empty() && !name.is_upgrade() {
-            let graph = self.plan(&version.bundle, &request).await?.job_graph;
-            let quota =
-                [Quota::Parallelism, Quota::Slots].into_iter().filter_map(|quota| self.quotas().quota(quota)).min();
+        let scheduler = RunSettings::parse(&request.options)?.scheduler_options(&service.options)?;
+        if scheduler.autoscaler().is_some() && !scaled.is_empty() && !is_upgrade {
+            let graph = self.dispatcher().plan(&version.bundle, &request).await?.job_graph;
+            let quota = [Quota::Parallelism, Quota::Slots]
+                .into_iter()
+                .filter_map(|quota| self.dispatcher().quotas().quota(quota))
+                .min();
             let most = quota.and_then(|quota| u32::try_from(quota).ok()).unwrap_or(u32::MAX);
             let kept = |vertex: &JobVertex| {
                 let is_single = vertex.nodes.iter().any(|(_, node)| node.parallelism == Some(1));
@@ -219,6 +227,6 @@ impl TenantDispatcher {
             request.options = begin_with(request.options, from, version.allow_non_restored_state);
         }
         // The quotas of storage were checked before the change. Its own savepoint must not keep the job from running.
-        self.run_admitted(&version.bundle, request).await.map(drop)
+        self.dispatcher().run_admitted(&version.bundle, request).await.map(drop)
     }
 }

@@ -3,20 +3,15 @@
 //! Invariant: a revision is written once. Of two writers that have read the same revision, one fails.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use millrace_job_core::declared::Declaration;
-use millrace_metadata_core::JobSubmission;
 use millrace_storage::{CheckpointStore, StorageAccess, StorageLocation};
-use millrace_types::{JobId, TenantId};
+use millrace_types::TenantId;
 
 use crate::error::DispatcherError;
-use crate::job::run_settings::DECLARATION;
+use crate::job::declared_name::{DeclaredName, UPGRADES, check_name};
 use crate::options::JobManagerOptions;
 use crate::tenancy::folders;
-
-/// Maximum length of an owner and of a job's name, in bytes.
-const NAME_BYTES_MAX: usize = 63;
 
 /// Maximum size of a revision, in bytes. It has a few versions, each with its arguments and options.
 const REVISION_BYTES_MAX: u64 = 16 * 1024 * 1024;
@@ -25,109 +20,6 @@ const REVISION_BYTES_MAX: u64 = 16 * 1024 * 1024;
 const REVISIONS_KEPT: u64 = 16;
 
 const READ_TRIES_MAX: u32 = 3;
-
-/// The owner of the declarations that stand for upgrades. No user can have this name, and release 0.3 skips it.
-pub(crate) const UPGRADES: &str = "upgrades.internal";
-/// The owner of the versions of materialized tables.
-const TABLES: &str = "tables.internal";
-/// The owner of deployments. They cannot share one with `apply`, which stops the jobs that its file omits.
-const DEPLOYMENTS: &str = "deployments.internal";
-/// The owner of the mirrors that `millrace apply` does not manage.
-const MIRRORS: &str = "mirrors.internal";
-
-/// Identifies a declared job within its tenant.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct DeclaredName {
-    owner: String,
-    pub name: String,
-}
-
-fn check_name(what: &str, name: &str) -> Result<(), DispatcherError> {
-    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '_';
-    if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.chars().all(is_allowed) {
-        return Ok(());
-    }
-    Err(DispatcherError::Invalid(format!(
-        "\"{name:.80}\" cannot be {what}: use up to {NAME_BYTES_MAX} lower-case letters, digits, - and _"
-    )))
-}
-
-impl DeclaredName {
-    pub(crate) fn new(owner: &str, name: &str) -> Result<Self, DispatcherError> {
-        check_name("an owner", owner)?;
-        check_name("the name of a declared job", name)?;
-        Ok(Self { owner: owner.to_owned(), name: name.to_owned() })
-    }
-
-    /// Names a deployment or, with an owner, a job of `millrace apply`.
-    pub fn of_deployment(owner: Option<&str>, name: &str) -> Result<Self, DispatcherError> {
-        if let Some(owner) = owner {
-            return Self::new(owner, name);
-        }
-        check_name("the name of a deployment", name)?;
-        Ok(Self { owner: DEPLOYMENTS.to_owned(), name: name.to_owned() })
-    }
-
-    /// Names a mirror, whose name is already in its stored spelling.
-    pub fn of_mirror(name: &str) -> Result<Self, DispatcherError> {
-        check_name("the name of a mirror", name)?;
-        Ok(Self { owner: MIRRORS.to_owned(), name: name.to_owned() })
-    }
-
-    /// Returns the declaration that has started a job, if any.
-    pub fn of_job(job: &JobSubmission) -> Option<Self> {
-        Self::parse(job.settings.get(DECLARATION)?)
-    }
-
-    /// Returns whether this is a deployment or a job of `millrace apply`.
-    pub fn is_named_job(&self) -> bool {
-        ![UPGRADES, TABLES, MIRRORS].contains(&self.owner.as_str())
-    }
-
-    /// Returns the owner of a job of `millrace apply`.
-    pub fn stated_owner(&self) -> Option<&str> {
-        (self.is_named_job() && self.owner != DEPLOYMENTS).then_some(self.owner.as_str())
-    }
-
-    /// Names the newest upgrade that was requested for a job's id.
-    pub(crate) fn of_upgrade(job: JobId) -> Self {
-        Self { owner: UPGRADES.to_owned(), name: job.to_string() }
-    }
-
-    /// Names the job of a version of a materialized table.
-    pub(crate) fn of_table(table: &str) -> Self {
-        Self { owner: TABLES.to_owned(), name: table.to_owned() }
-    }
-
-    pub(crate) fn is_deployment(&self) -> bool {
-        self.owner == DEPLOYMENTS
-    }
-
-    pub(crate) fn is_mirror(&self) -> bool {
-        self.owner == MIRRORS
-    }
-
-    pub(crate) fn is_upgrade(&self) -> bool {
-        self.owner == UPGRADES
-    }
-
-    /// Reads what [`fmt::Display`] writes.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
-        match text.split_once('/')? {
-            (UPGRADES, job) => job.parse().ok().map(Self::of_upgrade),
-            (TABLES, table) => millrace_connector_api::table::check_name(table).ok().map(|()| Self::of_table(table)),
-            (DEPLOYMENTS, name) => Self::of_deployment(None, name).ok(),
-            (MIRRORS, name) => Self::of_mirror(name).ok(),
-            (owner, name) => Self::new(owner, name).ok(),
-        }
-    }
-}
-
-impl fmt::Display for DeclaredName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.owner, self.name)
-    }
-}
 
 /// The declarations of a tenant.
 pub(crate) struct DeclarationStore<'a> {
@@ -205,7 +97,7 @@ impl<'a> DeclarationStore<'a> {
     ) -> Result<(), DispatcherError> {
         let json = serde_json::to_vec(next).map_err(|error| DispatcherError::Internal(error.to_string()))?;
         // A write creates only one level of folders.
-        let owned = folders::create(self.storage, &self.folder.join(&name.owner)).await?;
+        let owned = folders::create(self.storage, &self.folder.join(name.folder())).await?;
         owned.write_once(&format!("{}/{}", name.name, read + 1), vec![json.into()]).await?;
         if read < REVISIONS_KEPT {
             return Ok(());
@@ -231,6 +123,6 @@ impl<'a> DeclarationStore<'a> {
         for revision in revisions {
             store.delete([format!("{name}/{revision}")]).await?;
         }
-        Ok(self.storage.delete_folder(&self.folder.join(&name.owner).join(&name.name)).await?)
+        Ok(self.storage.delete_folder(&self.folder.join(name.folder()).join(&name.name)).await?)
     }
 }
