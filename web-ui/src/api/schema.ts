@@ -376,6 +376,7 @@ export type components = {
             savepoint?: string | null;
             status: components["schemas"]["DeploymentStatus"];
             version?: number | null;
+            warnings?: string[];
         };
         DeploymentList: {
             deployments: components["schemas"]["DeploymentInfo"][];
