@@ -22,7 +22,10 @@ _ADVICE = "Use `yield record`, or return a list such as `[record]`"
 
 def not_awaited() -> Refused:
     """Returns the error for an async function."""
-    return Refused("async functions are not supported: write a plain function, or use lookup() for requests in parallel")
+    return Refused(
+        "async functions are not supported here: call asyncio.run() from a plain function, "
+        "or use lookup() for requests in parallel"
+    )
 
 
 def location(function: Any) -> str:
