@@ -1,5 +1,5 @@
 //! What `wit-bindgen` makes of `sdk/wit`; `scripts/bindings` writes it.
-//! Made from: b4238bdf65475bcf44636fe3d4ea535b39ab1e58fa5f6474fb4d51e7af4a5366
+//! Made from: c934ff1726fc6fff9741a89ae5f4f8c13e5441eb57db724e40ca499817325061
 #[allow(dead_code, clippy::all)]
 pub mod millrace {
     pub mod app {
