@@ -3,13 +3,15 @@
 usage: script.py CACHE
 
 The current folder has the files of the upload. If they need the dependencies, this prints the folder whose subfolder
-``packages`` has them. Files that work without them must keep their digest, so they get none.
+``packages`` has them. An application that works without them may have been deployed before Millrace installed any. It
+must keep its digest, so it gets none.
 
 Each list of dependencies is installed once. Otherwise a new release of a package would turn a repeated deployment into an upgrade.
 """
 
 import ast
 import hashlib
+import importlib
 import re
 import shutil
 import sys
@@ -21,6 +23,7 @@ from pathlib import Path
 
 import install
 import modules
+import pip_for_runtime
 from millrace_statements import unguarded_imports
 
 ENTRY = Path("app.py")
@@ -36,12 +39,14 @@ NATIVE_ADVICE = (
 
 def declared(source: str) -> list[str]:
     """Returns the dependencies that a file declares."""
-    block = re.search(r"^# /// script\n((?:#(?: .*)?\n)*?)# ///$", source, re.MULTILINE)
-    if block is None:
+    blocks = re.findall(r"^# /// script\n((?:#(?: .*)?\n)*?)# ///$", source, re.MULTILINE)
+    if len(blocks) > 1:
+        raise install.Failed("the file has several `# /// script` blocks: merge them into one")
+    if not blocks:
         raise install.Failed("the `# /// script` block must consist of comments, and end with the line `# ///`")
 
     try:
-        metadata = tomllib.loads("\n".join(line[2:] for line in block[1].splitlines()))
+        metadata = tomllib.loads("\n".join(line[2:] for line in blocks[0].splitlines()))
     except tomllib.TOMLDecodeError as error:
         raise install.Failed(f"the `# /// script` block is not valid TOML: {error}") from None
 
@@ -49,10 +54,27 @@ def declared(source: str) -> list[str]:
     if {"extra-index-url", "index", "index-url", "sources"} & set(metadata.get("tool", {}).get("uv", {})):
         raise install.Failed("pip cannot use the indexes and sources of `tool.uv`: remove them, and set PIP_INDEX_URL")
 
+    if "requires-python" in metadata:
+        check_python(str(metadata["requires-python"]))
+
     dependencies = metadata.get("dependencies", [])
     if not isinstance(dependencies, list) or not all(isinstance(entry, str) for entry in dependencies):
         raise install.Failed('`dependencies` in the `# /// script` block must be a list of strings, such as ["requests"]')
     return sorted(entry.strip() for entry in dependencies if not SDK.match(entry.strip()))
+
+
+def check_python(required: str) -> None:
+    """Warns if ``requires-python`` excludes the runtime's version."""
+    try:
+        versions = importlib.import_module("pip._vendor.packaging.specifiers").SpecifierSet(required)
+    except ImportError:
+        # A file without dependencies needs no pip.
+        return
+    except ValueError:
+        raise install.Failed('`requires-python` in the `# /// script` block must be a range, such as ">=3.11"') from None
+
+    if pip_for_runtime.VERSION not in versions:
+        print(f"warning: the file requires Python {required}, but will run on {pip_for_runtime.VERSION}", file=sys.stderr)
 
 
 def required_names(path: Path) -> Iterator[list[str]]:
@@ -83,6 +105,12 @@ def needs_packages() -> bool:
             found |= new
             waiting += new
     return False
+
+
+def is_only_function() -> bool:
+    """Returns whether no file can define an application. Releases that installed no packages rejected such an upload."""
+    sources = (path.read_bytes().lower() for path in Path().rglob("*.py"))
+    return not any(b"millrace" in source and b"application" in source for source in sources)
 
 
 def leave_to_runtime(folder: Path) -> None:
@@ -126,10 +154,17 @@ def installed(dependencies: list[str], cache: Path) -> Path:
 
 
 def main(cache: Path) -> None:
-    """Prints the folder of the dependencies, if the application needs them."""
-    if needs_packages():
-        if dependencies := declared(ENTRY.read_text("utf-8-sig", errors="replace")):
-            print(installed(dependencies, cache))
+    """Prints the folder of the dependencies, if the upload gets them."""
+    is_needed = needs_packages()
+    if is_needed or is_only_function():
+        dependencies = declared(ENTRY.read_text("utf-8-sig", errors="replace"))
+        try:
+            if dependencies:
+                print(installed(dependencies, cache))
+        except install.Failed as error:
+            if is_needed:
+                raise
+            print(f"warning: the file runs without its dependencies, which cannot be installed: {error}", file=sys.stderr)
         return
 
     if optional := sorted({parts[0] for parts in modules.imported_names(ENTRY) if is_missing(parts)}):

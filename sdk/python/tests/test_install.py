@@ -115,16 +115,37 @@ def test_a_local_dependency_of_a_script_is_installed_anew(tmp_path):
     ("code", "warning"),
     [("import json, millrace, util", ""), ("try:\n    import colours\nexcept ImportError:\n    pass", "colours")],
 )
-def test_a_script_that_works_without_its_dependencies_gets_none(tmp_path, code, warning):
-    done = install_for(tmp_path, {"app.py": script("colours") + code, "util.py": "", "test_app.py": "import colours"})
+def test_an_application_that_works_without_its_dependencies_gets_none(tmp_path, code, warning):
+    source = f"{script('colours')}from millrace import application\n{code}"
+    done = install_for(tmp_path, {"app.py": source, "util.py": "", "test_app.py": "import colours"})
 
     assert (done.returncode, done.stdout) == (0, "")
     assert warning in done.stderr if warning else done.stderr == ""
 
 
+def test_a_function_gets_its_optional_dependencies_if_they_can_be_installed(tmp_path):
+    files = {"app.py": script("colours") + "try:\n    import colours\nexcept ImportError:\n    pass"}
+    done = install_for(tmp_path, files)
+    assert (done.returncode, done.stdout) == (0, "")
+    assert "runs without its dependencies" in done.stderr
+
+    write_wheel(tmp_path, "colours")
+    assert "colours.py" in installed_files(install_for(tmp_path, files))
+
+
+@pytest.mark.parametrize(("required", "is_warned"), [(">=3.11", False), ("==3.14.*", False), (">=3.9,<3.13", True)])
+def test_a_script_for_another_version_of_python_gets_a_warning(tmp_path, required, is_warned):
+    done = install_for(tmp_path, {"app.py": f"# /// script\n# requires-python = '{required}'\n# ///\n"})
+
+    assert done.returncode == 0
+    assert (f"requires Python {required}" in done.stderr) == is_warned
+
+
 @pytest.mark.parametrize(
     ("block", "message"),
     [
+        (script("fast") + "\n" + script("slow"), "several `# /// script` blocks"),
+        ("# /// script\n# requires-python = 3.12\n# ///\n", "must be a range"),
         ("# /// script\n# dependencies = []\n", "end with the line"),
         ("# /// script\n# dependencies = [fast]\n# ///\n", "not valid TOML"),
         ("# /// script\n# dependencies = 'fast'\n# ///\n", "list of strings"),
