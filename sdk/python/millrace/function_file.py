@@ -6,7 +6,8 @@ The uids below are documented and must not change: an application that uses them
 
 import inspect
 import json
-from collections.abc import Callable, Iterable
+import sys
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial, wraps
 from types import GeneratorType, ModuleType
 from typing import Any
@@ -25,8 +26,14 @@ _FLAGS = ("from", "key", "to")
 _USAGE = "--from stream:NAME [--key FIELD] --to stream:NAME"
 _STREAM_PREFIX = "stream:"
 
-_OTHER_NAMES = ("handler", "lambda_handler", "handle_event", "main")
+_NAMES = ("handle", "lambda_handler", "handler")
+"""The function's possible names, in order of precedence. The last two are usual on AWS Lambda."""
+
+_OTHER_NAMES = ("handle_event", "main")
 """What other platforms call the function."""
+
+_BACKGROUND_SECONDS_MAX = 5
+"""How long the tasks that an ``async`` function has started may run after it has returned."""
 
 _NEEDS_KEY = frozenset({"key", "state"})
 _NEEDS_APPLICATION = frozenset({"set_timer", "set_timer_after", "delete_timer", "output"})
@@ -37,24 +44,26 @@ def application_of(module: ModuleType) -> Application:
     members = vars(module)
     found = {value for value in members.values() if isinstance(value, Application)}
     if len(found) > 1:
-        raise ValueError(f"app.py has {len(found)} functions marked with @application, but needs exactly one")
+        raise ValueError(f"{module.__name__}.py has {len(found)} functions marked with @application, but needs exactly one")
     if found:
         return found.pop()
 
-    if callable(members.get("handle")):
-        return Application(partial(_describe, members["handle"]))
+    for name in _NAMES:
+        if callable(members.get(name)):
+            return Application(partial(_describe, name, members[name]))
 
-    mistake = "app.py needs a function `handle(event, context)`, or one that is marked with @application"
+    mistake = f"{module.__name__}.py needs a function `handle(event, context)`, or one that is marked with @application"
     misnamed = [name for name in _OTHER_NAMES if callable(members.get(name))]
     if misnamed:
         mistake += f". To call `{misnamed[0]}` for each event, rename it to `handle`"
     raise ValueError(mistake)
 
 
-def _describe(handle: Callable[..., Any], env: Environment, args: Args) -> None:
+def _describe(name: str, handle: Callable[..., Any], env: Environment, args: Args) -> None:
     source, sink = _stream_name(args, "from"), _stream_name(args, "to")
     field = args.get("key", None)
-    advice = f"Write an application instead. This one does the same, and keeps the state:\n\n{_equivalent(source, field, sink)}"
+    equivalent = _equivalent(name, source, field, sink)
+    advice = f"Write an application instead. This one does the same, and keeps the state:\n\n{equivalent}"
 
     for flag in args._given:
         if flag not in _FLAGS:
@@ -62,7 +71,7 @@ def _describe(handle: Callable[..., Any], env: Environment, args: Args) -> None:
 
     events = env.read(streams.json(source), uid=_SOURCE_UID)
     grouped = events if field is None else events.key_by(partial(_key_of, field))
-    function = _as_process_function(handle, has_key=field is not None, advice=advice)
+    function = _as_process_function(name, handle, has_key=field is not None, advice=advice)
     grouped.process(function, uid=_FUNCTION_UID).write(streams.json(sink), uid=_SINK_UID)
 
 
@@ -79,13 +88,13 @@ def _stream_name(args: Args, flag: str) -> str:
     return name
 
 
-def _equivalent(source: str, field: str | None, sink: str) -> str:
+def _equivalent(function: str, source: str, field: str | None, sink: str) -> str:
     """Returns the code of the application that the flags stand for."""
     steps = [f'env.read(streams.json({json.dumps(source)}), uid="{_SOURCE_UID}")']
     if field is not None:
         path = "".join(f"[{json.dumps(name)}]" for name in field.split("."))
         steps.append(f".key_by(lambda event: event{path})")
-    steps.append(f'.process(handle, uid="{_FUNCTION_UID}")  # `handle` now has to yield its results')
+    steps.append(f'.process({function}, uid="{_FUNCTION_UID}")  # `{function}` now has to yield its results')
     steps.append(f'.write(streams.json({json.dumps(sink)}), uid="{_SINK_UID}")')
 
     body = "".join(f"        {step}\n" for step in steps)
@@ -105,8 +114,10 @@ def _key_of(field: str, event: Any) -> Any:
     return value
 
 
-def _as_process_function(handle: Callable[..., Any], *, has_key: bool, advice: str) -> Callable[[Any, Context], Iterable[Any]]:
-    takes_context = _takes_context(handle)
+def _as_process_function(
+    name: str, handle: Callable[..., Any], *, has_key: bool, advice: str
+) -> Callable[[Any, Context], Iterable[Any]]:
+    takes_context = _takes_context(name, handle)
 
     @wraps(handle)
     def process(event: Any, context: Context) -> Iterable[Any]:
@@ -115,7 +126,7 @@ def _as_process_function(handle: Callable[..., Any], *, has_key: bool, advice: s
             # Importing it takes time and memory, which other functions should not pay for.
             import asyncio
 
-            result = asyncio.run(result)
+            result = asyncio.run(_with_background_tasks(result))
 
         if isinstance(result, GeneratorType):
             return result
@@ -124,9 +135,31 @@ def _as_process_function(handle: Callable[..., Any], *, has_key: bool, advice: s
     return process
 
 
-def _takes_context(handle: Callable[..., Any]) -> bool:
+async def _with_background_tasks(call: Awaitable[Any]) -> Any:
+    """Awaits a call, and then the tasks that it has left running. ``asyncio.run`` would cancel them silently."""
+    import asyncio
+
+    result = await call
+
+    loop = asyncio.get_running_loop()
+    deadline = loop.time() + _BACKGROUND_SECONDS_MAX
+    while tasks := asyncio.all_tasks() - {asyncio.current_task()}:
+        if loop.time() >= deadline:
+            names = ", ".join(sorted({getattr(task.get_coro(), "__qualname__", task.get_name()) for task in tasks}))
+            print(
+                f"millrace warning: background tasks were cancelled {_BACKGROUND_SECONDS_MAX} s after the function "
+                f"returned: {names}. Each event waits for its tasks, so await or cancel them before you return",
+                file=sys.stderr,
+                flush=True,
+            )
+            break
+        await asyncio.wait(tasks, timeout=deadline - loop.time())
+    return result
+
+
+def _takes_context(name: str, handle: Callable[..., Any]) -> bool:
     if inspect.isasyncgenfunction(handle):
-        raise TypeError("`handle` cannot be an async generator: remove `async`, or return one result")
+        raise TypeError(f"`{name}` cannot be an async generator: remove `async`, or return one result")
 
     # A decorator may supply some of the parameters of the function that it wraps.
     signature = inspect.signature(handle, follow_wrapped=False)
@@ -134,7 +167,7 @@ def _takes_context(handle: Callable[..., Any]) -> bool:
         return True
     if _accepts(signature, "event"):
         return False
-    raise TypeError(f"`handle` has to take (event, context) or (event), but takes {signature}")
+    raise TypeError(f"`{name}` has to take (event, context) or (event), but takes {signature}")
 
 
 def _accepts(signature: inspect.Signature, *arguments: str) -> bool:

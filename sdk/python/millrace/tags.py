@@ -100,7 +100,11 @@ def _pairs(value: dict[Any, Any], freeze: Freeze) -> list[list[Any]]:
 
 
 def _with_default(value: defaultdict[Any, Any], freeze: Freeze) -> Any:
-    return tag("map", _pairs(value, freeze), "default", value.default_factory and name_of(value.default_factory))
+    try:
+        factory = value.default_factory and name_of(value.default_factory)
+    except Refused as error:
+        raise Refused(f"{error}. Give the defaultdict such a function, or a type, as in `defaultdict(int)`") from None
+    return tag("map", _pairs(value, freeze), "default", factory)
 
 
 def _time(value: datetime | time, freeze: Freeze) -> Any:

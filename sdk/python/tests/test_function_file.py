@@ -1,12 +1,13 @@
 """Files that are only a function, and the other shorthands for a first job."""
 
+import asyncio
 import json
 from datetime import timedelta
 from types import ModuleType
 
 import pytest
 
-from millrace import application, native, streams
+from millrace import application, function_file, native, streams
 from millrace.application import Failed
 from millrace.function_file import application_of
 from millrace.testing import run, steps
@@ -63,6 +64,36 @@ def test_a_function_may_be_a_generator_or_async():
     assert results_of(item) == ["tea", "mug", "tea"]
 
 
+def test_background_tasks_end_before_the_next_event():
+    tasks, audited = [], []
+
+    async def audit(item, depth):
+        await asyncio.sleep(0.001)
+        if depth == 0:
+            audited.append(item)
+        else:
+            tasks.append(asyncio.create_task(audit(item, depth - 1)))
+
+    async def handle(order):
+        tasks.append(asyncio.create_task(audit(order["item"], 1)))
+        return len(audited)
+
+    assert results_of(handle) == [0, 1, 2]
+    assert audited == ["tea", "mug", "tea"]
+
+
+def test_an_endless_background_task_is_cancelled_with_a_warning(monkeypatch, capsys):
+    monkeypatch.setattr(function_file, "_BACKGROUND_SECONDS_MAX", 0.01)
+    tasks = []
+
+    async def handle(order):
+        tasks.append(asyncio.create_task(asyncio.Event().wait()))
+        return order["item"]
+
+    assert results_of(handle) == ["tea", "mug", "tea"]
+    assert capsys.readouterr().err.count("cancelled 0.01 s after the function returned: Event.wait.") == 3
+
+
 def test_an_application_wins_over_a_function():
     job = application(lambda _env, _args: None)
     assert application_of(module_of(handle=add, job=job)) is job
@@ -97,10 +128,15 @@ def test_a_mistake_says_what_to_do(handle, args, message):
         results_of(handle, args)
 
 
-@pytest.mark.parametrize("name", ["handler", "lambda_handler"])
-def test_a_function_with_another_name_has_to_be_renamed(name):
-    with pytest.raises(ValueError, match=f"`{name}` for each event, rename it to `handle`"):
-        application_of(module_of(**{name: add}))
+@pytest.mark.parametrize("members", [{"handler": add}, {"lambda_handler": add, "handler": 1}, {"handle": add, "handler": max}])
+def test_the_names_of_aws_lambda_are_accepted_after_handle(members):
+    flags = {"from": "stream:orders", "to": "stream:totals"}
+    assert plan_of(application_of(module_of(**members)), **flags) == plan_of(application_of(module_of(handle=add)), **flags)
+
+
+def test_a_function_with_another_name_has_to_be_renamed():
+    with pytest.raises(ValueError, match="`main` for each event, rename it to `handle`"):
+        application_of(module_of(main=add))
 
 
 @pytest.mark.parametrize("records", ["json", "text"])

@@ -142,7 +142,7 @@ def change_rules(_record, context):
         ("json", lambda ones: ones.key_by().process(lambda _, context: setattr(context, "state", 1e999)), "inf.*The record"),
         ("json", lambda ones: ones.write(kafka.write_records("a:1", "t")), 'need values = "exact"'),
         ("exact", lambda ones: ones.map(lambda _: threading.Lock()), r"cannot be pickled.*line \d+.*The record: 1"),
-        ("exact", lambda ones: ones.map(lambda _: defaultdict(lambda: 0)), "at the top of a module"),
+        ("exact", lambda ones: ones.map(lambda _: defaultdict(lambda: 0)), r"at the top of a module.*defaultdict\(int\)"),
         (
             "exact",
             lambda ones: ones.map(lambda one: {"inner": Plain(one)}),
