@@ -9,12 +9,14 @@ from types import ModuleType
 from typing import Any, cast
 
 _ADAPTERS = {
+    "anyio._backends._asyncio": ("millrace_anyio", "adapt"),
     "asyncio": ("millrace_asyncio", "adapt"),
     "concurrent.futures.thread": ("millrace_executors", "adapt"),
     "http.client": ("millrace_http", "adapt_client"),
     "httpx._transports.default": ("millrace_httpx", "adapt"),
     "httpx2._transports.default": ("millrace_httpx", "adapt"),
     "multiprocessing.connection": ("millrace_threads", "adapt_multiprocessing"),
+    "sqlite3.dbapi2": ("millrace_sqlite", "adapt"),
     "urllib3.connectionpool": ("millrace_http", "adapt_pools"),
 }
 """For each module, the module and the name of the function that adapts it."""

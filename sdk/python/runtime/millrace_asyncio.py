@@ -9,12 +9,14 @@ import asyncio
 import selectors
 import time
 from collections.abc import Callable
-from concurrent.futures import Executor
-from functools import partial
+from concurrent.futures import Executor, Future
+from functools import cached_property, partial
 from typing import Any
 
-from millrace_executors import outside_event_loop
+from millrace_executors import Worker
 from millrace_threads import DeadlockError
+
+_run_threadsafe = asyncio.run_coroutine_threadsafe
 
 
 class _Selector(selectors.SelectSelector):
@@ -65,10 +67,14 @@ class EventLoop(asyncio.SelectorEventLoop):
         return self._waiting.now()
 
     def run_in_executor(self, executor: Executor | None, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]
-        """Schedules a blocking call. An executor matters only for its initializer."""
+        """Schedules a blocking call. An executor matters only for its initializer and its workers' own values."""
         future = self.create_future()
         self.call_soon(self._run_blocking, future, executor or vars(self)["_default_executor"], partial(func, *args))
         return future
+
+    @cached_property
+    def _worker(self) -> Worker:
+        return Worker()
 
     def _run_blocking(self, future: asyncio.Future[Any], executor: Executor | None, call: Callable[[], object]) -> None:
         if future.cancelled():
@@ -76,8 +82,7 @@ class EventLoop(asyncio.SelectorEventLoop):
 
         start = time.monotonic()
         try:
-            with outside_event_loop():
-                result = call() if executor is None else executor.submit(call).result()
+            result = self._worker.run(call) if executor is None else executor.submit(call).result()
             deliver = partial(future.set_result, result)
         except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001 - the future raises it
             deliver = partial(future.set_exception, error)
@@ -99,6 +104,22 @@ def _get_event_loop(policy: Any) -> Any:
     return policy._local._loop
 
 
+def _run_coroutine_threadsafe(coro: Any, loop: asyncio.AbstractEventLoop) -> Future[Any]:
+    """Schedules a coroutine. Waiting for its result is an error, because the loop stands still meanwhile."""
+    future = _run_threadsafe(coro, loop)
+
+    def result(timeout: float | None = None) -> Any:
+        if not future.done() and timeout != 0:
+            raise DeadlockError(
+                "the event loop cannot run the coroutine while this call waits for it, because Millrace's Python has no "
+                "threads: await the coroutine, or pass it to asyncio.run"
+            )
+        return Future.result(future, timeout)
+
+    vars(future)["result"] = result
+    return future
+
+
 def seconds_until_timeout() -> float | None:
     """Returns when ``wait_for`` or ``timeout`` will cancel the current task, or ``None``."""
     loop, task = asyncio.get_running_loop(), asyncio.current_task()
@@ -114,6 +135,7 @@ def seconds_until_timeout() -> float | None:
 def adapt(module: Any) -> None:
     """Adapts ``asyncio``."""
     module.EventLoop = module.SelectorEventLoop = EventLoop
+    module.run_coroutine_threadsafe = _run_coroutine_threadsafe
 
     policy = module.unix_events._DefaultEventLoopPolicy
     policy._loop_factory = EventLoop

@@ -1,4 +1,7 @@
-"""Adds the key derivation functions that ``hashlib`` has only with OpenSSL. The services compute them."""
+"""Adds the key derivation functions that ``hashlib`` has only with OpenSSL, and OpenSSL's names of the hashes.
+
+The services derive the keys.
+"""
 
 import hashlib
 import json
@@ -9,6 +12,15 @@ from typing import Any
 from millrace import services
 
 _HASHES = ("md5", "sha1", "sha224", "sha256", "sha384", "sha512")
+
+_OPENSSL_NAMES = {
+    "sha-1": "sha1",
+    "blake2b512": "blake2b",
+    "blake2s256": "blake2s",
+    **{f"{prefix}-{bits}": f"sha{bits}" for prefix in ("sha", "sha2") for bits in (224, 256, 384, 512)},
+    **{f"sha3-{bits}": f"sha3_{bits}" for bits in (224, 256, 384, 512)},
+    **{f"{prefix}{bits}": f"shake_{bits}" for prefix in ("shake", "shake-") for bits in (128, 256)},
+}
 
 _SCRYPT_BLOCK_BYTES = 128
 _SCRYPT_DEFAULT_BYTES_MAX = 32 * 1024 * 1024
@@ -54,7 +66,11 @@ def _derive(function: str, password: Any, salt: Any, **parameters: int | str) ->
 
 
 def install() -> None:
-    """Adds the functions to ``hashlib``."""
+    """Adds the functions and the names to ``hashlib``."""
     names = vars(hashlib)
     names.update(pbkdf2_hmac=pbkdf2_hmac, scrypt=scrypt)
     names["__all__"] += ("pbkdf2_hmac", "scrypt")
+
+    constructors = names["__builtin_constructor_cache"]
+    for alias, name in _OPENSSL_NAMES.items():
+        constructors[alias] = constructors[alias.upper()] = names[name]

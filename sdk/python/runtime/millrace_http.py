@@ -18,6 +18,12 @@ _OF_CONNECTION = {"connection", "content-length", "transfer-encoding"}
 _TIMEOUT_ENDINGS = ("timed out", "read timeout")
 """How the service's error ends if the time is over before the response, or during its body."""
 
+_NO_RESPONSE_MARK = "ErrorCode::InternalError"
+"""What the service's error contains if the connection was made, but no valid response came."""
+
+_TRUNCATION_START = "internal error"
+"""How the service's error starts if the connection has broken during the response's body."""
+
 
 class RequestFailed(URLError, ConnectionError):
     """``urllib`` wraps errors only while it sends, and here they come with the response. So this one is both."""
@@ -26,13 +32,18 @@ class RequestFailed(URLError, ConnectionError):
         return str(self.args[0])
 
 
+class NoResponse(RequestFailed):
+    """The server may have received the request."""
+
+
 class Response(NamedTuple):
-    """A whole response. The names of its headers are in lower case."""
+    """A response. The names of its headers are in lower case."""
 
     status: int
     reason: str
     headers: list[tuple[str, str]]
     body: bytes
+    is_truncated: bool
 
 
 def send(method: str, url: str, headers: list[tuple[str, str]], body: bytes, timeout: float | None) -> Response:
@@ -49,14 +60,37 @@ def send(method: str, url: str, headers: list[tuple[str, str]], body: bytes, tim
         "body": b64encode(body).decode(),
         "timeoutMs": None if timeout is None else max(1, int(timeout * 1000)),
     }
-    try:
-        answer = json.loads(services.request(json.dumps({"http": request})))
-    except services.ServiceError as error:
-        raise (TimeoutError if str(error).endswith(_TIMEOUT_ENDINGS) else RequestFailed)(str(error)) from None
+    _advance({"start": request})
+    head = _advance({"wait": None})
+    content, is_truncated = _receive_body()
 
-    reason = next((status.phrase for status in HTTPStatus if status == answer["status"]), "")
-    kept = [(name, value) for name, value in answer["headers"] if name not in ("connection", "transfer-encoding")]
-    return Response(answer["status"], reason, kept, b64decode(answer["body"]))
+    reason = next((status.phrase for status in HTTPStatus if status == head["status"]), "")
+    kept = [(name, value) for name, value in head["headers"] if name not in ("connection", "transfer-encoding")]
+    return Response(head["status"], reason, kept, content, is_truncated)
+
+
+def _advance(step: dict[str, Any]) -> Any:
+    try:
+        return json.loads(services.request(json.dumps({"exchange": step})))
+    except services.ServiceError as error:
+        message = str(error)
+
+    if message.endswith(_TIMEOUT_ENDINGS):
+        raise TimeoutError(message)
+    raise NoResponse(message) if _NO_RESPONSE_MARK in message else RequestFailed(message)
+
+
+def _receive_body() -> tuple[bytes, bool]:
+    """Returns the response's body, and whether it is truncated."""
+    pieces = []
+    try:
+        while "body" in (part := _advance({"wait": None})):
+            pieces.append(b64decode(part["body"]))
+    except RequestFailed as error:
+        if not str(error).startswith(_TRUNCATION_START):
+            raise
+        return b"".join(pieces), True
+    return b"".join(pieces), False
 
 
 class _Socket:
@@ -85,9 +119,19 @@ class _Socket:
             body = _unchunked(io.BytesIO(body))
 
         response = send(method, self._origin + target, headers, body, self._timeout)
+        if response.is_truncated:
+            response = _without_last_chunk(response)
+
         fields = [f"{name}: {value}" for name, value in response.headers]
         text = "\r\n".join([f"HTTP/1.1 {response.status} {response.reason}", *fields, "connection: close", "", ""])
         return io.BytesIO(text.encode("latin-1") + response.body)
+
+
+def _without_last_chunk(response: Response) -> Response:
+    """Returns a chunked response that never ends, so that each client raises its usual error when it reads the body."""
+    headers = [header for header in response.headers if header[0] != "content-length"]
+    chunk = b"%x\r\n%b\r\n" % (len(response.body), response.body) if response.body else b""
+    return response._replace(headers=[*headers, ("transfer-encoding", "chunked")], body=chunk)
 
 
 def _spelled(host: str) -> str:

@@ -73,8 +73,13 @@ def _send(httpx: Any, options: dict[str, Any], request: Any, body: bytes, second
         response = millrace_http.send(request.method, address, headers, body, timeout)
     except TimeoutError as error:
         raise httpx.ReadTimeout(str(error)) from None
+    except millrace_http.NoResponse as error:
+        raise httpx.RemoteProtocolError(str(error)) from None
     except millrace_http.RequestFailed as error:
         raise httpx.ConnectError(str(error)) from None
+
+    if response.is_truncated:
+        raise httpx.RemoteProtocolError("the server closed the connection before the end of the response's body")
 
     return httpx.Response(
         response.status,

@@ -23,9 +23,9 @@ _UNUSABLE = {"bz2", "ctypes", "curses", "lzma", "pty", "tty", "turtle"}
 _installed_names = cache(millrace_packages.installed_names)
 
 
-def check(root: Path) -> None:
-    """Raises ``Failed`` for the first mistake in ``app.py`` or in a file that it imports."""
-    waiting = [root / "app.py"]
+def check(root: Path, entry: str) -> None:
+    """Raises ``Failed`` for the first mistake in the entry file or in a file that it imports."""
+    waiting = [root / entry]
     seen = set(waiting)
 
     while waiting:
@@ -33,8 +33,8 @@ def check(root: Path) -> None:
         relative = path.relative_to(root)
 
         source = path.read_bytes()
-        # The parser alone misses some errors, such as a `return` outside a function. Python compiles app.py right after this.
-        if relative != Path("app.py"):
+        # The parser alone misses some errors, such as a `return` outside a function. Python compiles the entry file next.
+        if relative != Path(entry):
             compile(source, path, "exec")
 
         for statement in unguarded_imports(compile(source, path, "exec", ast.PyCF_ONLY_AST)):
@@ -54,7 +54,7 @@ def _imported_files(root: Path, statement: ast.Import | ast.ImportFrom, package:
 
     module = importlib.util.resolve_name("." * statement.level + (statement.module or ""), package)
     files = _files_of(root, module)
-    if not _is_local(root, module):
+    if not is_local(root, module):
         _check_loaded_names(module, [alias.name for alias in statement.names])
         return files
 
@@ -96,7 +96,7 @@ def _source_of(root: Path, module: str) -> Path | None:
     return None
 
 
-def _is_local(root: Path, module: str) -> bool:
+def is_local(root: Path, module: str) -> bool:
     """Returns whether a module is the application's own code."""
     top = module.partition(".")[0]
     if top == "millrace" or top in _installed_names(root) or millrace_packages.needs_offer(root, top):
@@ -113,7 +113,7 @@ def _files_of(root: Path, module: str) -> list[Path]:
     parts = module.split(".")
     top = parts[0]
 
-    if _is_local(root, module):
+    if is_local(root, module):
         if top in sys.stdlib_module_names and top in sys.modules:
             raise ImportError(f"the standard library's module {top!r} hides the uploaded one. Rename the file")
         if _source_of(root, module) is None and not root.joinpath(*parts).is_dir():

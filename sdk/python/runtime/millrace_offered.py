@@ -9,7 +9,6 @@ import re
 import sys
 import zlib
 from collections.abc import Iterator, Sequence
-from functools import cache
 from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
@@ -18,6 +17,7 @@ from typing import Any
 
 import millrace_linked
 import millrace_packages
+from millrace_warnings import warn_once
 
 _FOLDER = "/.millrace/packages"
 """Where the packages appear to be. The files exist only while the runtime is built, below the linker's root."""
@@ -71,7 +71,7 @@ class Offer(MetaPathFinder, Loader):
             if is_chosen:
                 self._chosen.add(name)
                 if asked != version:
-                    _warn(f"the upload has {name} {asked}, but the job uses the runtime's {name} {version}")
+                    warn_once(f"the upload has {name} {asked}, but the job uses the runtime's {name} {version}")
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None) -> ModuleSpec | None:
         """Finds a module of a chosen package."""
@@ -116,16 +116,10 @@ def _numbers(version: str) -> list[int]:
     return [int(digits) for digits in re.findall(r"\d+", version)]
 
 
-@cache
-def _warn(text: str) -> None:
-    """Prints a warning once. While the application loads, it also reaches the response to a deployment."""
-    print(f"millrace warning: {text}", file=sys.stderr, flush=True)
-
-
 def warn_about(module: str) -> None:
     """Warns if a module behaves differently in WebAssembly."""
     if module in _WARNINGS:
-        _warn(_WARNINGS[module])
+        warn_once(_WARNINGS[module])
 
 
 _offer = Offer(Path(millrace_linked.ROOT + _FOLDER))

@@ -19,10 +19,14 @@ from pathlib import Path
 from types import CodeType, ModuleType
 
 import millrace_adapters
+import millrace_entropy
 import millrace_extensions
+import millrace_files
 import millrace_hashlib
 import millrace_imports
 import millrace_locale
+import millrace_locals
+import millrace_logging
 import millrace_native
 import millrace_random
 import millrace_select
@@ -38,13 +42,16 @@ from millrace import services
 from millrace.application import SOURCE_MARKER, Application, Failed, guarded
 from millrace.function_file import application_of
 
+_ENTRY_MODULES = ("app", "lambda_function")
+"""The first of these that exists has the application. The second is AWS Lambda's name."""
+
 _FOLDERS = ["/", "/packages"]
 """Where the application's modules and its third-party packages are."""
 
 _USUAL = ["bisect", "csv", "heapq", "importlib.resources", "logging", "millrace_http", "statistics", "string", "urllib.parse"]
 """Modules that are imported once, here. Any other is compiled anew in each instance that imports it."""
 
-_ON_DEMAND = ["millrace_asyncio.py", "millrace_executors.py", "millrace_httpx.py"]
+_ON_DEMAND = ["millrace_anyio.py", "millrace_asyncio.py", "millrace_executors.py", "millrace_httpx.py", "millrace_sqlite.py"]
 """Files of this runtime that are stored with the standard library, because few applications need them."""
 
 _LEFT_OUT = {
@@ -125,6 +132,9 @@ millrace_zone.install()
 millrace_time.install()
 millrace_locale.install()
 millrace_hashlib.install()
+millrace_files.install()
+millrace_logging.install()
+millrace_locals.install()
 millrace_threads.install()
 millrace_socket.install()
 millrace_select.install()
@@ -144,8 +154,9 @@ _has_been_called = False
 
 
 def _load() -> Application:
-    """Imports the module ``app`` and returns its application."""
-    if not os.path.isfile("/app.py"):
+    """Imports the entry module and returns its application."""
+    entry = next((name for name in _ENTRY_MODULES if os.path.isfile(f"/{name}.py")), None)
+    if entry is None:
         raise ValueError("there is no app.py among the component's files: list it in `files` of millrace.toml")
 
     millrace_variables.update()
@@ -155,11 +166,9 @@ def _load() -> Application:
     sys.dont_write_bytecode = True
 
     if os.path.exists(SOURCE_MARKER):
-        millrace_imports.check(Path("/"))
+        millrace_imports.check(Path("/"), f"{entry}.py")
 
-    import app
-
-    return application_of(app)
+    return application_of(importlib.import_module(entry))
 
 
 def _prepare_for_calls() -> None:
@@ -177,7 +186,7 @@ class Functions:
         """Loads the application and returns its plan."""
         global _application
         try:
-            with millrace_random.noting_seeds():
+            with millrace_random.noting_seeds(), millrace_entropy.watching():
                 _application = guarded(_load)
                 return _application.build(context)
         except Failed as error:

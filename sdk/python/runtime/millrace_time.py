@@ -1,8 +1,10 @@
 """Gives ``time.strftime`` the flags and directives of glibc, such as ``%l`` and ``%^b``. ``datetime`` calls it too.
 
-The component's C library returns an empty string for the whole format if it does not know one directive.
+The component's C library returns an empty string for the whole format if it does not know one directive. It also counts
+the process's time from when the runtime was built, on another clock, which makes that time negative.
 """
 
+import os
 import re
 import time
 from typing import Any
@@ -58,6 +60,12 @@ def _strftime(format: str, moment: Any = None, /) -> str:
     return _DIRECTIVE.sub(lambda directive: _formatted(directive, moment), format)
 
 
+def _times() -> os.times_result:
+    seconds = time.monotonic()
+    return os.times_result((seconds, 0.0, 0.0, 0.0, seconds))
+
+
 def install() -> None:
-    """Replaces ``time.strftime``."""
-    vars(time)["strftime"] = _strftime
+    """Replaces ``time.strftime``, and the functions that return the process's time. WASI has no clock for CPU time."""
+    vars(time).update(strftime=_strftime, process_time=time.monotonic, process_time_ns=time.monotonic_ns)
+    vars(os)["times"] = _times

@@ -6,6 +6,7 @@ The rules are those of ``zoneinfo``.
 
 import io
 import os
+import re
 import struct
 import time
 from datetime import UTC, datetime
@@ -74,7 +75,13 @@ def _parse(value: str) -> ZoneInfo | None:
 def _file_with_rule(rule: str) -> io.BytesIO:
     """Returns a TZif file (RFC 8536) that has no transitions, so that its POSIX rule applies to all times."""
     header_without_data = struct.pack("4sc39x", b"TZif", b"2")
-    return io.BytesIO(2 * header_without_data + f"\n{rule}\n".encode())
+    return io.BytesIO(2 * header_without_data + f"\n{_with_corrected_days(rule)}\n".encode())
+
+
+def _with_corrected_days(rule: str) -> str:
+    """Works around ``zoneinfo``, which counts a rule's plain days from 1 instead of 0, and takes ``J59`` for a leap day."""
+    from_one = re.sub(r",(\d+)", lambda day: f",{int(day[1]) + 1}", rule)
+    return from_one.replace(",J59", ",59")
 
 
 def _rule_at(rules: ZoneInfo, seconds: int) -> tuple[int, bool, bytes]:

@@ -2,19 +2,26 @@
 
 import asyncio
 import contextvars
+import decimal
 import hashlib
 import io
 import locale
+import logging
+import os
 import queue
 import random
 import shutil
 import sqlite3
+import sys
+import tarfile
 import tempfile
 import threading
 import time
+import zipfile
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import closing, redirect_stderr
 from pathlib import Path
+from types import SimpleNamespace
 
 USER = contextvars.ContextVar("user")
 
@@ -102,6 +109,45 @@ def use_thread_pool(_url):
         return mapped, sorted(str(future.exception() is None and future.result()) for future in as_completed(futures))
 
 
+class Visits(threading.local):
+    def __init__(self, first):
+        self.names = [first]
+
+
+def keep_workers_apart(_url):
+    visits, found = Visits("start"), []
+
+    def visit(name):
+        visits.names.append(name)
+        found.append((visits.names.copy(), USER.get(None), str(decimal.Decimal(1) / 3)))
+
+    def work(name):
+        visit(name)
+        USER.set(name)
+        decimal.getcontext().prec = 3
+
+    async def work_in_loop():
+        await asyncio.get_running_loop().run_in_executor(None, work, "loop")
+
+    USER.set("caller")
+    visit("before")
+    with ThreadPoolExecutor(1) as pool:
+        list(pool.map(work, ["first", "second"]))
+    with ThreadPoolExecutor(2) as pool:
+        pool.submit(lambda: pool.submit(work, "nested").result()).result()
+    asyncio.run(work_in_loop())
+    visit("after")
+    return found
+
+
+def wait_for_loop(_url):
+    async def wait():
+        loop = asyncio.get_running_loop()
+        await asyncio.to_thread(lambda: asyncio.run_coroutine_threadsafe(doubled(1), loop).result(2))
+
+    asyncio.run(wait())
+
+
 def start_thread(_url):
     threading.Thread(target=print).start()
 
@@ -120,6 +166,30 @@ def set_locale(_url):
     with redirect_stderr(io.StringIO()) as log:
         locale.setlocale(locale.LC_ALL, "de_DE.UTF-8")
     return log.getvalue().strip()
+
+
+def read_process_time(_url):
+    return [0 <= seconds < 86_400 for seconds in (time.process_time(), time.process_time_ns() / 1e9, os.times().user)]
+
+
+def log_at_two_levels(_url):
+    """Returns the streams that get the lines."""
+    written, log = [], logging.Logger("levels")  # noqa: LOG001 - it must not reach the root's handlers
+    streams = sys.__stdout__, sys.__stderr__
+    sys.__stdout__ = SimpleNamespace(write=lambda _: written.append("stdout"))
+    sys.__stderr__ = SimpleNamespace(write=lambda _: written.append("stderr"))
+    try:
+        log.addHandler(logging.StreamHandler(sys.__stderr__))
+        log.info("charged")
+        log.warning("declined")
+    finally:
+        sys.__stdout__, sys.__stderr__ = streams
+    return written
+
+
+def name_hashes(_url):
+    names = ["SHA-1", "SHA-256", "sha-512", "SHA2-384", "sha3-256", "BLAKE2B512"]
+    return [hashlib.new(name, b"text").hexdigest() for name in names], hashlib.new("SHAKE128").hexdigest(4)
 
 
 def derive_keys(_url):
@@ -142,6 +212,37 @@ def derive_keys(_url):
         except (TypeError, ValueError) as error:
             keys.append(type(error).__name__)
     return keys
+
+
+def pack_files(_url):
+    with tempfile.TemporaryDirectory() as name, zipfile.ZipFile(io.BytesIO(), "w") as zipped:
+        folder, file = Path(name), Path(name, "file")
+        file.touch()
+        file.chmod(0o644)
+        folder.chmod(0o755)
+
+        zipped.write(file)
+        with tarfile.open(fileobj=io.BytesIO(), mode="w") as tar, file.open("rb") as opened:
+            members = [tar.gettarinfo(folder), tar.gettarinfo(file), tar.gettarinfo(fileobj=opened)]
+        return zipped.infolist()[0].external_attr, [member.mode for member in members], file.stat().st_mtime_ns > 0
+
+
+def change_mode(_url):
+    with redirect_stderr(io.StringIO()) as log, tempfile.NamedTemporaryFile() as file:
+        os.chmod(file.name, 0o700)
+    return log.getvalue().strip()
+
+
+def find_home(_url):
+    return f"{Path.home()} {os.path.expanduser(b'~/.cache')} {os.path.expanduser('~ann/notes')}"
+
+
+def use_local_time_in_sqlite(_url):
+    with redirect_stderr(io.StringIO()) as log, closing(sqlite3.connect(":memory:")) as database:
+        database.execute("SELECT datetime('now'), ?", ["utc"])
+        assert log.getvalue() == ""
+        database.cursor().execute("SELECT datetime('now', 'localtime')")
+    return log.getvalue().strip()
 
 
 def use_temporary_files(_url):

@@ -1,5 +1,6 @@
 """Uses what the runtime adds to CPython. Each record names a function, whose result or error is the row."""
 
+import http.client
 import importlib.resources
 import io
 import os
@@ -27,6 +28,12 @@ OWN = random.Random()
 SEEDED = random.Random(7)
 RESTORED = random.Random()
 RESTORED.setstate(random.Random(7).getstate())
+
+with redirect_stderr(io.StringIO()) as LOG_OF_LIBRARY:
+    # This module takes a random key when it is imported.
+    importlib.import_module("multiprocessing.process")
+with redirect_stderr(io.StringIO()) as LOG_OF_TOKENS:
+    TOKENS = [secrets.token_hex(), uuid.uuid4(), os.urandom(1)]
 
 
 def read_files(_url):
@@ -94,6 +101,11 @@ def draw(_url):
     return f"{random.random()} {OWN.random()} {uuid.uuid4()} {SEEDED.random()} {RESTORED.random()} {secrets.token_hex()}"
 
 
+def take_tokens_early(_url):
+    warnings = [log.getvalue().count("takes a random value") for log in (LOG_OF_LIBRARY, LOG_OF_TOKENS)]
+    return f"{warnings} {LOG_OF_TOKENS.getvalue().removeprefix('millrace warning: ').partition(',')[0]}"
+
+
 def post(url):
     request = urllib.request.Request(f"{url}/echo?a=1", b"\xff" * 100_000, {"X-Name": "ann"})
     with urllib.request.urlopen(request, timeout=20) as response:
@@ -105,6 +117,14 @@ def get_missing(url):
         urllib.request.urlopen(f"{url}/moved")
     except urllib.error.HTTPError as error:
         return error.code, error.reason, error.read()
+
+
+def get_truncated(url):
+    with urllib.request.urlopen(f"{url}/truncated") as response:
+        try:
+            return response.read()
+        except http.client.IncompleteRead as error:
+            return response.status, error.partial
 
 
 def get_forbidden(_url):

@@ -32,7 +32,7 @@ def check(root, body):
     for name, text in {**SIBLINGS, "app.py": f"def handle(record):\n    {indented}"}.items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_text(text)
-    guarded(partial(millrace_imports.check, root))
+    guarded(partial(millrace_imports.check, root, "app.py"))
 
 
 @pytest.mark.parametrize(

@@ -21,9 +21,14 @@ AS_IN_CPYTHON = [
     "derive_keys",
     "format_times",
     "get_missing",
+    "get_truncated",
     "overlap_blocking_calls",
+    "keep_workers_apart",
+    "name_hashes",
+    "pack_files",
     "post",
     "read_files",
+    "read_process_time",
     "use_asyncio",
     "use_local_time",
     "use_temporary_files",
@@ -31,13 +36,16 @@ AS_IN_CPYTHON = [
 ]
 
 ERRORS = {
+    "change_mode": "chmod has no effect",
     "connect": "only connectors have sockets",
     "get_forbidden": "may not send requests to https://forbidden.invalid",
     "get_other_host": "cannot have the header 'Host: other.invalid'",
     "set_locale": "the locale 'de_DE.UTF-8' has no effect",
     "start_processes": "does not support multiprocessing",
     "start_thread": "has no threads. Call the function directly",
+    "use_local_time_in_sqlite": "'localtime' and 'utc' give NULL",
     "use_unknown_zone": "TZ is 'Europe/Berlim', which is not a time zone",
+    "wait_for_loop": "the event loop cannot run the coroutine while this call waits",
     "wait_for_producer": "would wait forever for another thread",
     "wait_forever": "the event loop would wait forever",
     "write_file": "Read-only file system",
@@ -57,6 +65,10 @@ class Handler(BaseHTTPRequestHandler):
             self.answer(302, {"Location": "/gone"}, b"")
         elif self.path == "/compressed":
             self.answer(200, {"Content-Encoding": "gzip"}, gzip.compress(b"first\nsecond"))
+        elif self.path == "/truncated":
+            self.wfile.write(b"HTTP/1.1 202 Accepted\r\nContent-Length: 10\r\n\r\nabc")
+        elif self.path == "/unanswered":
+            self.close_connection = True
         elif self.path == "/silent":
             time.sleep(SILENCE_SECONDS)
         else:
@@ -79,7 +91,16 @@ def url():
 @pytest.fixture(scope="module")
 def results(url):
     """Runs all checks in two instances of the component, and returns both results of each."""
-    names = [*AS_IN_CPYTHON, *ERRORS, "compare_codecs", "draw", "use_implicit_loop"]
+    names = [
+        *AS_IN_CPYTHON,
+        *ERRORS,
+        "compare_codecs",
+        "draw",
+        "find_home",
+        "log_at_two_levels",
+        "take_tokens_early",
+        "use_implicit_loop",
+    ]
     options = {"args": ["--case", "runtime_checks", "--url", url], "inputs": {"names": {"text": names}}, "origins": [url]}
     with chdir(Path(__file__).parent):
         rows = run(tests, parallelism=2, built=True, sinks=["rows"], **options)["rows"]
@@ -98,6 +119,18 @@ def test_what_is_unsupported_is_explained(results, name):
 
 def test_get_event_loop_creates_a_loop(results):
     assert results["use_implicit_loop"][0] == "2"
+
+
+def test_the_home_directory_is_writable(results):
+    assert results["find_home"][0] == "/tmp b'/tmp/.cache' ~ann/notes"
+
+
+def test_only_warnings_are_logged_to_stderr(results):
+    assert results["log_at_two_levels"][0] == "['stdout', 'stderr']"
+
+
+def test_only_the_applications_own_early_tokens_cause_a_warning_and_only_one(results):
+    assert results["take_tokens_early"][0] == "[0, 1] runtime_checks.py"
 
 
 def test_the_native_codec_is_in_use(results):

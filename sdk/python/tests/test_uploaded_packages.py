@@ -7,6 +7,7 @@ import sys
 import millrace_linked
 import millrace_offered
 import millrace_packages
+import millrace_warnings
 import pytest
 
 LINUX = "cpython-311-x86_64-linux-gnu.so"
@@ -94,7 +95,7 @@ def offer(root, uploaded):
         write(folder, package(name, version, "runtime"))
     write(root, uploaded)
 
-    millrace_offered._warn.cache_clear()
+    millrace_warnings.warn_once.cache_clear()
     offered = millrace_offered.Offer(folder)
     offered.choose(root)
     sys.meta_path.insert(0, offered)

@@ -16,12 +16,14 @@ ZONES = [
     "Australia/Lord_Howe",
     "America/St_Johns",
     "CET-1CEST,M3.5.0,M10.5.0/3",
+    "AAA3BBB,69,300",
+    "AAA3BBB,J59,J300",
     "<+0545>-5:45",
     "UTC+3",
 ]
 
 # The days on which one of these zones changes its clocks.
-CHANGES = [(2024, 3, 10), (2024, 3, 31), (2024, 4, 7), (2024, 10, 6), (2024, 10, 27), (2024, 11, 3)]
+CHANGES = [(2024, 2, 28), (2024, 3, 10), (2024, 3, 31), (2024, 4, 7), (2024, 10, 6), (2024, 10, 27), (2024, 11, 3)]
 
 
 @contextmanager

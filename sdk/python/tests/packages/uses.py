@@ -5,6 +5,7 @@ import json
 import sys
 from datetime import datetime
 
+import anyio
 import attrs
 import bs4
 import cachetools
@@ -51,6 +52,17 @@ def schema_errors(_url):
     return [error.message for error in jsonschema.Draft202012Validator(schema).iter_errors([1, 2, "x"])]
 
 
+def failure_of(get, url):
+    try:
+        return get(url, timeout=30)
+    except Exception as error:  # noqa: BLE001 - its type is the result
+        return type(error).__name__
+
+
+async def blocking_calls():
+    return [await anyio.to_thread.run_sync(abs, -1), await anyio.to_thread.run_sync(anyio.from_thread.check_cancelled)]
+
+
 def http_requests(package, url):
     with package.Client(base_url=url, timeout=30) as client:
         posted = client.post("/echo", params={"a": "é"}, content=b"\xff" * 100_000, headers={"X-Name": "ann"})
@@ -63,6 +75,7 @@ def http_requests(package, url):
             client.get("/silent", timeout=0.1)
         except package.TimeoutException as error:
             found.append(type(error).__name__)
+        found += [failure_of(client.get, path) for path in ("/truncated", "/unanswered")]
 
     return found, asyncio.run(concurrent_http_requests(package, url))
 
@@ -75,6 +88,7 @@ async def concurrent_http_requests(package, url):
 
 
 USES = {
+    "anyio": lambda _: anyio.run(blocking_calls),
     "attrs": lambda _: attrs.asdict(Point("7")),
     "beautifulsoup4": lambda _: bs4.BeautifulSoup("<p>a <b>b&amp;</b>", "html.parser").get_text(),
     "cachetools": lambda _: cachetools.cached(cachetools.TTLCache(2, 60))(str.upper)("a"),
@@ -99,7 +113,10 @@ USES = {
     ],
     "pytz": lambda _: datetime.fromtimestamp(1_774_747_800, pytz.timezone("Europe/Berlin")).isoformat(),
     "pyyaml": lambda _: yaml.safe_load("a: [1, 2026-01-02, null]"),
-    "requests": lambda url: requests.post(url, json={"a": "é"}, timeout=30).json(),
+    "requests": lambda url: [
+        requests.post(url, json={"a": "é"}, timeout=30).json(),
+        failure_of(requests.get, f"{url}/truncated"),
+    ],
     "urllib3": lambda url: urllib3.request("POST", url, body=b"[1]").json(),
 }
 

@@ -1,0 +1,24 @@
+"""Keeps ``logging.info`` from appearing as a warning. The task's log shows stderr as WARN, and stdout as INFO."""
+
+import logging
+import sys
+from typing import Any
+
+_original = logging.StreamHandler.emit
+
+
+def _emit(handler: Any, record: logging.LogRecord) -> None:
+    if record.levelno >= logging.WARNING or vars(handler).get("stream") is not sys.__stderr__:
+        _original(handler, record)
+        return
+
+    handler.stream = sys.__stdout__
+    try:
+        _original(handler, record)
+    finally:
+        handler.stream = sys.__stderr__
+
+
+def install() -> None:
+    """Replaces the method by which a ``StreamHandler`` writes."""
+    logging.StreamHandler.emit = _emit  # type: ignore[method-assign,assignment]
