@@ -5,6 +5,12 @@ const SHOWN_CHARS_MAX = 500;
 
 const RUNTIME_FRAME = /millrace:sdk\/|\(native\)$/;
 
+/** The errors of QuickJS and V8 about a BigInt in place of a number. */
+const BIGINT_MISTAKE = /bigint.* to (?:a )?number|mix BigInt|serialize a BigInt|BigInt are forbidden/i;
+const BIGINT_ADVICE =
+  "JSON integers from 2^53 upwards are read as BigInt, which keeps all their digits. " +
+  "Use Number(value) to calculate with one, and String(value) before JSON.stringify";
+
 /** An error that has its final text. */
 export class Failure {
   /** @param {string} text */
@@ -30,15 +36,21 @@ export function shown(value) {
   }
 }
 
-/** @param {Error} error */
-const framesOf = (error) => (error.stack ?? "").split("\n").filter((line) => /^\s+at /.test(line));
+/** Returns the frames of an error's stack, without those that its message quotes. @param {Error} error */
+export function framesOf(error) {
+  const stack = String(error.stack ?? "");
+  const heading = `${error.name}: ${error.message}`;
+  const lines = stack.slice(stack.startsWith(heading) ? heading.length : 0).split("\n");
+  return lines.filter((line) => /^\s+at /.test(line));
+}
 
 /** @param {unknown} error */
 export function described(error) {
   if (error instanceof Failure) return error.text;
   if (!(error instanceof Error)) return `the function threw ${shown(error)}`;
   const cause = error.cause instanceof Error ? [`Caused by ${error.cause.name}: ${error.cause.message}`] : [];
-  return [`${error.name}: ${error.message}`, ...framesOf(error), ...cause].join("\n");
+  const advice = error instanceof TypeError && BIGINT_MISTAKE.test(error.message) ? [BIGINT_ADVICE] : [];
+  return [`${error.name}: ${error.message}`, ...framesOf(error), ...cause, ...advice].join("\n");
 }
 
 /** @typedef {(error: unknown, what: string, value: unknown) => Failure} Blame Adds to an error what has caused it. */

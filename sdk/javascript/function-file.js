@@ -1,4 +1,4 @@
-// Finds the application among a module's exports. It may be just a function: the default export, or `handle`.
+// Finds the application among a module's exports. It may be just a function: the default export, `handle` or `handler`.
 //
 // Such a function is shorthand for an application that reads `--from`, calls it, and writes its results to `--to`.
 // The uids below are documented and must not change: an application that uses them keeps the function's state.
@@ -19,7 +19,10 @@ const USAGE = "--from stream:NAME [--key FIELD] --to stream:NAME";
 const STREAM_PREFIX = "stream:";
 
 /** What other platforms call the function. */
-const OTHER_NAMES = ["handler", "lambdaHandler", "lambda_handler", "handleEvent", "main"];
+const OTHER_NAMES = ["lambdaHandler", "lambda_handler", "handleEvent", "main"];
+
+/** Maximum depth at which `toJSON` is called. A record cannot be nested deeper. */
+const DEPTH_MAX = 100;
 
 const NEEDS_KEY = ["key", "state"];
 const NEEDS_APPLICATION = ["setTimer", "setTimerAfter", "deleteTimer", "output", "use"];
@@ -31,18 +34,22 @@ const NEEDS_APPLICATION = ["setTimer", "setTimerAfter", "deleteTimer", "output",
 export function applicationOf(exports) {
   if (typeof exports?.functions?.build === "function") return exports.functions;
 
-  const handle = [exports?.handle, exports?.default].find((found) => typeof found === "function");
+  const handle = [exports?.handle, exports?.default, exports?.handler].find((found) => typeof found === "function");
   if (handle) return application((env, args) => describe(handle, env, args));
 
   const otherName = OTHER_NAMES.find((name) => typeof exports?.[name] === "function");
   const advice = otherName
     ? `To call \`${otherName}\` for each event, rename it to \`handle\``
     : "Write `export default function (event, context) {…}`, or `export const functions = application(…)`";
-  throw new Error(`the application exports no \`functions\`, no default function and no \`handle\`. ${advice}`);
+  throw new Error(`the application exports no \`functions\`, no default function and no \`handle\` or \`handler\`. ${advice}`);
 }
 
 /** @param {User} handle @param {import("./streams.js").Environment} env @param {Args} args */
 function describe(handle, env, args) {
+  if (handle.length > 2) {
+    throw new Error("the function gets no callback: remove its third parameter, and return the result");
+  }
+
   const source = streamName(args, "from");
   const sink = streamName(args, "to");
   const field = args.has("key") ? args.get("key") : undefined;
@@ -106,17 +113,48 @@ function keyOf(event, field) {
   return value;
 }
 
+/**
+ * Returns a copy in which objects are replaced by the results of their `toJSON`. Bytes stay, since a sink writes them as base64.
+ * @param {any} given @param {string} name @returns {unknown}
+ */
+function withJsonForms(given, name, depth = 0) {
+  if (depth > DEPTH_MAX) throw new TypeError(`a value contains itself, or is nested more than ${DEPTH_MAX} levels deep`);
+
+  const value = typeof given?.toJSON === "function" && !ArrayBuffer.isView(given) ? given.toJSON(name) : given;
+  if (typeof value !== "object" || value === null) return value;
+
+  /** @type {(entry: [any, unknown]) => [any, unknown]} */
+  const converted = ([key, item]) => [key, withJsonForms(item, String(key), depth + 1)];
+  if (Array.isArray(value) || value instanceof Set) return Array.from(value, (item, at) => converted([at, item])[1]);
+  if (value instanceof Map) return new Map(Array.from(value, converted));
+
+  const isPlain = [Object.prototype, null].includes(Object.getPrototypeOf(value));
+  return isPlain ? Object.fromEntries(Object.entries(value).map(converted)) : value;
+}
+
+/**
+ * The record goes straight to a sink of JSON, so it need not keep its types. Most records do not need the conversion.
+ * @param {Context} context @param {unknown} record @param {number} [timestamp]
+ */
+function emitAsJson(context, record, timestamp) {
+  try {
+    context.emit(record, timestamp);
+  } catch {
+    context.emit(withJsonForms(record, ""), timestamp);
+  }
+}
+
 /** @param {User} handle @param {ProxyHandler<Context>} limited @returns {User} */
 function asProcessFunction(handle, limited) {
   return (event, /** @type {Context} */ context) => {
     const { host } = context.batch;
     const emit = (/** @type {unknown} */ result) => {
-      if (result !== undefined && result !== null) context.emit(result);
+      if (result !== undefined && result !== null) emitAsJson(context, result);
     };
 
     return after(handle(event, new Proxy(context, limited)), host, (result) => {
       const isGenerator = String(result?.[Symbol.toStringTag]).endsWith("Generator");
-      return isGenerator ? drain(result, host, (record) => context.emit(record), emit) : emit(result);
+      return isGenerator ? drain(result, host, (record) => emitAsJson(context, record), emit) : emit(result);
     });
   };
 }
@@ -143,7 +181,8 @@ function limits(hasKey, advice) {
     get(context, name) {
       check(name);
       const value = Reflect.get(context, name);
-      return typeof value === "function" ? value.bind(context) : value;
+      if (typeof value !== "function") return value;
+      return name === "emit" ? emitAsJson.bind(undefined, context) : value.bind(context);
     },
     set(context, name, value) {
       check(name);

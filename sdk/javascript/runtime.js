@@ -7,14 +7,16 @@ import engine from "millrace:engine";
 
 import "./runtime/globals.js";
 import "./runtime/lazy-globals.js";
+import "./runtime/stacks.js";
 
+import { framesOf } from "./failures.js";
 import { applicationOf } from "./function-file.js";
 import { readText } from "./runtime/files.js";
 import { useLocales } from "./runtime/locales.js";
 import { finishTurn, wait } from "./runtime/loop.js";
 import { importApplication, withOwnFrames } from "./runtime/modules.js";
 import { shareVariables } from "./runtime/node-globals.js";
-import { forgetSeed } from "./runtime/random.js";
+import { forgetSeed, watchRandomness } from "./runtime/random.js";
 import { evaluateScript, scriptAmong } from "./runtime/script.js";
 import { SourceMap } from "./runtime/source-map.js";
 import { updateVariables } from "./runtime/variables.js";
@@ -50,7 +52,7 @@ let hasFinalVariables = false;
 
 /** Describes an error, with positions in the application's source files. @param {unknown} error */
 function told(error) {
-  const text = error instanceof Error ? `${error}\n${error.stack}` : String(error);
+  const text = error instanceof Error ? [`${error}`, ...framesOf(error)].join("\n") : String(error);
   return (map ? map.translate(text) : withOwnFrames(text)).toWellFormed();
 }
 
@@ -81,6 +83,7 @@ export function build() {
   } finally {
     // The host's random numbers are constant while a builder runs.
     forgetSeed();
+    watchRandomness(undefined);
   }
 }
 

@@ -26,6 +26,19 @@ const PROCESS = 'const process = require("process");';
 // Few users of a Blob need its stream.
 const STREAMS = 'function ReadableStream(source) { return new (require("stream/web").ReadableStream)(source); }';
 
+const CONTENTS = 'const { contentsOf } = require("node/contents.js");';
+/** Without this, all URLs would be deeply equal, and so would all keys. @type {[RegExp, string]} */
+const COMPARE_CONTENTS = [
+  /if\(val1Tag!==val2Tag\)return!1;/,
+  "$&if(!innerDeepEqual(contentsOf(val1),contentsOf(val2),strict,memos))return!1;",
+];
+
+/**
+ * Returns a patch that gives an error the `code` that it has in Node.js.
+ * @param {RegExp} creation @param {string} code An expression. @returns {[RegExp, string]}
+ */
+const withCode = (creation, code) => [creation, `Object.assign($&,{code:${code}})`];
+
 /**
  * @typedef {object} Library
  * @property {string} entry A file in `node_modules`.
@@ -35,22 +48,41 @@ const STREAMS = 'function ReadableStream(source) { return new (require("stream/w
 
 /** @type {Record<string, Library>} */
 const LIBRARIES = {
-  assert: { entry: "assert/build/assert.js", prelude: PROCESS },
-  "assert/comparisons": { entry: "assert/build/internal/util/comparisons.js" },
-  buffer: { entry: "buffer/index.js" },
-  // The constructor must pass on its options, so that unsupported ones can be refused.
-  events: { entry: "events/events.js", patches: [[/\.init\.call\(this\)/, ".init.apply(this,arguments)"]] },
+  assert: { entry: "assert/build/assert.js", prelude: PROCESS + CONTENTS, patches: [COMPARE_CONTENTS] },
+  "assert/comparisons": { entry: "assert/build/internal/util/comparisons.js", prelude: CONTENTS, patches: [COMPARE_CONTENTS] },
+  buffer: {
+    entry: "buffer/index.js",
+    patches: [
+      withCode(/new RangeError\("Trying to access beyond[^)]*\)/, 'ext>length?"ERR_BUFFER_OUT_OF_BOUNDS":"ERR_OUT_OF_RANGE"'),
+      withCode(/new RangeError\((?:"offset is not uint"|'"value" argument is out of bounds')\)/g, '"ERR_OUT_OF_RANGE"'),
+    ],
+  },
+  events: {
+    entry: "events/events.js",
+    patches: [
+      // The constructor must pass on its options, so that unsupported ones can be refused.
+      [/\.init\.call\(this\)/, ".init.apply(this,arguments)"],
+      withCode(/new Error\("Unhandled error\.".*?:""\)\)/, '"ERR_UNHANDLED_ERROR"'),
+    ],
+  },
   "formdata-node": { entry: "formdata-node/lib/form-data.js", prelude: STREAMS },
   "node-inspect-extracted": {
     entry: "node-inspect-extracted/dist/inspect.js",
     patches: [
       // The engine is built without threads.
       [/"Atomics",/, ""],
-      // Unlike V8, QuickJS does not start an error's stack with its name and message.
+      // JavaScript cannot look into a promise or an iterator. The package would show them as pending and empty.
+      [/"<pending>"/, '"<state unknown>"'],
+      [/(previewEntries:\w+=>)\[\[\],/, '$1[[{[Symbol.for("nodejs.util.inspect.custom")]:()=>"<items unknown>"}],'],
+      // The stack of a DOMException does not start with its name and message.
       [/try\{(\w+)=(\w+)\.stack\}catch\{\}/, "$&if(/^ +at /.test($1))$1=Error.prototype.toString.call($2)+`\\n`+$1.trimEnd();"],
     ],
   },
-  "path-browserify": { entry: "path-browserify/index.js", prelude: PROCESS },
+  "path-browserify": {
+    entry: "path-browserify/index.js",
+    prelude: PROCESS,
+    patches: [withCode(/new TypeError\("Path must be a string.*?\)\)/, '"ERR_INVALID_ARG_TYPE"')],
+  },
   "readable-stream": { entry: "readable-stream/lib/stream.js" },
   "resolve.exports": { entry: "resolve.exports/dist/index.js" },
   string_decoder: { entry: "string_decoder/lib/string_decoder.js" },

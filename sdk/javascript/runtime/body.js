@@ -1,5 +1,6 @@
 // The bodies of requests and responses. Streams and blobs are loaded only if the program uses them.
 
+import { builtin } from "./builtins.js";
 import { TextDecoder, TextEncoder, bytesOf } from "./encoding.js";
 import { lazyModule } from "./libraries.js";
 import { URLSearchParams } from "./url.js";
@@ -107,6 +108,10 @@ export class Content {
 function sourceOf(body) {
   if (body instanceof ArrayBuffer || ArrayBuffer.isView(body)) return [bytesOf(body).slice()];
   if (tagOf(body) === "Blob" || tagOf(body) === "File") return [chunksOfBlob(body), body.type];
+  if (typeof body.getBoundary === "function") {
+    // The package form-data makes a stream of an old kind, which cannot be iterated.
+    return [body.pipe(new (builtin("stream").PassThrough)()), body.getHeaders()["content-type"]];
+  }
   if (tagOf(body) === "FormData") return lazyModule("web/multipart.js").encodeForm(body);
   if (body[Symbol.asyncIterator]) return [body];
 

@@ -6,6 +6,8 @@ const DEPTH_MAX = 2;
 /** Maximum number of items that are shown of one collection. */
 const ITEMS_MAX = 100;
 
+const CUSTOM = Symbol.for("nodejs.util.inspect.custom");
+
 /** @param {string} text */
 const quoted = (text) =>
   text.includes("'") ? JSON.stringify(text) : `'${JSON.stringify(text).slice(1, -1).replaceAll('\\"', '"')}'`;
@@ -31,6 +33,8 @@ function inspected(value, depth = 0) {
   if (value instanceof Map) return listed(`${name}(${value.size}) {`, [...value], (pair) => pair.map(inner).join(" => "), "}");
   if (value instanceof Uint8Array && name === "Buffer" && "inspect" in value) return /** @type {any} */ (value).inspect();
   if (value.BYTES_PER_ELEMENT) return listed(`${name}(${value.length}) [`, Array.from(value), inner, "]");
+  if (name === "URL" && value.href) return `URL { href: ${quoted(value.href)} }`;
+  if (value[CUSTOM] && (name === "Headers" || name === "URLSearchParams")) return value[CUSTOM](depth, {}, inner);
   const field = (/** @type {string} */ key) => `${/^[a-z_]\w*$/i.test(key) ? key : quoted(key)}: ${inner(value[key])}`;
   return listed(name === "Object" ? "{" : `${name} {`, Object.keys(value), field, "}");
 }
@@ -60,13 +64,6 @@ function formatted(values) {
   return [first, ...rest.map(shown)].join(" ");
 }
 
-/** @param {boolean} isError @returns {(...values: unknown[]) => void} */
-const printing =
-  (isError) =>
-  (...values) =>
-    void ask("print", [`${formatted(values)}\n`, isError]);
-const [log, error] = [printing(false), printing(true)];
-
 /** Maximum number of labels of `count`, and of `time`. Beyond it, the oldest is forgotten. */
 const LABELS_MAX = 1_000;
 /** @type {Map<string, number>[]} */
@@ -78,25 +75,54 @@ function remember(labels, label, number) {
   return number;
 }
 
-const timeLog = (label = "default") => log(`${label}: ${(performance.now() - (starts.get(label) ?? NaN)).toFixed(3)}ms`);
+/** @typedef {{ write(text: string): unknown }} Output */
 
-export const console = {
-  log,
-  info: log,
-  debug: log,
-  table: log,
-  group: log,
-  groupEnd() {},
-  dir: (/** @type {unknown} */ value) => log(inspected(value)),
-  warn: error,
-  error,
-  trace: (/** @type {unknown[]} */ ...values) => error(`Trace: ${formatted(values)}`),
-  assert(/** @type {unknown} */ holds, /** @type {unknown[]} */ ...values) {
-    if (!holds) error(values.length > 0 ? `Assertion failed: ${formatted(values)}` : "Assertion failed");
-  },
-  count: (label = "default") => log(`${label}: ${remember(counts, label, (counts.get(label) ?? 0) + 1)}`),
-  countReset: (label = "default") => void counts.delete(label),
-  time: (label = "default") => void remember(starts, label, performance.now()),
-  timeLog,
-  timeEnd: timeLog,
-};
+/** @param {Output} output @returns {(...values: unknown[]) => void} */
+const printing =
+  (output) =>
+  (...values) =>
+    void output.write(`${formatted(values)}\n`);
+
+/** @param {Output} stdout @param {Output} stderr */
+function methodsFor(stdout, stderr) {
+  const [log, error] = [printing(stdout), printing(stderr)];
+  const timeLog = (label = "default") => log(`${label}: ${(performance.now() - (starts.get(label) ?? NaN)).toFixed(3)}ms`);
+
+  return {
+    log,
+    info: log,
+    debug: log,
+    table: log,
+    group: log,
+    groupEnd() {},
+    dir: (/** @type {unknown} */ value) => log(inspected(value)),
+    warn: error,
+    error,
+    trace: (/** @type {unknown[]} */ ...values) => error(`Trace: ${formatted(values)}`),
+    assert(/** @type {unknown} */ holds, /** @type {unknown[]} */ ...values) {
+      if (!holds) error(values.length > 0 ? `Assertion failed: ${formatted(values)}` : "Assertion failed");
+    },
+    count: (label = "default") => log(`${label}: ${remember(counts, label, (counts.get(label) ?? 0) + 1)}`),
+    countReset: (label = "default") => void counts.delete(label),
+    time: (label = "default") => void remember(starts, label, performance.now()),
+    timeLog,
+    timeEnd: timeLog,
+  };
+}
+
+class Console {
+  /** @param {any} given A stream, or `{ stdout, stderr }`. @param {Output} [errors] */
+  constructor(given, errors) {
+    const { stdout, stderr } = typeof given?.write === "function" ? { stdout: given, stderr: errors } : (given ?? {});
+    if (typeof stdout?.write !== "function") throw new TypeError("Console expects a writable stream instance for stdout");
+    Object.assign(this, methodsFor(stdout, stderr ?? stdout));
+  }
+}
+
+/** @param {boolean} isError @returns {Output} */
+const taskLog = (isError) => ({ write: (text) => ask("print", [text, isError]) });
+
+export const console = { ...methodsFor(taskLog(false), taskLog(true)), Console };
+
+/** Writes a line that the response to a deployment shows. @param {string} message */
+export const warn = (message) => void taskLog(true).write(`millrace warning: ${message}\n`);

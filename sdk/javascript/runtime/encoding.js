@@ -142,7 +142,10 @@ export class TextDecoder {
     const dropsMark = !this.#hasBegun && !this.ignoreBOM;
     [this.#rest, this.#hasBegun] = [new Uint8Array(), false];
     const invalid = () => {
-      if (this.fatal) throw new TypeError(`The encoded data was not valid for encoding ${this.encoding}`);
+      if (this.fatal) {
+        const error = new TypeError(`The encoded data was not valid for encoding ${this.encoding}`);
+        throw Object.assign(error, { code: "ERR_ENCODING_INVALID_ENCODED_DATA" });
+      }
       return 0xfffd;
     };
     let [text, used] = ENCODINGS[this.encoding].decode(bytes, invalid);

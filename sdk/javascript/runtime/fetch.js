@@ -4,14 +4,13 @@ import { Content, contentIn } from "./body.js";
 import { Headers } from "./headers.js";
 import { lazyModule } from "./libraries.js";
 import { Request } from "./request.js";
-import { REDIRECT_STATUSES, Response } from "./response.js";
+import { EMPTY_STATUSES, REDIRECT_STATUSES, Response } from "./response.js";
 import { STATUS_TEXTS } from "./status-texts.js";
 import { Transfer, networkError } from "./transfer.js";
 import { URL } from "./url.js";
 
 /** The limit of the Fetch standard. */
 const REDIRECTS_MAX = 20;
-const EMPTY_STATUSES = [204, 205, 304];
 const BODY_HEADERS = ["content-encoding", "content-language", "content-location", "content-type"];
 const CREDENTIAL_HEADERS = ["authorization", "proxy-authorization", "cookie"];
 /** The content codings that Node.js decodes. It passes on a body that has any other. */
@@ -94,7 +93,9 @@ function inlineResponse(url) {
 /** @param {unknown} target @param {Record<string, any>} [options] */
 export async function fetch(target, options) {
   const request = new Request(target, options);
-  const { method, redirect, integrity } = /** @type {any} */ (request);
+  const { redirect, integrity } = /** @type {any} */ (request);
+  // Node.js sends "patch" as it is, which servers refuse. Programs for earlier releases may rely on the upper case.
+  const method = /** @type {any} */ (request).method.toUpperCase();
   if (integrity) throw new TypeError("fetch() does not support integrity here: compare a digest of the body instead");
   request.signal.throwIfAborted();
   if (request.url.startsWith("data:")) return inlineResponse(request.url);
@@ -119,6 +120,7 @@ export async function fetch(target, options) {
   const { status, headers } = await transfer.head();
   const hasBody = method !== "HEAD" && !EMPTY_STATUSES.includes(status);
   const chunks = hasBody ? decoded(transfer, headers) : null;
-  const response = new Response(chunks, { status, statusText: STATUS_TEXTS[status], headers });
-  return Object.assign(response, { type: "basic", url: outgoing.url.href.split("#")[0], redirected: redirects > 0 });
+  const response = new Response(chunks, { statusText: STATUS_TEXTS[status], headers });
+  // A server may send a status that the constructor refuses.
+  return Object.assign(response, { status, type: "basic", url: outgoing.url.href.split("#")[0], redirected: redirects > 0 });
 }

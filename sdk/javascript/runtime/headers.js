@@ -1,8 +1,11 @@
 // `Headers`.
 
+/** The form of a header's name, and of a method. */
+export const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
+
 /** @param {unknown} name */
 function nameOf(name) {
-  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(`${name}`)) throw new TypeError(`"${name}" is an invalid header name`);
+  if (!TOKEN.test(`${name}`)) throw new TypeError(`"${name}" is an invalid header name`);
   return `${name}`.toLowerCase();
 }
 
@@ -76,6 +79,11 @@ export class Headers {
 
   [Symbol.iterator]() {
     return this.entries();
+  }
+
+  /** @param {number} _ @param {object} options @param {Function} inspect */
+  [Symbol.for("nodejs.util.inspect.custom")](_, options, inspect) {
+    return `Headers ${inspect(Object.fromEntries(this), options)}`;
   }
 
   get [Symbol.toStringTag]() {

@@ -46,3 +46,6 @@ for (const [path, names] of Object.entries(EXPORTED)) {
 
 // The SDK restores a stored Buffer even if the global is concealed, and a bundled SDK cannot import it.
 defineLazily(Symbol.for("millrace.Buffer"), () => builtin("buffer").Buffer);
+
+// The code that `loader/adapters.js` adds to packages cannot import the runtime either.
+defineLazily(Symbol.for("millrace.clients"), () => lazyModule("loader/http-clients.js"));

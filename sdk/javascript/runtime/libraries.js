@@ -21,13 +21,16 @@ export function provideBuiltins(find) {
   requireBuiltin = find;
 }
 
+/** A library's patches can also use a lazy module. @param {string} name */
+const requireForLibrary = (name) => (name.endsWith(".js") ? lazyModule(name) : requireBuiltin(name));
+
 /**
  * Evaluates a package again, and returns its exports. Its memory is freed once the caller drops them.
  * @param {string} name @returns {any}
  */
 export function evaluateLibrary(name) {
   const module = { exports: {} };
-  engine.evaluateText(`millrace:sdk/libraries/${name}`)(module, module.exports, requireBuiltin);
+  engine.evaluateText(`millrace:sdk/libraries/${name}`)(module, module.exports, requireForLibrary);
   return module.exports;
 }
 

@@ -17,6 +17,9 @@ export function useLocales(file, hasExactValues) {
   [projectText, projectCatalog, isLenient] = [file, undefined, !hasExactValues];
 }
 
+/** Other tags of the runtime's locales. @type {Record<string, string>} */
+const ALIASES = { "zh-hans": "zh", "zh-hans-cn": "zh-cn", "zh-hant": "zh-tw", "zh-hant-tw": "zh-tw" };
+
 /** @param {unknown} given A locale, a list of them, or nothing. @returns {string[]} */
 const tagsOf = (given) => [given ?? []].flat().map(String);
 
@@ -35,6 +38,12 @@ function catalogOf(key, accepts = () => true) {
   return fits(runtimeCatalog) ? runtimeCatalog : undefined;
 }
 
+/** Returns the key of a locale in the catalogs. @param {string} tag */
+function keyOf(tag) {
+  const key = tag.toLowerCase();
+  return Object.hasOwn(ALIASES, key) && !catalogOf(key) ? ALIASES[key] : key;
+}
+
 /** @param {any} catalog @param {string} key */
 function partsOf(catalog, key) {
   const name = catalog.names[key];
@@ -47,7 +56,7 @@ function partsOf(catalog, key) {
  */
 export function localeOf(given, part) {
   const [tag = "en-US"] = tagsOf(given);
-  const key = tag === "default" ? "en-us" : tag.toLowerCase();
+  const key = tag === "default" ? "en-us" : keyOf(tag);
   // The catalog of an earlier release lacks some parts.
   const catalog = catalogOf(key, (candidate) => part in partsOf(candidate, key));
   if (!catalog) {
@@ -62,7 +71,7 @@ export function localeOf(given, part) {
 }
 
 /** @param {unknown} given */
-export const supportedLocalesOf = (given) => tagsOf(given).filter((tag) => catalogOf(tag.toLowerCase()));
+export const supportedLocalesOf = (given) => tagsOf(given).filter((tag) => catalogOf(keyOf(tag)));
 
 /** Replaces the digits of ASCII, if a locale has its own. @param {string} text @param {string[] | undefined} digits */
 export const withDigits = (text, digits) => (digits ? text.replace(/\d/g, (digit) => digits[Number(digit)]) : text);

@@ -4,21 +4,29 @@
 
 import engine from "millrace:engine";
 
+import { framesOf } from "../failures.js";
 import { BUILTIN_NAMES } from "./builtins.js";
 import { folderOf, isFile, readText, urlOf } from "./files.js";
 import { isLazyModule, resolveForLazyModule } from "./libraries.js";
 import { requireFile } from "./loader/commonjs.js";
 import { facadeName, facadeSource, isFacade, prepareFacade } from "./loader/facades.js";
-import { whyMissing } from "./loader/missing.js";
+import { isAvailable, whyMissing } from "./loader/missing.js";
 import { EMPTY, SDK, isInPackage, resolve } from "./loader/resolver.js";
 import { isCommonJs, isTypeScript, takeCode } from "./loader/sources.js";
 import { forgetCompiler } from "./loader/typescript.js";
+import { revealGlobals, warnOfConcealedGlobals } from "./node-globals.js";
+import { watchRandomness } from "./random.js";
 
 /** The first of these that exists is the application. */
-const ENTRIES = ["app.js", "app.mjs", "app.cjs", "app.ts"];
+const ENTRIES = ["app.js", "app.mjs", "app.cjs", "app.ts", "index.js", "index.mjs", "index.cjs"];
+
+/** Earlier releases ran only an `app.js` that exports `functions`, by itself or from another file. */
+const MAY_EXPORT_FUNCTIONS = /\bfunctions\b|\bexport\s*\*/;
 
 /** A comment, or an import with what stands before its specifier in the first group. */
 const IMPORT = /\/\/.*|\/\*[^]*?\*\/|\b(?:import|export)\b([\w$\s{},*(]*)["'](.*?)["']/g;
+
+const RUNTIME_FRAME = /^\s+at .*(?:millrace:sdk\/|\(native\)$|<input>)/;
 
 /** False if the application is a bundled script. */
 let isSource = false;
@@ -45,8 +53,8 @@ function frameOf(importer, specifier, binding) {
   return undefined;
 }
 
-/** @param {string} specifier @param {string} importer @param {boolean} isStatic */
-function targetOf(specifier, importer, isStatic) {
+/** @param {string} specifier @param {string} importer @param {string[] | undefined} staticNames */
+function targetOf(specifier, importer, staticNames) {
   if (!isSource && !specifier.startsWith("node:")) {
     throw new Error(`cannot import '${specifier}', because it was not bundled: write the path as a string literal`);
   }
@@ -54,9 +62,13 @@ function targetOf(specifier, importer, isStatic) {
   const target = resolve(specifier, importer, "import");
   if (!target.startsWith("node:")) return target;
 
+  // Earlier releases had no modules of Node.js.
+  if (staticNames) revealGlobals();
+
   // A package gets a stand-in. But with `import()` it is either about to use the module, or prepared for its lack.
   const name = target.slice("node:".length);
-  if (BUILTIN_NAMES.includes(name) || (isStatic && isInPackage(importer))) return target;
+  if (BUILTIN_NAMES.includes(name) || (staticNames && isInPackage(importer))) return target;
+  if (staticNames?.length && staticNames.every((member) => isAvailable(name, member))) return target;
   throw new Error(`cannot import '${specifier}': ${whyMissing(name)}`);
 }
 
@@ -75,7 +87,7 @@ function resolveModule(specifier, importer, staticNames) {
 
   try {
     const names = staticNames ?? ["*"];
-    const target = targetOf(specifier, importer, staticNames !== undefined);
+    const target = targetOf(specifier, importer, staticNames);
     const name = needsFacade(target, names) ? facadeName(target, names, importer) : target;
     if (!isInPackage(importer)) imports?.push({ importer, specifier, name });
     return name;
@@ -139,6 +151,15 @@ function requireEntry(entry) {
   return typeof exports === "function" ? { ...exports, default: exports } : exports;
 }
 
+/** Returns whether an error has passed through the application's own code, other than its imports. @param {Error} error */
+function hasOwnFrame(error) {
+  for (const frame of framesOf(error)) {
+    if (frame.includes("millrace:sdk/runtime/loader/commonjs.js")) return false;
+    if (!RUNTIME_FRAME.test(frame) && !frame.includes("node_modules/")) return true;
+  }
+  return false;
+}
+
 /** Evaluates the application, and returns its exports. */
 export async function importApplication() {
   const entry = ENTRIES.find(isFile);
@@ -146,8 +167,14 @@ export async function importApplication() {
 
   isSource = true;
   imports = [];
+  watchRandomness(hasOwnFrame);
   try {
-    return isCommonJs(entry, "import") ? requireEntry(entry) : await import(entry);
+    const isScript = isCommonJs(entry, "import");
+    if (isScript || entry !== "app.js" || !MAY_EXPORT_FUNCTIONS.test(readText(entry) ?? "")) revealGlobals();
+
+    const exports = isScript ? requireEntry(entry) : await import(entry);
+    warnOfConcealedGlobals();
+    return exports;
   } catch (error) {
     if (error instanceof Error) explain(error);
     throw error;
@@ -159,7 +186,6 @@ export async function importApplication() {
 
 /** Keeps only the stack frames of the application and its packages in the text of an error. @param {string} text */
 export function withOwnFrames(text) {
-  const isHidden = (/** @type {string} */ line) => /^\s+at .*(?:millrace:sdk\/|\(native\)$|<input>)/.test(line);
   const lines = text.trimEnd().split("\n");
-  return lines.filter((line) => !isHidden(line)).join("\n");
+  return lines.filter((line) => !RUNTIME_FRAME.test(line)).join("\n");
 }

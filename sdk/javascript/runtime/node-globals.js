@@ -7,6 +7,7 @@
 import engine from "millrace:engine";
 
 import { builtin } from "./builtins.js";
+import { warn } from "./console.js";
 import { env, hasVariables } from "./variables.js";
 
 /** @type {Record<string, () => unknown>} */
@@ -23,8 +24,7 @@ const TEST = /\btypeof[\s(]+(Buffer|process|global|self)\b|\bglobalThis\??\.(Buf
 /** @type {Set<string>} */
 const concealed = new Set();
 
-/** No program of an earlier release has a package that was not bundled. */
-let hasPackages = false;
+let isRevealed = false;
 
 for (const [name, load] of Object.entries(GLOBALS)) {
   /** Makes the global an ordinary one. @param {unknown} value */
@@ -37,7 +37,7 @@ for (const [name, load] of Object.entries(GLOBALS)) {
     configurable: true,
     set: settle,
     get() {
-      if (hasPackages || !concealed.has(name)) return settle(load());
+      if (isRevealed || !concealed.has(name)) return settle(load());
       return engine.isVariableRead(name) ? load() : undefined;
     },
   });
@@ -58,9 +58,16 @@ export function concealAllGlobals() {
   for (const name of Object.keys(GLOBALS)) conceal(name);
 }
 
-/** Ends all concealment. Packages need to know what there is. */
+/** Ends all concealment, for a program that no earlier release could have run. */
 export function revealGlobals() {
-  hasPackages = true;
+  isRevealed = true;
+}
+
+export function warnOfConcealedGlobals() {
+  if (isRevealed || concealed.size === 0) return;
+
+  const names = [...concealed].join(" or ");
+  warn(`a test for ${names} finds nothing, as in earlier releases. For the answers of Node.js, add \`import "node:process"\``);
 }
 
 /** Gives the variables to an application that has brought a `process` of its own. */

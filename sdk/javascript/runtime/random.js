@@ -1,5 +1,6 @@
 // `crypto` and `Math.random`. The engine's own generator has the seed of the runtime's snapshot in every instance.
 
+import { warn } from "./console.js";
 import { bytesOf } from "./encoding.js";
 import { lazyModule } from "./libraries.js";
 import { ask } from "./services.js";
@@ -8,6 +9,32 @@ import { ask } from "./services.js";
 const RANDOM_BYTES_MAX = 65_536;
 
 const randomBytes = (/** @type {number} */ count) => Uint8Array.fromBase64(ask("random", count));
+
+/** @typedef {(error: Error) => boolean} StackTest Tells from an error's stack whether the application's own code is running. */
+
+/** @type {StackTest | undefined} */
+let isOwnCall;
+
+/**
+ * Starts or ends the time in which the host's random bytes are constant. Many packages take some when they are imported, which
+ * the application cannot change, so only its own calls get a warning.
+ * @param {StackTest | undefined} test
+ */
+export function watchRandomness(test) {
+  isOwnCall = test;
+}
+
+/** @param {number} count */
+function secretBytes(count) {
+  if (isOwnCall?.(new Error())) {
+    isOwnCall = undefined;
+    warn(
+      "random values that are made while the application loads are the same for everybody: " +
+        "make keys, nonces and IDs inside a function, or pass a key as a secret",
+    );
+  }
+  return randomBytes(count);
+}
 
 /** The state of the generator sfc32. */
 let [a, b, c, counter] = [0, 0, 0, 0];
@@ -36,7 +63,7 @@ export function random() {
 /** Fills an array of any length, and returns it. @param {Uint8Array} bytes */
 export function fillRandomly(bytes) {
   for (let at = 0; at < bytes.length; at += RANDOM_BYTES_MAX)
-    bytes.set(randomBytes(Math.min(RANDOM_BYTES_MAX, bytes.length - at)), at);
+    bytes.set(secretBytes(Math.min(RANDOM_BYTES_MAX, bytes.length - at)), at);
   return bytes;
 }
 
@@ -54,7 +81,7 @@ export const crypto = {
   },
 
   randomUUID() {
-    const bytes = randomBytes(16);
+    const bytes = secretBytes(16);
     [bytes[6], bytes[8]] = [(bytes[6] & 0x0f) | 0x40, (bytes[8] & 0x3f) | 0x80];
     return bytes.toHex().replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   },

@@ -2,7 +2,7 @@
 
 import { AbortController, AbortSignal } from "./abort.js";
 import { Content, Message, contentIn, contentOf } from "./body.js";
-import { Headers } from "./headers.js";
+import { Headers, TOKEN } from "./headers.js";
 import { URL } from "./url.js";
 
 /** The options that a request keeps, with their defaults. As in Node.js, most mean something only in a browser. */
@@ -18,8 +18,30 @@ const SETTINGS = {
   referrerPolicy: "",
 };
 
+/** The standard changes only these to upper case. */
+const USUAL_METHODS = ["DELETE", "GET", "HEAD", "OPTIONS", "POST", "PUT"];
+const FORBIDDEN_METHODS = ["CONNECT", "TRACE", "TRACK"];
+
+/** @param {string} given */
+function methodOf(given) {
+  if (!TOKEN.test(given)) throw new TypeError(`'${given}' is not a valid HTTP method.`);
+
+  const upper = given.toUpperCase();
+  if (FORBIDDEN_METHODS.includes(upper)) throw new TypeError(`'${given}' HTTP method is unsupported.`);
+  return USUAL_METHODS.includes(upper) ? upper : given;
+}
+
+/** An error does not show the URL, which may hold a secret. @param {unknown} target */
+function urlOf(target) {
+  const { href, username, password } = /** @type {any} */ (new URL(target));
+  if (username || password) {
+    throw new TypeError("Request cannot be constructed from a URL that includes credentials: use the header Authorization");
+  }
+  return href;
+}
+
 /** Returns a signal that follows another, which may be a package's own. @param {any} given */
-function signalOf(given) {
+export function signalOf(given) {
   if (given instanceof AbortSignal) return AbortSignal.any([given]);
 
   const controller = new AbortController();
@@ -52,7 +74,7 @@ export class Request extends Message {
   constructor(target, given) {
     const options = given ?? {};
     const base = target instanceof Request ? target : undefined;
-    const url = base?.url ?? new URL(target).href;
+    const url = base?.url ?? urlOf(target);
     const headers = new Headers(options.headers ?? base?.headers);
 
     const { body } = options;
@@ -69,7 +91,7 @@ export class Request extends Message {
     for (const [name, value] of Object.entries(defaults)) this.#settings[name] = options[name] ?? value;
 
     const { redirect } = this.#settings;
-    const method = String(this.#settings.method).toUpperCase();
+    const method = methodOf(String(this.#settings.method));
     this.#settings.method = method;
     if (content && (method === "GET" || method === "HEAD")) throw new TypeError("Request with GET/HEAD method cannot have body.");
     if (!["follow", "manual", "error"].includes(redirect)) throw new TypeError(`there is no redirect mode "${redirect}"`);

@@ -5,6 +5,7 @@ import { Headers } from "./headers.js";
 import { URL } from "./url.js";
 
 export const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
+export const EMPTY_STATUSES = [204, 205, 304];
 
 /** @typedef {{ status?: number, statusText?: string, headers?: unknown }} Options */
 
@@ -17,8 +18,14 @@ export class Response extends Message {
   constructor(body, options) {
     const headers = new Headers(options?.headers);
     super(headers, contentOf(body, headers));
-    this.status = options?.status ?? 200;
-    this.statusText = options?.statusText ?? "";
+    this.status = Math.trunc(options?.status ?? 200);
+    this.statusText = String(options?.statusText ?? "");
+
+    if (!(this.status >= 200 && this.status <= 599)) throw new RangeError("the status must be in the range of 200 to 599");
+    if (/[^\t -~\x80-\xff]/.test(this.statusText)) throw new TypeError("Invalid statusText");
+    if (contentIn(this) && EMPTY_STATUSES.includes(this.status)) {
+      throw new TypeError(`a response with the status ${this.status} cannot have a body`);
+    }
   }
 
   get ok() {
@@ -26,8 +33,8 @@ export class Response extends Message {
   }
 
   clone() {
-    const { type, url, redirected } = this;
-    return Object.assign(new Response(contentIn(this)?.clone(), this), { type, url, redirected });
+    const { headers, status, statusText, type, url, redirected } = this;
+    return Object.assign(new Response(contentIn(this)?.clone(), { headers }), { status, statusText, type, url, redirected });
   }
 
   get [Symbol.toStringTag]() {
@@ -48,6 +55,6 @@ export class Response extends Message {
   }
 
   static error() {
-    return Object.assign(new Response(null, { status: 0 }), { type: "error" });
+    return Object.assign(new Response(), { status: 0, type: "error" });
   }
 }

@@ -1,9 +1,11 @@
 // Evaluates an application that `millrace build` has bundled into one script.
 
 import { builtin } from "./builtins.js";
+import { warnOfBrowserVariants } from "./loader/adapters.js";
 import { whyMissing } from "./loader/missing.js";
 import { concealAllGlobals } from "./node-globals.js";
 import { guardOlderScript } from "./older-sdk.js";
+import { watchRandomness } from "./random.js";
 
 /** @typedef {import("./source-map.js").SourceMap} SourceMap */
 
@@ -32,12 +34,14 @@ export function scriptAmong(files) {
  */
 export function evaluateScript(source, map, isCheck) {
   concealAllGlobals();
+  warnOfBrowserVariants(source);
 
   // Packages in older scripts try `require` to find out where they run. In QuickJS, `split` searches much faster than `includes`.
   const importsBuiltins = source.split('("node:', 2).length === 2;
   if (importsBuiltins) Object.defineProperty(globalThis, "require", { value: require, writable: true, configurable: true });
 
   const script = `${guardOlderScript(source, map)}\n;application`;
+  watchRandomness((error) => map.hasOwnFrame(error, script));
   try {
     // oxlint-disable-next-line no-eval -- the script is the application, and the sandbox is around it
     return (0, eval)(script);

@@ -1,5 +1,7 @@
 // Turns positions in the bundled script into positions in the application's source files.
 
+import { framesOf } from "../failures.js";
+
 /** The position of evaluated code in QuickJS's stack traces. */
 const PLACE = /\(<(?:eval|evalScript|input)>:(\d+)(?::(\d+))?\)/;
 /** The calls into which esbuild turns an import. */
@@ -95,7 +97,7 @@ export class SourceMap {
 
   /** Returns the innermost npm package in which an error has happened. @param {Error} error @param {string} script */
   packageOf(error, script) {
-    const frames = (error.stack ?? "").split("\n");
+    const frames = framesOf(error);
     if (error instanceof ReferenceError) frames[0] = nextUse(error.message.split(" ")[0], frames[0], script);
     const sources = frames.map((frame) => this.#map.sources[this.#segmentAt(frame)?.source ?? -1] ?? "");
     return sources.map((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1]).find(Boolean);
@@ -111,7 +113,7 @@ export class SourceMap {
     const lines = script.split("\n");
     const isOwnCode = (/** @type {string} */ frame) =>
       this.#own(this.#segmentAt(frame)) && !BUNDLED_IMPORT.test(lines[Number(PLACE.exec(frame)?.[1]) - 1]);
-    return (error.stack ?? "").split("\n").some(isOwnCode);
+    return framesOf(error).some(isOwnCode);
   }
 
   /** @param {string} frame */

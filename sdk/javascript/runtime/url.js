@@ -135,6 +135,12 @@ export class URLSearchParams {
     return this.#pairs.map((pair) => pair.map(encoded).join("=")).join("&");
   }
 
+  /** @param {number} _ @param {object} options @param {Function} inspect */
+  [Symbol.for("nodejs.util.inspect.custom")](_, options, inspect) {
+    const pairs = Array.from(this, (pair) => pair.map((text) => inspect(text, options)).join(" => "));
+    return pairs.length === 0 ? "URLSearchParams {}" : `URLSearchParams { ${pairs.join(", ")} }`;
+  }
+
   get [Symbol.toStringTag]() {
     return "URLSearchParams";
   }

@@ -80,7 +80,12 @@ test("another flag shows an application with the same steps", async () => {
   }
 });
 
+const callingBack = (order, _, callback) => callback(null, order);
+
 const MISTAKES = {
+  "a callback": [callingBack, WIRING, /no callback: remove its third parameter, and return the result/],
+  "a BigInt in a calculation": [({ amount }) => BigInt(amount) / 1e6, WIRING, /read as BigInt.*Number\(value\)/],
+  "an instance without toJSON": [() => ({ reply: new Response() }), WIRING, /an instance of Response cannot be a record/],
   "a missing flag": [add, WIRING.slice(0, 2), /--to is missing.*--from stream:NAME/],
   "another connector": [add, ["--from", "orders", ...WIRING.slice(2)], /--from has to be stream:NAME, but is 'orders'/],
   "an event without the key": [add, [...WIRING, "--key", "user"], /no field 'user', which --key names.*The record: \{"item"/s],
@@ -94,7 +99,31 @@ for (const [name, [handle, args, message]] of Object.entries(MISTAKES)) {
 }
 
 test("a function with another name has to be renamed", () => {
-  assert.throws(() => applicationOf({ handler: add }), /`handler` for each event, rename it to `handle`/);
+  assert.throws(() => applicationOf({ main: add }), /`main` for each event, rename it to `handle`/);
+});
+
+test("the function may be named handler, unless there is another", () => {
+  const flags = { from: "stream:orders", to: "stream:totals" };
+  const expected = planOf(applicationOf({ handle: add }), flags);
+  for (const exports of [{ handler: add }, { handler: callingBack, handle: add }, { handler: callingBack, default: add }]) {
+    assert.equal(planOf(applicationOf(exports), flags), expected);
+  }
+});
+
+test("an object with toJSON is written as JSON.stringify writes it", async () => {
+  class Receipt {
+    toJSON() {
+      return { link: new URL("https://example.com/a b") };
+    }
+  }
+  const record = { all: [new Receipt()], own: { toJSON: () => 1 }, at: new Date(0) };
+  function handle(_, context) {
+    context.emit(new Receipt());
+    return { ...record, bytes: Buffer.from("a"), byName: new Map([["a", new URL("https://a/")]]) };
+  }
+
+  const expected = [new Receipt(), { ...record, bytes: btoa("a"), byName: { a: "https://a/" } }];
+  assert.deepEqual(await resultsOf(handle, WIRING, [{}]), JSON.parse(JSON.stringify(expected)));
 });
 
 test("all ways to name a stream give the same plan", () => {

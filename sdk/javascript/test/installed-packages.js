@@ -18,12 +18,24 @@ export const USES = {
   ],
   axios: [
     () => import("axios"),
-    async (axios) => (await axios.post("http://localhost/", { a: 1 }, { adapter: "fetch", env: { fetch: answering([1]) } })).data,
+    async (axios) => [
+      (await axios.post("http://localhost/", { a: 1 }, { adapter: "fetch", env: { fetch: answering([1]) } })).data,
+      (await axios.get("data:;base64,/wA=", { responseType: "arraybuffer" })).data.toString("hex"),
+    ],
   ],
   bcryptjs: [() => import("bcryptjs"), (bcrypt) => bcrypt.compareSync("secret", bcrypt.hashSync("secret", 4))],
   cheerio: [() => import("cheerio"), ({ load }) => load("<ul><li>a &amp; b<li>c</ul>")("li").first().text()],
   "crypto-js": [() => import("crypto-js"), (js) => js.AES.decrypt(js.AES.encrypt("ü", SECRET), SECRET).toString(js.enc.Utf8)],
   dotenv: [() => import("dotenv"), (dotenv) => [dotenv.config({ quiet: true }).parsed, process.env.GREETING]],
+  "form-data": [
+    () => import("form-data"),
+    (Form) => {
+      const form = new Form();
+      form.setBoundary("b");
+      form.append("file", Buffer.from([255, 0]), "a.bin");
+      return [form.getHeaders(), form.getBuffer().toString("hex")];
+    },
+  ],
   handlebars: [() => import("handlebars"), ({ compile }) => compile("{{#each a}}<{{this}}>{{/each}}")({ a: [1, "&"] })],
   "iconv-lite": [() => import("iconv-lite"), (iconv) => iconv.encode("東京", "shift_jis").toString("hex")],
   joi: [
@@ -46,6 +58,15 @@ export const USES = {
   "lodash-es": [() => import("lodash-es"), (_) => [_.chunk([1, 2, 3], 2), _.cloneDeep({ a: new Date(0) })]],
   marked: [() => import("marked"), ({ marked }) => marked.parse("# a\n*b* [c](d)")],
   mustache: [() => import("mustache"), (mustache) => mustache.render("{{a}}", { a: "<" })],
+  "node-fetch": [
+    () => import("node-fetch"),
+    async (nodeFetch) => {
+      // The application cannot send requests while it loads, so this one is aborted.
+      const refusal = await nodeFetch("http://localhost/", { signal: AbortSignal.abort() }).catch(({ name }) => name);
+      const reply = new nodeFetch.Response("ü", { headers: { a: "1" } });
+      return [refusal, reply.headers.raw().a, (await reply.buffer()).toString("hex")];
+    },
+  ],
   openai: [
     () => import("openai"),
     (OpenAI) =>
@@ -54,6 +75,14 @@ export const USES = {
   "p-retry": [
     () => import("p-retry"),
     (retry) => retry((attempt) => (attempt < 2 ? Promise.reject(new Error("no")) : attempt), { minTimeout: 1 }),
+  ],
+  pino: [
+    () => import("pino"),
+    (pino) => {
+      const lines = [];
+      pino({ base: null, timestamp: false, redact: ["secret"] }, { write: (line) => lines.push(line) }).info({ secret: SECRET });
+      return lines;
+    },
   ],
   ramda: [() => import("ramda"), (R) => R.pipe(R.map(R.inc), R.sum)([1, 2])],
   rxjs: [() => import("rxjs"), (rx) => rx.lastValueFrom(rx.of(1, 2).pipe(rx.delay(1), rx.toArray()))],

@@ -52,6 +52,18 @@ test("popular packages work in a bundle as in Node.js", { skip: !process.env.MIL
     assert.match(output, /the package greedy fails[^]*document is not defined/);
   });
 
+  await context.test("a variant for browsers that gives other results gets a warning", () => {
+    writeFiles("node_modules/pino", { "package.json": { browser: "browser.js" }, "browser.js": "exports.levels = {};" });
+    const { succeeds, output } = build(`
+      import "pino";
+      import { application, files } from "millrace";
+      export const functions = application((env) => env.read(files.lines("in")).write(files.writeLines("out")));`);
+    assert.ok(succeeds, output);
+
+    const { stdout, stderr } = spawnSync(MILLRACE, ["info", "target/bundles/app.mrb"], { encoding: "utf8" });
+    assert.match(stdout + stderr, /pino for browsers, which ignores `redact`/);
+  });
+
   await context.test("the build refuses a missing module of Node.js", () => {
     const { succeeds, output } = build('export { z } from "zod";\nexport { connect as functions } from "node:net";');
     assert.ok(!succeeds);
@@ -80,7 +92,9 @@ test("popular packages work from a ZIP file as in Node.js", { skip: !process.env
       export default outcomes;`,
   });
   const names = [APP, INSTALLED].flatMap(packagesIn);
-  execFileSync("npm", ["install", "--silent", "--no-audit", "--ignore-scripts", "--install-links", SDK, ...names], {
+  // Later releases need node:http.
+  const wanted = names.map((name) => (name === "node-fetch" ? "node-fetch@2" : name));
+  execFileSync("npm", ["install", "--silent", "--no-audit", "--ignore-scripts", "--install-links", SDK, ...wanted], {
     cwd: folder,
   });
 

@@ -185,6 +185,29 @@ export const SCENARIOS = {
     await (await fetch(`${origin}/coded/gzip/9`, { method: "HEAD" })).text(),
   ],
 
+  "invalid requests and responses are refused": (origin) =>
+    Promise.all(
+      [
+        () => fetch(`${origin.replace("//", "//user:secret@")}/echo/200`).then(({ status }) => status),
+        () => new Response("x", { status: 204 }).status,
+        () => new Response("", { status: 99 }).status,
+        () => new Response("", { statusText: "a\nb" }).status,
+        () => Response.error().clone().status,
+        ...["patch", "put", "trace", "a b"].map((method) => () => new Request(origin, { method }).method),
+      ].map((use) => Promise.resolve().then(use).catch(({ name }) => name)),
+    ),
+
+  async "a write to a compression stream finishes before anything reads"() {
+    async function convert({ readable, writable }, bytes) {
+      const writer = writable.getWriter();
+      await writer.write(bytes.subarray(0, 2));
+      await writer.write(bytes.subarray(2));
+      await writer.close();
+      return new Uint8Array(await new Response(readable).arrayBuffer());
+    }
+    return [...(await convert(new DecompressionStream("gzip"), await convert(new CompressionStream("gzip"), bytesOf("abc"))))];
+  },
+
   "a data URL needs no server": async () => [
     await (await fetch("data:,a%20%C3%A9")).text(),
     await (await fetch("data:text/csv;base64,YSxi")).text(),

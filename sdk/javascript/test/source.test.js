@@ -29,6 +29,7 @@ test("source can import the SDK and its own files, await, and use time zones", (
       export const time = new Date(0).toLocaleTimeString("de-DE", options);`,
     "options.json": { timeZone: "Asia/Tokyo" },
     "app.ts": "throw new Error('app.js comes first');",
+    "index.js": "throw new Error('app.js comes first');",
     "node_modules/millrace/index.js": "throw new Error('this copy must not be used');",
   });
   assert.match(infoOf(folder), /at 09:00:00/);
@@ -222,11 +223,78 @@ test("variables and the time zone are set before the application loads", (contex
   assert.deepEqual(resultInRuntime(folder, ["--env", "REGION=east", "--env", "TZ=Asia/Tokyo"]), ["east", "object", "5", 9]);
 });
 
-test("code that tests for a global of Node.js finds none, as in earlier releases, but can use it", (context) => {
-  const probe = `
-    const tests = [typeof process, typeof Buffer, globalThis.Buffer === undefined];
-    export default [...tests, process.env.REGION ?? "north", Buffer.from("a").length];`;
-  assert.deepEqual(resultOf(context, { "probe.mjs": probe }), ["undefined", "undefined", true, "north", 1]);
+const TESTS_FOR_GLOBALS = '[typeof process, typeof Buffer, typeof global, Buffer.from("a").length].join("-")';
+
+test("an application that an earlier release could run finds no global of Node.js, but can use them", (context) => {
+  const source = `import { application, files } from "millrace"; export const functions = ${named(TESTS_FOR_GLOBALS)};`;
+  const infoOfApplication = (text) => infoOf(folderWith(context, { "app.js": text }));
+
+  const info = infoOfApplication(source);
+  assert.match(info, /undefined-undefined-undefined-1/);
+  assert.match(info, /a test for process or Buffer or global finds nothing.*import "node:process"/);
+  assert.match(infoOfApplication(`import "node:process"; ${source}`), /object-function-object-1/);
+});
+
+test("any other source finds the globals of Node.js", (context) => {
+  assert.match(infoOf(folderWith(context, { "app.js": `throw ${TESTS_FOR_GLOBALS};` })), /object-function-object-1/);
+});
+
+test("only the application's own use of randomness while it loads gets a warning", (context) => {
+  const warningsOf = (code) => {
+    const folder = folderWith(context, {
+      "app.js": `const { application, files } = require("millrace"); ${code}; exports.functions = ${named('"in"')};`,
+      "node_modules/ids/index.js": 'exports.next = () => require("crypto").randomBytes(8); exports.seed = exports.next();',
+    });
+    return infoOf(folder).match(/the same for everybody/g)?.length ?? 0;
+  };
+  const codes = ['require("ids"); Math.random()', 'require("ids").next()', "crypto.randomUUID(); crypto.randomUUID()"];
+  assert.deepEqual(codes.map(warningsOf), [0, 1, 1]);
+});
+
+test("errors, comparisons and descriptions of the runtime's objects are those of Node.js", (context) => {
+  assertLikeNode(context, {
+    "probe.mjs": `
+      import assert from "node:assert";
+      import { Console } from "node:console";
+      import { createSecretKey } from "node:crypto";
+      import { EventEmitter } from "node:events";
+      import { isIP } from "node:net";
+      import { join } from "node:path";
+      import { Writable } from "node:stream";
+      import { inspect, isDeepStrictEqual } from "node:util";
+
+      const caught = (use) => { try { use(); } catch (error) { return error; } return {}; };
+      class Declined extends Error { constructor() { super("card"); Error.captureStackTrace(this, Declined); } }
+      const makers = [
+        (text) => new URL("http://" + text),
+        (text) => createSecretKey(Buffer.from(text)),
+        (text) => new Blob([text]),
+      ];
+      const lines = [];
+      new Console({ stdout: new Writable({ write: (line) => lines.push(String(line)) }) })
+        .error(Buffer.from("a"), new Headers({ a: "1" }), new URLSearchParams("a=1"));
+
+      export default {
+        stacks: [new TypeError("a\\nb"), new Error(), new Declined()].map(({ stack }) => stack.split("\\n    at ")[0]),
+        equal: makers.flatMap((make) => ["a", "bc"].map((text) => [
+          isDeepStrictEqual([make("a")], [make(text)]),
+          caught(() => assert.deepStrictEqual(make("a"), make(text))).code,
+        ])),
+        shown: [lines, Buffer.name, Blob.name, File.name, inspect([new Headers({ a: "1" }), new URLSearchParams("a=1")])],
+        codes: [
+          () => Buffer.alloc(1).readInt32LE(0),
+          () => Buffer.alloc(4).readInt32LE(1),
+          () => Buffer.alloc(1).writeUInt8(256),
+          () => new TextDecoder("utf-8", { fatal: true }).decode(Uint8Array.of(255)),
+          () => join(undefined),
+          () => new EventEmitter().emit("error", "x"),
+        ].map((use) => caught(use).code),
+        addresses: ["1.2.3.4", "1.2.3.", "01.2.3.4", "1.2.3.256", "::", "fe80::1%eth0", "::ffff:1.2.3.4", "1::2::3", "1:2", "a"]
+          .map((text) => isIP(text)),
+        chinese: ["zh-Hans-CN", "zh-Hant"]
+          .map((tag) => new Date(0).toLocaleDateString(tag, { dateStyle: "full", timeZone: "UTC" })),
+      };`,
+  });
 });
 
 test("packages find the globals of Node.js", (context) => {

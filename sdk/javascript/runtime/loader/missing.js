@@ -4,6 +4,7 @@
 // throws when it is used. The application's own files get the error at once, so that their deployment fails.
 
 import { BUILTIN_NAMES } from "../builtins.js";
+import { lazyModule } from "../libraries.js";
 
 const NETWORK = ["dgram", "dns", "http", "http2", "https", "net", "tls"];
 
@@ -16,6 +17,9 @@ const PROBES = ["then", "__esModule", "toJSON"];
 
 /** @param {string} name Without "node:". */
 export const isNodeModule = (name) => BUILTIN_NAMES.includes(name) || NETWORK.includes(name) || OTHERS.includes(name);
+
+/** Returns whether a member works although its module is missing. @param {string} name @param {string} member */
+export const isAvailable = (name, member) => name === "net" && ["isIP", "isIPv4", "isIPv6"].includes(member);
 
 /** @param {string} name Without "node:". */
 export function whyMissing(name) {
@@ -42,6 +46,7 @@ export function standIn(name, reason) {
     get(target, member) {
       if (member === Symbol.toPrimitive) return refuse;
       if (typeof member === "symbol" || member in target || PROBES.includes(member)) return Reflect.get(target, member);
+      if (isAvailable(name, member)) return lazyModule("node/addresses.js")[member];
       return standIn(member === "default" ? name : `${name}.${member}`, reason);
     },
   });

@@ -4,7 +4,7 @@ import engine from "millrace:engine";
 
 import { readCodeText } from "../files.js";
 import { concealTestedGlobals, revealGlobals } from "../node-globals.js";
-import { additionTo } from "./adapters.js";
+import { adapted } from "./adapters.js";
 import { isInPackage, manifestAbove } from "./resolver.js";
 import { withoutTypes } from "./typescript.js";
 
@@ -37,7 +37,7 @@ function readSource(path) {
 
   if (isInPackage(path)) {
     revealGlobals();
-    source += additionTo(path);
+    source = adapted(path, source);
   } else {
     concealTestedGlobals(source);
   }

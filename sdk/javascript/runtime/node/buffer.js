@@ -11,6 +11,9 @@ const { Buffer, SlowBuffer, INSPECT_MAX_BYTES, kMaxLength } = library("buffer");
 const { from, prototype } = Buffer;
 const { copy, fill, toString: toStringInPackage } = prototype;
 
+// The bundler has renamed it.
+Object.defineProperty(Buffer, "name", { value: "Buffer" });
+
 const STRING_LENGTH_MAX = 2 ** 30 - 1;
 
 const lenientUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });

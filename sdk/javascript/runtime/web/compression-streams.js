@@ -6,6 +6,9 @@ import { converting } from "./converting.js";
 
 const FORMATS = ["gzip", "deflate", "deflate-raw"];
 
+/** Writes finish without a reader until this much output waits. Programs rely on that, because Node.js has such a buffer. */
+const UNREAD_BYTES_MAX = 1024 * 1024;
+
 /** @param {any} format @returns {import("../node/compression.js").Format} */
 function checked(format) {
   if (FORMATS.includes(format)) return format;
@@ -18,6 +21,7 @@ function endsOf(coder) {
     (chunk) => collected(coder, coder.write(typeof chunk === "string" ? encodeUtf8(chunk) : bytesOf(chunk))),
     () => collected(coder, coder.end()),
     () => coder.close(),
+    { highWaterMark: UNREAD_BYTES_MAX, size: (chunk) => chunk.length },
   );
 }
 

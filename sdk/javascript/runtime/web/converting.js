@@ -9,18 +9,20 @@ const { TransformStream } = library("web-streams-polyfill");
 /**
  * Returns the two ends of a stream that converts each chunk, and leaves out empty results.
  * @param {(chunk: unknown) => Chunk} convert @param {() => Chunk} finish @param {() => void} [cancel]
+ * @param {QueuingStrategy} [strategy] How much output may wait for a reader. By default, a write waits for one.
  * @returns {{ readable: unknown, writable: unknown }}
  */
-export function converting(convert, finish, cancel) {
+export function converting(convert, finish, cancel, strategy) {
   /** @param {TransformStreamDefaultController} controller @param {Chunk} output */
   function enqueue(controller, output) {
     if (output.length > 0) controller.enqueue(output);
   }
 
-  const { readable, writable } = new TransformStream({
+  const transformer = {
     transform: (/** @type {unknown} */ chunk, /** @type {any} */ controller) => enqueue(controller, convert(chunk)),
     flush: (/** @type {any} */ controller) => enqueue(controller, finish()),
     cancel,
-  });
+  };
+  const { readable, writable } = new TransformStream(transformer, undefined, strategy);
   return { readable, writable };
 }
