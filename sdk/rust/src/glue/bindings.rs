@@ -1,5 +1,5 @@
 //! What `wit-bindgen` makes of `sdk/wit`; `scripts/bindings` writes it.
-//! Made from: c934ff1726fc6fff9741a89ae5f4f8c13e5441eb57db724e40ca499817325061
+//! Made from: f51dbb0bb0103b9e415f21d051891f51d2061dcc2ca9df38ec0e1eeb350fa39d
 #[allow(dead_code, clippy::all)]
 pub mod millrace {
     pub mod app {
