@@ -1,6 +1,7 @@
 //! Runs operators in an instance.
 
 mod diagnostics;
+pub(crate) mod program_start;
 
 use std::any::Any;
 use std::marker::PhantomData;

@@ -94,6 +94,7 @@ pub use faults::GuestFaults;
 pub use files::{FILES_BYTES_MAX, add_files, split_files};
 pub use host::{HostError, LogLevel, LogSource, OperatorHost, REJECTED_PORT};
 pub use inspect::{ComponentInfo, InspectLimits, inspect_component};
+pub use instance::program_start::ProgramStart;
 pub use instance::{Care, OpenSpec, OperatorInstance, OperatorSpec, PollStatus, Polled, StateDescriptor};
 pub use meter::{CallCost, thread_guest_ns};
 pub use millrace_os::process::{ProcessUse, process_use};

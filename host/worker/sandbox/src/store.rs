@@ -65,6 +65,9 @@ pub(crate) trait ProgramRunner: Send {
         is_last: bool,
     ) -> Result<Vec<u8>, GuestError>;
 
+    /// Runs the program without input until it first waits for some, and discards it. Fails if it ends before that.
+    async fn check_start(&mut self, adapter: &mut StoreData, command: &ProgramCommand) -> Result<(), GuestError>;
+
     /// Quotes the stderr of the last run, which may explain why the adapter rejects its output.
     fn take_stderr(&mut self) -> String;
 

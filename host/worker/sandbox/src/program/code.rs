@@ -33,6 +33,11 @@ impl CompiledProgram {
         matches!(&self.0, Kind::Module(module) if module.is_library())
     }
 
+    /// Returns false for a module without `_start`. Its initializer may still be a main function, as in Kotlin.
+    pub(super) fn has_main(&self) -> bool {
+        !matches!(&self.0, Kind::Module(module) if !module.has_main())
+    }
+
     /// Returns whether the exact exit status is known. A component reports only success or failure.
     pub fn has_exit_statuses(&self) -> bool {
         matches!(self.0, Kind::Module(_))

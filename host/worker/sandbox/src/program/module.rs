@@ -37,6 +37,10 @@ impl ModuleProgram {
         })
     }
 
+    pub(super) fn has_main(&self) -> bool {
+        self.code.module().get_export(COMMAND_ENTRY).is_some()
+    }
+
     pub(super) fn is_library(&self) -> bool {
         self.is_library
     }

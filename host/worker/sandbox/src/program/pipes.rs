@@ -31,6 +31,7 @@ struct Buffers {
     has_read: bool,
     has_read_end: bool,
     is_waiting: bool,
+    is_log_muted: bool,
     stdout: Vec<u8>,
     stderr: Excerpt,
 }
@@ -113,9 +114,16 @@ impl Pipes {
     }
 
     pub(super) fn write_stderr(&self, bytes: &[u8]) {
-        let logged = &bytes[..bytes.len().min(STDERR_WRITE_BYTES_MAX)];
-        self.log.with(|gate, now| gate.bytes(now, LogSource::Stderr, logged));
+        if !self.buffers().is_log_muted {
+            let logged = &bytes[..bytes.len().min(STDERR_WRITE_BYTES_MAX)];
+            self.log.with(|gate, now| gate.bytes(now, LogSource::Stderr, logged));
+        }
         self.buffers().stderr.push(bytes);
+    }
+
+    /// Keeps stderr out of the job's log. An error still quotes it.
+    pub(super) fn mute_log(&self) {
+        self.buffers().is_log_muted = true;
     }
 
     /// Quotes what the program has written to stderr during this batch, for an error.

@@ -25,6 +25,9 @@ const MEMORY_PER_STDOUT_BYTE: u64 = 4;
 const UNREAD_INPUT: &str = "the program exited before it had read stdin to its end, which would lose records\n\
     Read lines in a loop until the end of the input.";
 
+const NO_MAIN: &str = "the module has no entry point `_start`, and its initializer did not read stdin\n\
+    It seems to be a library. Use a build that is a command, with a main function that reads lines from stdin.";
+
 const STATUS_ONE_HINT: &str = "\nIf this status only means that no line matched, as with grep, add --ok-exit 1.";
 
 pub(crate) struct Processes {
@@ -81,6 +84,19 @@ impl Processes {
 
         let running = self.program.start(Start { command, pipes: pipes.clone(), limits, adapter });
         Ok(Process { running, pipes, is_filter: command.must_read_all })
+    }
+
+    /// Adapts the failure of a process that has ended before its first read.
+    fn of_startup(&self, mut failure: GuestError) -> GuestError {
+        if failure.kind != GuestErrorKind::Returned {
+            return failure;
+        }
+
+        failure.kind = GuestErrorKind::Startup;
+        if !self.program.has_main() {
+            failure.message = format!("{NO_MAIN}{}", self.stderr);
+        }
+        failure
     }
 
     /// Fails unless the process has succeeded. The error's first line states the cause, and quotes nothing of the program's.
@@ -170,16 +186,29 @@ impl ProgramRunner for Processes {
                 // The adapter notices missing answers itself, but would blame a record that the program never saw.
                 let has_read_enough =
                     if command.must_read_all { has_read_all } else { process.pipes.has_read() || only_closes };
-                if let Err(mut failure) = self.check_exit(exit, command, has_read_enough, &output) {
-                    if failure.kind == GuestErrorKind::Returned && !process.pipes.has_read() {
-                        failure.kind = GuestErrorKind::Startup;
-                    }
-                    return Err(failure);
+                if let Err(failure) = self.check_exit(exit, command, has_read_enough, &output) {
+                    return Err(if process.pipes.has_read() { failure } else { self.of_startup(failure) });
                 }
             }
             None => drop(self.resident.insert(command.id, process)),
         }
         Ok(output)
+    }
+
+    async fn check_start(&mut self, adapter: &mut StoreData, command: &ProgramCommand) -> Result<(), GuestError> {
+        adapter.meter.begin_run(false).map_err(|stop| explain(&stop.into(), &Circumstances::default()))?;
+        let mut process = self.start(adapter, command)?;
+        // Another task may be the one that runs this command on records.
+        let _place = self.places.remove(&command.id);
+
+        // The program writes the same lines again when it runs on records.
+        process.pipes.mute_log();
+        let exit = process.run_until_idle(&adapter.meter).await;
+        let Some(exit) = exit.filter(|_| !process.pipes.has_read()) else { return Ok(()) };
+
+        self.stderr = process.pipes.quoted_stderr();
+        let checked = self.check_exit(exit, command, false, &process.pipes.take_stdout());
+        checked.map_err(|failure| self.of_startup(failure))
     }
 
     fn take_stderr(&mut self) -> String {

@@ -9,6 +9,7 @@ mod careful;
 mod examples;
 mod handover;
 mod legacy;
+mod program_start;
 mod retrying;
 mod tentative;
 mod verdict;
@@ -207,6 +208,7 @@ impl GuestSegment {
             shared,
         };
         segment.instantiate(Box::new(host)).await?;
+        Box::pin(segment.check_program_starts()).await?;
         Box::pin(segment.find_windows()).await?;
         Ok(segment)
     }
@@ -472,6 +474,7 @@ impl GuestSegment {
         self.host().rename(&names);
         let host = self.take_host();
         self.replace(host).await?;
+        Box::pin(self.check_program_starts()).await?;
         self.examples = Examples::default();
         self.batching = Batching::default();
         if is_other_code && self.plan.component.reads_stored_state() {
