@@ -221,6 +221,9 @@ pub struct SinkProperties {
     pub needs_aligned_barriers: bool,
 }
 
+/// Fails for a record that a sink would refuse.
+pub type RecordCheck = Box<dyn FnMut(&[u8]) -> Result<(), ConnectorError> + Send>;
+
 /// A sink with parsed options.
 #[async_trait]
 pub trait SinkConnector: Send + Sync {
@@ -240,6 +243,11 @@ pub trait SinkConnector: Send + Sync {
     /// Returns the table that the sink fills, if the cluster stores it. A second vertex then keeps the
     /// [rows that the sink passes on](Sink::take_rows) as keyed state.
     fn table(&self) -> Option<Table> {
+        None
+    }
+
+    /// Returns the check that the sink applies to each record, if that needs no contact with its service.
+    fn record_check(&self, _format: Format) -> Option<RecordCheck> {
         None
     }
 

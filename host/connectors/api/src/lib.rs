@@ -48,8 +48,8 @@ pub use bad_records::{BadRecord, BadRecords};
 pub use blocking::{BLOCKING_NS, blocking, thread_processor_ns};
 pub use clock::now_ms;
 pub use connector::{
-    Arrived, AsyncOperator, Delivery, InputSchema, Listing, OperatorConnector, Revision, SinkConnector, SinkProperties,
-    SourceConnector, SplitOrder,
+    Arrived, AsyncOperator, Delivery, InputSchema, Listing, OperatorConnector, RecordCheck, Revision, SinkConnector,
+    SinkProperties, SourceConnector, SplitOrder,
 };
 pub use endpoints::{Endpoints, Permit};
 pub use entry::{Connectors, Entry};

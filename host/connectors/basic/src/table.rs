@@ -3,7 +3,9 @@
 use async_trait::async_trait;
 use millrace_connector_api::options::parse_checked;
 use millrace_connector_api::table::{ChangeEncoder, Table, check_name};
-use millrace_connector_api::{BadRecords, ConnectorError, Delivery, Sink, SinkConnector, SinkContext, SinkProperties};
+use millrace_connector_api::{
+    BadRecords, ConnectorError, Delivery, RecordCheck, Sink, SinkConnector, SinkContext, SinkProperties,
+};
 use millrace_formats::typed::RowType;
 use millrace_graph::Format;
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
@@ -63,6 +65,12 @@ impl SinkConnector for TableSink {
         Some(self.0.clone())
     }
 
+    fn record_check(&self, _: Format) -> Option<RecordCheck> {
+        let name = self.0.name.clone();
+        let mut encoder = ChangeEncoder::new(self.0.clone());
+        Some(Box::new(move |record| encoder.encode(record).map(drop).map_err(|reason| misfit(&name, &reason))))
+    }
+
     fn claims(&self) -> Vec<String> {
         vec![format!("the table \"{}\"", self.0.name)]
     }
@@ -83,6 +91,13 @@ impl SinkConnector for TableSink {
     }
 }
 
+fn misfit(table: &str, reason: &str) -> ConnectorError {
+    ConnectorError::Service {
+        message: format!("a record does not fit the table \"{table}\": {reason}"),
+        remedy: "fix the record upstream of the sink, or correct the sink's \"schema\" (SQL: the table's columns)",
+    }
+}
+
 struct Writer {
     name: String,
     encoder: ChangeEncoder,
@@ -100,12 +115,7 @@ impl Sink for Writer {
         for row in batch.rows() {
             match self.encoder.encode(row.payload) {
                 Ok((key, value)) => self.changes.push(None, Some(&key), &value),
-                Err(reason) => {
-                    let message = format!("a record does not fit the table \"{}\": {reason}", self.name);
-                    let remedy = "fix the record upstream of the sink, or correct the sink's \"schema\" (SQL: the \
-                                  table's columns)";
-                    self.bad_records.add(row.payload, None, ConnectorError::Service { message, remedy })?;
-                }
+                Err(reason) => self.bad_records.add(row.payload, None, misfit(&self.name, &reason))?,
             }
         }
         Ok(())

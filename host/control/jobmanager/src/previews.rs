@@ -8,6 +8,7 @@ mod attempt;
 pub(crate) mod batch_check;
 mod comparing;
 mod endpoints;
+mod kafka_fields;
 mod output;
 mod records;
 mod testing;
@@ -15,6 +16,7 @@ mod testing;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use millrace_connector_api::PLACEHOLDER;
 use millrace_rest_api::{TestResult, VersionPreview};
 use millrace_sandbox::Sandbox;
 use millrace_types::JobId;
@@ -81,11 +83,11 @@ impl TenantPreviews {
         let dispatcher = self.service.dispatcher.as_tenant(self.tenant.clone());
         let new = Box::pin(dispatcher.load_upload(request.code, request.binding, request.run)).await?;
         let job = dispatcher.job(job)?;
-        let old = Box::pin(dispatcher.load_job(&job)).await?;
+        let mut old = Box::pin(dispatcher.load_job(&job)).await?;
 
         let tester = self.tester();
         let old_sources = endpoints::sources(&old.code.graph);
-        let mut notes = Vec::new();
+        let mut notes = share_test_values(&mut old, &new);
         let old_records = if request.inputs.is_empty() {
             let samples = Box::pin(dispatcher.recent_input(&job)).await?;
             let recent = records::recent(&old.code.graph, &old_sources, samples);
@@ -115,6 +117,21 @@ impl TenantPreviews {
             now_ms: clock::now().0.cast_signed(),
         }
     }
+}
+
+/// Gives the running version the plain values that the request has in place of its secrets. Returns notes about that.
+fn share_test_values(old: &mut LoadedCode, new: &LoadedCode) -> Vec<String> {
+    let mut notes = Vec::new();
+    for (name, value) in &mut old.code.env.variables {
+        if let Some(test_value) = new.code.env.variables.get(name)
+            && value.contains(PLACEHOLDER)
+            && !test_value.contains(PLACEHOLDER)
+        {
+            value.clone_from(test_value);
+            notes.push(format!("Both versions had the request's value of {name}, instead of the secret."));
+        }
+    }
+    notes
 }
 
 async fn run(

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use millrace_connector_api::Pending;
 use millrace_connector_api::options::parse_options;
 use millrace_connector_api::{
-    AccessPolicy, BadRecords, ConnectorError, Delivery, LeaderLink, Sink, SinkConnector, SinkContext, SinkProperties,
-    unexpected_answer,
+    AccessPolicy, BadRecords, ConnectorError, Delivery, LeaderLink, RecordCheck, Sink, SinkConnector, SinkContext,
+    SinkProperties, unexpected_answer,
 };
 use millrace_graph::Format;
 use millrace_protocol::{LeaderAnswer, LeaderCall, StagedPart, StreamWriter};
@@ -62,6 +62,11 @@ impl SinkConnector for StreamSink {
 
     fn properties(&self) -> SinkProperties {
         SinkProperties { delivery: Delivery::ExactlyOnceWithCheckpoints, ..SinkProperties::default() }
+    }
+
+    fn record_check(&self, format: Format) -> Option<RecordCheck> {
+        let stream = self.0.clone();
+        Some(Box::new(move |record| check_record(&stream, record, format == Format::Json).map(drop)))
     }
 
     async fn probe(&self, policy: &AccessPolicy) -> Result<(), ConnectorError> {
@@ -125,29 +130,35 @@ struct Writer {
     pending: Pending<StagedPart>,
 }
 
+/// Fails if a stream cannot hold a record. Returns whether the record is JSON on several lines.
+fn check_record(stream: &StreamName, record: &[u8], takes_json: bool) -> Result<bool, ConnectorError> {
+    let refuse = |what: String, remedy| {
+        let message = format!("a record for the stream \"{stream}\" {what}");
+        Err(ConnectorError::Service { message, remedy })
+    };
+    if record.len() > STREAM_RECORD_BYTES_MAX {
+        let what = format!("has {} bytes, but the limit is {STREAM_RECORD_BYTES_MAX}", record.len());
+        return refuse(what, "split the record, or write it to a file");
+    }
+    if let Err(error) = std::str::from_utf8(record) {
+        return refuse(format!("is not UTF-8: {error}"), "write text or JSON");
+    }
+
+    match memchr::memchr(b'\n', record) {
+        Some(at) if !takes_json => {
+            refuse(format!("has a line break at byte {at}"), "write JSON, or emit each line as a separate record")
+        }
+        line_break => Ok(line_break.is_some()),
+    }
+}
+
 impl Writer {
     fn add(&mut self, record: &[u8]) -> Result<(), ConnectorError> {
-        let refuse = |what: String, remedy| {
-            let message = format!("a record for the stream \"{}\" {what}", self.stream.name);
-            Err(ConnectorError::Service { message, remedy })
-        };
-        if record.len() > STREAM_RECORD_BYTES_MAX {
-            let what = format!("has {} bytes, but the limit is {STREAM_RECORD_BYTES_MAX}", record.len());
-            return refuse(what, "split the record, or write it to a file");
-        }
-        if let Err(error) = std::str::from_utf8(record) {
-            return refuse(format!("is not UTF-8: {error}"), "write text or JSON");
-        }
-        match memchr::memchr(b'\n', record) {
-            None => self.buffer.extend_from_slice(record),
+        if check_record(&self.stream.name, record, self.takes_json)? {
             // In JSON, a line end can only stand between tokens.
-            Some(_) if self.takes_json => self.buffer.extend(record.iter().filter(|byte| !b"\r\n".contains(byte))),
-            Some(at) => {
-                return refuse(
-                    format!("has a line break at byte {at}"),
-                    "write JSON, or emit each line as a separate record",
-                );
-            }
+            self.buffer.extend(record.iter().filter(|byte| !b"\r\n".contains(byte)));
+        } else {
+            self.buffer.extend_from_slice(record);
         }
         self.buffer.push(b'\n');
         Ok(())

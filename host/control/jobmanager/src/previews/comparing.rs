@@ -12,8 +12,14 @@ const LIMITATIONS: &str = "Both versions started without state, no record was la
                            last record. So the preview does not show the job's real totals, or whether the new code can \
                            use the stored state. Output that uses the clock or random numbers may differ by chance.";
 
-pub(super) fn compare(old: Tested, new: Tested, sample: Vec<SourceSample>, mut notes: Vec<String>) -> VersionPreview {
-    let differences = differences(&old.output, &new.output, &mut notes);
+pub(super) fn compare(
+    old: Tested,
+    mut new: Tested,
+    sample: Vec<SourceSample>,
+    mut notes: Vec<String>,
+) -> VersionPreview {
+    let differences = differences(&old.output, &new.output);
+    new.is_partial |= note_changed_sinks(&old.output, &new.output, &mut notes);
     let verdict = verdict(&old, &new, !differences.is_empty());
 
     if old.output.is_empty() && new.output.is_empty() {
@@ -27,7 +33,9 @@ pub(super) fn compare(old: Tested, new: Tested, sample: Vec<SourceSample>, mut n
 }
 
 fn verdict(old: &Tested, new: &Tested, has_differences: bool) -> PreviewVerdict {
-    let has_new_error = !new.failed.is_subset(&old.failed) || (new.depends_on_batches && !old.depends_on_batches);
+    let has_new_error = !new.failed.is_subset(&old.failed)
+        || (new.depends_on_batches && !old.depends_on_batches)
+        || new.output.refused > old.output.refused;
     if old.is_finished && (!new.is_finished || has_new_error) {
         return PreviewVerdict::Fails;
     }
@@ -43,7 +51,24 @@ fn verdict(old: &Tested, new: &Tested, has_differences: bool) -> PreviewVerdict 
     if is_conclusive { PreviewVerdict::Same } else { PreviewVerdict::Unchecked }
 }
 
-fn differences(old: &Output, new: &Output, notes: &mut Vec<String>) -> Vec<OutputDifference> {
+/// Returns whether a sink's options change, so that the same records may arrive elsewhere or in another form.
+fn note_changed_sinks(old: &Output, new: &Output, notes: &mut Vec<String>) -> bool {
+    let earlier_notes = notes.len();
+    for (sink, counterpart) in old.sinks.iter().zip(counterparts(&old.sinks, &new.sinks)) {
+        let Some(successor) = counterpart.map(|at| &new.sinks[at]) else { continue };
+
+        // The values may include passwords.
+        let changed = sink.changed_options(successor).join(", ");
+        if !changed.is_empty() {
+            let name = &successor.name;
+            notes
+                .push(format!("The options of the sink \"{name}\" change ({changed}), which its records do not show."));
+        }
+    }
+    notes.len() > earlier_notes
+}
+
+fn differences(old: &Output, new: &Output) -> Vec<OutputDifference> {
     let counterparts = counterparts(&old.sinks, &new.sinks);
     let mut differences = Vec::new();
 
@@ -53,11 +78,7 @@ fn differences(old: &Output, new: &Output, notes: &mut Vec<String>) -> Vec<Outpu
             continue;
         };
 
-        let name = &new.sinks[at].name;
-        if new.sinks[at].node.kind != sink.node.kind {
-            notes.push(format!("The options of the sink \"{name}\" change, which its records do not show."));
-        }
-        differences.extend(difference(name, records, &new.records[at]));
+        differences.extend(difference(&new.sinks[at].name, records, &new.records[at]));
     }
 
     for (at, sink) in new.sinks.iter().enumerate() {

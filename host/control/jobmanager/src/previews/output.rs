@@ -1,10 +1,8 @@
 //! Collects the output of a test as text.
 
-use std::sync::Arc;
-
-use millrace_formats::typed::{Chunk, Kind, RowType};
-use millrace_graph::{Format, JobGraph};
-use millrace_inspect::{Format as ShownFormat, show_record};
+use millrace_connector_api::RecordCheck;
+use millrace_connector_registry::sink;
+use millrace_graph::{JobGraph, NodeKind};
 use millrace_types::{NodeId, format_bytes};
 use millrace_wire::BatchView;
 
@@ -19,18 +17,60 @@ const OUTPUT_BYTES_MAX: usize = 16 * 1024 * 1024;
 const SHOWN_RECORDS_MAX: usize = 1_000;
 const SHOWN_BYTES_MAX: usize = 1024 * 1024;
 
+/// Number of refused records that are quoted.
+const REFUSALS_MAX: usize = 10;
+
+/// Maximum length of a record in an error, in characters.
+pub(super) const QUOTED_CHARS_MAX: usize = 200;
+
+/// The sinks that take any record.
+const TOLERANT_SINKS: [&str; 3] = ["collect", "discard", "print"];
+
 #[derive(Default)]
 pub(super) struct Output {
     pub sinks: Vec<Endpoint>,
     /// The records of each of those.
     pub records: Vec<Vec<String>>,
+    /// How many records the sinks would refuse, and the errors of the first ones.
+    pub refused: usize,
+    pub refusals: Vec<String>,
+    /// The check of each sink, if it has one.
+    checks: Vec<Option<RecordCheck>>,
     bytes: usize,
 }
 
 impl Output {
     pub fn of(graph: &JobGraph) -> Self {
         let sinks = sinks(graph);
-        Self { records: vec![Vec::new(); sinks.len()], sinks, bytes: 0 }
+        let check_of = |endpoint: &Endpoint| match &endpoint.node.kind {
+            NodeKind::NativeSink(connector) => sink(connector).ok()?.record_check(endpoint.format),
+            _ => None,
+        };
+        let checks = sinks.iter().map(check_of).collect();
+        Self { records: vec![Vec::new(); sinks.len()], checks, sinks, ..Self::default() }
+    }
+
+    /// Returns the names of the sinks that have got records, and that only a real job could show to accept them.
+    pub fn unchecked_sinks(&self) -> Vec<&str> {
+        let mut names = Vec::new();
+        for ((sink, records), check) in self.sinks.iter().zip(&self.records).zip(&self.checks) {
+            let NodeKind::NativeSink(connector) = &sink.node.kind else { continue };
+            if check.is_none() && !records.is_empty() && !TOLERANT_SINKS.contains(&connector.connector.as_str()) {
+                names.push(sink.name.as_str());
+            }
+        }
+        names
+    }
+
+    fn check(&mut self, at: usize, payload: &[u8]) {
+        let Some(Err(error)) = self.checks[at].as_mut().map(|check| check(payload)) else { return };
+
+        self.refused += 1;
+        if self.refusals.len() < REFUSALS_MAX {
+            let sink = &self.sinks[at];
+            let text = sink.texts_of(payload).next().unwrap_or_default();
+            self.refusals.push(format!("the sink \"{}\" would refuse {text:.QUOTED_CHARS_MAX$}: {error}", sink.name));
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -41,9 +81,9 @@ impl Output {
 impl Sinks for Output {
     fn accept(&mut self, node: NodeId, batch: &BatchView) -> Result<(), DispatcherError> {
         let Some(at) = self.sinks.iter().position(|sink| sink.id == node) else { return Ok(()) };
-        let format = self.sinks[at].format;
+        batch.rows().for_each(|row| self.check(at, row.payload));
 
-        for text in batch.rows().flat_map(|row| texts_of(row.payload, format)) {
+        for text in batch.rows().flat_map(|row| self.sinks[at].texts_of(row.payload)) {
             self.bytes += size_of::<String>() + text.len();
             if self.bytes > OUTPUT_BYTES_MAX {
                 let limit = format_bytes(OUTPUT_BYTES_MAX as u64);
@@ -55,33 +95,6 @@ impl Sinks for Output {
         }
         Ok(())
     }
-}
-
-/// Returns a record as text, or as hexadecimal digits if it is binary. A chunk of columns gives each of its rows as JSON.
-pub(super) fn texts_of(payload: &[u8], format: Format) -> Box<dyn Iterator<Item = String>> {
-    if let Some(chunk) = decode_chunk(payload) {
-        return Box::new((0..chunk.len()).map(move |row| {
-            let mut json = Vec::new();
-            chunk.put_json(row, &mut json);
-            String::from_utf8_lossy(&json).into_owned()
-        }));
-    }
-
-    let format = match format {
-        Format::Raw | Format::Json => ShownFormat::Raw,
-        Format::Fields => ShownFormat::Fields,
-        Format::Msgpack => ShownFormat::Msgpack,
-        Format::Internal => ShownFormat::Internal,
-    };
-    Box::new(std::iter::once(show_record(&[], payload, format, false).text))
-}
-
-fn decode_chunk(payload: &[u8]) -> Option<Chunk> {
-    Chunk::rows_of(payload)?;
-
-    // A chunk contains its schema. The expected one would only save parsing it.
-    let expected = RowType::new([("unknown".to_owned(), Kind::Boolean.nullable())]).ok()?;
-    Chunk::decode(payload, &Arc::new(expected)).ok()
 }
 
 /// Returns as many records as a response shows.

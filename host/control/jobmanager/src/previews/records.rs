@@ -9,7 +9,7 @@ use millrace_wire::{BatchView, encode_fields};
 use serde::de::IgnoredAny;
 
 use super::endpoints::{Endpoint, counterparts};
-use super::output::{first_records, texts_of};
+use super::output::first_records;
 use crate::error::DispatcherError;
 use crate::in_memory::specs::all_edges;
 use crate::trial::SOURCE_SAMPLES_MAX;
@@ -22,7 +22,6 @@ pub(super) struct Record {
     /// Its position in the whole input, from 1.
     pub number: usize,
     pub source: NodeId,
-    pub format: Format,
     pub timestamp: Option<i64>,
     pub payload: Bytes,
 }
@@ -55,10 +54,14 @@ pub(super) fn parse(
                 return Err(too_large());
             }
 
-            let payload = encode(line.strip_suffix(b"\r").unwrap_or(line), source.format).map_err(|why| {
-                DispatcherError::Invalid(format!("record {number} does not suit the source \"{}\": {why}", source.name))
-            })?;
-            records.push(Record { number, source: source.id, format: source.format, timestamp: Some(now_ms), payload });
+            let payload =
+                encode(line.strip_suffix(b"\r").unwrap_or(line), source, number - 1, now_ms).map_err(|why| {
+                    DispatcherError::Invalid(format!(
+                        "record {number} does not suit the source \"{}\": {why}",
+                        source.name
+                    ))
+                })?;
+            records.push(Record { number, source: source.id, timestamp: Some(now_ms), payload });
         }
     }
 
@@ -88,7 +91,15 @@ fn find_source<'a>(sources: &'a [Endpoint], name: Option<&str>) -> Result<&'a En
     })
 }
 
-fn encode(line: &[u8], format: Format) -> Result<Bytes, String> {
+fn encode(line: &[u8], source: &Endpoint, offset: usize, now_ms: i64) -> Result<Bytes, String> {
+    if let Some(kafka) = &source.kafka
+        && !line.trim_ascii_start().starts_with(b"[")
+    {
+        let record = serde_json::from_slice(line).map_err(|error| format!("it is not a JSON object ({error})"))?;
+        return Ok(kafka.encode(&record, offset, now_ms)?.into());
+    }
+
+    let format = source.format;
     if format == Format::Fields {
         let fields: Vec<String> = serde_json::from_slice(line)
             .map_err(|_| r#"write its fields as a JSON array of strings, such as ["tea", "2"]"#)?;
@@ -119,7 +130,6 @@ pub(super) fn recent(graph: &JobGraph, sources: &[Endpoint], mut samples: Vec<In
                 records.push(Record {
                     number: records.len() + 1,
                     source: source.id,
-                    format: source.format,
                     timestamp: row.timestamp,
                     payload: Bytes::copy_from_slice(row.payload),
                 });
@@ -185,7 +195,7 @@ pub(super) fn show(sources: &[Endpoint], records: &[Record]) -> Vec<SourceSample
         samples.push(SourceSample {
             source: source.name.clone(),
             count: own().count() as u64,
-            records: first_records(own().flat_map(|record| texts_of(&record.payload, record.format))),
+            records: first_records(own().flat_map(|record| source.texts_of(&record.payload))),
         });
     }
     samples

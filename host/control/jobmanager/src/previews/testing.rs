@@ -12,7 +12,8 @@ use tokio::time::Instant;
 
 use super::attempt::{Attempt, End, Pace, TIMER_ROUNDS_MAX, Tester};
 use super::batch_check;
-use super::output::{Output, first_records, texts_of};
+use super::endpoints::sources;
+use super::output::{Output, QUOTED_CHARS_MAX, first_records};
 use super::records::Record;
 use crate::dispatcher::previewing::LoadedCode;
 use crate::error::DispatcherError;
@@ -20,9 +21,6 @@ use crate::in_memory::host::LOG_LINES_MAX;
 
 /// Time limit of all attempts of a test, apart from the check of batches.
 const DURATION_MAX: Duration = Duration::from_secs(60);
-
-/// Maximum length of a record in an error, in characters.
-const QUOTED_CHARS_MAX: usize = 200;
 
 #[derive(Default)]
 pub(super) struct Tested {
@@ -58,7 +56,7 @@ pub(super) async fn test(
 
     // A failed instance is lost, together with the state in its cache. So each failure needs a new attempt.
     while let End::Failed { failure, record: Some(position) } = &attempt.end {
-        tested.add_failed_record(&records.remove(*position), failure);
+        tested.add_failed_record(loaded, &records.remove(*position), failure);
         if tested.failed.len() > failures_max || failure.kind == FailureKind::Deadline {
             break;
         }
@@ -122,8 +120,9 @@ fn notes_on_code(loaded: &LoadedCode, records: &[Record]) -> Vec<String> {
 }
 
 impl Tested {
-    fn add_failed_record(&mut self, record: &Record, failure: &Failure) {
-        let text = texts_of(&record.payload, record.format).next().unwrap_or_default();
+    fn add_failed_record(&mut self, loaded: &LoadedCode, record: &Record, failure: &Failure) {
+        let source = sources(&loaded.code.graph).into_iter().find(|source| source.id == record.source);
+        let text = source.and_then(|source| source.texts_of(&record.payload).next()).unwrap_or_default();
         self.result.errors.push(format!("record {} ({text:.QUOTED_CHARS_MAX$}): {failure}", record.number));
         self.failed.insert(record.number);
     }
@@ -138,6 +137,11 @@ impl Tested {
             End::OutOfTime => {
                 errors.push(format!("the test took more than {} s: send fewer records", DURATION_MAX.as_secs()))
             }
+        }
+
+        errors.extend_from_slice(&attempt.output.refusals);
+        for sink in attempt.output.unchecked_sinks() {
+            notes.push(format!("The test cannot tell whether the sink \"{sink}\" would accept these records."));
         }
 
         notes.extend(attempt.starved_timers);
