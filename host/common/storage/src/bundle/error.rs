@@ -69,7 +69,8 @@ pub enum BundleError {
         ratio: u64,
     },
     #[error(
-        "the bundle has no millrace.toml at its root, and no app.py, app.js or app.ts: add one, or run `millrace build`"
+        "the bundle has no millrace.toml at its root, and no app.py, app.js or app.ts: add one, rename your main file, or \
+         run `millrace build`"
     )]
     NoManifest,
     #[error("the zip has both app.py and app.js: remove one, or add a millrace.toml that names the runtime")]

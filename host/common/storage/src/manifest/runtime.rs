@@ -55,15 +55,17 @@ impl Runtime {
     /// Returns the files with which an uploaded application can start. The runtime takes the first that exists.
     pub const fn entry_files(self) -> &'static [&'static str] {
         match self {
-            Self::Python => &["app.py"],
-            Self::Javascript => &["app.js", "app.mjs", "app.cjs", "app.ts"],
+            Self::Python => &["app.py", "lambda_function.py"],
+            Self::Javascript => &["app.js", "app.mjs", "app.cjs", "app.ts", "index.js", "index.mjs", "index.cjs"],
             Self::Sql => &[],
         }
     }
 
-    /// Returns the entry files of all interpreters, in the order of their precedence.
+    /// Returns the entry files of all interpreters, in the order of their precedence. AWS Lambda's names come last.
     pub fn all_entry_files() -> impl Iterator<Item = &'static str> {
-        Self::INTERPRETERS.into_iter().flat_map(Self::entry_files).copied()
+        let mut files: Vec<_> = Self::INTERPRETERS.into_iter().flat_map(Self::entry_files).copied().collect();
+        files.sort_by_key(|file| !file.starts_with("app."));
+        files.into_iter()
     }
 }
 

@@ -44,6 +44,18 @@ fn a_zipped_folder_needs_no_manifest() {
 }
 
 #[test]
+fn the_entry_files_of_aws_lambda_count_only_without_one_of_ours() {
+    let runtime_of = |paths: &[&str]| {
+        let files: Vec<_> = paths.iter().map(|path| (*path, b"".as_slice())).collect();
+        read(zip_of(&files)).unwrap().manifest.components["upload"].runtime
+    };
+
+    assert_eq!(runtime_of(&["lambda_function.py"]), Some(Runtime::Python));
+    assert_eq!(runtime_of(&["function/index.mjs"]), Some(Runtime::Javascript));
+    assert_eq!(runtime_of(&["lambda_function.py", "app.js"]), Some(Runtime::Javascript));
+}
+
+#[test]
 fn only_javascript_keeps_the_packages_of_npm() {
     let zipped = |entry_file| {
         let paths = [entry_file, "node_modules/zod/index.js", "node_modules/.bin/tsc"];

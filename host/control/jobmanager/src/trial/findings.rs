@@ -120,6 +120,17 @@ pub(super) fn of_problem(upgraded: &Run, controls: [&Run; 2]) -> Option<Finding>
     if is_of_code && controls.iter().all(|control| control.problem().is_none()) {
         return Some(Finding::Mismatch(format!("on the old code's values it {problem}")));
     }
+
+    // A stack trace would alarm the owner of a healthy job that merely reads a secret.
+    let first_line = |run: &Run| Some(run.error.as_ref()?.message.lines().next()?.to_owned());
+    if let Some(error) = first_line(upgraded)
+        && controls.iter().all(|control| first_line(control).as_ref() == Some(&error))
+    {
+        return Some(Finding::Unverified(format!(
+            "the trial was inconclusive. It has no secrets and no network, and each version fails with \
+             {error:.ERROR_CHARS_MAX$}"
+        )));
+    }
     Some(Finding::Unverified(format!("the trial was inconclusive. The new code {problem}")))
 }
 

@@ -205,8 +205,8 @@ fn failure(origin: &str, code: &ErrorCode) -> Error {
     match code {
         ErrorCode::HttpRequestDenied | ErrorCode::DestinationIpProhibited => Error::msg(format_args!(
             "the job may not send requests to {origin}. An administrator has to grant access before the job starts, \
-             and a millrace.toml has to list the host under `[capabilities] http`. Tests, and code that runs while the \
-             application loads, can never send requests"
+             and a millrace.toml, if there is one, has to list the host under `[capabilities] http`. Tests, and code \
+             that runs while the application loads, can never send requests"
         )),
         ErrorCode::ConnectionReadTimeout | ErrorCode::ConnectionWriteTimeout => {
             Error::msg(format_args!("the request to {origin} timed out"))
