@@ -126,7 +126,9 @@ impl Later {
     /// Checks that the jobs of the killed cluster resume and finish.
     async fn ends_what_was_killed(&self) -> Result<()> {
         wait::until("the jobs of the killed cluster to end", async || {
-            let jobs = self.jobs.client.jobs().await?.jobs;
+            let mut jobs = self.jobs.client.jobs().await?.jobs;
+            // The deployment has no end.
+            jobs.retain(|job| job.name != "live");
             Ok((!jobs.is_empty() && jobs.iter().all(|job| job.state.is_terminal())).then_some(()))
         })
         .await?;
@@ -265,6 +267,8 @@ impl Later {
         let paused = user.get("/deployments/held").await?.ok()?;
         ensure!(paused["status"] == "paused" && paused["savepoint"].is_string(), "{paused}");
 
+        // Without its runtime, the running version could not be rolled back to.
+        user.post("/deployments/live/pause", "").await?.ok()?;
         let source = fs::read(repository::root().join("tests/released/programs/deployed.py"))?;
         let form = Form::new()
             .part("code", Part::bytes(source).file_name("deployed.py"))
