@@ -6,6 +6,7 @@ mod cluster;
 mod debugging;
 mod deployments;
 mod drain;
+mod help;
 mod hidden;
 mod hosted;
 mod manual;
@@ -62,10 +63,10 @@ pub(crate) struct Cli {
 
 const EXAMPLES: &str = "Examples:
   millrace standalone                        start a single-process cluster on 127.0.0.1:8081
+  millrace deploy totals app.py              run a job under a name, or upgrade it
   millrace new my-app && cd my-app           create a project with an example job and a test
   millrace build                             build it into target/bundles/my-app.mrb
   millrace run target/bundles/my-app.mrb -- --input lines.txt --output counts
-  millrace deploy totals app.py              run a job under a name, or upgrade it
   millrace list                              list the running jobs
   millrace cancel JOB                        cancel a job";
 
@@ -489,7 +490,7 @@ pub(crate) struct Checkpoints {
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  millrace logs 5d1c0c3b\n  millrace logs 5d1c0c3b --subtask 2")]
 pub(crate) struct Logs {
-    /// The job id, or a unique prefix of it, as shown by `millrace list`.
+    /// The job's name, its id or a unique prefix of that, as shown by `millrace list -a`.
     pub(crate) job: String,
     /// Show only the logs of the vertex with this id, as listed by the REST API.
     #[arg(long, value_name = "ID")]

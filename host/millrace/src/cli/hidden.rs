@@ -1,13 +1,15 @@
 //! Parses the command line, and removes hidden commands and flags from the names that clap suggests after an error.
 
 use clap::error::{ContextKind, ContextValue};
-use clap::{Command, CommandFactory, Parser};
+use clap::{Command, CommandFactory, FromArgMatches};
 
 use super::Cli;
+use super::help::with_groups;
 
 /// Returns the parsed command line. Exits if there is no command to run.
 pub(crate) fn parse() -> Cli {
-    Cli::try_parse().unwrap_or_else(|error| without_hidden(error).exit())
+    let matches = with_groups(Cli::command()).try_get_matches();
+    matches.and_then(|matches| Cli::from_arg_matches(&matches)).unwrap_or_else(|error| without_hidden(error).exit())
 }
 
 fn without_hidden(mut error: clap::Error) -> clap::Error {
@@ -39,6 +41,8 @@ fn is_hidden(command: &Command, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use clap::Parser;
 
     use super::*;
 
