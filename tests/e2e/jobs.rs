@@ -7,6 +7,8 @@ mod autoscaling;
 mod bad_bundles;
 mod bad_guests;
 mod clock;
+mod deployment_changes;
+mod deployment_status;
 mod deployments;
 mod examples;
 mod leaks;

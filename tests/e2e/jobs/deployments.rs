@@ -40,7 +40,7 @@ pub(super) async fn start_with_javascript(options: &[&str]) -> Result<Hosted> {
     Ok(hosted)
 }
 
-fn counter(unit: &str, label: &str) -> Form {
+pub(super) fn counter(unit: &str, label: &str) -> Form {
     Form::new()
         .part("code", Part::text(SOURCE).file_name("app.js"))
         .part("file", Part::text(format!("export const label = {label:?};")).file_name("label.js"))
@@ -48,7 +48,7 @@ fn counter(unit: &str, label: &str) -> Form {
 }
 
 /// Returns a form with a job that needs no compiling. Each file name is another upload.
-fn pipe(file_name: &str) -> Result<Form> {
+pub(super) fn pipe(file_name: &str) -> Result<Form> {
     let folder = tempfile::tempdir()?;
     let code = Part::bytes(std::fs::read(Pipe::IDLE.write(folder.path())?)?).file_name(file_name.to_owned());
     Ok(Form::new().part("code", code).text("option", QUICK_CHECKPOINTS))
@@ -66,17 +66,17 @@ pub(super) async fn post(user: &User, path: &str) -> Result<DeploymentChange> {
     user.post(&format!("/deployments/{path}"), "").await?.parsed()
 }
 
-async fn versions(user: &User, name: &str) -> Result<Vec<DeploymentVersion>> {
+pub(super) async fn versions(user: &User, name: &str) -> Result<Vec<DeploymentVersion>> {
     Ok(user.get(&format!("/deployments/{name}/versions")).await?.parsed::<DeploymentVersions>()?.versions)
 }
 
-async fn wait_for_status(user: &User, name: &str, status: &str) -> Result<()> {
+pub(super) async fn wait_for_status(user: &User, name: &str, status: &str) -> Result<()> {
     let path = format!("/deployments/{name}");
     wait::until(status, async || Ok((user.get(&path).await?.ok()?["status"] == status).then_some(()))).await
 }
 
 /// Sends a record, and checks that the output then has exactly this many rows, and what the last one says.
-async fn expect_row(user: &User, count: usize, rest: &str) -> Result<()> {
+pub(super) async fn expect_row(user: &User, count: usize, rest: &str) -> Result<()> {
     user.append("in", "record\n").await?;
     let rows = wait::until("the next row", async || {
         Ok(user.client.read_stream("out", 0).await.ok().filter(|rows| rows.len() >= count))
@@ -143,7 +143,11 @@ async fn a_deployment_keeps_its_state_through_upgrades_a_kill_a_rollback_and_a_p
 
 #[tokio::test]
 async fn a_bad_version_is_an_error_and_a_good_one_repairs_a_restarting_job() -> Result<()> {
-    let slow_restarts = ["restart-strategy.type=fixed-delay", "restart-strategy.fixed-delay.delay=10 min"];
+    let slow_restarts = [
+        "restart-strategy.type=fixed-delay",
+        "restart-strategy.fixed-delay.attempts=9",
+        "restart-strategy.fixed-delay.delay=10 min",
+    ];
     let hosted = start_with_javascript(&slow_restarts).await?;
     let user = hosted.tenant("acme").await?;
     deploy(&user, "sum", counter("kg", "a").text("env", "POISON=poison")).await?;
@@ -152,7 +156,7 @@ async fn a_bad_version_is_an_error_and_a_good_one_repairs_a_restarting_job() -> 
     send(&user, "sum", Form::new().text("env", "UNIT=lb")).await?.refused(400, "no code")?;
     send(&user, "sum", counter("kg", "a").text("env", "POISON=record")).await?.refused(422, "was not changed")?;
     let too_wide = counter("kg", "a").text("parallelism", "30").text("timeout", "1 s");
-    send(&user, "sum", too_wide).await?.refused(422, "rolling back")?;
+    send(&user, "sum", too_wide).await?.refused(422, "the new version needs 30")?;
     expect_row(&user, 2, "kg a").await?;
 
     user.append("in", "poison\n").await?;
@@ -163,7 +167,13 @@ async fn a_bad_version_is_an_error_and_a_good_one_repairs_a_restarting_job() -> 
     expect_row(&user, 4, "lb a").await?;
 
     let outcomes: Vec<_> = versions(&user, "sum").await?.iter().map(|version| version.outcome).collect();
-    assert_eq!(outcomes[..3], [VersionOutcome::Succeeded, VersionOutcome::RolledBack, VersionOutcome::Rejected]);
+    assert_eq!(outcomes[..3], [VersionOutcome::Succeeded, VersionOutcome::Rejected, VersionOutcome::Rejected]);
+
+    // The repair has ended the old job, which is no failure.
+    let failures = user.get("/deployments/sum/logs").await?.ok()?["failures"].to_string();
+    assert!(failures.contains("poisoned") && !failures.contains("on request"), "{failures}");
+    let alerts = user.get("/alerts").await?.ok()?.to_string();
+    assert!(!alerts.contains("job.failed"), "{alerts}");
     Ok(())
 }
 

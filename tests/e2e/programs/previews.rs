@@ -79,6 +79,10 @@ fn a_test_names_failed_records_and_checks_batches_and_stores_nothing() -> Result
     shell.write("in", "a\n\nb\n")?;
     assert_eq!(run("-- copy")?.output[0].records, ["a", "", "b"]);
 
+    let to_table = "--from stream:in --to table:t --to-option \"schema=n INT\" -- copy";
+    let misfit = test(&shell, &format!(r#"-F code=@probe.wasm -F args='{to_table}' -F input='{{"n": "many"}}'"#))?;
+    assert!(!misfit.passed && misfit.errors[0].contains("does not fit the table"), "{misfit:?}");
+
     shell.run("echo pepper | millrace secret set salt")?;
     let isolated = test(&shell, &format!("{} -F input=x -F env=A=b -F 'env=S=${{secret:salt}}'", probe("-- system")))?;
     let variables = &isolated.output[0].records[0];
@@ -110,11 +114,34 @@ fn a_preview_compares_programs_on_recent_records() -> Result<()> {
     assert_eq!(changed.differences[0].added, ["BAD"]);
     assert_eq!(shell.run("curl -sf $URL/streams/out")?, "1\nbad\n");
 
+    let elsewhere = preview(&shell, &probe("-- copy").replace("stream:out", "stream:uot"))?;
+    assert!(elsewhere.verdict == PreviewVerdict::Unchecked && elsewhere.notes.concat().contains("change (name)"));
+
     // A rollback from a misspelt stream would read the right one from its beginning.
     let misspelt = probe("-- copy").replace("stream:in", "stream:inn");
     assert_eq!(preview(&shell, &misspelt)?.verdict, PreviewVerdict::Unchecked);
     shell.fails(&format!("{CURL} {misspelt} >&2"), "no longer reads the stream")?;
     assert!(shell.run(&format!("{CURL} {misspelt} -F allow-non-restored-state=true"))?.contains("a second time"));
+    Ok(())
+}
+
+#[test]
+fn a_program_that_cannot_start_never_replaces_one_that_can() -> Result<()> {
+    let shell = Shell::start(&[])?;
+    shell.run("echo pepper | millrace secret set salt")?;
+    // A trial could not tell: the job has a secret, and has had no records.
+    let form = |options: &str| format!("{} -F 'env=S=${{secret:salt}}'", probe(options));
+
+    // Without an argument, the program panics before it reads.
+    shell.fails(&format!("{CURL} {} >&2", form("")), "before it read any record")?;
+    shell.run(&format!("{CURL} {}", form("-- copy")))?;
+    for other_setting in ["", "-F parallelism=2"] {
+        shell.fails(&format!("{CURL} {} {other_setting} >&2", form("")), "index out of range")?;
+    }
+    post(&shell, "still there", "still there")?;
+
+    let with_test_value = preview(&shell, &format!("{} -F env=S=test", probe("-- copy")))?;
+    assert_eq!(with_test_value.verdict, PreviewVerdict::Same);
     Ok(())
 }
 
@@ -152,12 +179,10 @@ fn a_rust_bundle_is_tested_to_the_end_of_its_windows() -> Result<()> {
 }
 
 #[test]
-fn a_sql_bundle_is_tested_and_previewed_with_two_sources() -> Result<()> {
+fn a_sql_script_is_tested_and_previewed_with_two_sources() -> Result<()> {
     let shell = Shell::start(&[])?;
-    shell.run("millrace new shop --lang sql")?;
-    shell.write("shop/query.sql", JOIN)?;
-    shell.run("cd shop && millrace build")?;
-    let code = "-F code=@shop/target/bundles/shop.mrb";
+    shell.write("query.sql", JOIN)?;
+    let code = "-F code=@query.sql";
     shell.write("orders", r#"{"item": "tea", "n": 2}"#)?;
     shell.write("prices", r#"{"item": "tea", "cents": 70}"#)?;
 
@@ -165,13 +190,15 @@ fn a_sql_bundle_is_tested_and_previewed_with_two_sources() -> Result<()> {
     let result = test(&shell, &format!("{code} -F input.orders=@orders -F input.prices=@prices"))?;
     assert_eq!(result.output[0].records, [r#"{"cents":140}"#]);
 
+    assert!(result.notes.concat().contains("would accept these records"), "{result:?}");
+
     let errors = test(&shell, &format!("{code} -F input.orders=tea"))?.errors.concat();
     assert!(errors.contains("cannot be read") && !errors.contains("CONTRACT"), "{errors}");
 
     shell.run(&format!("{CURL} {code}"))?;
     shell.run("for name in orders prices; do curl -sf --data-binary @$name $URL/streams/$name; done")?;
-    shell.write("shop/query.sql", JOIN.replace('*', "+"))?;
-    shell.run("cd shop && millrace build")?;
+    assert!(shell.run("millrace deploy app query.sql")?.contains("unchanged"));
+    shell.write("query.sql", JOIN.replace('*', "+"))?;
     shell.run(&format!("while {CURL}/preview {code} | grep unchecked; do sleep 0.5; done"))?;
     assert_eq!(preview(&shell, code)?.differences[0].added, [r#"{"cents":72}"#]);
     Ok(())

@@ -48,6 +48,8 @@ enum Code {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
     LeaderDiesBefore,
+    /// A stop has then taken its savepoint, but its job has not ended yet. Any other step is complete.
+    LeaderDiesDuring,
     LeaderDiesAfter,
     TaskManagerDies,
     Refused,
@@ -66,7 +68,17 @@ const VERBS: [Verb; 8] = [
 ];
 const PLAIN_VERBS: [Verb; 3] = [Verb::Pause, Verb::Resume, Verb::Remove];
 const CODES: [Code; 6] = [Code::Good, Code::Unfit, Code::Failing, Code::Waiting, Code::Old, Code::OldAndFailing];
-const FAULTS: [Fault; 4] = [Fault::LeaderDiesBefore, Fault::LeaderDiesAfter, Fault::TaskManagerDies, Fault::Refused];
+const FAULTS: [Fault; 5] =
+    [Fault::LeaderDiesBefore, Fault::LeaderDiesDuring, Fault::LeaderDiesAfter, Fault::TaskManagerDies, Fault::Refused];
+
+/// How many steps a job takes to finish if a new leader finds it with the savepoint of a stop.
+const STEPS_TO_FINISH: u32 = 3;
+
+impl Fault {
+    fn kills_leader(self) -> bool {
+        matches!(self, Self::LeaderDiesBefore | Self::LeaderDiesDuring | Self::LeaderDiesAfter)
+    }
+}
 
 fn version(code: Code, parallelism: u32) -> Version {
     Version {
@@ -98,6 +110,8 @@ struct Job {
     kind: Option<SnapshotKind>,
     restarts: u32,
     is_down: bool,
+    /// The steps until it finishes by itself. Its tasks run meanwhile, but it takes no further checkpoint.
+    finishes_in: Option<u32>,
 }
 
 impl Job {
@@ -148,7 +162,10 @@ impl Cluster {
     fn start(&mut self, job: JobId, code: Code, base: u64, kind: Option<SnapshotKind>) {
         assert_eq!(self.running(), [], "two jobs run");
         assert_eq!(base, self.committed, "the job would lose or repeat output");
-        self.jobs.insert(job, Job { code, status: JobStatus::Running, base, kind, restarts: 0, is_down: false });
+        self.jobs.insert(
+            job,
+            Job { code, status: JobStatus::Running, base, kind, restarts: 0, is_down: false, finishes_in: None },
+        );
     }
 
     fn running(&self) -> Vec<JobId> {
@@ -157,6 +174,9 @@ impl Cluster {
 
     fn checkpoint(&mut self, job: JobId, kind: SnapshotKind) -> Result<&mut Job, &'static str> {
         let job = self.jobs.get_mut(&job).filter(|job| job.is_healthy()).ok_or("its tasks do not run")?;
+        if job.finishes_in.is_some() {
+            return Err("it is being stopped");
+        }
         assert_eq!(job.base, self.committed);
         self.committed += 1;
         (job.base, job.kind) = (self.committed, Some(kind));
@@ -169,6 +189,10 @@ impl Cluster {
             let job = self.jobs.get_mut(&id).unwrap();
             job.restarts += u32::from(matches!(job.code, Code::Failing | Code::OldAndFailing));
             job.is_down = false;
+            job.finishes_in = job.finishes_in.map(|steps| steps - 1);
+            if job.finishes_in == Some(0) {
+                job.status = JobStatus::Finished;
+            }
             if takes_checkpoint {
                 let _unless_unhealthy = self.checkpoint(id, SnapshotKind::Checkpoint);
             }
@@ -185,7 +209,7 @@ impl Cluster {
             Step::Check { to, .. } | Step::Upgrade { to, .. } if code_of(to) == Code::Unfit => {
                 return Err("the state does not fit");
             }
-            Step::Check { job, to, handover } => {
+            Step::Check { job, to, handover, .. } => {
                 match handover {
                     Handover::Barrier => self.checkpoint(*job, SnapshotKind::Upgrade)?.code = code_of(to),
                     Handover::Savepoint => drop(self.checkpoint(*job, SnapshotKind::Checkpoint)?),
@@ -262,7 +286,16 @@ fn begin(verb: Verb, code: Code) -> (Cluster, Declaration) {
     let to = declaration.version_for(&goal).unwrap();
     let stage = if verb == Verb::UpgradeAtBarrier { Stage::Upgrading } else { Stage::Accepted };
     let removes = verb == Verb::Remove;
-    let change = Change { id: NEW, spare: SPARE, to, was_running, removes, is_one_way: verb == Verb::OneWay, stage };
+    let change = Change {
+        id: NEW,
+        spare: SPARE,
+        to,
+        was_running,
+        removes,
+        is_one_way: verb == Verb::OneWay,
+        restarts: false,
+        stage,
+    };
     declaration.begin(change, (!is_upgrade).then(Origin::default));
     (cluster, declaration)
 }
@@ -296,10 +329,14 @@ fn replace(
                 cluster.is_way_back_refused |= matches!(step, Step::Submit { run, .. } if run.job == SPARE);
                 Err("a quota is reached")
             }
+            (Step::Stop(job), Some(Fault::LeaderDiesDuring)) => {
+                let stopping = cluster.checkpoint(*job, SnapshotKind::Savepoint { stop: true });
+                stopping.map(|job| job.finishes_in = Some(STEPS_TO_FINISH))
+            }
             (step, _) => cluster.execute(step),
         };
         refusal = outcome.err().map(|why| Refusal { why: why.to_owned(), failure: None });
-        if matches!(fault, Some(Fault::LeaderDiesBefore | Fault::LeaderDiesAfter)) {
+        if fault.is_some_and(Fault::kills_leader) {
             (replacer, declaration, refusal) = (Replacer::default(), stored.clone(), None);
             cluster.jobs.values_mut().for_each(|job| job.restarts = 0);
             cluster.is_upgrade_requested = false;
@@ -312,6 +349,8 @@ fn replace(
 /// Checks that the user has no less than before, and is told what runs. Returns the error.
 fn judge(cluster: &Cluster, stored: &Declaration, verb: Verb, code: Code) -> Option<String> {
     let (_, error) = stored.concluded.clone().unwrap();
+    let is_stopping = |job: &JobId| cluster.jobs[job].finishes_in.is_some();
+    assert!(!cluster.running().iter().any(is_stopping), "the job is about to end, and nothing follows: {error:?}");
     assert_eq!(cluster.is_removed, verb == Verb::Remove && error.is_none());
     assert!(cluster.is_released || !cluster.is_removed, "a removal has left something behind");
 
@@ -429,7 +468,7 @@ fn each_step_survives_each_fault_and_each_second_one() {
         for first in faults(0..replace(verb, code, 7, |_| None).1) {
             println!("{verb:?} to {code:?} with {first:?}");
             let (error, steps) = replace(verb, code, 7, |at| (at == first.0).then_some(first.1));
-            let is_leader = matches!(first.1, Fault::LeaderDiesBefore | Fault::LeaderDiesAfter);
+            let is_leader = first.1.kills_leader();
             assert!(error.is_none() || code != Code::Good || !is_leader, "the next leader has given up: {error:?}");
             for second in faults(first.0 + 1..steps) {
                 replace(verb, code, 7, |at| [first, second].into_iter().find(|it| it.0 == at).map(|it| it.1));
@@ -449,7 +488,7 @@ fn whatever_breaks_a_replacement_loses_and_repeats_nothing() {
             (hasher.finish() % below) as usize
         };
         for (verb, code) in scenarios() {
-            replace(verb, code, 1 + draw(STEPS_MAX, 12), |at| FAULTS.get(draw(at, 10)).copied().filter(|_| at < 60));
+            replace(verb, code, 1 + draw(STEPS_MAX, 12), |at| FAULTS.get(draw(at, 12)).copied().filter(|_| at < 60));
         }
     }
 }

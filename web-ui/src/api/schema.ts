@@ -3,6 +3,9 @@ export type paths = Record<string, never>;
 export type webhooks = Record<string, never>;
 export type components = {
     schemas: {
+        AfterQuery: {
+            after?: string;
+        };
         Aggregate: {
             avg: number;
             max: number;
@@ -254,6 +257,10 @@ export type components = {
             "timezone-name": string;
             "timezone-offset": number;
         };
+        ClusterDeployments: {
+            deployments: components["schemas"]["TenantDeployment"][];
+            next?: string | null;
+        };
         ClusterFailures: {
             failures: components["schemas"]["JobFailure"][];
         };
@@ -361,6 +368,7 @@ export type components = {
             unverified: string[];
             url: string;
             version?: number | null;
+            waitingFor?: string | null;
             warnings: string[];
         };
         DeploymentInfo: {
@@ -376,6 +384,7 @@ export type components = {
             savepoint?: string | null;
             status: components["schemas"]["DeploymentStatus"];
             version?: number | null;
+            waitingFor?: string | null;
             warnings?: string[];
         };
         DeploymentList: {
@@ -400,6 +409,7 @@ export type components = {
                 [key: string]: string;
             };
             error?: string | null;
+            files?: string[] | null;
             generation: number;
             jarDeleted: boolean;
             jarId: string;
@@ -412,6 +422,7 @@ export type components = {
             rollbackTo?: number | null;
             unverified: string[];
             version: number;
+            warnings?: string[];
         };
         DeploymentVersions: {
             versions: components["schemas"]["DeploymentVersion"][];
@@ -553,6 +564,9 @@ export type components = {
             freeMemory: number;
             managedMemory: number;
             physicalMemory: number;
+        };
+        HealthQuery: {
+            unhealthy?: boolean;
         };
         InstallQuery: {
             "sdk-version"?: string | null;
@@ -1218,6 +1232,9 @@ export type components = {
             enabled: boolean;
             secrets: components["schemas"]["SecretInfo"][];
         };
+        SecretStored: {
+            outdatedDeployments?: components["schemas"]["DeploymentName"][];
+        };
         SessionInfo: {
             authentication: boolean;
             /** @enum {string} */
@@ -1462,6 +1479,7 @@ export type components = {
             "skipped-records"?: number | null;
             status: components["schemas"]["TableStatus"];
             suspended: boolean;
+            warnings?: string[];
         };
         TableJob: {
             checkpoint?: number | null;
@@ -1551,6 +1569,10 @@ export type components = {
         };
         TenantChanged: {
             resumed?: string[];
+        };
+        TenantDeployment: {
+            deployment: components["schemas"]["DeploymentInfo"];
+            tenant: string;
         };
         TenantGrants: {
             env?: string[];
@@ -1795,6 +1817,7 @@ export type components = {
             taskmanagers: components["schemas"]["VertexTaskManager"][];
         };
         WaitQuery: {
+            "max-wait"?: string | null;
             wait?: boolean | null;
         };
         Webhook: {
@@ -1808,6 +1831,7 @@ export type components = {
     headers: never;
     pathItems: never;
 };
+export type AfterQuery = components['schemas']['AfterQuery'];
 export type Aggregate = components['schemas']['Aggregate'];
 export type Aggregated = components['schemas']['Aggregated'];
 export type AggregatedMetric = components['schemas']['AggregatedMetric'];
@@ -1845,6 +1869,7 @@ export type CheckpointTriggerRequest = components['schemas']['CheckpointTriggerR
 export type ChoiceDescription = components['schemas']['ChoiceDescription'];
 export type ClientHeartbeat = components['schemas']['ClientHeartbeat'];
 export type ClusterConfig = components['schemas']['ClusterConfig'];
+export type ClusterDeployments = components['schemas']['ClusterDeployments'];
 export type ClusterFailures = components['schemas']['ClusterFailures'];
 export type ClusterJobs = components['schemas']['ClusterJobs'];
 export type ClusterOverview = components['schemas']['ClusterOverview'];
@@ -1896,6 +1921,7 @@ export type FlameNode = components['schemas']['FlameNode'];
 export type FlameQuery = components['schemas']['FlameQuery'];
 export type GroupInfo = components['schemas']['GroupInfo'];
 export type Hardware = components['schemas']['Hardware'];
+export type HealthQuery = components['schemas']['HealthQuery'];
 export type InstallQuery = components['schemas']['InstallQuery'];
 export type IoFigures = components['schemas']['IoFigures'];
 export type JobAccumulators = components['schemas']['JobAccumulators'];
@@ -2006,6 +2032,7 @@ export type SavepointTriggerRequest = components['schemas']['SavepointTriggerReq
 export type SchedulerStateSpan = components['schemas']['SchedulerStateSpan'];
 export type SecretInfo = components['schemas']['SecretInfo'];
 export type SecretList = components['schemas']['SecretList'];
+export type SecretStored = components['schemas']['SecretStored'];
 export type SessionInfo = components['schemas']['SessionInfo'];
 export type SignIn = components['schemas']['SignIn'];
 export type SinkOutput = components['schemas']['SinkOutput'];
@@ -2049,6 +2076,7 @@ export type TaskManagerInfo = components['schemas']['TaskManagerInfo'];
 export type TaskManagerList = components['schemas']['TaskManagerList'];
 export type TenantChange = components['schemas']['TenantChange'];
 export type TenantChanged = components['schemas']['TenantChanged'];
+export type TenantDeployment = components['schemas']['TenantDeployment'];
 export type TenantGrants = components['schemas']['TenantGrants'];
 export type TenantInfo = components['schemas']['TenantInfo'];
 export type TenantJob = components['schemas']['TenantJob'];

@@ -10,6 +10,12 @@ use crate::names::{encoded, route};
 use crate::transport::Call;
 use crate::{COMPILED_WITHIN, Client, ClientError, api};
 
+/// Ends a request before a proxy would: most give up after a minute of silence. The caller then polls.
+const SHORT_WAIT: &str = "max-wait=30s";
+
+/// How often a version is sent again after a proxy has given up.
+const GATEWAY_TIMEOUTS_MAX: u32 = 4;
+
 /// The form that describes a version.
 #[derive(Debug, Clone, Default)]
 pub struct VersionForm {
@@ -55,6 +61,11 @@ impl Client {
         self.transport.get("/deployments").await
     }
 
+    /// `GET /cluster/deployments`: the page after a tenant's name, or the first one if that is empty.
+    pub async fn all_deployments(&self, after: &str) -> Result<api::ClusterDeployments, ClientError> {
+        self.transport.get(&format!("/cluster/deployments?after={}", encoded(after))).await
+    }
+
     /// `GET /deployments/:name`.
     pub async fn deployment(&self, name: &DeploymentName) -> Result<api::DeploymentInfo, ClientError> {
         self.transport.get(&named_route(name, "")?).await
@@ -86,7 +97,7 @@ impl Client {
         form: &VersionForm,
         wait: bool,
     ) -> Result<DeploymentChange, ClientError> {
-        self.send_version(&named_route(name, &format!("?wait={wait}"))?, form).await
+        self.send_version(&named_route(name, &format!("?wait={wait}&{SHORT_WAIT}"))?, form).await
     }
 
     /// `POST /deployments/:name/test`.
@@ -113,7 +124,7 @@ impl Client {
         name: &DeploymentName,
         request: &api::RollbackRequest,
     ) -> Result<DeploymentChange, ClientError> {
-        let path = named_route(name, "/rollback")?;
+        let path = named_route(name, &format!("/rollback?{SHORT_WAIT}"))?;
         // Without a version, a repeated request would roll back a second time.
         let call = Call { repeatable: request.version.is_some(), ..Call::new(Method::POST, &path) };
         self.transport.answer(&call, |call| call.json(request).timeout(COMPILED_WITHIN)).await
@@ -121,17 +132,17 @@ impl Client {
 
     /// `POST /deployments/:name/pause`.
     pub async fn pause_deployment(&self, name: &DeploymentName) -> Result<DeploymentChange, ClientError> {
-        self.change_deployment(Call::keyed_post(&named_route(name, "/pause")?)).await
+        self.change_deployment(Call::keyed_post(&named_route(name, &format!("/pause?{SHORT_WAIT}"))?)).await
     }
 
     /// `POST /deployments/:name/resume`.
     pub async fn resume_deployment(&self, name: &DeploymentName) -> Result<DeploymentChange, ClientError> {
-        self.change_deployment(Call::keyed_post(&named_route(name, "/resume")?)).await
+        self.change_deployment(Call::keyed_post(&named_route(name, &format!("/resume?{SHORT_WAIT}"))?)).await
     }
 
     /// `DELETE /deployments/:name`.
     pub async fn remove_deployment(&self, name: &DeploymentName) -> Result<DeploymentChange, ClientError> {
-        self.change_deployment(Call::new(Method::DELETE, &named_route(name, "")?)).await
+        self.change_deployment(Call::new(Method::DELETE, &named_route(name, &format!("?{SHORT_WAIT}"))?)).await
     }
 
     async fn change_deployment(&self, call: Call<'_>) -> Result<DeploymentChange, ClientError> {
@@ -141,6 +152,17 @@ impl Client {
     async fn send_version<T: DeserializeOwned>(&self, path: &str, form: &VersionForm) -> Result<T, ClientError> {
         // Sending the same version again changes nothing.
         let call = Call::keyed_post(path);
-        self.transport.answer(&call, |request| request.multipart(form.to_multipart()).timeout(COMPILED_WITHIN)).await
+        let send =
+            || self.transport.answer(&call, |request| request.multipart(form.to_multipart()).timeout(COMPILED_WITHIN));
+
+        // A proxy may give up while the cluster compiles. The next request then finds the compiled code.
+        let mut outcome = send().await;
+        for _ in 0..GATEWAY_TIMEOUTS_MAX {
+            if !outcome.as_ref().is_err_and(|error| error.is_status(504)) {
+                break;
+            }
+            outcome = send().await;
+        }
+        outcome
     }
 }

@@ -3,7 +3,7 @@
 use reqwest::Method;
 use serde::Serialize;
 
-use crate::api::{MirrorChange, MirrorDefinition, MirrorInfo, MirrorList, MirrorStart};
+use crate::api::{DeploymentLog, MirrorChange, MirrorDefinition, MirrorInfo, MirrorList, MirrorStart};
 use crate::names::{encoded, route};
 use crate::transport::Call;
 use crate::{COMPILED_WITHIN, Client, ClientError};
@@ -21,6 +21,11 @@ impl Client {
     /// `GET /mirrors/:name`.
     pub async fn mirror(&self, name: &str) -> Result<MirrorInfo, ClientError> {
         self.transport.get(&route("mirrors", name)?).await
+    }
+
+    /// `GET /mirrors/:name/logs`.
+    pub async fn mirror_log(&self, name: &str) -> Result<DeploymentLog, ClientError> {
+        self.transport.get(&format!("{}/logs", route("mirrors", name)?)).await
     }
 
     /// `POST /mirrors/:name`.

@@ -15,7 +15,7 @@ impl Client {
     }
 
     /// `PUT /secrets/:name`.
-    pub async fn set_secret(&self, name: &str, value: Bytes) -> Result<api::Empty, ClientError> {
+    pub async fn set_secret(&self, name: &str, value: Bytes) -> Result<api::SecretStored, ClientError> {
         let route = route("secrets", name)?;
         let (upload, call) = (Upload::of_bytes(value, "application/octet-stream"), Call::new(Method::PUT, &route));
         upload.send(&self.transport, call, self.transport.silence_max(), |request| request).await

@@ -13,8 +13,8 @@ use axum::extract::State;
 use millrace_jobmanager::{ClusterStats, JobInfo, TenantDispatcher, data_warnings};
 use millrace_protocol::{DataCounts, TableState, TableStatus};
 use millrace_rest_api::{
-    AttemptAccumulators, JobAccumulators, MirroredState, MirroredTable, SubtaskAccumulators, SubtasksAccumulators,
-    UserAccumulator, VertexAccumulators,
+    AttemptAccumulators, DataWarning, JobAccumulators, MirroredState, MirroredTable, SubtaskAccumulators,
+    SubtasksAccumulators, UserAccumulator, VertexAccumulators,
 };
 use millrace_types::{Accumulated, Accumulators, AttemptId, NodeId};
 use schemars::JsonSchema;
@@ -143,21 +143,31 @@ pub(crate) async fn of_job(
 ) -> Result<JobAccumulators, RestError> {
     let (job, stats) = look(state, tenant, id).await?;
     let mut merged = Merged::default();
-    let mut counts: BTreeMap<NodeId, DataCounts> = BTreeMap::new();
-    for vertex in 0..job.view.graph.vertices.len() {
-        let tasks = Tasks::new(&job, &stats, vertex);
-        for (node, accumulators) in tasks.iter().flat_map(Tasks::subjects).flat_map(|subject| by_operator(&subject)) {
-            merged.add(accumulators);
-            counts.entry(node).or_default().add_accumulators(accumulators);
-        }
-    }
+    for_each_operator(&job, &stats, |_, accumulators| merged.add(accumulators));
+
     Ok(JobAccumulators {
-        data_warnings: data_warnings(counts.into_values()),
+        data_warnings: data_warnings_of(&job, &stats),
         mirrored_tables: stats.tables(&job.view).into_iter().map(mirrored_table).collect(),
         job_accumulators: Vec::new(),
         user_task_accumulators: merged.shown(),
         serialized_user_task_accumulators: if is_serialized { merged.serialized() } else { BTreeMap::new() },
     })
+}
+
+pub(crate) fn data_warnings_of(job: &JobInfo, stats: &ClusterStats) -> Vec<DataWarning> {
+    let mut counts: BTreeMap<NodeId, DataCounts> = BTreeMap::new();
+    for_each_operator(job, stats, |node, accumulators| counts.entry(node).or_default().add_accumulators(accumulators));
+    data_warnings(counts.into_values())
+}
+
+/// Visits the accumulators of each operator in each subtask.
+fn for_each_operator(job: &JobInfo, stats: &ClusterStats, mut visit: impl FnMut(NodeId, &Accumulators)) {
+    for vertex in 0..job.view.graph.vertices.len() {
+        let tasks = Tasks::new(job, stats, vertex);
+        for (node, accumulators) in tasks.iter().flat_map(Tasks::subjects).flat_map(|subject| by_operator(&subject)) {
+            visit(node, accumulators);
+        }
+    }
 }
 
 fn mirrored_table((name, status): (&str, TableStatus)) -> MirroredTable {

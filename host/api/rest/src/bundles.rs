@@ -7,7 +7,8 @@ use axum::Json;
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::HeaderMap;
 use millrace_jobmanager::{
-    AskedCapability, Binding, RECOVERY_PATH, RunRequest as Run, recovery_options, split_arguments,
+    AskedCapability, Binding, RECOVERY_PATH, RunRequest as Run, TenantDispatcher, TenantNamedJobs, recovery_options,
+    split_arguments,
 };
 use millrace_metadata_core::BundleRecord;
 use millrace_rest_api::{
@@ -64,7 +65,7 @@ async fn list(State(state): State<RestState>, Tenant(tenant): Tenant, headers: H
     }
 
     let mut files = Vec::new();
-    for bundle in tenant.bundles() {
+    for bundle in tenant.bundles().into_iter().filter(|bundle| !bundle.is_hidden) {
         files.push(BundleFile {
             id: bundle.id.to_string(),
             name: bundle.id.file_name().to_owned(),
@@ -107,12 +108,15 @@ async fn upload(
 }
 
 /// `DELETE /jars/:id`.
-async fn remove(Tenant(tenant): Tenant, Path(id): Path<String>) -> Answer<Empty> {
+async fn remove(Tenant(tenant): Tenant<TenantNamedJobs>, Path(id): Path<String>) -> Answer<Empty> {
     // Flink answers 400 if there is no such file.
     let missing = || RestError::bad_request(format!("File {id} does not exist: GET /jars lists the uploaded bundles"));
     let bundle: BundleId = id.parse().map_err(|_| missing())?;
-    tenant.bundle(&bundle).map_err(|_| missing())?;
-    tenant.delete_bundle(&bundle).await?;
+    if !tenant.dispatcher().bundle(&bundle).is_ok_and(|record| !record.is_hidden) {
+        return Err(missing());
+    }
+
+    tenant.delete_upload(&bundle).await?;
     Ok(Json(Empty {}))
 }
 
@@ -214,7 +218,7 @@ async fn run(
     Query(query): Query<RunQuery>,
     Body(request): Body<RunRequest>,
 ) -> Answer<RunResponse> {
-    let bundle = bundle_id(&id)?;
+    let bundle = listed_bundle(&tenant, &id)?;
     let run = run_of(request, query)?;
     let millrace_jobmanager::Submitted { job, notes } = tenant.run(&bundle, run).await?;
     audit.name("job", [job]);
@@ -231,15 +235,27 @@ async fn run_application(
     Query(query): Query<RunQuery>,
     Body(request): Body<RunRequest>,
 ) -> Result<Accepted<ApplicationRunResponse>, RestError> {
-    let bundle = bundle_id(&id)?;
+    let bundle = listed_bundle(&tenant, &id)?;
     let job = tenant.run(&bundle, run_of(request, query)?).await?.job;
     audit.name("job", [job]);
     Ok(Accepted(ApplicationRunResponse { applicationid: job.to_string() }))
 }
 
 pub(crate) fn bundle_id(id: &str) -> Result<BundleId, RestError> {
-    id.parse()
-        .map_err(|_| RestError::not_found(format!("Bundle {id} does not exist: GET /jars lists the uploaded bundles")))
+    id.parse().map_err(|_| no_such_bundle(id))
+}
+
+/// Rejects a deleted bundle whose code is only kept for a named job.
+fn listed_bundle(tenant: &TenantDispatcher, id: &str) -> Result<BundleId, RestError> {
+    let bundle = bundle_id(id)?;
+    if tenant.bundle(&bundle).is_ok_and(|record| record.is_hidden) {
+        return Err(no_such_bundle(id));
+    }
+    Ok(bundle)
+}
+
+fn no_such_bundle(id: &str) -> RestError {
+    RestError::not_found(format!("Bundle {id} does not exist: GET /jars lists the uploaded bundles"))
 }
 
 /// Returns the options of a run. Restore settings such as `savepointPath` override the equivalent options.

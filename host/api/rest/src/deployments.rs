@@ -1,5 +1,7 @@
 //! `/deployments`: named jobs with a history of versions. A Millrace extension.
 
+pub(crate) mod health;
+mod listing;
 pub(crate) mod outcome;
 pub(crate) mod views;
 
@@ -8,22 +10,23 @@ use axum::Json;
 use axum::extract::{DefaultBodyLimit, State};
 use millrace_job_core::declared::{Goal, VERSIONS_KEPT};
 use millrace_jobmanager::TenantNamedJobs;
-use millrace_rest_api::{DeploymentInfo, DeploymentList, DeploymentVersion, DeploymentVersions, RollbackRequest};
+use millrace_rest_api::{DeploymentInfo, DeploymentVersion, DeploymentVersions, RollbackRequest, VersionOutcome};
 
 use self::outcome::{Changed, WaitQuery};
 use crate::audit::Audit;
 use crate::body::Body;
-use crate::deployment_name::{Named, OwnerQuery};
+use crate::deployment_name::Named;
 use crate::error::RestError;
 use crate::openapi::{delete, get, post};
 use crate::path::{Path, Query, path_parameter};
 use crate::state::RestState;
-use crate::tenant::{Caller, DEVELOPER, OPERATOR, Tenant, VIEWER};
+use crate::tenant::{ADMIN, Caller, DEVELOPER, OPERATOR, Tenant, VIEWER};
 use crate::version_form::VersionForm;
 
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
-        .api_route("/deployments", get(VIEWER, list, "List the named jobs"))
+        .api_route("/deployments", get(VIEWER, listing::of_tenant, "List the named jobs"))
+        .api_route("/cluster/deployments", get(ADMIN, listing::of_cluster, "List the named jobs of all tenants"))
         .api_route("/deployments/{deployment}", get(VIEWER, details, "Get a named job"))
         .api_route(
             "/deployments/{deployment}",
@@ -40,22 +43,17 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
 
 type Answer<T> = Result<Json<T>, RestError>;
 
-/// `GET /deployments`.
-async fn list(Tenant(tenant): Tenant<TenantNamedJobs>, Query(query): Query<OwnerQuery>) -> Answer<DeploymentList> {
-    let found = tenant.deployments(query.owner.as_deref()).await?;
-    let deployments = found.iter().map(|(name, declaration)| views::deployment(&tenant, name, declaration)).collect();
-    Ok(Json(DeploymentList { deployments }))
-}
-
 /// `GET /deployments/:name`.
-async fn details(Tenant(tenant): Tenant<TenantNamedJobs>, Named(name): Named) -> Answer<DeploymentInfo> {
+async fn details(
+    State(state): State<RestState>,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
+    Named(name): Named,
+) -> Answer<DeploymentInfo> {
     let declaration = tenant.deployment(&name).await?;
-    let mut info = views::deployment(&tenant, &name, &declaration);
+    let stats = state.services.dispatcher.recent_stats().await;
 
-    if let Some(job) = declaration.running().and_then(|run| tenant.dispatcher().job(run.job).ok()) {
-        info.warnings.extend(tenant.dispatcher().starved_timers_warning(&job.view).await);
-    }
-    Ok(Json(info))
+    let warnings = health::of_deployment(&state, &tenant, &declaration, &stats).await;
+    Ok(Json(DeploymentInfo { warnings, ..views::deployment(&tenant, &name, &declaration) }))
 }
 
 /// `GET /deployments/:name/versions`.
@@ -77,12 +75,25 @@ async fn version(
     Path((_, number)): Path<(String, String)>,
 ) -> Answer<DeploymentVersion> {
     let number: u32 = path_parameter("version", &number)?;
-    let history = tenant.deployment(&name).await?.history;
+    let declaration = tenant.deployment(&name).await?;
+    let history = &declaration.history;
     let Some(entry) = history.entry(number) else {
         let text = format!("{} has no version {number}: at most {VERSIONS_KEPT} versions are kept", name.name);
         return Err(RestError::not_found(text));
     };
-    Ok(Json(views::version(&tenant, &history, entry, user.role)))
+
+    let mut version = views::version(&tenant, history, entry, user.role);
+    if version.outcome == VersionOutcome::Pending {
+        // Clients poll this, and the rest costs reads of the bundle.
+        return Ok(Json(version));
+    }
+
+    let dispatcher = tenant.dispatcher();
+    version.files = dispatcher.files_of(&entry.version.bundle).await.ok();
+    if let Some(run) = declaration.running().filter(|_| version.current) {
+        version.warnings = dispatcher.warnings_after_change(run.job, entry.change).await.unwrap_or_default();
+    }
+    Ok(Json(version))
 }
 
 /// `POST /deployments/:name`.
@@ -101,13 +112,14 @@ async fn deploy(
     drop(sent.permit);
     audit.name("bundle", change.declaration.history.pending().map(|entry| &entry.version.bundle));
 
-    let mut changed = Changed::of(&tenant, &name, change, query).await?;
+    let mut changed = Changed::of(&state, &tenant, &name, change, query).await?;
     changed.answer.warnings.extend(warnings);
     Ok(changed)
 }
 
 /// `POST /deployments/:name/rollback`.
 async fn rollback(
+    State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     Named(name): Named,
@@ -117,38 +129,41 @@ async fn rollback(
     let allow_non_restored_state = request.allow_non_restored_state.unwrap_or(false);
     let goal = Goal::RollBack { number: request.version, allow_non_restored_state };
     let change = tenant.change_deployment(&name, goal, &user).await?;
-    Changed::of(&tenant, &name, change, query).await
+    Changed::of(&state, &tenant, &name, change, query).await
 }
 
 /// `POST /deployments/:name/pause`.
 async fn pause(
+    State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
 ) -> Result<Changed, RestError> {
     let change = tenant.change_deployment(&name, Goal::Pause, &user).await?;
-    Changed::of(&tenant, &name, change, query).await
+    Changed::of(&state, &tenant, &name, change, query).await
 }
 
 /// `POST /deployments/:name/resume`.
 async fn resume(
+    State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
 ) -> Result<Changed, RestError> {
     let change = tenant.change_deployment(&name, Goal::Resume, &user).await?;
-    Changed::of(&tenant, &name, change, query).await
+    Changed::of(&state, &tenant, &name, change, query).await
 }
 
 /// `DELETE /deployments/:name`.
 async fn remove(
+    State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantNamedJobs>,
     Caller(user): Caller,
     Named(name): Named,
     Query(query): Query<WaitQuery>,
 ) -> Result<Changed, RestError> {
     let change = tenant.change_deployment(&name, Goal::Remove, &user).await?;
-    Changed::of(&tenant, &name, change, query).await
+    Changed::of(&state, &tenant, &name, change, query).await
 }

@@ -5,7 +5,8 @@ use std::cmp::Reverse;
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
-use millrace_jobmanager::TenantNamedJobs;
+use millrace_job_core::declared::Declaration;
+use millrace_jobmanager::{DeclaredName, DispatcherError, TenantMirrors, TenantNamedJobs, mirror_name};
 use millrace_metadata_core::FailureRecord;
 use millrace_rest_api::{ClusterFailures, DeploymentLog, JobFailure};
 use millrace_types::TenantId;
@@ -14,7 +15,7 @@ use crate::deployment_name::Named;
 use crate::error::RestError;
 use crate::openapi::get;
 use crate::paging::PageQuery;
-use crate::path::Query;
+use crate::path::{Path, Query};
 use crate::state::RestState;
 use crate::tenant::{ADMIN, Tenant, VIEWER};
 
@@ -24,6 +25,7 @@ const FAILURES_LISTED: usize = 100;
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
         .api_route("/deployments/{deployment}/logs", get(VIEWER, of_deployment, "Get a named job's log and failures"))
+        .api_route("/mirrors/{mirror}/logs", get(VIEWER, of_mirror, "Get a mirror's log and failures"))
         .api_route("/cluster/failures", get(ADMIN, all_failures, "List the recent failures of all tenants' jobs"))
 }
 
@@ -40,15 +42,36 @@ fn described(tenant: &TenantId, failure: &FailureRecord) -> JobFailure {
 
 /// `GET /deployments/:deployment/logs`.
 async fn of_deployment(
-    Tenant(tenant): Tenant,
     Tenant(named_jobs): Tenant<TenantNamedJobs>,
     Named(name): Named,
 ) -> Result<Json<DeploymentLog>, RestError> {
-    let log = tenant.log_of_name(&name).await?;
-    let failures = tenant.failures_of_name(&name);
+    let declaration = named_jobs.deployment(&name).await;
+    of_name(&named_jobs, &name, declaration).await
+}
+
+/// `GET /mirrors/:mirror/logs`.
+async fn of_mirror(
+    Tenant(mirrors): Tenant<TenantMirrors>,
+    Path(name): Path<String>,
+) -> Result<Json<DeploymentLog>, RestError> {
+    let name = DeclaredName::of_mirror(&mirror_name(&name)?)?;
+    let declaration = Box::pin(mirrors.mirror(&name)).await.map(|mirror| mirror.declaration);
+    of_name(mirrors.named_jobs(), &name, declaration).await
+}
+
+/// A log stays readable after its name is removed, until that name is used again. It also outlasts a storage outage.
+async fn of_name(
+    named_jobs: &TenantNamedJobs,
+    name: &DeclaredName,
+    declaration: Result<Declaration, DispatcherError>,
+) -> Result<Json<DeploymentLog>, RestError> {
+    let tenant = named_jobs.dispatcher();
+    let since = declaration.as_ref().ok().and_then(|declaration| declaration.history.began_at).unwrap_or_default();
+    let log = tenant.log_of_name(name, since).await?;
+    let failures = tenant.failures_of_name(name, since);
     if log.is_empty() && failures.is_empty() {
         // A misspelt name must not look like a quiet job.
-        named_jobs.deployment(&name).await?;
+        declaration?;
     }
 
     let failures = failures.iter().map(|failure| described(tenant.tenant(), failure)).collect();

@@ -30,6 +30,7 @@ pub(crate) fn routes() -> ApiRouter<RestState> {
         .api_route("/mirrors/{mirror}", patch(DEVELOPER, alter, "Change some settings of a mirror"))
         .api_route("/mirrors/{mirror}", delete(DEVELOPER, remove, "Remove a mirror and its replication slot"))
         .api_route("/mirrors/{mirror}/stop", post(OPERATOR, stop, "Commit what a mirror has read, and stop it"))
+        .api_route("/mirrors/{mirror}/pause", post(OPERATOR, pause, "Pause a mirror: the same as stopping it"))
         .api_route("/mirrors/{mirror}/resume", post(OPERATOR, resume, "Resume a stopped mirror"))
         .api_route("/mirrors/{mirror}/resync", post(DEVELOPER, resync, "Copy some tables of a mirror again"))
 }
@@ -129,6 +130,17 @@ async fn stop(
     outcome(Viewer { state: &state, tenant: &tenant, role: user.role }, name, Some(change), &query).await
 }
 
+/// `POST /mirrors/:name/pause`.
+async fn pause(
+    state: State<RestState>,
+    tenant: Tenant<TenantMirrors>,
+    user: Caller,
+    name: Path<String>,
+    query: Query<WaitQuery>,
+) -> Outcome {
+    stop(state, tenant, user, name, query).await
+}
+
 /// `POST /mirrors/:name/resume`.
 async fn resume(
     State(state): State<RestState>,
@@ -177,9 +189,7 @@ async fn outcome(viewer: Viewer<'_>, name: DeclaredName, change: Option<Accepted
     let mut warnings = Vec::new();
     if let Some(mut change) = change {
         let removes = change.declaration.change.as_ref().is_some_and(|change| change.removes);
-        if query.waits() {
-            change.wait().await;
-        }
+        query.wait_for(&mut change).await;
         if let Some((ended, Some(error))) = &change.declaration.concluded
             && change.id == Some(*ended)
         {

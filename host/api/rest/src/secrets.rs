@@ -3,9 +3,9 @@
 use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::State;
-use millrace_jobmanager::TenantSecrets;
+use millrace_jobmanager::{TenantNamedJobs, TenantSecrets};
 use millrace_metadata_core::limits::SECRET_BYTES_MAX;
-use millrace_rest_api::{Empty, SecretInfo, SecretList};
+use millrace_rest_api::{DeploymentName, Empty, SecretInfo, SecretList, SecretStored};
 
 use crate::error::RestError;
 use crate::openapi::{delete, get, put};
@@ -31,16 +31,20 @@ async fn list(Tenant(tenant): Tenant<TenantSecrets>) -> Json<SecretList> {
 async fn set(
     State(state): State<RestState>,
     Tenant(tenant): Tenant<TenantSecrets>,
+    Tenant(named_jobs): Tenant<TenantNamedJobs>,
     Path(name): Path<String>,
     body: Payload,
-) -> Result<Json<Empty>, RestError> {
+) -> Result<Json<SecretStored>, RestError> {
     let body = body.at_most(SECRET_BYTES_MAX as u64, "use a shorter secret")?;
     let (value, _memory) = body.whole(&state.limits.body_bytes, tenant.tenant()).await?;
     if matches!(&value[..], b"" | b"\n" | b"\r\n") {
         return Err(RestError::bad_request("The body is empty: send the secret's value, or DELETE the secret"));
     }
     tenant.set_secret(&name, &value).await?;
-    Ok(Json(Empty {}))
+
+    let outdated = named_jobs.deployments_with_outdated(&name).into_iter();
+    let names = outdated.map(|name| DeploymentName { owner: name.stated_owner().map(str::to_owned), name: name.name });
+    Ok(Json(SecretStored { outdated_deployments: names.collect() }))
 }
 
 /// `DELETE /secrets/:secret`.

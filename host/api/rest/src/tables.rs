@@ -21,7 +21,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use crate::deployments::health;
 use crate::error::RestError;
+use crate::jobs::job_of;
 use crate::limits::Share;
 use crate::openapi::{delete, get};
 use crate::path::{Path, Query};
@@ -53,8 +55,18 @@ async fn catalog(Tenant(tenant): Tenant<TenantTables>, Caller(caller): Caller) -
 }
 
 /// `GET /tables`.
-async fn list(Tenant(tenant): Tenant<TenantTables>) -> Result<Json<TableList>, RestError> {
-    Ok(Json(TableList { tables: tenant.tables().await? }))
+async fn list(
+    State(state): State<RestState>,
+    Tenant(tenant): Tenant<TenantTables>,
+    Tenant(dispatcher): Tenant,
+) -> Result<Json<TableList>, RestError> {
+    let mut tables = tenant.tables().await?;
+    for table in &mut tables {
+        if let Some(job) = table.job.jobid.as_deref().and_then(|id| job_of(&dispatcher, id).ok()) {
+            table.warnings = health::of_progress(&state, &dispatcher, &job.view).await;
+        }
+    }
+    Ok(Json(TableList { tables }))
 }
 
 /// `DELETE /tables/:table`.

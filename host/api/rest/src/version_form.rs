@@ -31,9 +31,9 @@ enum Kind {
 }
 
 const FIELDS: &[(&str, Kind, &str)] = &[
-    ("code", Kind::File, "A WASI program, a component, a bundle or a source file."),
+    ("code", Kind::File, "A WASI program, a component, a bundle, a source file or a SQL script."),
     ("jar-id", Kind::Text, "An existing upload, instead of `code`."),
-    ("file", Kind::Files, "Files to attach to the code."),
+    ("file", Kind::Files, "Files to attach to the code. They replace those of `jar-id` with the same name."),
     ("args", Kind::Text, "The arguments as one string, split at white space outside of quotes."),
     ("arg", Kind::Texts, "The arguments one by one, instead of `args`."),
     ("env", Kind::Texts, "Environment variables, each as NAME=VALUE."),
@@ -45,6 +45,7 @@ const FIELDS: &[(&str, Kind, &str)] = &[
     ("timeout", Kind::Text, "The time in which the version has to complete a checkpoint; `5 min` by default."),
     ("cleanup", Kind::Flag, "Whether to delete the uploads and savepoints of expired versions."),
     ("rebind", Kind::Flag, "Whether unchanged source gets the cluster's current runtime."),
+    ("refresh-secrets", Kind::Flag, "Whether to restart an unchanged job if one of its secrets has a new value."),
 ];
 
 /// The field with the records of a test. `input.SOURCE` has those of one source.
@@ -155,6 +156,7 @@ impl Fields {
             "timeout" => settings.timeout_ms = Some(parse_duration_ms(text).map_err(|error| error.to_string())?),
             "cleanup" => settings.cleanup = flag()?,
             "rebind" => settings.rebind = flag()?,
+            "refresh-secrets" => settings.refresh_secrets = flag()?,
             _ => return Err("it takes no text".to_owned()),
         }
         Ok(())

@@ -65,11 +65,45 @@ pub struct DeploymentInfo {
     pub error: Option<String>,
     /// Why the job is restarting or has failed.
     pub failure: Option<String>,
-    /// What keeps the running job from working as intended. Only the request for a single deployment fills this in.
+    /// What the change that is under way waits for.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub waiting_for: Option<String>,
+    /// What keeps the job from working as intended: dropped records, no progress, or an outdated secret.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     /// Whether the uploads and savepoints of expired versions are deleted.
     pub cleanup: bool,
+}
+
+impl DeploymentInfo {
+    /// Returns whether somebody should look at it. A job that a user has stopped never counts.
+    pub fn is_unhealthy(&self) -> bool {
+        match self.status {
+            DeploymentStatus::Restarting | DeploymentStatus::Failed => true,
+            DeploymentStatus::Running | DeploymentStatus::Changing => {
+                self.failure.is_some() || !self.warnings.is_empty()
+            }
+            _ => false,
+        }
+    }
+}
+
+/// `GET /cluster/deployments`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ClusterDeployments {
+    /// The named jobs of up to 100 tenants, ordered by tenant and name.
+    pub deployments: Vec<TenantDeployment>,
+    /// Pass this as `after` to get the next page. Null on the last page.
+    pub next: Option<String>,
+}
+
+/// A named job of any tenant.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct TenantDeployment {
+    /// The tenant's name.
+    pub tenant: String,
+    /// The named job.
+    pub deployment: DeploymentInfo,
 }
 
 /// `GET /deployments/:name/versions`.
@@ -125,6 +159,12 @@ pub struct DeploymentVersion {
     pub options: BTreeMap<String, String>,
     /// Versions of the same generation share their state.
     pub generation: u32,
+    /// The paths of its first 1,000 attached files. Only the request for a single version has them, once it has an outcome.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub files: Option<Vec<String>>,
+    /// Likely mistakes in the job, while it runs. Only the request for a single version has them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// The most recent jobs that ran it, oldest first.
     pub job_ids: Vec<String>,
 }
@@ -160,6 +200,9 @@ pub struct DeploymentChange {
     pub job_id: Option<String>,
     /// If that job has ended: the savepoint or checkpoint with its state.
     pub savepoint: Option<String>,
+    /// What the change waits for, if it is still under way.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub waiting_for: Option<String>,
     /// How the version differs from the previous one.
     pub differences: Vec<String>,
     /// What could not be checked before the version took over the job's state.

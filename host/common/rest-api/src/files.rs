@@ -3,6 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::deployments::DeploymentName;
+
 /// A file or folder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -77,4 +79,13 @@ pub struct SecretList {
     pub secrets: Vec<SecretInfo>,
     /// Whether the cluster has a key to encrypt secrets. Without one, none can be set.
     pub enabled: bool,
+}
+
+/// The response to `PUT /secrets/:name`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SecretStored {
+    /// The deployments that still run with the earlier value. Deploy them again with `refresh-secrets`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outdated_deployments: Vec<DeploymentName>,
 }

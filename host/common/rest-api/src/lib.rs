@@ -61,11 +61,11 @@ pub use cluster::{
 };
 pub use declarations::{DeclarationPlan, DeclarationRequest, DeclaredJob, DeclaredJobs, DeclaredVersion};
 pub use deployments::{
-    DeploymentChange, DeploymentInfo, DeploymentList, DeploymentName, DeploymentStatus, DeploymentVersion,
-    DeploymentVersions, RollbackRequest, VersionOutcome,
+    ClusterDeployments, DeploymentChange, DeploymentInfo, DeploymentList, DeploymentName, DeploymentStatus,
+    DeploymentVersion, DeploymentVersions, RollbackRequest, TenantDeployment, VersionOutcome,
 };
 pub use failed_records::{FailedRecord, FailedRecords, RecordContent};
-pub use files::{FileInfo, FileList, SavepointInfo, SavepointList, SecretInfo, SecretList};
+pub use files::{FileInfo, FileList, SavepointInfo, SavepointList, SecretInfo, SecretList, SecretStored};
 pub use group::{GroupInfo, MemberInfo, NewAddresses, NewMember};
 pub use job_details::{
     ExceptionEntry, ExceptionHistory, ExecutionConfig, IoFigures, JobConfig, JobDetails, JobExceptions, VertexSummary,

@@ -59,6 +59,9 @@ pub struct TableInfo {
     pub skipped_records: Option<u64>,
     /// Why its rows may be wrong or incomplete. Null if its checkpoint could not be read in time.
     pub data_warnings: Option<Vec<DataWarning>>,
+    /// Reports a watermark or checkpoints that do not advance.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     pub job: TableJob,
     /// A changed query that is being built beside the one that answers.
     pub change: Option<TableChange>,

@@ -87,6 +87,8 @@ pub enum FailureDetail {
     SandboxQuota,
     /// The checkpoint has state of operators that the job lacks.
     UnrestoredState,
+    /// A user has replaced, paused or cancelled a job that could not take a savepoint. Nothing has gone wrong.
+    EndedOnRequest,
 }
 
 /// A failure with its cause and its remedy.
@@ -126,6 +128,10 @@ impl Failure {
     /// Returns whether one of the tenant's quotas has caused the failure.
     pub fn exceeds_quota(&self) -> bool {
         self.kind == FailureKind::Quota || self.detail == Some(FailureDetail::SandboxQuota)
+    }
+
+    pub fn is_end_on_request(&self) -> bool {
+        self.detail == Some(FailureDetail::EndedOnRequest)
     }
 
     #[must_use]

@@ -43,6 +43,10 @@ impl ProtocolVersion {
     pub const MANY_TENANTS: Self = Self(17);
     /// From this version on, Python and JavaScript applications load with their variables and their time of deployment.
     pub const ENVIRONMENT_WHILE_LOADING: Self = Self(18);
+    /// From this version on, a failure can say that its job was ended on request.
+    pub const ENDS_ON_REQUEST: Self = Self(18);
+    /// From this version on, a deleted bundle can be kept for a deployment that still needs it.
+    pub const HIDDEN_BUNDLES: Self = Self(18);
 }
 
 impl fmt::Display for ProtocolVersion {

@@ -66,6 +66,9 @@ pub struct Change {
     /// Whether the new version becomes the current one even if it fails. The job then stays stopped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_one_way: bool,
+    /// Whether the job restarts even if its code could be replaced at a barrier, so that it reads its secrets again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restarts: bool,
     pub stage: Stage,
 }
 
@@ -196,6 +199,12 @@ impl Declaration {
     /// Returns the current run, unless it has ended.
     pub fn running(&self) -> Option<&Run> {
         self.current.as_ref().filter(|run| run.end.is_none())
+    }
+
+    /// Returns the run that was running when the change under way began to replace it.
+    pub fn replaced_run(&self) -> Option<&Run> {
+        let change = self.change.as_ref()?;
+        self.current.as_ref().filter(|_| change.was_running && change.to.is_some())
     }
 
     /// Returns the version that a goal stands for; `None` if the job has to stop.

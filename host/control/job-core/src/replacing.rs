@@ -30,7 +30,7 @@ const TRIAL_MS: u64 = 5_000;
 /// A new version that has restarted this often without a checkpoint has failed, whatever its timeout.
 const RESTARTS_MAX: u32 = 3;
 
-/// How long a new leader waits for a job's tasks before it gives up an upgrade at a barrier.
+/// How long a new leader waits for a job's tasks before it gives up an upgrade at a barrier, or a stop.
 const RECOVERED_WITHIN_MS: u64 = 60_000;
 
 const FINDINGS_LOST: &str =
@@ -57,8 +57,8 @@ pub enum Step {
     Remove,
     /// Let a moment pass.
     Wait,
-    /// Check that a version can go on from a job's state.
-    Check { job: JobId, to: Box<Version>, handover: Handover },
+    /// Check that a version can go on from a job's state, and wait for any additional slots that it needs.
+    Check { change: JobId, job: JobId, to: Box<Version>, handover: Handover },
     /// Pass the declaration's upgrade to the JobMaster unless this leader has done so, and wait for the answer.
     Upgrade { job: JobId, to: Box<Version> },
     /// Stop a job with a savepoint, and wait for its end.
@@ -94,6 +94,8 @@ pub struct Replacer {
 
 enum Next {
     Do(Step),
+    /// Wait for what an earlier leader has begun. The next turn then proceeds as if it were this leader's first.
+    AwaitEnd,
     Enter(Box<Stage>),
     /// The change is over: with this run as the current one, if there is a new one, and with this error.
     Over(Option<Box<Run>>, Option<String>),
@@ -143,6 +145,7 @@ impl Replacer {
 
         match next {
             Next::Do(step) => return self.asked.insert(step).clone(),
+            Next::AwaitEnd => return Step::Wait,
             Next::Enter(stage) => {
                 if let Stage::Trying(trial) = &*stage {
                     declared.history.note_trial(trial.job, now);
@@ -247,15 +250,21 @@ impl Replacer {
     /// Gives a running job the new code at a barrier, or else ends it with its state.
     fn make_way(&mut self, turn: Turn<'_>, run: &Run, job: &JobFacts) -> Next {
         let (began, restarts) = *self.began.get_or_insert((turn.now, job.restarts));
+        if turn.asked.is_none() && job.has_stop_savepoint() && turn.now.since_ms(began) < RECOVERED_WITHIN_MS {
+            // An earlier leader has stopped the job, which only has to finish. Until then it refuses every request.
+            return Next::AwaitEnd;
+        }
+
+        let change = turn.change.id;
         let (to, upgrade) = (turn.change.to.as_ref(), turn.declared.upgrade.as_ref());
-        let in_place = to.filter(|to| upgrade.is_none() && run.version.runs_like(to));
+        let in_place = to.filter(|to| upgrade.is_none() && !turn.change.restarts && run.version.runs_like(to));
         // The job shows whether its code was replaced, also if another leader has asked for that.
         if let Some(to) = in_place.filter(|to| job.has_code_of(to)) {
             return enter(Stage::Trying(Run { version: to.clone(), ..run.clone() }));
         }
         let heir = to.filter(|to| to.generation == run.version.generation);
         let check_or = |handover, end| {
-            Next::Do(heir.map_or(end, |to| Step::Check { job: run.job, to: Box::new(to.clone()), handover }))
+            Next::Do(heir.map_or(end, |to| Step::Check { change, job: run.job, to: Box::new(to.clone()), handover }))
         };
         let refuse = |why| Next::Refused(run.job, Refusal { why, failure: None });
         let without_savepoint = |why: &str| match (upgrade, job.is_periodic) {

@@ -84,6 +84,7 @@ pub use monitoring::flame_graphs::{FlameGraph, FlameOptions, FlameSample, Subtas
 pub use monitoring::stats::ClusterStats;
 pub use monitoring::traces::TraceOptions;
 pub use named_jobs::declarations::AcceptedChange;
+pub use named_jobs::deployments::DEFAULT_WAIT;
 pub use named_jobs::service::{NamedJobs, TenantNamedJobs};
 pub use named_jobs::settings::VersionSettings;
 pub use named_jobs::upgrades::UpgradeRequest;

@@ -67,6 +67,7 @@ impl MetadataState {
             }
             Command::AbandonUpload { tenant, upload } => self.abandon_upload(&tenant, upload),
             Command::RemoveBundle { tenant, bundle } => self.remove_bundle(&tenant, bundle),
+            Command::HideBundle { tenant, bundle } => self.hide_bundle(&tenant, bundle),
             Command::AddJob { tenant, job } => self.add_job(&tenant, *job),
             Command::SetJobStatus { tenant, job, status, at, failure } => {
                 self.set_job_status(&tenant, job, status, at, failure)

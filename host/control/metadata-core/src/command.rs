@@ -235,6 +235,11 @@ pub enum Command {
         version: millrace_types::ProtocolVersion,
     },
     CatchUp(CatchUp),
+    /// Sets [`BundleRecord::is_hidden`], until the same bundle is added again.
+    HideBundle {
+        tenant: TenantId,
+        bundle: BundleId,
+    },
 }
 
 impl Command {

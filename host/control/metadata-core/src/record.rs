@@ -28,6 +28,9 @@ pub struct BundleRecord {
     /// Digests of the cluster's runtimes that its thin components are bound to, by component name.
     #[serde(default, with = "millrace_types::named::only")]
     pub runtimes: BTreeMap<String, Digest>,
+    /// Whether a user has deleted it while a named job needed it. It still counts against quotas.
+    #[serde(default, with = "millrace_types::named::only")]
+    pub is_hidden: bool,
 }
 
 /// A submitted job. A new leader can run the job from this record.

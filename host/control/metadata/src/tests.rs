@@ -57,6 +57,7 @@ fn history() -> Vec<Command> {
             version: "1".to_owned(),
             components: Default::default(),
             runtimes: Default::default(),
+            is_hidden: false,
         };
         let submission = JobSubmission {
             id: job,

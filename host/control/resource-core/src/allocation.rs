@@ -1,6 +1,6 @@
 //! Slot requests of jobs, and the life cycle of a grant: requested, accepted, freed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_protocol::SlotRequest;
 use millrace_types::{AllocationId, JobId, SlotId, TenantId};
@@ -36,7 +36,7 @@ impl ResourceCore {
     pub(crate) fn job_gone(&mut self, job: JobId, out: &mut Vec<Command>) {
         self.unplaced_changes = true;
         self.requests.remove(&job);
-        self.precedence.forget(job);
+        self.precedence.forget(self.now, job);
         self.warming.job_ended(job);
         self.free_all(job, |_| true, out);
     }
@@ -183,25 +183,45 @@ impl ResourceCore {
             return;
         }
 
-        let slots = || self.registry.staying_slots();
-        let held: Assignment = slots().filter_map(|(slot, state)| state.holder().map(|job| (slot, job))).collect();
-        let free: BTreeSet<SlotId> =
-            slots().filter(|(_, state)| matches!(state, SlotState::Free)).map(|(slot, _)| slot).collect();
-        let problem = Problem {
-            warm: demands.iter().map(|demand| (demand.job, self.warming.warm_task_managers(demand.job))).collect(),
-            demands,
-            table_slots: free.iter().filter(|slot| self.registry.is_table_slot(slot)).cloned().collect(),
-            free,
-            quotas: self.shared_quotas(),
-            spared: self.spared.clone(),
-            ..Problem::default()
-        };
+        let (problem, held) = self.problem_of(demands);
         let assignment = self.precedence.assign(problem, &held);
 
         for (slot, job) in assignment.iter().filter(|(slot, _)| !held.contains_key(slot)) {
             self.grant(slot, *job, out);
         }
         self.notify_shortages(out);
+    }
+
+    /// Returns how many slots each change still lacks, of those that have asked for additional ones.
+    pub fn slots_lacking(&self) -> BTreeMap<JobId, u32> {
+        let replacements = &self.precedence.replacements;
+        if replacements.growing().next().is_none() {
+            return BTreeMap::new();
+        }
+
+        let (problem, held) = self.problem_of(Vec::new());
+        replacements.lacking(&problem, &held)
+    }
+
+    /// Returns the problem of serving these demands, and the slots that jobs hold.
+    fn problem_of(&self, demands: Vec<Demand>) -> (Problem, Assignment) {
+        let slots = || self.registry.staying_slots();
+        let held: Assignment = slots().filter_map(|(slot, state)| state.holder().map(|job| (slot, job))).collect();
+        let free: BTreeSet<SlotId> =
+            slots().filter(|(_, state)| matches!(state, SlotState::Free)).map(|(slot, _)| slot).collect();
+        let freeing: BTreeSet<SlotId> =
+            slots().filter(|(_, state)| matches!(state, SlotState::Freeing { .. })).map(|(slot, _)| slot).collect();
+        let problem = Problem {
+            warm: demands.iter().map(|demand| (demand.job, self.warming.warm_task_managers(demand.job))).collect(),
+            demands,
+            table_slots: free.union(&freeing).filter(|slot| self.registry.is_table_slot(slot)).cloned().collect(),
+            free,
+            freeing,
+            quotas: self.shared_quotas(),
+            spared: self.spared.clone(),
+            ..Problem::default()
+        };
+        (problem, held)
     }
 
     /// Returns the requests that lack slots, in the order of their arrival, and marks the others as satisfied.

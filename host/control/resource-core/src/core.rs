@@ -95,6 +95,15 @@ impl ResourceCore {
                 self.unplaced_changes = true;
             }
             Input::SlotsReserved { job, tenant, count } => self.precedence.reserve(self.now, job, tenant, count),
+            Input::ChangeBegan { change, slots } => self.precedence.replacements.begin(self.now, change, slots),
+            Input::SlotsWanted { change, count } => {
+                self.precedence.replacements.want(change, count);
+                self.unplaced_changes = true;
+            }
+            Input::ChangeEnded { change, running } => {
+                self.precedence.replacements.end(self.now, change, running);
+                self.unplaced_changes = true;
+            }
             Input::SlotsRequested { job, tenant, count, partly } => {
                 self.slots_requested(job, tenant, count, partly, out);
             }

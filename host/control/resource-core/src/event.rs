@@ -17,6 +17,17 @@ pub struct JobProfile {
     pub submitted_at: Timestamp,
 }
 
+/// The slots that the jobs of one change keep between them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeptSlots {
+    pub tenant: TenantId,
+    /// The job that is being replaced, its successor, and the job of a rollback.
+    pub jobs: Vec<JobId>,
+    /// The number of slots that the replaced job has had.
+    pub count: u32,
+    pub is_table: bool,
+}
+
 /// The components of a job. Each tenant's are compiled separately.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Code {
@@ -53,11 +64,26 @@ pub enum Input {
         job: JobId,
         code: Code,
     },
-    /// Keeps slots from waiting tables for a job that is being recovered, or that is about to replace a running one.
+    /// Keeps slots from waiting tables for a job that is being recovered.
     SlotsReserved {
         job: JobId,
         tenant: TenantId,
         count: u32,
+    },
+    /// Keeps slots from all other jobs until the change ends. `change` is also the id of the successor.
+    ChangeBegan {
+        change: JobId,
+        slots: KeptSlots,
+    },
+    /// The new version needs this many slots in total. The additional ones are kept as soon as all of them are free.
+    SlotsWanted {
+        change: JobId,
+        count: u32,
+    },
+    /// The slots are kept only until `running`, the job that the change has left behind, has got its own.
+    ChangeEnded {
+        change: JobId,
+        running: Option<JobId>,
     },
     /// The total number of slots that a job needs from now on. 0 withdraws the request, but the job keeps its slots
     /// until it releases them.

@@ -73,19 +73,31 @@ impl ResourceCore {
         for (job, request) in &self.requests {
             *taken.entry(&request.tenant).or_default() += held_by(job);
         }
+
+        let mut shortages = Vec::new();
+        for (_, kept, wanted) in self.precedence.replacements.growing() {
+            let requested = |job| self.requests.get(job).map_or(0, |request| request.count).max(held_by(job));
+            let slots = wanted.saturating_sub(kept.jobs.iter().map(requested).sum());
+            let spared = kept.jobs.iter().filter_map(|job| self.spared.get(job)).max();
+            shortages.push((&kept.tenant, spared, Shortage { slots, partly: false }));
+        }
         for (_, job) in order {
             let request = &self.requests[&job];
-            let mut slots = request.count.saturating_sub(held_by(&job));
-            if let Some(quota) = self.quotas.get(&request.tenant) {
-                let taken = taken.entry(&request.tenant).or_default();
-                let room = self.spared.get(&job).map_or(*quota, |spared| *spared.max(quota)).saturating_sub(*taken);
+            let slots = request.count.saturating_sub(held_by(&job));
+            shortages.push((&request.tenant, self.spared.get(&job), Shortage { slots, partly: request.partly }));
+        }
+
+        for (tenant, spared, Shortage { mut slots, partly }) in shortages {
+            if let Some(quota) = self.quotas.get(tenant) {
+                let taken = taken.entry(tenant).or_default();
+                let room = spared.map_or(*quota, |spared| *spared.max(quota)).saturating_sub(*taken);
                 if slots > room {
-                    slots = if request.partly { room } else { 0 };
+                    slots = if partly { room } else { 0 };
                 }
                 *taken += slots;
             }
             if slots > 0 {
-                situation.lacking.push(Shortage { slots, partly: request.partly });
+                situation.lacking.push(Shortage { slots, partly });
             }
         }
         situation

@@ -29,7 +29,9 @@ pub struct Problem {
     /// Requests, in the order in which they are served.
     pub demands: Vec<Demand>,
     pub free: BTreeSet<SlotId>,
-    /// The free slots that only `tables` may use. They take these before any others.
+    /// The slots that are about to be free. [`solve`] assigns none of them, but a change can keep them.
+    pub freeing: BTreeSet<SlotId>,
+    /// Those of these slots that only `tables` may use. They take these before any others.
     pub table_slots: BTreeSet<SlotId>,
     /// The jobs of materialized tables.
     pub tables: BTreeSet<JobId>,

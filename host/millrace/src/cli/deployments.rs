@@ -35,6 +35,9 @@ pub(crate) struct Deploy {
     /// Delete the uploads and savepoints of versions that have left the history.
     #[arg(long)]
     pub(crate) cleanup: bool,
+    /// Restart an unchanged job if one of its secrets has a new value.
+    #[arg(long)]
+    pub(crate) refresh_secrets: bool,
     #[command(flatten)]
     pub(crate) version: VersionArgs,
 }
@@ -50,10 +53,17 @@ pub(crate) struct Deployments {
 pub(crate) enum DeploymentsAction {
     /// List the named jobs, including those of `millrace apply`.
     List {
+        /// List those of all tenants. Only an admin can do this.
+        #[arg(long)]
+        all_tenants: bool,
+        /// Only list those that are failing or have warnings.
+        #[arg(long)]
+        unhealthy: bool,
         #[command(flatten)]
         cluster: ClusterArgs,
     },
     /// Show a named job's status and versions.
+    #[command(alias = "status")]
     Describe(NamedJob),
     /// Print a named job's recent log and failures, across its versions.
     Logs(NamedJob),
@@ -80,6 +90,7 @@ pub(crate) enum DeploymentsAction {
         allow_non_restored_state: bool,
     },
     /// Stop a named job with a savepoint, until it is resumed.
+    #[command(alias = "stop")]
     Pause(NamedJob),
     /// Start a paused, stopped or failed job again from its state.
     Resume(NamedJob),
@@ -110,7 +121,7 @@ impl NamedJob {
 pub(crate) struct VersionArgs {
     #[command(flatten)]
     pub(crate) job: NamedJob,
-    /// The bundle, Python or JavaScript source (one file or a ZIP), a single Wasm component, or a WASI program.
+    /// The bundle, Python or JavaScript source (one file or a ZIP), a SQL script, a single Wasm component, or a WASI program.
     pub(crate) code: PathBuf,
     /// The parallelism of operators that do not set their own.
     #[arg(short = 'p', long)]

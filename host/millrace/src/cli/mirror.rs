@@ -12,7 +12,7 @@ use super::ClusterArgs;
     subcommand_negates_reqs = true,
     after_help = "Examples:
   millrace mirror create shop --from postgres://cdc@db/shop --to postgres://app@replica/shop
-  millrace mirror status shop
+  millrace mirror describe shop
   millrace mirror alter shop --exclude-column users.password
 
 The options above belong to the older form without a subcommand, in which every command repeats all settings of the \
@@ -37,9 +37,13 @@ pub(crate) enum MirrorAction {
         cluster: ClusterArgs,
     },
     /// Show a mirror's settings, the state of each table, the replication lag and the retained WAL.
-    Status(NamedMirror),
+    #[command(alias = "status")]
+    Describe(NamedMirror),
+    /// Print a mirror's recent log and failures.
+    Logs(NamedMirror),
     /// Commit what a mirror has read, and stop it. Its replication slot stays.
-    Stop(NamedMirror),
+    #[command(alias = "stop")]
+    Pause(NamedMirror),
     /// Resume a mirror that is stopped, was cancelled or has failed.
     Resume(NamedMirror),
     /// Change some settings of a mirror, and keep all others. A running mirror restarts from its position.

@@ -14,10 +14,13 @@ use changing::change;
 pub(crate) use changing::deploy;
 #[cfg(feature = "postgres")]
 pub(super) use showing::api_name;
+pub(super) use showing::print_log;
 
 pub(crate) async fn run(options: Deployments) -> Result<()> {
     match options.action {
-        DeploymentsAction::List { cluster } => showing::list(&cluster).await,
+        DeploymentsAction::List { all_tenants, unhealthy, cluster } => {
+            showing::list(&cluster, all_tenants, unhealthy).await
+        }
         DeploymentsAction::Describe(job) => showing::describe(&job).await,
         DeploymentsAction::Logs(job) => showing::logs(&job).await,
         DeploymentsAction::Test { input, version } => testing::test(&version, &input).await,

@@ -16,7 +16,9 @@ mod watching;
 use anyhow::{Result, anyhow};
 use millrace_connector_api::ConnectorError;
 
-use crate::cli::{Mirror, MirrorAction};
+use crate::cli::{Mirror, MirrorAction, NamedMirror};
+use crate::commands::client;
+use crate::commands::deployments::print_log;
 
 pub(crate) async fn run(options: Mirror) -> Result<()> {
     let outcome = match options.action {
@@ -30,8 +32,11 @@ async fn run_action(action: MirrorAction) -> Result<()> {
     match action {
         MirrorAction::Create(options) => actions::create(&options).await,
         MirrorAction::List { cluster } => showing::list(&cluster).await,
-        MirrorAction::Status(mirror) => showing::status(&mirror).await,
-        MirrorAction::Stop(mirror) => actions::stop(&mirror).await,
+        MirrorAction::Describe(mirror) => showing::status(&mirror).await,
+        MirrorAction::Logs(NamedMirror { name, cluster }) => {
+            print_log(&client(&cluster)?.mirror_log(&name).await?, &cluster)
+        }
+        MirrorAction::Pause(mirror) => actions::stop(&mirror).await,
         MirrorAction::Resume(mirror) => actions::resume(&mirror).await,
         MirrorAction::Alter(options) => actions::alter(&options).await,
         MirrorAction::Resync { mirror, tables } => actions::resync(&mirror, tables).await,

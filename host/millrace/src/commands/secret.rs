@@ -15,7 +15,14 @@ const INPUT_BYTES_MAX: u64 = 64 * 1024 + 2;
 pub(crate) async fn run(options: Secret) -> Result<()> {
     match options.action {
         SecretAction::Set { name, cluster } => {
-            client(&cluster)?.set_secret(&name, read_value()?.into()).await?;
+            let stored = client(&cluster)?.set_secret(&name, read_value()?.into()).await?;
+            for deployment in &stored.outdated_deployments {
+                eprintln!(
+                    "warning: {} still runs with the old value: deploy it again with --refresh-secrets, or pause and \
+                     resume it",
+                    deployment.name
+                );
+            }
             print_done(&cluster, &json!({ "set": name }), &format!("The secret {name} was set."))
         }
         SecretAction::List { cluster } => {

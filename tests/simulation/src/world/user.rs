@@ -73,6 +73,7 @@ impl World {
             entry: None,
             components: BTreeMap::new(),
             runtimes: Default::default(),
+            is_hidden: false,
         };
         decide(Command::AddBundle { tenant: tenant(), upload, bundle });
     }

@@ -17,7 +17,7 @@ const COLUMNS: TableColumn<DeploymentInfo>[] = [
   { label: "Name", cell: ({ name, owner }) => <Link to={["deployment", name]} query={{ owner }}>{owner == null ? name : `${owner} / ${name}`}</Link> },
   { label: "Status", cell: ({ status }) => <Status status={status} /> },
   { label: "Version", cell: ({ version }) => version ?? "–" },
-  { label: "Problem", cell: ({ failure, error }) => <span className="clamp prose">{parseFailure(failure ?? error ?? "").cause}</span> },
+  { label: "Problem", cell: ({ failure, warnings, error }) => <span className="clamp prose">{parseFailure(failure ?? warnings?.[0] ?? error ?? "").cause}</span> },
 ];
 
 export default function DeploymentsPage(): ReactElement {

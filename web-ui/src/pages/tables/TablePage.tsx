@@ -74,6 +74,7 @@ function Details({ item }: { item: Item }) {
     <div className="stack">
       {stored && <Trouble table={stored} isMaterialized={declared?.kind === "materialized-table"} />}
       <DataWarnings warnings={stored?.["data-warnings"] ?? []} />
+      {stored?.warnings?.map((warning) => <p key={warning} className="banner tone-warn" role="status">{warning}</p>)}
       {stored && <Stored table={stored} />}
       <Panel title={kindOf(item)}>
         <div className="stack">

@@ -2,30 +2,50 @@
 //!
 //! Invariant: the status is 200 only if the change is known to have succeeded, or nothing had to change.
 
+use std::time::Duration;
+
 use aide::OperationOutput;
 use aide::generate::GenContext;
 use aide::openapi::{Operation, Response as Described};
 use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use millrace_jobmanager::{AcceptedChange, DeclaredName, TenantNamedJobs};
+use millrace_jobmanager::{AcceptedChange, DEFAULT_WAIT, DeclaredName, TenantNamedJobs};
 use millrace_rest_api::{DeploymentChange, DeploymentStatus};
+use millrace_types::parse_duration_ms;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 
-use super::views;
+use super::{health, views};
 use crate::answer::Accepted;
 use crate::error::RestError;
+use crate::state::RestState;
 
 #[derive(Deserialize, JsonSchema)]
 pub(crate) struct WaitQuery {
-    /// Whether to wait up to two minutes for the outcome; `true` by default.
+    /// Whether to wait for the outcome; `true` by default.
     wait: Option<bool>,
+    /// How long to wait, such as `45s`: two minutes by default, and at most an hour.
+    #[serde(rename = "max-wait", default, deserialize_with = "wait_limit")]
+    #[schemars(with = "Option<String>")]
+    max_wait: Option<Duration>,
+}
+
+/// The longest time that a request can ask to wait.
+const WAIT_MAX: Duration = Duration::from_secs(3_600);
+
+fn wait_limit<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {
+    let ms = parse_duration_ms(&String::deserialize(from)?).map_err(D::Error::custom)?;
+    Ok(Some(Duration::from_millis(ms).min(WAIT_MAX)))
 }
 
 impl WaitQuery {
-    pub(crate) fn waits(&self) -> bool {
-        self.wait.unwrap_or(true)
+    /// Waits for a change for as long as the query asks.
+    pub(crate) async fn wait_for(&self, change: &mut AcceptedChange) {
+        if self.wait.unwrap_or(true) {
+            change.wait(self.max_wait.unwrap_or(DEFAULT_WAIT)).await;
+        }
     }
 }
 
@@ -38,15 +58,14 @@ pub(crate) struct Changed<T = DeploymentChange> {
 impl Changed {
     /// Waits for a change unless the query says otherwise. A change that has failed is an error.
     pub(super) async fn of(
+        state: &RestState,
         tenant: &TenantNamedJobs,
         name: &DeclaredName,
         mut change: AcceptedChange,
         query: WaitQuery,
     ) -> Result<Self, RestError> {
         let removes = change.declaration.change.as_ref().is_some_and(|change| change.removes);
-        if query.waits() {
-            change.wait().await;
-        }
+        query.wait_for(&mut change).await;
 
         let AcceptedChange { id, plan, declaration, mut warnings, .. } = change;
         let info = views::deployment(tenant, name, &declaration);
@@ -60,7 +79,12 @@ impl Changed {
         }
 
         if has_ended && let Some(run) = declaration.running() {
-            warnings.extend(tenant.dispatcher().warnings_after_change(run.job, id).unwrap_or_default());
+            warnings.extend(tenant.dispatcher().warnings_after_change(run.job, id).await.unwrap_or_default());
+        }
+        if declaration.change.is_none() {
+            // A new job has reported nothing yet, and asking the TaskManagers would only delay the response.
+            let stats = state.services.dispatcher.known_stats().unwrap_or_default();
+            warnings.extend(health::of_deployment(state, tenant, &declaration, &stats).await);
         }
 
         let status = if has_ended && removes { DeploymentStatus::Removed } else { info.status };
@@ -72,6 +96,7 @@ impl Changed {
             url: url_of(name, new_version),
             job_id: info.job_id,
             savepoint: info.savepoint,
+            waiting_for: info.waiting_for,
             differences: plan.differences,
             unverified: if has_ended { declaration.unverified } else { Vec::new() },
             warnings,

@@ -29,6 +29,7 @@ pub(crate) fn deployment(tenant: &TenantNamedJobs, name: &DeclaredName, declarat
         _ => None,
     };
     let failure = troubled.and_then(|run| Jobs::job(tenant, run.job)?.trouble);
+    let failure = failure.or_else(|| tenant.lacking_slots(declaration).map(|slots| format!("it waits for {slots}")));
 
     DeploymentInfo {
         name: name.name.clone(),
@@ -42,6 +43,7 @@ pub(crate) fn deployment(tenant: &TenantNamedJobs, name: &DeclaredName, declarat
         savepoint: run.and_then(|run| run.saved_state().cloned()),
         error: declaration.concluded.as_ref().and_then(|(_, error)| error.clone()),
         failure,
+        waiting_for: tenant.waiting_for(declaration),
         warnings: Vec::new(),
         cleanup: declaration.history.cleans_up,
     }
@@ -99,6 +101,8 @@ pub(super) fn version(tenant: &TenantNamedJobs, history: &History, entry: &Entry
         parallelism: version.parallelism,
         options: version.options.clone(),
         generation: version.generation,
+        files: None,
+        warnings: Vec::new(),
         job_ids: entry.jobs.iter().map(ToString::to_string).collect(),
     }
 }

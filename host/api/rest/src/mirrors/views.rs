@@ -6,6 +6,7 @@ use millrace_rest_api::{DeploymentStatus, MirrorInfo};
 use millrace_types::{JobId, JobStatus, Role};
 
 use crate::accumulators;
+use crate::deployments::health;
 use crate::deployments::views::deployment;
 use crate::state::RestState;
 
@@ -57,13 +58,15 @@ impl Viewer<'_> {
         // These fail only if the job has just left the history.
         let dispatcher = self.tenant.named_jobs().dispatcher();
         let Ok(reported) = accumulators::of_job(self.state, &dispatcher, &id, false).await else { return };
-        let Ok(status) = dispatcher.job(job).map(|job| job.view.status) else { return };
+        let Ok(job) = dispatcher.job(job) else { return };
+        let status = job.view.status;
 
         info.job_id = Some(id);
         info.job_status = Some(status);
         info.savepoint = None;
         info.tables = reported.mirrored_tables;
         info.warnings = reported.data_warnings.iter().map(ToString::to_string).collect();
+        info.warnings.extend(health::of_progress(self.state, &dispatcher, &job.view).await);
 
         // The figures of a failed attempt would hide that the mirror is falling behind.
         if status != JobStatus::Running {

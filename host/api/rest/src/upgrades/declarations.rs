@@ -87,8 +87,11 @@ async fn one(Tenant(tenant): Tenant<TenantNamedJobs>, Path((owner, name)): Named
 
     let running = declaration.running().map(|run| run.job);
     let last_change = declaration.concluded.as_ref().map(|(id, _)| *id);
-    let warnings =
-        running.and_then(|job| tenant.dispatcher().warnings_after_change(job, last_change).ok()).unwrap_or_default();
+    let mut warnings = Vec::new();
+    // Clients poll during a change, and the warnings cost a read of the bundle.
+    if let Some(job) = running.filter(|_| declaration.change.is_none()) {
+        warnings = tenant.dispatcher().warnings_after_change(job, last_change).await.unwrap_or_default();
+    }
     Ok(Json(DeclaredJob { warnings, ..described(&tenant, name, declaration) }))
 }
 

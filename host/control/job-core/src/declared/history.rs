@@ -42,6 +42,9 @@ pub struct History {
     is_cleanup_pending: bool,
     /// The artifacts of expired entries, until nothing needs them and they are deleted.
     pub leftovers: Vec<Artifact>,
+    /// When its first version was deployed. Anything older under this name belongs to a job that was removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub began_at: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -151,6 +154,9 @@ impl History {
     }
 
     pub(super) fn add_pending(&mut self, change: JobId, version: Version, origin: Origin) {
+        if self.is_empty() {
+            self.began_at = origin.at;
+        }
         self.entries.push(Entry { change: Some(change), origin, ..self.next_entry(version) });
         self.expire_old();
     }

@@ -89,6 +89,7 @@ fn deploy(declaration: &mut Declaration, to: Version, error: Option<&str>) {
         was_running: true,
         removes: false,
         is_one_way: false,
+        restarts: false,
         stage: Stage::Accepted,
     };
     declaration.begin(change, Some(origin));

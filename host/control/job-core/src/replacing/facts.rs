@@ -42,6 +42,10 @@ impl JobFacts {
         self.bundle == version.bundle && self.args == version.args && self.env == version.env
     }
 
+    pub(super) fn has_stop_savepoint(&self) -> bool {
+        matches!(self.newest, Some((SnapshotKind::Savepoint { stop: true }, _)))
+    }
+
     /// Returns whether the job's newest code has completed a checkpoint, or its whole input. The checkpoint of an
     /// upgrade has the state of the code before, which is not the trial's if that came `in_place`.
     pub(super) fn has_proved_itself(&self, in_place: bool) -> bool {
@@ -56,11 +60,12 @@ impl Run {
         if self.end.is_some() {
             return;
         }
-        let Some(JobFacts { status, ended_at, newest, scaled, .. }) = jobs.job(self.job) else {
+        let Some(job) = jobs.job(self.job) else {
             self.end = Some(End::Unknown);
             return;
         };
-        let has_stopped = matches!(newest, Some((SnapshotKind::Savepoint { stop: true }, _)));
+        let has_stopped = job.has_stop_savepoint();
+        let JobFacts { status, ended_at, newest, scaled, .. } = job;
         self.end = Some(match status {
             _ if !status.is_terminal() => return,
             JobStatus::Finished if !has_stopped => End::Completed,

@@ -172,6 +172,10 @@ impl TenantAlerts {
             at,
         };
         if let (JobStatus::Failed, Some(at)) = (record.status, record.ended_at()) {
+            if record.failure.as_ref().is_some_and(Failure::is_end_on_request) {
+                return;
+            }
+
             let message =
                 record.failure.as_ref().map_or_else(|| "no cause was recorded".to_owned(), Failure::to_string);
             if record.failure.as_ref().is_some_and(Failure::exceeds_quota) && now.since_ms(at) < RESTARTS_WITHIN_MS {

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use millrace_job_core::Input;
-use millrace_types::{Failure, FailureKind, JobId};
+use millrace_types::{Failure, FailureDetail, FailureKind, JobId, ProtocolVersion};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
-use crate::monitoring::failures::ENDED_ON_REQUEST;
 
 /// How long a client waits for the job to end.
 const END_TIMEOUT: Duration = Duration::from_secs(20);
@@ -15,14 +14,22 @@ const END_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often the request is repeated meanwhile.
 const ASK_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Returns the failure with which a job ends if it has to keep its checkpoints.
+fn abandonment(why: &str) -> Failure {
+    Failure::new(FailureKind::Checkpoint, why).with_remedy(
+        "check `millrace list` for a job that an upgrade or `apply` started in its place. If there is none, resume \
+         from this job's last checkpoint, if `millrace savepoints list` shows one",
+    )
+}
+
 impl TenantDispatcher {
     /// Tells a job to fail and to keep its checkpoints. The request is not durable, and a job that a new leader is
     /// adopting ignores it.
     pub(crate) async fn ask_to_abandon(&self, job: JobId, why: &str) {
-        let failure = Failure::new(FailureKind::Checkpoint, why).with_remedy(
-            "check `millrace list` for a job that an upgrade or `apply` started in its place. If there is none, \
-             resume from this job's last checkpoint, if `millrace savepoints list` shows one",
-        );
+        self.send_abandonment(job, abandonment(why)).await;
+    }
+
+    async fn send_abandonment(&self, job: JobId, failure: Failure) {
         if let Some(master) = self.services.registry.master(job) {
             master.apply(Input::Abandon(failure)).await;
         }
@@ -34,9 +41,14 @@ impl TenantDispatcher {
     /// [`DispatcherError::Unavailable`] unless it has ended.
     pub async fn abandon(&self, job: JobId) -> Result<(), DispatcherError> {
         self.job(job)?;
+        let mut failure = abandonment("the job was ended on request, and has kept its checkpoints");
+        if self.services.records.state().version() >= ProtocolVersion::ENDS_ON_REQUEST {
+            failure.detail = Some(FailureDetail::EndedOnRequest);
+        }
+
         let asking = async {
             loop {
-                self.ask_to_abandon(job, ENDED_ON_REQUEST).await;
+                self.send_abandonment(job, failure.clone()).await;
                 if let Ok(ended) = tokio::time::timeout(ASK_INTERVAL, self.wait_until_ended(job)).await {
                     return ended;
                 }

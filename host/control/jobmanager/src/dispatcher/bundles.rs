@@ -24,6 +24,12 @@ use crate::planning::uploads::{BundleUpload, has_source};
 /// The option with which deployments and the jobs of WASI programs checkpoint by default.
 pub(crate) const DEFAULT_CHECKPOINTS: (&str, &str) = ("execution.checkpointing.interval", "1 s");
 
+/// The directory of the files that a build or the cluster has added to a component.
+const GENERATED_FILES: &str = ".millrace/";
+
+/// Maximum number of a bundle's files that are listed.
+const LISTED_FILES_MAX: usize = 1_000;
+
 pub(super) struct CheckedUpload<'a> {
     id: BundleId,
     pub bundle: Bundle,
@@ -62,6 +68,7 @@ impl TenantDispatcher {
             entry: bundle.manifest.application.entry.clone(),
             components: bundle.components.iter().map(|(name, part)| (name.clone(), part.digest)).collect(),
             runtimes: bound_runtimes(&bundle),
+            is_hidden: false,
         };
         let entered = async {
             for (key, bytes) in blobs {
@@ -90,6 +97,7 @@ impl TenantDispatcher {
         let services = &self.services;
         // A bare component takes its application name from the file name, also when the stored bundle is read again.
         let file_name = BundleId::nearest_file_name(sent.file_name.rsplit(['/', '\\']).next().unwrap_or_default());
+        let sent = self.with_sql_runtime(sent).await?;
         let (bundle, mut warnings) =
             services.bundles.read(BundleUpload { file_name: file_name.clone(), ..sent }).await?;
         warnings.extend(self.unrequested_http_warning(&bundle));
@@ -138,6 +146,25 @@ impl TenantDispatcher {
             self.services.bundles.sandbox().forget_files(&self.tenant, digest);
         }
         Ok(())
+    }
+
+    /// Lets a bundle look deleted to users, but keeps it.
+    pub(crate) async fn hide_bundle(&self, id: &BundleId) -> Result<(), DispatcherError> {
+        self.catalog().check_no_function_in(id)?;
+        self.services.records.write(Command::HideBundle { tenant: self.tenant.clone(), bundle: id.clone() }).await?;
+        Ok(())
+    }
+
+    /// Returns the paths of the files that were uploaded with a bundle's entry component.
+    pub async fn files_of(&self, id: &BundleId) -> Result<Vec<String>, DispatcherError> {
+        let bundle = self.bundle(id)?;
+        let Some(entry) = bundle.entry.as_ref().and_then(|name| bundle.components.get(name)) else {
+            return Ok(Vec::new());
+        };
+
+        let component = self.services.bundles.compiled(&self.tenant, *entry).await?;
+        let uploaded = component.file_paths().into_iter().filter(|path| !path.starts_with(GENERATED_FILES));
+        Ok(uploaded.take(LISTED_FILES_MAX).map(str::to_owned).collect())
     }
 
     pub async fn manifest(&self, id: &BundleId) -> Result<Manifest, DispatcherError> {

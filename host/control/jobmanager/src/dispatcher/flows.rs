@@ -57,7 +57,7 @@ impl Dispatcher {
     }
 
     /// As [`Self::cluster_stats`], for callers that ask often and accept metrics that are a few seconds old.
-    pub(crate) async fn recent_stats(&self) -> Arc<ClusterStats> {
+    pub async fn recent_stats(&self) -> Arc<ClusterStats> {
         self.services.monitoring.stats.recent().await
     }
 

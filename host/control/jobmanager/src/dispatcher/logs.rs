@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use millrace_metadata_core::FailureRecord;
 use millrace_protocol::{KEPT_LOG_BYTES_MAX, LogEntry, LogRequest};
-use millrace_types::{JobId, VertexId};
+use millrace_types::{JobId, Timestamp, VertexId};
 
 use crate::clock::now;
 use crate::dispatcher::TenantDispatcher;
@@ -51,12 +51,13 @@ impl TenantDispatcher {
         Ok(combine(&kept, &live))
     }
 
-    /// Returns the newest log lines of all jobs that have run under a name.
-    pub async fn log_of_name(&self, name: &DeclaredName) -> Result<String, DispatcherError> {
+    /// Returns the newest log lines of all jobs that have run under a name since some time.
+    pub async fn log_of_name(&self, name: &DeclaredName, since: Timestamp) -> Result<String, DispatcherError> {
         let kept = self.kept_log(&LogKey::of_name(name)).await;
 
         let mut jobs = self.job_records();
         jobs.retain(|job| DeclaredName::of_job(&job.submission).as_ref() == Some(name));
+        jobs.retain(|job| job.submission.submitted_at >= since);
         jobs.sort_by_key(|job| Reverse(job.submission.submitted_at));
         jobs.truncate(LIVE_JOBS_MAX);
 
@@ -72,16 +73,20 @@ impl TenantDispatcher {
             live.extend(self.live_logs(&wanted).await);
         }
 
-        let kept = kept_or_warning(kept, &mut live)?;
+        // An entry begins with its time, in a form that sorts chronologically.
+        let since = since.rfc3339();
+        let mut kept = kept_or_warning(kept, &mut live)?;
+        kept.retain(|entry| entry.text >= since);
         Ok(combine(&kept, &live))
     }
 
-    /// Returns the recent failures of all jobs that have run under a name, newest first.
-    pub fn failures_of_name(&self, name: &DeclaredName) -> Vec<Arc<FailureRecord>> {
+    /// Returns the recent failures of all jobs that have run under a name since some time, newest first.
+    pub fn failures_of_name(&self, name: &DeclaredName, since: Timestamp) -> Vec<Arc<FailureRecord>> {
         let declaration = Some(name.to_string());
         let state = self.services.records.state();
         let Some(tenant) = state.tenant(&self.tenant) else { return Vec::new() };
-        tenant.failures.iter().filter(|failure| failure.declaration == declaration).cloned().collect()
+        let own = tenant.failures.iter().filter(|failure| failure.declaration == declaration && failure.at >= since);
+        own.cloned().collect()
     }
 
     async fn kept_log(&self, key: &LogKey) -> Result<Vec<LogEntry>, DispatcherError> {

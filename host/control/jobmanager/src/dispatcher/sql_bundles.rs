@@ -22,6 +22,8 @@ pub(crate) const NAME: &str = "millrace-sql";
 /// Number of such bundles that a tenant keeps. There is one for each release and each bundle of functions.
 const BUNDLES_MAX: usize = 3;
 
+const WASM_MAGIC: &[u8] = b"\0asm";
+
 /// Returns the manifest of such a bundle, without components.
 pub(crate) fn sql_manifest() -> Manifest {
     let application = Application {
@@ -67,6 +69,19 @@ impl TenantDispatcher {
             graph_digest: digest_of(&[]),
         };
         source_with_code(source, &code).await
+    }
+
+    /// Turns the upload of a SQL script into that of the built-in runtime, with the script attached.
+    pub(super) async fn with_sql_runtime(&self, mut sent: BundleUpload) -> Result<BundleUpload, DispatcherError> {
+        // A stored script has kept its name, and includes the runtime.
+        if !sent.file_name.ends_with(".sql") || sent.bytes.starts_with(WASM_MAGIC) {
+            return Ok(sent);
+        }
+
+        let (_, runtime) = sql_runtime(self.services.bundles.sandbox().clone()).await?;
+        let name = sent.file_name.rsplit(['/', '\\']).next().unwrap_or_default().to_owned();
+        sent.attached.push((name, std::mem::replace(&mut sent.bytes, runtime)));
+        Ok(sent)
     }
 
     /// Returns whether the cluster has made a bundle for SQL jobs.

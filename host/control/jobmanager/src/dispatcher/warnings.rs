@@ -29,10 +29,13 @@ impl TenantDispatcher {
         self.warnings_about(job, false).await
     }
 
-    /// Returns the warnings about a named job after a change. It omits those that need a read of the bundle.
-    pub fn warnings_after_change(&self, job: JobId, change: Option<JobId>) -> Result<Vec<String>, DispatcherError> {
-        let info = self.job(job)?;
-        let mut warnings = self.warnings_of_record(&info.record, &info.view.graph, false)?;
+    /// Returns the warnings about a named job after a change: those that `run` gives.
+    pub async fn warnings_after_change(
+        &self,
+        job: JobId,
+        change: Option<JobId>,
+    ) -> Result<Vec<String>, DispatcherError> {
+        let mut warnings = self.warnings(job).await?;
 
         // A change gives its id to the job that it starts. One that only replaces code restores nothing.
         let has_started_job = change == Some(job);

@@ -39,6 +39,7 @@ use crate::monitoring::job_logs::JobLogs;
 use crate::monitoring::metering::Meters;
 use crate::monitoring::stats::StatsStore;
 use crate::monitoring::traces::Traces;
+use crate::named_jobs::kept_slots;
 use crate::planning::bundle_store::BundleStore;
 use crate::planning::planner::Planner;
 use crate::planning::runtime_store::RuntimeStore;
@@ -228,6 +229,7 @@ async fn services(
     };
     resources.set_slot_quotas(&records.state()).await;
     resources.reserve_for_recovery(&records.state()).await;
+    kept_slots::renew(options, &records, &resources).await;
     recovery::resume_jobs(resumer, unready.clone()).await;
     tokio::spawn(meters.run());
     tokio::spawn(monitoring.logs.clone().run());

@@ -22,10 +22,6 @@ const WRITES_MAX: usize = 32;
 /// Maximum size of a recorded message, in bytes. Longer ones are cut.
 const MESSAGE_BYTES_MAX: usize = 2_048;
 
-/// The failure of a job that a user replaces or pauses without a savepoint. It is not recorded, because it would hide the
-/// failure that the user is repairing.
-pub(crate) const ENDED_ON_REQUEST: &str = "the job was ended on request, and has kept its checkpoints";
-
 /// For each of a tenant's jobs that has failed, the time of the newest failure that was recorded.
 type Seen = BTreeMap<JobId, Timestamp>;
 
@@ -93,7 +89,6 @@ fn new_failures(
         found.extend(failures);
     }
 
-    found.retain(|failure| !failure.message.starts_with(ENDED_ON_REQUEST));
     if found.is_empty() {
         return found;
     }
@@ -105,18 +100,22 @@ fn new_failures(
     merged
 }
 
+/// Omits an end on request, which would hide the failure that the user is repairing.
 fn failures_after(registry: &JobRegistry, job: &JobRecord, after: Timestamp) -> Vec<Arc<FailureRecord>> {
     let mut failures = Vec::new();
     if let Some(entry) = registry.get(job.submission.id) {
         let history = entry.view.borrow().exceptions.clone();
         for exception in history.entries.iter().filter(|exception| exception.at > after) {
-            failures.push(describe(job, &exception.failure, exception.at));
+            if !exception.failure.is_end_on_request() {
+                failures.push(describe(job, &exception.failure, exception.at));
+            }
         }
     }
 
     // The job may have failed under an earlier leader, or before it had a JobMaster.
     if job.status == JobStatus::Failed
         && let Some(failure) = &job.failure
+        && !failure.is_end_on_request()
         && let Some(at) = job.ended_at().filter(|at| *at > after)
     {
         failures.push(describe(job, failure, at));

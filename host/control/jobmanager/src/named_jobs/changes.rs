@@ -1,11 +1,11 @@
 //! What the requests and tasks that change declarations share within one tenure.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use millrace_job_core::declared::Declaration;
-use millrace_types::{ProtocolVersion, TenantId};
-use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, broadcast};
+use millrace_types::{JobId, ProtocolVersion, TenantId};
+use tokio::sync::{Notify, OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, broadcast};
 
 /// Number of ended changes by which a waiting request may fall behind. It then reports its own as still under way.
 const UNREAD_ENDS_MAX: usize = 1_024;
@@ -16,6 +16,27 @@ pub(crate) struct Changes {
     ends: broadcast::Sender<Arc<Declaration>>,
     /// The locks of the tenants that are accepting a change (shared) or cleaning up (exclusive).
     artifacts: Mutex<BTreeMap<TenantId, Arc<RwLock<()>>>>,
+    /// The changes that wait for slots, each with a description of those and the signal that aborts it.
+    slot_waits: Mutex<BTreeMap<JobId, (String, Arc<Notify>)>>,
+}
+
+/// Lists a change as waiting for slots, for as long as this exists.
+pub(crate) struct SlotWait<'a> {
+    changes: &'a Changes,
+    change: JobId,
+    abort: Arc<Notify>,
+}
+
+impl SlotWait<'_> {
+    pub(crate) async fn aborted(&self) {
+        self.abort.notified().await;
+    }
+}
+
+impl Drop for SlotWait<'_> {
+    fn drop(&mut self) {
+        self.changes.slot_waits().remove(&self.change);
+    }
 }
 
 impl Changes {
@@ -25,6 +46,7 @@ impl Changes {
             may_lack_markers: version < ProtocolVersion::DEPLOYMENTS,
             ends: broadcast::Sender::new(UNREAD_ENDS_MAX),
             artifacts: Mutex::default(),
+            slot_waits: Mutex::default(),
         }
     }
 
@@ -47,6 +69,26 @@ impl Changes {
     /// Returns `None` while the tenant's artifacts are protected.
     pub(crate) fn begin_cleanup(&self, tenant: &TenantId) -> Option<OwnedRwLockWriteGuard<()>> {
         self.lock_of(tenant).try_write_owned().ok()
+    }
+
+    pub(crate) fn begin_slot_wait(&self, change: JobId, slots: String) -> SlotWait<'_> {
+        let abort = Arc::new(Notify::new());
+        self.slot_waits().insert(change, (slots, Arc::clone(&abort)));
+        SlotWait { changes: self, change, abort }
+    }
+
+    /// Describes the slots that a change waits for.
+    pub(crate) fn slot_wait(&self, change: JobId) -> Option<String> {
+        self.slot_waits().get(&change).map(|(slots, _)| slots.clone())
+    }
+
+    /// Returns whether the change was waiting for slots.
+    pub(crate) fn abort_slot_wait(&self, change: JobId) -> bool {
+        self.slot_waits().get(&change).inspect(|(_, abort)| abort.notify_one()).is_some()
+    }
+
+    fn slot_waits(&self) -> MutexGuard<'_, BTreeMap<JobId, (String, Arc<Notify>)>> {
+        self.slot_waits.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn lock_of(&self, tenant: &TenantId) -> Arc<RwLock<()>> {

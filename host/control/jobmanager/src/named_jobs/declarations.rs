@@ -34,13 +34,23 @@ pub(crate) struct ChangeRequest {
     pub(crate) cleans_up: Option<bool>,
     /// See [`Change::is_one_way`].
     pub(crate) is_one_way: bool,
+    /// See [`super::settings::VersionSettings::refresh_secrets`].
+    pub(crate) refreshes_secrets: bool,
     /// The definition from which the new version of a mirror was derived. It must still be the current one.
     pub(crate) replaces_definition: Option<String>,
 }
 
 impl ChangeRequest {
     pub(crate) fn new(goal: Goal) -> Self {
-        Self { goal, by: None, created: Vec::new(), cleans_up: None, is_one_way: false, replaces_definition: None }
+        Self {
+            goal,
+            by: None,
+            created: Vec::new(),
+            cleans_up: None,
+            is_one_way: false,
+            refreshes_secrets: false,
+            replaces_definition: None,
+        }
     }
 }
 
@@ -188,7 +198,18 @@ impl TenantNamedJobs {
         }
 
         let origin = self.origin_of(request, &declaration)?;
-        let (plan, warnings) = self.checked_plan(name, &declaration, to.as_ref()).await?;
+        let (mut plan, warnings) = self.checked_plan(name, &declaration, to.as_ref()).await?;
+
+        let mut restarts = false;
+        if let Some(run) = declaration.running().filter(|_| request.refreshes_secrets && plan.action == Action::Keep) {
+            let outdated = self.outdated_secrets(run.job);
+            plan.differences.extend(outdated.iter().map(|secret| format!("secret {secret}: a new value")));
+            if !outdated.is_empty() {
+                plan.action = Action::Upgrade;
+                restarts = true;
+            }
+        }
+
         if plan.action == Action::Keep && !removes {
             if declaration.keep(&request.goal, request.cleans_up) {
                 self.store_declaration(name, revision, &declaration).await?;
@@ -205,8 +226,8 @@ impl TenantNamedJobs {
 
         let [id, spare] = [rand::random(), rand::random()].map(JobId::from_bytes);
         let was_running = declaration.running().is_some();
-        let change =
-            Change { id, spare, to, was_running, removes, is_one_way: request.is_one_way, stage: Stage::Accepted };
+        let is_one_way = request.is_one_way;
+        let change = Change { id, spare, to, was_running, removes, is_one_way, restarts, stage: Stage::Accepted };
         if let Some(is_wanted) = request.cleans_up {
             declaration.history.request_cleanup(is_wanted);
         }

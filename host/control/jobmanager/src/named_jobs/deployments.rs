@@ -11,6 +11,7 @@ use millrace_types::{BundleId, JobId, JobStatus, ProtocolVersion};
 use tokio::sync::broadcast::Receiver;
 use tokio::time::{Instant, timeout_at};
 
+use crate::clock;
 use crate::error::DispatcherError;
 use crate::job::declared_name::DeclaredName;
 use crate::mandates::within_mandate;
@@ -20,25 +21,25 @@ use crate::named_jobs::settings::VersionSettings;
 use crate::planning::uploads::BundleUpload;
 use crate::tenancy::access::Principal;
 
-/// How long a request waits for the outcome of its change.
-const WAIT_MAX: Duration = Duration::from_secs(120);
+/// How long a request waits for the outcome of a change, unless it states a time.
+pub const DEFAULT_WAIT: Duration = Duration::from_secs(120);
 
 /// Number of declarations that a listing reads at once.
 const READS_AT_ONCE: usize = 16;
 
 impl AcceptedChange {
-    /// Waits until the change has ended, and updates the declaration. After a time limit, leaves it as it was accepted.
-    pub async fn wait(&mut self) {
+    /// Waits until the change has ended, and updates the declaration. After `limit`, leaves it as it was accepted.
+    pub async fn wait(&mut self, limit: Duration) {
         let Some(id) = self.id else { return };
-        if let Some(declaration) = end_of(id, &mut self.ends).await {
+        if let Some(declaration) = end_of(id, &mut self.ends, limit).await {
             self.declaration = Arc::unwrap_or_clone(declaration);
         }
     }
 }
 
 /// Returns the declaration with which a change has ended; `None` if that takes too long, or the caller has lost its mandate.
-async fn end_of(change: JobId, ends: &mut Receiver<Arc<Declaration>>) -> Option<Arc<Declaration>> {
-    let deadline = Instant::now() + WAIT_MAX;
+async fn end_of(change: JobId, ends: &mut Receiver<Arc<Declaration>>, limit: Duration) -> Option<Arc<Declaration>> {
+    let deadline = Instant::now() + limit;
     while let Ok(Ok(Ok(declaration))) = within_mandate(timeout_at(deadline, ends.recv())).await {
         if declaration.concluded.as_ref().is_some_and(|(ended, _)| *ended == change) {
             return Some(declaration);
@@ -91,15 +92,29 @@ impl TenantNamedJobs {
         let (_, declaration) = self.read_declaration(name).await?;
 
         let protection = self.protect_artifacts().await;
-        let earlier: BTreeSet<BundleId> = self.dispatcher().bundles().iter().map(|bundle| bundle.id.clone()).collect();
-        let (bundle, warnings) =
+        let listed = self.dispatcher().bundles().into_iter().filter(|bundle| !bundle.is_hidden);
+        let earlier: BTreeSet<BundleId> = listed.map(|bundle| bundle.id.clone()).collect();
+        let (bundle, mut warnings) =
             Box::pin(self.dispatcher().upload_bundle_with(code, settings.binding(&declaration))).await?;
         let created = if earlier.contains(&bundle) { Vec::new() } else { vec![Artifact::Bundle(bundle.clone())] };
 
-        let cleans_up = settings.cleanup;
+        if declaration == Declaration::default() && settings.start_from.is_none() && self.has_run_before(name) {
+            warnings.push(format!(
+                "a job has run as {} before, but this one starts without its state: it reads its input again, and may \
+                 repeat output. To continue instead, deploy with start-from and the savepoint of the removal",
+                name.name
+            ));
+        }
+
+        let (cleans_up, refreshes_secrets) = (settings.cleanup, settings.refresh_secrets);
         let goal = Goal::Run(Box::new(self.version_of(bundle, settings)));
-        let request =
-            ChangeRequest { by: self.author(by), created, cleans_up: Some(cleans_up), ..ChangeRequest::new(goal) };
+        let request = ChangeRequest {
+            by: self.author(by),
+            created,
+            cleans_up: Some(cleans_up),
+            refreshes_secrets,
+            ..ChangeRequest::new(goal)
+        };
         let accepted = self.request_change(name, &request).await;
         drop(protection);
 
@@ -107,6 +122,18 @@ impl TenantNamedJobs {
             self.delete_unused_upload(&request, &accepted).await;
         }
         Ok((accepted?, warnings))
+    }
+
+    /// A removal leaves no declaration. But ended jobs are known for an hour, and their usage by name for weeks.
+    fn has_run_before(&self, name: &DeclaredName) -> bool {
+        let state = self.service.records.state();
+        let mut jobs = state.jobs(&self.tenant);
+        if jobs.any(|job| DeclaredName::of_job(&job.submission).as_ref() == Some(name)) {
+            return true;
+        }
+
+        let mut days = state.usage(&self.tenant).into_iter().flat_map(|usage| usage.recent_days(clock::now()));
+        days.any(|(_, names)| names.iter().any(|(used_by, _)| *used_by == name.name))
     }
 
     /// Deletes the upload of a request that has added no version, since no cleanup would ever find it.
@@ -143,13 +170,16 @@ impl TenantNamedJobs {
     /// Ends a version that waits for slots or for a restart. It would keep the job from being stopped until its timeout.
     async fn end_waiting_trial(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
         let mut ends = self.service.changes.subscribe();
-        if let Some(change) = self.current_declaration(name).await?.change
-            && let Stage::Trying(trial) = &change.stage
+        let Some(change) = self.current_declaration(name).await?.change else { return Ok(()) };
+
+        if let Stage::Trying(trial) = &change.stage
             && self.dispatcher().job(trial.job).is_ok_and(|job| job.view.status != JobStatus::Running)
         {
             self.dispatcher().abandon(trial.job).await?;
-            end_of(change.id, &mut ends).await;
+        } else if !self.service.changes.abort_slot_wait(change.id) {
+            return Ok(());
         }
+        end_of(change.id, &mut ends, DEFAULT_WAIT).await;
         Ok(())
     }
 
@@ -161,7 +191,7 @@ impl TenantNamedJobs {
         if let Some(change) = self.current_declaration(name).await?.change
             && change.to.is_some()
         {
-            end_of(change.id, &mut ends).await;
+            end_of(change.id, &mut ends, DEFAULT_WAIT).await;
         }
         Ok(())
     }

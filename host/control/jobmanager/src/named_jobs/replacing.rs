@@ -6,8 +6,9 @@ mod checks;
 use std::time::Duration;
 
 use millrace_job_core::StopMode;
-use millrace_job_core::declared::{Declaration, Stage};
+use millrace_job_core::declared::Declaration;
 use millrace_job_core::replacing::{Refusal, Replacer, Step};
+use millrace_resource_core::Input as ResourceInput;
 use millrace_types::{Failure, FailureKind, JobId, JobStatus};
 use tokio::time::sleep;
 
@@ -19,8 +20,8 @@ use crate::job::operations::Kind;
 use crate::job::registry::ChangeClaim;
 use crate::job_master::inbox::PendingUpgrade;
 use crate::mandates::check_mandate;
-use crate::named_jobs::change_markers;
 use crate::named_jobs::service::TenantNamedJobs;
+use crate::named_jobs::{change_markers, kept_slots};
 
 const POLL: Duration = Duration::from_millis(50);
 
@@ -88,12 +89,14 @@ impl TenantNamedJobs {
                 None => self.store_declaration(name, revision, &declaration).await?,
                 // The stage is read again under the claim, since its last holder may have gone on meanwhile.
                 Some(change) if claim.as_ref().is_none_or(|claim| claim.change != change.id) => {
-                    let replaced = declaration.current.as_ref().filter(|_| change.was_running && change.to.is_some());
+                    let replaced = declaration.replaced_run();
                     let place = replaced.map(|run| (self.tenant.clone(), [run.job, change.id, change.spare]));
                     *claim = self.service.registry.claim_change(change.id, place);
                     if claim.is_none() {
                         return Ok(());
                     }
+                    let service = &self.service;
+                    kept_slots::keep(&service.records, &service.resources, &self.tenant, name, &declaration).await;
                 }
                 Some(_) => self.advance(name, revision, declaration).await?,
             }
@@ -120,6 +123,10 @@ impl TenantNamedJobs {
         }
 
         tracing::info!(tenant = %self.tenant, %name, error, "a job replacement has ended");
+        let running = declaration.running().map(|run| run.job);
+        self.service.resources.send(ResourceInput::ChangeEnded { change, running }).await;
+        Box::pin(self.release_deleted_uploads()).await;
+
         self.service.changes.announce_end(declaration);
         self.delete_marker(change).await;
         Ok(())
@@ -141,24 +148,14 @@ impl TenantNamedJobs {
         loop {
             check_mandate()?;
             let step = replacer.step(clock::now(), declaration, refusal, self);
-            if let Step::Stop(job) | Step::Abandon(job) = step
-                && let Some(change) = &declaration.change
-                && change.was_running
-                && change.to.is_some()
-            {
-                // The spare id is that of the rollback, which follows a new version that has failed.
-                let successor = if change.stage == Stage::Accepted { change.id } else { change.spare };
-                self.service.resources.reserve_for_successor(&self.tenant, job, successor).await;
-            }
-
             let outcome = match step {
                 Step::Store | Step::Remove => return Ok(step),
                 Step::Wait => {
                     sleep(POLL).await;
                     Ok(())
                 }
-                Step::Check { job, to, handover } => {
-                    let checked = Box::pin(self.check_handover(name, job, &to, handover)).await;
+                Step::Check { change, job, to, handover } => {
+                    let checked = Box::pin(self.check_handover(name, change, job, &to, handover)).await;
                     checked.map(|unverified| declaration.unverified = unverified)
                 }
                 Step::Upgrade { job, to } => Box::pin(self.upgrade_in_place(name, job, &to, declaration)).await,

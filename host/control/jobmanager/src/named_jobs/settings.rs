@@ -25,6 +25,8 @@ pub struct VersionSettings {
     pub cleanup: bool,
     /// Whether unchanged source gets the cluster's current runtime.
     pub rebind: bool,
+    /// Whether to restart a job that is otherwise unchanged, if one of its secrets has a new value.
+    pub refresh_secrets: bool,
 }
 
 impl VersionSettings {

@@ -171,7 +171,7 @@ fn older_defaults_warning(application: &Application, name: &str, spec: &Componen
     Some(format!("{MANIFEST_FILE} has other defaults than source without a manifest. Add {}", omitted.join(". Add ")))
 }
 
-/// Returns a component that has `files` besides those that it had before.
+/// Returns a component that has `files` besides those that it had before. They replace any with the same path.
 fn embed(
     name: &str,
     component: &Component,
@@ -180,7 +180,7 @@ fn embed(
 ) -> Result<Component, DispatcherError> {
     let (code, embedded) = split_files(&component.bytes).map_err(|error| in_component(name, error))?;
     for (path, content) in embedded {
-        insert_file(&mut files, &path, content.into())?;
+        files.entry(path).or_insert_with(|| content.into());
     }
 
     if let Some(path) = files.keys().find(|path| select_paths(&files, path).any(|other| other != *path)) {

@@ -32,6 +32,8 @@ pub(crate) struct ResourceManager {
     /// Native mode: the channel for orders to the driver.
     orders: Arc<OnceLock<mpsc::Sender<Order>>>,
     task_managers: watch::Receiver<Vec<TaskManagerView>>,
+    /// See [`ResourceCore::slots_lacking`].
+    slots_lacking: watch::Receiver<BTreeMap<JobId, u32>>,
     /// What the driver has said about its workers.
     pub(crate) notes: Notes,
 }
@@ -40,11 +42,20 @@ impl ResourceManager {
     pub(crate) fn spawn(options: ResourceOptions, epoch: LeaderEpoch, gateways: Gateways, jobs: JobRegistry) -> Self {
         let (inbox, mut receiver) = mpsc::channel(INBOX_MAX);
         let (sender, task_managers) = watch::channel(Vec::new());
+        let (lacking_sender, slots_lacking) = watch::channel(BTreeMap::new());
         let core = ResourceCore::new(options, epoch, rand::random());
         let orders = Arc::default();
-        let mut shell = Shell { core, epoch, gateways, jobs, orders: Arc::clone(&orders), task_managers: sender };
+        let mut shell = Shell {
+            core,
+            epoch,
+            gateways,
+            jobs,
+            orders: Arc::clone(&orders),
+            task_managers: sender,
+            slots_lacking: lacking_sender,
+        };
         tokio::spawn(async move { shell::run(&mut shell, &mut receiver).await });
-        Self { inbox, orders, task_managers, notes: Notes::default() }
+        Self { inbox, orders, task_managers, slots_lacking, notes: Notes::default() }
     }
 
     /// Native mode: lets a driver start and stop workers, until the current runtime ends.
@@ -99,14 +110,12 @@ impl ResourceManager {
         }
     }
 
-    /// Reserves as many slots as a job holds for the job that is about to replace it.
-    pub(crate) async fn reserve_for_successor(&self, tenant: &TenantId, job: JobId, successor: JobId) {
-        let task_managers = self.task_managers();
-        let held = task_managers.iter().flat_map(|known| &known.slots).filter(|holder| **holder == Some(job)).count();
-        if held > 0 {
-            let count = u32::try_from(held).unwrap_or(u32::MAX);
-            self.send(Input::SlotsReserved { job: successor, tenant: tenant.clone(), count }).await;
-        }
+    /// Waits until this many slots in total are kept for a change.
+    pub(crate) async fn wait_for_slots(&self, change: JobId, count: u32) {
+        self.send(Input::SlotsWanted { change, count }).await;
+
+        // An error means that the ResourceManager has stopped, and with it the tenure.
+        let _ = self.slots_lacking.clone().wait_for(|lacking| lacking.get(&change) == Some(&0)).await;
     }
 
     /// Returns the current TaskManagers.
@@ -147,6 +156,7 @@ struct Shell {
     jobs: JobRegistry,
     orders: Arc<OnceLock<mpsc::Sender<Order>>>,
     task_managers: watch::Sender<Vec<TaskManagerView>>,
+    slots_lacking: watch::Sender<BTreeMap<JobId, u32>>,
 }
 
 impl Driven for Shell {
@@ -156,6 +166,7 @@ impl Driven for Shell {
     fn step(&mut self, now: Timestamp, input: Input, out: &mut Vec<Command>) {
         self.core.step(now, input, out);
         self.task_managers.send_replace(self.core.task_managers().collect());
+        self.slots_lacking.send_replace(self.core.slots_lacking());
     }
 
     fn next_deadline(&self) -> Option<Timestamp> {

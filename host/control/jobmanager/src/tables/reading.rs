@@ -74,6 +74,7 @@ fn table_info(name: &str, columns: &StoredColumns, (job, health): (TableJob, Tab
         missing_input: None,
         skipped_records: None,
         data_warnings: None,
+        warnings: Vec::new(),
         change: None,
     }
 }

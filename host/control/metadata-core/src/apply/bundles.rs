@@ -63,7 +63,10 @@ impl MetadataState {
         }
         state.uploads.remove(&upload);
         // The same bytes under the same name are the same bundle: the first upload's record stays.
-        state.bundles.entry(bundle.id.clone()).or_insert_with(|| Arc::new(bundle));
+        let record = state.bundles.entry(bundle.id.clone()).or_insert_with(|| Arc::new(bundle));
+        if record.is_hidden {
+            Arc::make_mut(record).is_hidden = false;
+        }
         let condemned = state.release(tenant, pinned);
         Ok(Applied { condemned, ..Applied::new(Response::BundleAdded { new }) })
     }
@@ -74,6 +77,12 @@ impl MetadataState {
         let condemned = state.release(tenant, pinned);
         self.forget_if_empty(tenant);
         Ok(Applied { condemned, ..Applied::done() })
+    }
+
+    pub(super) fn hide_bundle(&mut self, tenant: &TenantId, id: BundleId) -> Result<Applied, Rejection> {
+        let record = self.tenant_mut(tenant).and_then(|state| state.bundles.get_mut(&id));
+        Arc::make_mut(record.ok_or(Rejection::NoSuchBundle(id))?).is_hidden = true;
+        Ok(Applied::done())
     }
 
     pub(super) fn remove_bundle(&mut self, tenant: &TenantId, id: BundleId) -> Result<Applied, Rejection> {

@@ -35,6 +35,7 @@ pub fn bundle(number: u32, components: &[u32]) -> BundleRecord {
         version: "0.1.0".to_owned(),
         components: components.iter().map(|number| (format!("c{number}"), digest(*number))).collect(),
         runtimes: Default::default(),
+        is_hidden: false,
     }
 }
 

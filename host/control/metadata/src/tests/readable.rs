@@ -24,7 +24,7 @@ use crate::types::Entry;
 use crate::{MetadataError, MetadataHandle, MetadataOptions, SKIPPED_ENTRIES_OPTION, record};
 
 /// Number of `Command` variants. Add each new variant to [`story`].
-const KINDS: usize = 35;
+const KINDS: usize = 36;
 
 fn kind(command: &Command) -> usize {
     match command {
@@ -63,6 +63,7 @@ fn kind(command: &Command) -> usize {
         Command::ChangeTenant { .. } => 32,
         Command::RaiseVersion { .. } => 33,
         Command::CatchUp(_) => 34,
+        Command::HideBundle { .. } => 35,
     }
 }
 
@@ -108,6 +109,7 @@ fn story(wild: &Wild) -> Vec<Command> {
         entry: Some(wild.text(3)),
         components: BTreeMap::from([(wild.text(3), digest(2))]),
         runtimes: Default::default(),
+        is_hidden: false,
     };
     let submission = JobSubmission {
         id: job,
@@ -182,6 +184,7 @@ fn story(wild: &Wild) -> Vec<Command> {
             retained: BTreeSet::from([CheckpointId(1), CheckpointId(2)]),
             code: Box::new(code),
         },
+        Command::HideBundle { tenant: tenant(), bundle: bundle.id.clone() },
         Command::RemoveBundle { tenant: tenant(), bundle: bundle.id },
         status(JobStatus::Finished, None),
         Command::ArchiveJob { tenant: tenant(), job, details: wild.bytes() },

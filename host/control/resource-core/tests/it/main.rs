@@ -7,6 +7,7 @@ mod heartbeats;
 mod membership;
 mod placement;
 mod properties;
+mod replacements;
 mod tables;
 mod warming;
 mod worker_properties;

@@ -1,6 +1,8 @@
 //! The slots of materialized tables, and their precedence after a restart.
 
-use millrace_resource_core::{Command, Input, JobProfile, RESERVATION_MS_MAX, ResourceCore, ResourceOptions};
+use millrace_resource_core::{
+    Command, Input, JobProfile, KeptSlots, RESERVATION_MS_MAX, ResourceCore, ResourceOptions,
+};
 use millrace_types::{JobId, LeaderEpoch, TenantId, Timestamp};
 
 use crate::harness::{Harness, grant, job, registration, requests, slot, tm};
@@ -53,13 +55,14 @@ fn a_waiting_table_does_not_take_the_slots_of_task_managers_that_return_one_by_o
 }
 
 #[test]
-fn a_successor_gets_the_slot_of_the_job_that_it_replaces() {
-    let mut harness = cluster(0);
+fn a_successor_gets_the_table_slot_of_the_job_that_it_replaces() {
+    let mut harness = cluster(1);
     register(&mut harness, "a", 1);
     start_table(&mut harness, 1, 1);
     start_table(&mut harness, 2, 1);
 
-    reserve(&mut harness, 3, 1);
+    let slots = KeptSlots { tenant: TenantId::default_tenant(), jobs: vec![job(1), job(3)], count: 1, is_table: true };
+    harness.step(Input::ChangeBegan { change: job(3), slots });
     harness.step(Input::JobGone { job: job(1) });
     assert_eq!(served(&harness.step(Input::SlotFreed { slot: slot("a", 0), allocation: grant(1) })), []);
     assert_eq!(start_table(&mut harness, 3, 1), [job(3)]);

@@ -79,11 +79,13 @@ async fn refresh(client: &Client, name: &DeploymentName, change: &mut Deployment
             bail!("version {number} was not deployed: {}", version.error.unwrap_or_default());
         }
         change.unverified = version.unverified;
+        change.warnings.extend(version.warnings);
     } else if let Some(error) = info.error {
         bail!(error);
     }
 
     change.status = info.status;
+    change.waiting_for = None;
     change.job_id = info.job_id;
     change.savepoint = info.savepoint;
     Ok(())
@@ -98,6 +100,7 @@ fn report(job: &NamedJob, change: &DeploymentChange) -> Result<()> {
     let is_unchanged = change.action == "keep" && change.status != DeploymentStatus::Removed;
     let unchanged = if is_unchanged { " (unchanged)" } else { "" };
     println_stdout(&format!("{}: {}{version}{unchanged}", change.name, api_name(&change.status)));
+    print_field("waiting for", change.waiting_for.as_ref());
     print_field("changed", &change.differences);
     print_field("unverified", &change.unverified);
     print_field("state", change.savepoint.as_ref());

@@ -1,7 +1,8 @@
 //! Prints named jobs, their versions and their logs.
 
 use anyhow::Result;
-use millrace_client::api::DeploymentVersion;
+use millrace_client::Client;
+use millrace_client::api::{DeploymentInfo, DeploymentLog, DeploymentVersion, TenantDeployment};
 use serde::Serialize;
 use serde_json::json;
 
@@ -9,28 +10,60 @@ use crate::cli::{ClusterArgs, NamedJob};
 use crate::commands::{client, print_json};
 use crate::progress::{ago, print_lines, println_stdout};
 
+/// Number of a version's attached files that are named. Installed packages have thousands.
+const FILES_SHOWN_MAX: usize = 10;
+
 /// Returns a status or an outcome as the REST API spells it.
 pub(crate) fn api_name(value: &impl Serialize) -> String {
     json!(value).as_str().unwrap_or_default().to_owned()
 }
 
-pub(super) async fn list(cluster: &ClusterArgs) -> Result<()> {
-    let found = client(cluster)?.deployments().await?;
-    if cluster.json {
-        return print_json(&found);
+pub(super) async fn list(cluster: &ClusterArgs, all_tenants: bool, only_unhealthy: bool) -> Result<()> {
+    let client = client(cluster)?;
+    let is_shown = |info: &DeploymentInfo| !only_unhealthy || info.is_unhealthy();
+
+    let mut rows = Vec::new();
+    if all_tenants {
+        let mut found = of_all_tenants(&client).await?;
+        found.retain(|it| is_shown(&it.deployment));
+        if cluster.json {
+            return print_json(&json!({ "deployments": found }));
+        }
+        rows.extend(found.into_iter().map(|it| (format!("{}/{}", it.tenant, it.deployment.name), it.deployment)));
+    } else {
+        let mut found = client.deployments().await?;
+        found.deployments.retain(is_shown);
+        if cluster.json {
+            return print_json(&found);
+        }
+        rows.extend(found.deployments.into_iter().map(|info| (info.name.clone(), info)));
     }
-    if found.deployments.is_empty() {
-        println_stdout("No named jobs. Create one with `millrace deploy NAME FILE`.");
+
+    if rows.is_empty() {
+        let hint = "No named jobs. Create one with `millrace deploy NAME FILE`.";
+        println_stdout(if only_unhealthy { "No named job is unhealthy." } else { hint });
         return Ok(());
     }
 
     print_row(["NAME", "STATUS", "VERSION", "JOB", "OWNER"]);
-    for info in &found.deployments {
+    for (name, info) in &rows {
         let version = info.version.map(|number| number.to_string()).unwrap_or_default();
         let job = info.job_id.as_deref().unwrap_or_default();
-        print_row([&info.name, &api_name(&info.status), &version, job, info.owner.as_deref().unwrap_or_default()]);
+        print_row([name, &api_name(&info.status), &version, job, info.owner.as_deref().unwrap_or_default()]);
+        print_field("warning", &info.warnings);
     }
     Ok(())
+}
+
+async fn of_all_tenants(client: &Client) -> Result<Vec<TenantDeployment>> {
+    let mut found = Vec::new();
+    let mut next = Some(String::new());
+    while let Some(after) = next {
+        let page = client.all_deployments(&after).await?;
+        found.extend(page.deployments);
+        next = page.next;
+    }
+    Ok(found)
 }
 
 fn print_row([name, status, version, job, owner]: [&str; 5]) {
@@ -40,7 +73,10 @@ fn print_row([name, status, version, job, owner]: [&str; 5]) {
 pub(super) async fn describe(job: &NamedJob) -> Result<()> {
     let client = client(&job.cluster)?;
     let info = client.deployment(&job.name()).await?;
-    let versions = client.deployment_versions(&job.name()).await?.versions;
+    let mut versions = client.deployment_versions(&job.name()).await?.versions;
+    if let Some(current) = versions.iter_mut().find(|version| version.current) {
+        *current = client.deployment_version(&job.name(), current.version).await?;
+    }
     if job.cluster.json {
         return print_json(&json!({ "deployment": info, "versions": versions }));
     }
@@ -50,9 +86,8 @@ pub(super) async fn describe(job: &NamedJob) -> Result<()> {
     print_field("state", info.savepoint);
     print_field("failure", info.failure);
     print_field("last change", info.error);
-    for warning in info.warnings {
-        print_field("warning", Some(warning));
-    }
+    print_field("waiting for", info.waiting_for);
+    print_field("warning", info.warnings);
     versions.into_iter().for_each(print_version);
     Ok(())
 }
@@ -67,12 +102,18 @@ fn print_version(version: DeploymentVersion) {
     print_field("by", version.deployed_by);
     print_field("rollback to", version.rollback_to.map(|number| format!("version {number}")));
     print_field("upload", [format!("{}{deleted}", version.jar_id)]);
+    print_field("files", version.files.as_deref().map(first_files));
     print_field("arguments", [version.args.join(" ")]);
     print_field("parallelism", version.parallelism.map(|parallelism| parallelism.to_string()));
     print_field("variable", version.env.iter().map(|(name, value)| format!("{name}={value}")));
     print_field("option", version.options.iter().map(|(name, value)| format!("{name}={value}")));
     print_field("unverified", version.unverified);
     print_field("error", version.error);
+}
+
+fn first_files(paths: &[String]) -> String {
+    let shown = paths[..paths.len().min(FILES_SHOWN_MAX)].join(", ");
+    if paths.len() > FILES_SHOWN_MAX { format!("{shown}, …") } else { shown }
 }
 
 /// Prints each value beside the label, and nothing for an empty one.
@@ -86,9 +127,12 @@ pub(super) fn print_field(label: &str, values: impl IntoIterator<Item = impl AsR
 }
 
 pub(super) async fn logs(job: &NamedJob) -> Result<()> {
-    let found = client(&job.cluster)?.deployment_log(&job.name()).await?;
-    if job.cluster.json {
-        return print_json(&found);
+    print_log(&client(&job.cluster)?.deployment_log(&job.name()).await?, &job.cluster)
+}
+
+pub(crate) fn print_log(found: &DeploymentLog, cluster: &ClusterArgs) -> Result<()> {
+    if cluster.json {
+        return print_json(found);
     }
 
     if found.log.is_empty() {

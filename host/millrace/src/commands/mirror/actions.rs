@@ -167,7 +167,8 @@ async fn await_start(client: &Client, mirror: &NamedMirror, accepted: MirrorInfo
         progress.warn(&resync_advice(&name));
     }
 
-    let sentence = format!("The mirror {name} runs as job {job}. `millrace mirror status {name}` shows its progress.");
+    let sentence =
+        format!("The mirror {name} runs as job {job}. `millrace mirror describe {name}` shows its progress.");
     print_done(&mirror.cluster, &running, &sentence)
 }
 

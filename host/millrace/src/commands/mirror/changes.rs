@@ -11,7 +11,7 @@ use crate::progress::Progress;
 /// The cluster ends every change at its timeout, so the wait needs no limit of its own.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-const UNKNOWN_OUTCOME: &str = "the outcome is unknown; check it with `millrace mirror status`";
+const UNKNOWN_OUTCOME: &str = "the outcome is unknown; check it with `millrace mirror describe`";
 
 /// Returns the mirror once the change has ended, with the status `removed` if it is gone. Fails if the change has failed.
 pub(super) async fn outcome(client: &Client, accepted: MirrorInfo, progress: &Progress) -> Result<MirrorInfo> {

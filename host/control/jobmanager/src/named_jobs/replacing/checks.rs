@@ -34,6 +34,7 @@ impl TenantNamedJobs {
     pub(super) async fn check_handover(
         &self,
         name: &DeclaredName,
+        change: JobId,
         job: JobId,
         to: &Version,
         handover: Handover,
@@ -45,6 +46,10 @@ impl TenantNamedJobs {
             request.options.clone_from(&record.submission.settings);
         }
         let mut order = self.dispatcher().order(&record, &to.bundle, &request).await?;
+        if handover != Handover::Barrier || order.restart_because.is_some() {
+            self.wait_for_slots(change, job, to, &order.code.graph).await?;
+        }
+
         if handover == Handover::Checkpoint {
             self.dispatcher().check_last_state(job, &order.code, to.allow_non_restored_state).await?;
 

@@ -95,8 +95,16 @@ impl TenantNamedJobs {
         let trigger = request.trigger.unwrap_or_else(|| TriggerId::from_bytes(rand::random()));
         let reason = reason.unwrap_or_else(|| "an upgrade from the last checkpoint was requested".to_owned());
         let upgrade = Upgrade { is_from_checkpoint, target: request.target, ..Upgrade::new(trigger, reason) };
-        let change =
-            Change { id, spare, to: Some(to), was_running, removes: false, is_one_way: false, stage: Stage::Accepted };
+        let change = Change {
+            id,
+            spare,
+            to: Some(to),
+            was_running,
+            removes: false,
+            is_one_way: false,
+            restarts: false,
+            stage: Stage::Accepted,
+        };
         self.start_change(&name, revision, &self.next_upgrade(earlier, current, change, upgrade), None).await?;
         Ok(trigger)
     }
@@ -126,8 +134,16 @@ impl TenantNamedJobs {
         let current = run_of(&self.dispatcher().running(job)?);
         let to = Some(version_of(&current, request, run));
         let id = JobId::from_bytes(rand::random());
-        let change =
-            Change { id, spare: id, to, was_running: true, removes: false, is_one_way: false, stage: Stage::Upgrading };
+        let change = Change {
+            id,
+            spare: id,
+            to,
+            was_running: true,
+            removes: false,
+            is_one_way: false,
+            restarts: false,
+            stage: Stage::Upgrading,
+        };
 
         let reason = order.restart_because.clone().unwrap_or_default();
         let upgrade = Upgrade { keeps_job: true, ..Upgrade::new(trigger, reason) };

@@ -1,0 +1,50 @@
+//! The warnings that belong beside a status. A job can be `running` while it skips every record, or commits nothing.
+
+use millrace_job_core::JobView;
+use millrace_job_core::declared::Declaration;
+use millrace_jobmanager::{ClusterStats, Scoped, TenantDispatcher, TenantNamedJobs, now};
+
+use crate::accumulators::data_warnings_of;
+use crate::state::RestState;
+
+/// Returns the warnings about the job that runs a deployment, or ran it last.
+pub(crate) async fn of_deployment(
+    state: &RestState,
+    tenant: &TenantNamedJobs,
+    declaration: &Declaration,
+    stats: &ClusterStats,
+) -> Vec<String> {
+    let dispatcher = tenant.dispatcher();
+    let Some(job) = declaration.current.as_ref().and_then(|run| dispatcher.job(run.job).ok()) else {
+        return Vec::new();
+    };
+
+    let mut warnings: Vec<_> = data_warnings_of(&job, stats).iter().map(ToString::to_string).collect();
+    warnings.extend(of_progress(state, &dispatcher, &job.view).await);
+    for secret in tenant.outdated_secrets(job.view.job) {
+        warnings.push(format!(
+            "the secret \"{secret}\" has changed, and the job still uses its old value: deploy again with \
+             refresh-secrets, or pause and resume the job"
+        ));
+    }
+    warnings
+}
+
+/// Returns the warnings about a watermark or checkpoints that do not advance.
+pub(crate) async fn of_progress(state: &RestState, tenant: &TenantDispatcher, view: &JobView) -> Vec<String> {
+    let mut warnings = Vec::new();
+    match tenant.starved_timers_warning(view).await {
+        Some(starved) => warnings.push(starved),
+        None => warnings.extend(tenant.waits_for_watermark(view).await),
+    }
+
+    let alerts = Scoped::new(&state.services.alerting, tenant.tenant());
+    if let Some(ms) = alerts.checkpoints_stalled_ms(view, now()) {
+        warnings.push(format!(
+            "the job has completed no checkpoint for {} s, so it commits no output. `millrace checkpoints {}` shows why",
+            ms / 1_000,
+            view.job
+        ));
+    }
+    warnings
+}

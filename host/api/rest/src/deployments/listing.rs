@@ -1,0 +1,89 @@
+//! Lists the named jobs of one tenant, or of all.
+
+use axum::Json;
+use axum::extract::State;
+use futures::{StreamExt, TryStreamExt, stream};
+use millrace_jobmanager::{Scoped, TenantNamedJobs};
+use millrace_rest_api::{ClusterDeployments, DeploymentInfo, DeploymentList, TenantDeployment};
+use millrace_types::TenantId;
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use super::{health, views};
+use crate::deployment_name::OwnerQuery;
+use crate::error::RestError;
+use crate::path::Query;
+use crate::state::RestState;
+use crate::tenant::Tenant;
+
+/// Number of tenants on a page. Each costs a request to the storage, and two more for each of its names.
+const TENANTS_PER_PAGE: usize = 100;
+
+/// Number of tenants whose declarations are read at once.
+const TENANTS_AT_ONCE: usize = 4;
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct HealthQuery {
+    /// Whether to list only those that are restarting, have failed, wait for slots or have warnings.
+    #[serde(default)]
+    unhealthy: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct AfterQuery {
+    /// Only include tenants whose names sort after this one: the `next` of the previous page.
+    #[serde(default)]
+    after: String,
+}
+
+async fn described(
+    state: &RestState,
+    tenant: &TenantNamedJobs,
+    owner: Option<&str>,
+    filter: &HealthQuery,
+) -> Result<Vec<DeploymentInfo>, RestError> {
+    let found = tenant.deployments(owner).await?;
+    if found.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let stats = state.services.dispatcher.recent_stats().await;
+    let mut deployments = Vec::new();
+    for (name, declaration) in found {
+        let warnings = health::of_deployment(state, tenant, &declaration, &stats).await;
+        deployments.push(DeploymentInfo { warnings, ..views::deployment(tenant, &name, &declaration) });
+    }
+
+    deployments.retain(|info| !filter.unhealthy || info.is_unhealthy());
+    Ok(deployments)
+}
+
+/// `GET /deployments`.
+pub(super) async fn of_tenant(
+    State(state): State<RestState>,
+    Tenant(tenant): Tenant<TenantNamedJobs>,
+    Query(query): Query<OwnerQuery>,
+    Query(filter): Query<HealthQuery>,
+) -> Result<Json<DeploymentList>, RestError> {
+    Ok(Json(DeploymentList { deployments: described(&state, &tenant, query.owner.as_deref(), &filter).await? }))
+}
+
+/// `GET /cluster/deployments`.
+pub(super) async fn of_cluster(
+    State(state): State<RestState>,
+    Query(filter): Query<HealthQuery>,
+    Query(page): Query<AfterQuery>,
+) -> Result<Json<ClusterDeployments>, RestError> {
+    let later = state.services.tenants.all().into_keys().filter(|tenant| *tenant.as_str() > *page.after);
+    let tenants: Vec<TenantId> = later.take(TENANTS_PER_PAGE).collect();
+    let next = tenants.last().filter(|_| tenants.len() == TENANTS_PER_PAGE).map(TenantId::to_string);
+
+    let (state, filter) = (&state, &filter);
+    let reads = stream::iter(tenants).map(|tenant| async move {
+        let found = described(state, &Scoped::new(&state.services.named_jobs, &tenant), None, filter).await?;
+        let with_tenant =
+            found.into_iter().map(|deployment| TenantDeployment { tenant: tenant.to_string(), deployment });
+        Ok::<Vec<_>, RestError>(with_tenant.collect())
+    });
+    Ok(Json(ClusterDeployments { deployments: reads.buffered(TENANTS_AT_ONCE).try_concat().await?, next }))
+}
