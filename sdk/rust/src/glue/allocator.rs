@@ -6,7 +6,7 @@
 #![allow(unsafe_code, reason = "an allocator hands out memory")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
-use std::cell::UnsafeCell;
+use std::cell::{Cell, UnsafeCell};
 use std::ptr::{self, NonNull};
 
 use crate::heap;
@@ -18,9 +18,12 @@ const CLASS_BYTES_MAX: usize = 1024;
 const CLASSES: usize = CLASS_BYTES_MAX / STEP_BYTES;
 /// Size of the memory that a class requests from the standard library's allocator at once.
 const REFILL_BYTES: usize = 8 * 1024;
+/// The same for its first request. A refill writes to all of that memory, and an idle guest needs few blocks of most classes.
+const FIRST_REFILL_BYTES: usize = CLASS_BYTES_MAX;
 
 #[global_allocator]
-static ALLOCATOR: GuestAllocator = GuestAllocator { free: UnsafeCell::new([None; CLASSES]) };
+static ALLOCATOR: GuestAllocator =
+    GuestAllocator { free: UnsafeCell::new([None; CLASSES]), is_used: [const { Cell::new(false) }; CLASSES] };
 
 /// A free block, which points to the next one.
 struct Free {
@@ -29,6 +32,8 @@ struct Free {
 
 struct GuestAllocator {
     free: UnsafeCell<[Option<NonNull<Free>>; CLASSES]>,
+    /// Whether each class has been refilled before.
+    is_used: [Cell<bool>; CLASSES],
 }
 
 // SAFETY: guests have one thread.
@@ -54,7 +59,8 @@ impl GuestAllocator {
             return unsafe { System.alloc(layout) };
         };
         let block_bytes = (class + 1) * STEP_BYTES;
-        let Ok(layout) = Layout::from_size_align(REFILL_BYTES, STEP_BYTES) else { return ptr::null_mut() };
+        let refill_bytes = if self.is_used[class].replace(true) { REFILL_BYTES } else { FIRST_REFILL_BYTES };
+        let Ok(layout) = Layout::from_size_align(refill_bytes, STEP_BYTES) else { return ptr::null_mut() };
         // SAFETY: the size is not zero. Blocks lie within the allocated memory, and one thread uses the list.
         unsafe {
             let memory = System.alloc(layout);
@@ -62,7 +68,7 @@ impl GuestAllocator {
                 return memory;
             }
             let list = &mut (*self.free.get())[class];
-            for index in (1..REFILL_BYTES / block_bytes).rev() {
+            for index in (1..refill_bytes / block_bytes).rev() {
                 let block = memory.add(index * block_bytes).cast::<Free>();
                 block.write(Free { next: *list });
                 *list = NonNull::new(block);
