@@ -234,8 +234,14 @@ async fn the_next_leader_takes_back_an_upgrade_that_reaches_no_checkpoint() -> R
     let user = hosted.tenant("acme").await?;
     let old = copying(&user, &[CHECKPOINTS]).await?;
     let bundle = user.client.upload(&PathBuf::from(bundle(&hosted, "wide", COPY)?)).await?;
-    // More subtasks than the cluster has slots.
-    let request = json!({ "jarId": bundle, "parallelism": 25, "mayRestart": true, "timeoutMs": 2_000 });
+    // Only an adaptive job is started with more subtasks than the cluster has slots. This one then waits for them.
+    let patient = json!({
+        "jobmanager.scheduler": "adaptive",
+        "jobmanager.adaptive-scheduler.submission.resource-stabilization-timeout": "10 min",
+    });
+    let request = json!({
+        "jarId": bundle, "parallelism": 25, "mayRestart": true, "timeoutMs": 2_000, "flinkConfiguration": patient,
+    });
     let trigger = user.client.upgrade(&old, &serde_json::from_value(request)?).await?.request_id;
     let new =
         wait::until("the new job", async || Ok(user.unfinished().await?.into_iter().find(|job| *job != old))).await?;

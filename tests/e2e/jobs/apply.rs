@@ -16,9 +16,6 @@ use zip::write::SimpleFileOptions;
 
 const CHECKPOINTS: &str = "options = { execution.checkpointing.interval = \"200 ms\" }";
 
-/// More subtasks than the cluster has slots: such a version never reaches a checkpoint.
-const TOO_WIDE: &str = "parallelism = 9\ntimeout = \"2 s\"";
-
 /// A cluster, and a folder with a file of jobs.
 struct Site {
     cluster: Cluster,
@@ -116,6 +113,14 @@ fn tally(release: u32, more: &str) -> Result<String> {
     Ok(tally_in(&repository::bundle("tally")?, release, more))
 }
 
+/// Returns a version that never reaches a checkpoint. It has more subtasks than the cluster has slots. Because it is adaptive,
+/// it is started all the same, and then waits for them.
+fn too_wide(release: u32) -> Result<String> {
+    let patient = "options = { jobmanager.scheduler = 'adaptive', \
+        jobmanager.adaptive-scheduler.submission.resource-stabilization-timeout = '10 min', ";
+    Ok(tally(release, "parallelism = 9\ntimeout = '2 s'")?.replace("options = { ", patient))
+}
+
 /// Packs the files of a bundle again, to other bytes.
 fn repack(bundle: &Path, to: &Path) -> Result<()> {
     let mut old = zip::ZipArchive::new(Cursor::new(std::fs::read(bundle)?))?;
@@ -168,7 +173,7 @@ async fn the_next_leader_goes_back_from_a_version_without_a_checkpoint() -> Resu
     let mut site = Site::start(&["-D", "jobstore.expiration-time=3"])?;
     let first = site.apply(&tally(1, "")?)?.did("start")?;
     site.counts(1).await?;
-    site.write("team", &tally(2, TOO_WIDE)?)?;
+    site.write("team", &too_wide(2)?)?;
     let mut killed = site.spawn(&[])?;
     let is_tried = async || Ok(site.running().await?.iter().any(|job| *job != first).then_some(()));
     wait::until("the new version", is_tried).await?;
@@ -178,7 +183,7 @@ async fn the_next_leader_goes_back_from_a_version_without_a_checkpoint() -> Resu
     site.counts(1).await?;
     let second = site.apply(&tally(1, "")?)?.did("keep")?;
     ensure!(site.running().await? == [second]);
-    site.apply(&tally(2, TOO_WIDE)?)?.failed("rolling back to the previous version")?;
+    site.apply(&too_wide(2)?)?.failed("rolling back to the previous version")?;
     site.counts(1).await?;
     site.is_exact()
 }
@@ -273,10 +278,14 @@ async fn a_job_is_stopped_only_if_it_can_be_started_again() -> Result<()> {
         Pipe { from: ("datagen", rate), ..Pipe::IDLE }.write(site.folder.path())?;
         site.apply(&format!("[jobs.idle]\nbundle = \"native.mrb\"\n{CHECKPOINTS}\n{more}"))
     };
-    let first = idle("rows-per-second = 10", "")?.did("start")?;
-    client.delete_bundle(&client.bundles().await?.files[0].id).await?;
+    client.set_secret("key", "sesame".into()).await?;
+    let first = idle("rows-per-second = 10", r#"env = { KEY = "${secret:key}" }"#)?.did("start")?;
+    client.remove_secret("key").await?;
     idle("rows-per-second = 11", "")?.failed("a rollback to the running version would fail")?;
     ensure!(site.running().await? == [first]);
+
+    client.set_secret("key", "sesame".into()).await?;
+    idle("rows-per-second = 10", "")?.did("upgrade")?;
 
     // The savepoint of the change itself exceeds the quota.
     let quota = Some(r#"{"savepoint-bytes": 1}"#.to_owned());

@@ -60,10 +60,10 @@ export const COPY_PROGRAM = Buffer.from(
   "base64",
 );
 
-/** A WASI program that exits with status 2 as soon as it starts. */
+/** A WASI program that exits with status 2 as soon as it has read a byte. */
 export const FAILING_PROGRAM = Buffer.from(
-  "AGFzbQEAAAABCAJgAX8AYAAAAiQBFndhc2lfc25hcHNob3RfcHJldmlldzEJcHJvY19leGl0AAADAgEBBQMBAAEHEwIGbWVtb3J5AgAGX3N0YXJ0AAEKCAEGAEEC"
-    + "EAAL",
+  "AGFzbQEAAAABEANgBH9/f38Bf2ABfwBgAAACRQIWd2FzaV9zbmFwc2hvdF9wcmV2aWV3MQdmZF9yZWFkAAAWd2FzaV9zbmFwc2hvdF9wcmV2aWV3MQlw"
+    + "cm9jX2V4aXQAAQMCAQIFAwEAAQcTAgZtZW1vcnkCAAZfc3RhcnQAAgohAR8AQQBBEDYCAEEEQQE2AgBBAEEAQQFBCBAAGkECEAEL",
   "base64",
 );
 

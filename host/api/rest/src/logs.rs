@@ -1,6 +1,7 @@
 //! Logs and failures that outlive their jobs. Millrace extensions.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use aide::axum::ApiRouter;
 use axum::Json;
@@ -21,6 +22,9 @@ use crate::tenant::{ADMIN, Tenant, VIEWER};
 
 /// Number of the cluster's failures that are listed unless the client sets a limit.
 const FAILURES_LISTED: usize = 100;
+
+/// How long a reader of a log waits for the declaration, which says when the name was last taken.
+const DECLARATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) fn routes() -> ApiRouter<RestState> {
     ApiRouter::new()
@@ -45,8 +49,7 @@ async fn of_deployment(
     Tenant(named_jobs): Tenant<TenantNamedJobs>,
     Named(name): Named,
 ) -> Result<Json<DeploymentLog>, RestError> {
-    let declaration = named_jobs.deployment(&name).await;
-    of_name(&named_jobs, &name, declaration).await
+    of_name(&named_jobs, &name, named_jobs.deployment(&name)).await
 }
 
 /// `GET /mirrors/:mirror/logs`.
@@ -55,7 +58,7 @@ async fn of_mirror(
     Path(name): Path<String>,
 ) -> Result<Json<DeploymentLog>, RestError> {
     let name = DeclaredName::of_mirror(&mirror_name(&name)?)?;
-    let declaration = Box::pin(mirrors.mirror(&name)).await.map(|mirror| mirror.declaration);
+    let declaration = async { Box::pin(mirrors.mirror(&name)).await.map(|mirror| mirror.declaration) };
     of_name(mirrors.named_jobs(), &name, declaration).await
 }
 
@@ -63,8 +66,11 @@ async fn of_mirror(
 async fn of_name(
     named_jobs: &TenantNamedJobs,
     name: &DeclaredName,
-    declaration: Result<Declaration, DispatcherError>,
+    declaration: impl Future<Output = Result<Declaration, DispatcherError>>,
 ) -> Result<Json<DeploymentLog>, RestError> {
+    let late = |_| Err(DispatcherError::Unavailable("the storage did not answer in time: try again".to_owned()));
+    let declaration = tokio::time::timeout(DECLARATION_TIMEOUT, declaration).await.unwrap_or_else(late);
+
     let tenant = named_jobs.dispatcher();
     let since = declaration.as_ref().ok().and_then(|declaration| declaration.history.began_at).unwrap_or_default();
     let log = tenant.log_of_name(name, since).await?;
