@@ -232,16 +232,11 @@ async fn a_checkpoint_that_is_aborted_by_the_end_of_its_job_is_not_kept() -> Res
 async fn the_next_leader_takes_back_an_upgrade_that_reaches_no_checkpoint() -> Result<()> {
     let mut hosted = Hosted::start(&[])?;
     let user = hosted.tenant("acme").await?;
-    let old = copying(&user, &[CHECKPOINTS]).await?;
-    let bundle = user.client.upload(&PathBuf::from(bundle(&hosted, "wide", COPY)?)).await?;
     // Only an adaptive job is started with more subtasks than the cluster has slots. This one then waits for them.
-    let patient = json!({
-        "jobmanager.scheduler": "adaptive",
-        "jobmanager.adaptive-scheduler.submission.resource-stabilization-timeout": "10 min",
-    });
-    let request = json!({
-        "jarId": bundle, "parallelism": 25, "mayRestart": true, "timeoutMs": 2_000, "flinkConfiguration": patient,
-    });
+    let patience = ("jobmanager.adaptive-scheduler.submission.resource-stabilization-timeout", "10 min");
+    let old = copying(&user, &[CHECKPOINTS, ("jobmanager.scheduler", "adaptive"), patience]).await?;
+    let bundle = user.client.upload(&PathBuf::from(bundle(&hosted, "wide", COPY)?)).await?;
+    let request = json!({ "jarId": bundle, "parallelism": 25, "mayRestart": true, "timeoutMs": 2_000 });
     let trigger = user.client.upgrade(&old, &serde_json::from_value(request)?).await?.request_id;
     let new =
         wait::until("the new job", async || Ok(user.unfinished().await?.into_iter().find(|job| *job != old))).await?;

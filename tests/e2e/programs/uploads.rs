@@ -15,8 +15,13 @@ attach = ['app/data']
 args = ['--from', 'stream:in', '--to', 'stream:out', '--', 'system']
 env = { REGION = 'north', LEVEL = '1' }";
 
-const WITH_MISSING_IMPORT: &str =
-    r#"(module (import "env" "lookup" (func)) (memory (export "memory") 1) (func (export "_start")))"#;
+/// It reads stdin, because a program that ends without doing so fails when its task starts.
+const WITH_MISSING_IMPORT: &str = r#"(module
+    (import "env" "lookup" (func))
+    (import "wasi_snapshot_preview1" "fd_read" (func $read (param i32 i32 i32 i32) (result i32)))
+    (memory (export "memory") 1)
+    (data (i32.const 0) "\10\00\00\00\01\00\00\00")
+    (func (export "_start") (drop (call $read (i32.const 0) (i32.const 0) (i32.const 1) (i32.const 8)))))"#;
 
 #[test]
 fn files_and_variables_reach_a_program_from_every_client() -> Result<()> {
