@@ -113,27 +113,21 @@ async fn waiting_for_buffers_is_no_running_time() {
 
 #[tokio::test]
 async fn a_busy_guest_gives_way_to_its_neighbours() {
-    // One thread: while the guest counts, a neighbour gets to run only because slices end.
-    let guest = Guest::application().function(
-        "process",
-        "(loop $l (local.set $i (i32.add (local.get $i) (i32.const 1)))
-           (br_if $l (i32.lt_u (local.get $i) (i32.const 100000000)))) (i32.const 16)",
-    );
+    let guest = Guest::application().function("process", "(loop $l (br $l)) (i32.const 16)");
     let fixture = fixture(|_| {});
-    let sandbox = fixture.sandbox.clone();
-    let component = fixture.compile(&guest).await;
-    let work = tokio::spawn(async move {
-        sandbox.build_graph(&component, &[], 1).await?;
-        let mut instance = sandbox.open(&component, spec(SandboxLimits::default()), Box::new(Host::default())).await?;
-        instance.process(NODE, 0, b"").await
-    });
-    let mut turns = 0u32;
-    while !work.is_finished() {
-        tokio::task::yield_now().await;
-        turns += 1;
+    let mut instance = fixture.open_with(&guest, SandboxLimits::default()).await.unwrap();
+
+    // Both share one thread, so the neighbour gets a turn only when a slice of the guest ends.
+    let neighbour = async {
+        for _ in 0..5 {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::select! {
+        biased;
+        result = instance.process(NODE, 0, b"") => panic!("the guest kept the thread until it ended: {result:?}"),
+        () = neighbour => {}
     }
-    work.await.unwrap().unwrap();
-    assert!(turns > 5, "{turns}");
 }
 
 #[tokio::test]
