@@ -1,10 +1,12 @@
 //! The status and the log of a deployment tell the truth.
 
 use anyhow::{Result, ensure};
-use millrace_client::api::ClusterDeployments;
+use millrace_client::api::{ClusterDeployments, DeploymentInfo, VersionPreview};
+use millrace_tests::answer::Answer;
 use millrace_tests::wait;
+use reqwest::Method;
 
-use super::deployments::{counter, deploy, expect_row, pipe, post, start_with_javascript};
+use super::deployments::{counter, deploy, expect_row, pipe, post, send, start_with_javascript};
 
 #[tokio::test]
 async fn skipped_records_show_beside_every_status_and_a_reused_name_starts_anew() -> Result<()> {
@@ -29,7 +31,7 @@ async fn skipped_records_show_beside_every_status_and_a_reused_name_starts_anew(
         let status = user.get(path).await?.ok()?.to_string();
         assert!(status.contains("skipped"), "{status}");
     }
-    assert!(post(&user, "sum/pause").await?.warnings.concat().contains("skipped"));
+    assert_eq!(post(&user, "sum/pause").await?.warning_codes, ["dropped-records"]);
 
     let (has_succeeded, log) = user.command(&["logs", "sum"]).await?;
     ensure!(has_succeeded && log.contains("skipped"), "{log}");
@@ -37,7 +39,38 @@ async fn skipped_records_show_beside_every_status_and_a_reused_name_starts_anew(
     user.delete("/deployments/sum").await?.ok()?;
     let again = deploy(&user, "sum", counter("kg", "a").text("env", "POISON=none")).await?;
     assert!(again.warnings.concat().contains("reads its input again"), "{again:?}");
+    assert_eq!(again.warning_codes, ["reused-name"]);
     let log = user.get("/deployments/sum/logs").await?.ok()?.to_string();
     assert!(!log.contains("skipped"), "{log}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_failing_record_gets_advice_for_each_client_and_is_part_of_a_preview() -> Result<()> {
+    let hosted = start_with_javascript(&[]).await?;
+    let user = hosted.tenant("acme").await?;
+    deploy(&user, "sum", counter("kg", "a").text("env", "POISON=poison")).await?;
+    user.append("in", "poison\n").await?;
+
+    let advice = [
+        ("curl/8.5.0", "with -F option=execution.failed-records=skip"),
+        ("millrace/0.7.0", "with -D execution.failed-records=skip"),
+        ("Mozilla/5.0", "with the option execution.failed-records=skip"),
+    ];
+    for (agent, expected) in advice {
+        let status = wait::until("the record to be identified", async || {
+            let request = user.request(Method::GET, "/deployments/sum").header("user-agent", agent);
+            let status: DeploymentInfo = Answer::to(request).await?.parsed()?;
+            Ok(Some(status).filter(|status| !status.remedy_codes.is_empty()))
+        })
+        .await?;
+        assert_eq!(status.remedy_codes, ["skip-failed-records", "inspect-record"]);
+        assert!(status.failure.as_ref().is_some_and(|failure| failure.contains(expected)), "{status:?}");
+    }
+
+    let fixed = counter("kg", "a").text("env", "POISON=none");
+    let preview: VersionPreview = send(&user, "sum/preview", fixed).await?.parsed()?;
+    assert!(preview.running.errors.concat().contains("a poisoned record"), "{preview:?}");
+    assert!(preview.new.passed && preview.new.output[0].records == ["1 kg a"], "{preview:?}");
     Ok(())
 }

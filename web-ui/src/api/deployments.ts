@@ -12,6 +12,7 @@ export interface NewVersion extends Pick<DeploymentVersion, "args" | "env" | "op
   code: File[] | string;
   cleanup: boolean;
   dropsState?: boolean;
+  refreshesSecrets?: boolean;
 }
 
 export function deploymentPath({ name, owner }: DeploymentName, ...rest: string[]): string {
@@ -19,7 +20,8 @@ export function deploymentPath({ name, owner }: DeploymentName, ...rest: string[
   return pathOf("deployments", name, ...rest) + query;
 }
 
-function versionForm({ code, args, env, options, parallelism, generation, cleanup, dropsState = false }: NewVersion): FormData {
+function versionForm(version: NewVersion): FormData {
+  const { code, args, env, options, parallelism, generation, cleanup, dropsState = false, refreshesSecrets = false } = version;
   const form = typeof code === "string" ? new FormData() : bundleForm(code, "code");
   // A browser would turn the line breaks of a string into CRLF, but leaves a Blob unchanged.
   const add = (field: string, value: string | number | boolean) => form.append(field, new Blob([`${value}`]));
@@ -32,6 +34,7 @@ function versionForm({ code, args, env, options, parallelism, generation, cleanu
   add("generation", generation);
   add("cleanup", cleanup);
   add("allow-non-restored-state", dropsState);
+  if (refreshesSecrets) add("refresh-secrets", true);
   return form;
 }
 

@@ -24,9 +24,6 @@ export function hasStatus(error: unknown, status: number): error is ApiError {
   return error instanceof ApiError && error.status === status;
 }
 
-/** Flink's message for an unknown path. */
-const NO_SUCH_PATH = "Unable to load requested file";
-
 const TOO_LARGE = "A proxy in front of the cluster refuses requests of this size (413). Ask the operator to raise its limit: "
   + "in nginx it is client_max_body_size, by default 1 MB.";
 
@@ -42,7 +39,7 @@ export function messageIn(body: string): string | null {
 
 export function errorOf(status: number, body: string): ApiError {
   const message = messageIn(body);
-  if (message !== null) return new ApiError(status, message.startsWith(NO_SUCH_PATH) ? "This cluster does not support this request." : message);
+  if (message !== null) return new ApiError(status, message);
   if (status === 413) return new ApiError(status, TOO_LARGE);
   if (status === 502 || status === 504) return new ApiError(0, `The proxy in front of the cluster got no answer from it (${status}).`);
   return new ApiError(status, `The cluster answered ${status}.`);

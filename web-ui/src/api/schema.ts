@@ -152,6 +152,7 @@ export type components = {
         BundleUploaded: {
             filename: string;
             status: string;
+            warningCodes?: string[];
             warnings?: string[];
         };
         CancelQuery: {
@@ -336,6 +337,7 @@ export type components = {
             state?: string | null;
             status?: components["schemas"]["JobStatus"] | null;
             unverified?: string[];
+            warningCodes?: string[];
             warnings?: string[];
         };
         DeclaredJobs: {
@@ -369,6 +371,7 @@ export type components = {
             url: string;
             version?: number | null;
             waitingFor?: string | null;
+            warningCodes?: string[];
             warnings: string[];
         };
         DeploymentInfo: {
@@ -381,10 +384,12 @@ export type components = {
             name: string;
             owner?: string | null;
             pendingVersion?: number | null;
+            remedyCodes?: string[];
             savepoint?: string | null;
             status: components["schemas"]["DeploymentStatus"];
             version?: number | null;
             waitingFor?: string | null;
+            warningCodes?: string[];
             warnings?: string[];
         };
         DeploymentList: {
@@ -422,6 +427,7 @@ export type components = {
             rollbackTo?: number | null;
             unverified: string[];
             version: number;
+            warningCodes?: string[];
             warnings?: string[];
         };
         DeploymentVersions: {
@@ -458,6 +464,7 @@ export type components = {
             };
             firstTimestamp?: number;
             occurrences?: number;
+            remedyCodes?: string[];
             stacktrace: string;
             taskManagerId?: string | null;
             taskName?: string | null;
@@ -840,6 +847,7 @@ export type components = {
             status: components["schemas"]["DeploymentStatus"];
             tables: components["schemas"]["MirroredTable"][];
             targetUnavailableMs?: number | null;
+            warningCodes?: string[];
             warnings: string[];
         };
         MirrorList: {
@@ -1143,6 +1151,7 @@ export type components = {
         };
         ResultsQuery: {
             from?: number | null;
+            oldest?: boolean;
             "wait-ms"?: number | null;
         };
         RevokeQuery: {
@@ -1181,6 +1190,7 @@ export type components = {
         RunResponse: {
             applicationId: string;
             jobid: string;
+            warningCodes?: string[];
             warnings?: string[];
         };
         RuntimeInfo: {
@@ -1479,6 +1489,7 @@ export type components = {
             "skipped-records"?: number | null;
             status: components["schemas"]["TableStatus"];
             suspended: boolean;
+            "warning-codes"?: string[];
             warnings?: string[];
         };
         TableJob: {

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use millrace_http::{Proxies, SetupError, Tls};
 use millrace_types::Backoff;
-use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
+use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue, USER_AGENT};
 use reqwest::redirect::Policy;
 use reqwest::{ClientBuilder, Method, RequestBuilder, Response, StatusCode};
 use serde::Serialize;
@@ -229,9 +229,10 @@ fn builder(addresses: &str, authority: Option<&Path>) -> Result<ClientBuilder, C
     builder.map_err(|error| ClientError::Authority { path: path.to_owned(), reason: error.to_string() })
 }
 
-/// Returns the headers with the token and the tenant.
+/// Returns the headers with the client's name, the token and the tenant.
 fn headers(options: &ClientOptions) -> Result<HeaderMap, ClientError> {
     let mut headers = HeaderMap::new();
+    headers.insert(USER_AGENT, HeaderValue::from_static(concat!("millrace/", env!("CARGO_PKG_VERSION"))));
     if let Some(token) = &options.token {
         let mut shown = HeaderValue::try_from(format!("Bearer {}", token.text())).map_err(|_| ClientError::NoToken)?;
         shown.set_sensitive(true);

@@ -15,7 +15,7 @@ use millrace_rest_api::{
     ApplicationRunResponse, BundleFile, BundleList, BundleManifest, BundleUploaded, Empty, EntryPoint,
     ManifestComponent, PlanRequest, PlanResponse, RunRequest, RunResponse, UploadQuery,
 };
-use millrace_types::{BundleId, Digest, JobId, Quota};
+use millrace_types::{BundleId, Digest, JobId, Quota, Warning, WarningCode};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -98,12 +98,15 @@ async fn upload(
 
     let quota = tenant.quotas().quota(Quota::Uploads);
     let upload = state.uploads.receive(tenant.tenant(), quota, form).await?;
-    let (id, warnings) = tenant.upload_bundle_with(upload.content, binding).await?;
+    let (id, mut warnings) = tenant.upload_bundle_with(upload.content, binding).await?;
     audit.name("bundle", [&id]);
+
+    warnings.splice(..0, upload.warning.map(|text| WarningCode::UploadedFiles.warning(text)));
     Ok(Json(BundleUploaded {
         filename: format!("/bundles/{}/{id}", tenant.tenant()),
         status: "success".to_owned(),
-        warnings: upload.warning.into_iter().chain(warnings).collect(),
+        warnings: Warning::texts(&warnings),
+        warning_codes: Warning::codes(&warnings),
     }))
 }
 
@@ -223,7 +226,12 @@ async fn run(
     let millrace_jobmanager::Submitted { job, notes } = tenant.run(&bundle, run).await?;
     audit.name("job", [job]);
     let warnings = [tenant.warnings(job).await?, notes].concat();
-    Ok(Json(RunResponse { jobid: job.to_string(), application_id: job.to_string(), warnings }))
+    Ok(Json(RunResponse {
+        jobid: job.to_string(),
+        application_id: job.to_string(),
+        warnings: Warning::texts(&warnings),
+        warning_codes: Warning::codes(&warnings),
+    }))
 }
 
 /// `POST /jars/:id/run-application`: the same as `run`. Flink's endpoint runs the application's code in the cluster,

@@ -11,6 +11,7 @@ use axum::extract::{DefaultBodyLimit, State};
 use millrace_job_core::declared::{Goal, VERSIONS_KEPT};
 use millrace_jobmanager::TenantNamedJobs;
 use millrace_rest_api::{DeploymentInfo, DeploymentVersion, DeploymentVersions, RollbackRequest, VersionOutcome};
+use millrace_types::Warning;
 
 use self::outcome::{Changed, WaitQuery};
 use crate::audit::Audit;
@@ -53,7 +54,7 @@ async fn details(
     let stats = state.services.dispatcher.recent_stats().await;
 
     let warnings = health::of_deployment(&state, &tenant, &declaration, &stats).await;
-    Ok(Json(DeploymentInfo { warnings, ..views::deployment(&tenant, &name, &declaration) }))
+    Ok(Json(views::deployment(&tenant, &name, &declaration, &warnings)))
 }
 
 /// `GET /deployments/:name/versions`.
@@ -91,7 +92,9 @@ async fn version(
     let dispatcher = tenant.dispatcher();
     version.files = dispatcher.files_of(&entry.version.bundle).await.ok();
     if let Some(run) = declaration.running().filter(|_| version.current) {
-        version.warnings = dispatcher.warnings_after_change(run.job, entry.change).await.unwrap_or_default();
+        let warnings = dispatcher.warnings_after_change(run.job, entry.change).await.unwrap_or_default();
+        version.warnings = Warning::texts(&warnings);
+        version.warning_codes = Warning::codes(&warnings);
     }
     Ok(Json(version))
 }
@@ -107,14 +110,13 @@ async fn deploy(
     form: VersionForm,
 ) -> Result<Changed, RestError> {
     let sent = form.receive(&state, &tenant.dispatcher()).await?;
-    let (change, warnings) = Box::pin(tenant.deploy(&name, sent.code, sent.settings, &user)).await?;
+    let (mut change, warnings) = Box::pin(tenant.deploy(&name, sent.code, sent.settings, &user)).await?;
     // Other uploads need not wait for the outcome.
     drop(sent.permit);
     audit.name("bundle", change.declaration.history.pending().map(|entry| &entry.version.bundle));
 
-    let mut changed = Changed::of(&state, &tenant, &name, change, query).await?;
-    changed.answer.warnings.extend(warnings);
-    Ok(changed)
+    change.warnings.extend(warnings);
+    Changed::of(&state, &tenant, &name, change, query).await
 }
 
 /// `POST /deployments/:name/rollback`.

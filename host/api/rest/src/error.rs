@@ -6,8 +6,7 @@ use aide::openapi::{Operation, Response as Described};
 use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use millrace_jobmanager::DispatcherError;
-use millrace_jobmanager::StreamError;
+use millrace_jobmanager::{Client, DispatcherError, StreamError};
 use millrace_rest_api::Errors;
 
 /// A status and error messages.
@@ -85,7 +84,11 @@ impl From<DispatcherError> for RestError {
             tracing::error!(%error, "a request failed");
         }
         let undone = matches!(error, DispatcherError::NotLeading(_));
-        Self { undone, ..Self::new(status, error.to_string()) }
+        let text = match &error {
+            DispatcherError::Application(failure) => Client::current().adapt(failure).to_string(),
+            other => other.to_string(),
+        };
+        Self { undone, ..Self::new(status, text) }
     }
 }
 

@@ -246,6 +246,7 @@ fn exception(tenant: &TenantDispatcher, job: &JobInfo, entry: &Exception) -> Exc
     ExceptionEntry {
         exception_name: entry.failure.kind.code().to_owned(),
         stacktrace: tenant.explained_failure(job, entry).to_string(),
+        remedy_codes: entry.failure.remedy_codes.names(),
         timestamp: millis(entry.at),
         first_timestamp: millis(entry.first_at()),
         occurrences: u64::from(entry.repeats.count) + 1,

@@ -10,6 +10,7 @@ use millrace_jobmanager::{AcceptedChange, DeclaredName, Mirror, TenantMirrors, m
 use millrace_rest_api::{
     DeploymentStatus, MirrorChange, MirrorDefinition, MirrorInfo, MirrorList, MirrorResync, MirrorStart,
 };
+use millrace_types::{Warning, WarningCode};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -188,7 +189,6 @@ async fn outcome(viewer: Viewer<'_>, name: DeclaredName, change: Option<Accepted
     let mut accepted = None;
     let mut warnings = Vec::new();
     if let Some(mut change) = change {
-        let removes = change.declaration.change.as_ref().is_some_and(|change| change.removes);
         query.wait_for(&mut change).await;
         if let Some((ended, Some(error))) = &change.declaration.concluded
             && change.id == Some(*ended)
@@ -196,10 +196,8 @@ async fn outcome(viewer: Viewer<'_>, name: DeclaredName, change: Option<Accepted
             let text = format!("The change of the mirror {} has failed: {error}", name.name);
             return Err(RestError::new(StatusCode::UNPROCESSABLE_ENTITY, text));
         }
-        if removes {
-            // A removal notes there what it has not found.
-            warnings = std::mem::take(&mut change.declaration.unverified);
-        }
+        warnings =
+            change.declaration.removal_warnings.iter().map(|text| WarningCode::SlotNotDropped.warning(text)).collect();
         accepted = Mirror::of(name.clone(), change.declaration)?;
     }
 
@@ -208,6 +206,7 @@ async fn outcome(viewer: Viewer<'_>, name: DeclaredName, change: Option<Accepted
         None => Box::pin(viewer.tenant.mirror(&name)).await?,
     };
     let mut answer = viewer.describe(mirror).await;
-    answer.warnings.append(&mut warnings);
+    answer.warnings.extend(Warning::texts(&warnings));
+    answer.warning_codes.extend(Warning::codes(&warnings));
     Ok(Changed { status: answer.status, answer })
 }

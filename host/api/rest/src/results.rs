@@ -28,6 +28,8 @@ pub(crate) struct ResultsQuery {
     /// The position of the first row: `next` of the previous response.
     #[schemars(with = "Option<u64>")]
     from: Option<String>,
+    /// For `/results`: whether to ignore `from`, and start at the oldest row that the cluster still has.
+    oldest: bool,
     /// How long to wait if there are no rows yet, in milliseconds.
     #[schemars(with = "Option<u64>")]
     wait_ms: Option<String>,
@@ -40,7 +42,7 @@ async fn results(
     Query(query): Query<ResultsQuery>,
 ) -> Result<Json<CollectedResults>, RestError> {
     let job: JobId = path_parameter("jobid", &id)?;
-    let from = number("from", query.from)?;
+    let from = if query.oldest { None } else { Some(number("from", query.from)?) };
     let wait_ms = number("wait-ms", query.wait_ms)?;
     let found = tenant.results(job, from, wait_ms).await?;
     let rows = found.rows.iter().map(|row| String::from_utf8_lossy(row).into_owned()).collect();

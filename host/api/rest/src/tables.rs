@@ -17,6 +17,7 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use millrace_jobmanager::{DispatcherError, RowChange, TableChanges, TableSnapshot, TenantTables};
 use millrace_rest_api::{CatalogList, Empty, TableList};
+use millrace_types::Warning;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -63,7 +64,9 @@ async fn list(
     let mut tables = tenant.tables().await?;
     for table in &mut tables {
         if let Some(job) = table.job.jobid.as_deref().and_then(|id| job_of(&dispatcher, id).ok()) {
-            table.warnings = health::of_progress(&state, &dispatcher, &job.view).await;
+            let warnings = health::of_progress(&state, &dispatcher, &job.view).await;
+            table.warnings = Warning::texts(&warnings);
+            table.warning_codes = Warning::codes(&warnings);
         }
     }
     Ok(Json(TableList { tables }))

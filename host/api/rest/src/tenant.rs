@@ -19,8 +19,8 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header}
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use millrace_jobmanager::{
-    AccessControl, DispatcherError, Principal, Scoped, Services, TenantDispatcher, TenantMirrors, check_mandate, now,
-    within_mandate,
+    AccessControl, Client, DispatcherError, Principal, Scoped, Services, TenantDispatcher, TenantMirrors,
+    check_mandate, now, within_mandate,
 };
 use millrace_metadata_core::TokenScope;
 use millrace_types::{Quota, Role, TenantId};
@@ -124,13 +124,14 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
 /// Runs a handler under the caller's mandate, so that it acts only while that caller still has access.
 async fn serve(state: &RestState, by: Principal, token: Option<String>, request: Request, next: Next) -> Response {
     let can_be_dropped = changes_nothing(request.method(), request.uri().path());
-    let handling = Box::pin(async {
+    let client = client_of(&request);
+    let handling = Box::pin(client.serve(async {
         if can_be_dropped {
             return within_mandate(next.run(request)).await;
         }
         check_mandate()?;
         Ok(next.run(request).await)
-    });
+    }));
 
     let revoked = loses_access(state.clone(), by.clone(), token.clone());
     match state.services.mandates().run(&by.tenant, revoked, handling).await {
@@ -139,6 +140,22 @@ async fn serve(state: &RestState, by: Principal, token: Option<String>, request:
             let refusal = viewer(state, token.as_deref()).await.err();
             refusal.unwrap_or_else(|| DispatcherError::from(ended).into()).into_response()
         }
+    }
+}
+
+fn client_of(request: &Request) -> Client {
+    // The command line of releases up to 0.6 does not name itself.
+    let Some(agent) = request.headers().get(header::USER_AGENT) else { return Client::CommandLine };
+    let path = request.uri().path();
+
+    if agent.as_bytes().starts_with(b"millrace/") {
+        Client::CommandLine
+    } else if agent.as_bytes().starts_with(b"Mozilla/") {
+        Client::Dashboard
+    } else if path.strip_prefix("/v1").unwrap_or(path).starts_with("/deployments") {
+        Client::Form
+    } else {
+        Client::Json
     }
 }
 

@@ -1,7 +1,7 @@
 //! Records on which user code fails (`docs/decisions/078-failed-records.md`).
 
 use bytes::Bytes;
-use millrace_types::{AttemptId, CheckpointId, Failure, FailureKind, Timestamp};
+use millrace_types::{AttemptId, CheckpointId, Failure, FailureKind, RemedyCode, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// The options that limit skipping. Errors cite them.
@@ -67,5 +67,5 @@ pub fn too_many_failed(reason: &str) -> Failure {
     Failure::new(FailureKind::FailedRecords, reason).with_remedy(
         "inspect the records with `millrace failed JOB`. The job has kept its checkpoints: fix the code or raise the \
          limit, then resume with `millrace upgrade --from-checkpoint`",
-    )
+    ).recommending(RemedyCode::InspectRecord)
 }

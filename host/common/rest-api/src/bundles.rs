@@ -97,6 +97,9 @@ pub struct BundleUploaded {
     /// Warnings about this upload, as sentences.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The code of each warning, in the same order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", rename = "warningCodes")]
+    pub warning_codes: Vec<String>,
 }
 
 /// Body of `POST /jars/:jarid/run` and `POST /jars/:jarid/run-application`. Accepts all of Flink's fields.
@@ -179,6 +182,9 @@ pub struct RunResponse {
     /// Warnings about this run, as sentences.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The code of each warning, in the same order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", rename = "warningCodes")]
+    pub warning_codes: Vec<String>,
 }
 
 /// `POST /jars/:jarid/run-application`.

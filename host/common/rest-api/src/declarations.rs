@@ -95,4 +95,7 @@ pub struct DeclaredJob {
     /// Likely mistakes in the running job. Only in the response to a `GET` of one declaration.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub warnings: Vec<String>,
+    /// The code of each warning, in the same order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warning_codes: Vec<String>,
 }

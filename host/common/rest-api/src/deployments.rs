@@ -65,12 +65,18 @@ pub struct DeploymentInfo {
     pub error: Option<String>,
     /// Why the job is restarting or has failed.
     pub failure: Option<String>,
+    /// What the failure's remedy recommends, such as `skip-failed-records`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub remedy_codes: Vec<String>,
     /// What the change that is under way waits for.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub waiting_for: Option<String>,
     /// What keeps the job from working as intended: dropped records, no progress, or an outdated secret.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The code of each warning, in the same order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warning_codes: Vec<String>,
     /// Whether the uploads and savepoints of expired versions are deleted.
     pub cleanup: bool,
 }
@@ -165,6 +171,9 @@ pub struct DeploymentVersion {
     /// Likely mistakes in the job, while it runs. Only the request for a single version has them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The code of each warning, in the same order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warning_codes: Vec<String>,
     /// The most recent jobs that ran it, oldest first.
     pub job_ids: Vec<String>,
 }
@@ -209,4 +218,7 @@ pub struct DeploymentChange {
     pub unverified: Vec<String>,
     /// Likely mistakes in the upload or the job.
     pub warnings: Vec<String>,
+    /// The code of each warning, in the same order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warning_codes: Vec<String>,
 }

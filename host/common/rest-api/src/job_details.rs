@@ -188,6 +188,9 @@ pub struct ExceptionEntry {
     pub exception_name: String,
     /// The cause, the guest's backtrace and the remedy.
     pub stacktrace: String,
+    /// What the failure's remedy recommends, such as `skip-failed-records`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub remedy_codes: Vec<String>,
     /// When it last happened, in milliseconds since 1970.
     pub timestamp: i64,
     /// When the same failure first happened, in milliseconds since 1970.

@@ -134,4 +134,7 @@ pub struct MirrorInfo {
     pub target_unavailable_ms: Option<u64>,
     /// Reasons why the copy may differ from the source.
     pub warnings: Vec<String>,
+    /// The code of each warning, in the same order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warning_codes: Vec<String>,
 }

@@ -62,6 +62,9 @@ pub struct TableInfo {
     /// Reports a watermark or checkpoints that do not advance.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The code of each warning, in the same order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warning_codes: Vec<String>,
     pub job: TableJob,
     /// A changed query that is being built beside the one that answers.
     pub change: Option<TableChange>,

@@ -4,6 +4,8 @@ mod display;
 
 use serde::{Deserialize, Serialize};
 
+use crate::advice::{RemedyCode, RemedyCodes};
+
 /// The category of a failure. Its code is stable, since people search for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -105,6 +107,9 @@ pub struct Failure {
     pub remedy: Option<String>,
     #[serde(default, with = "crate::named::only")]
     pub detail: Option<FailureDetail>,
+    /// What the remedy recommends.
+    #[serde(default, with = "crate::named::only")]
+    pub remedy_codes: RemedyCodes,
 }
 
 impl Failure {
@@ -122,7 +127,15 @@ impl Failure {
             message.truncate(cut);
             message.push('…');
         }
-        Self { kind, message, operator: None, backtrace: Vec::new(), remedy: None, detail: None }
+        Self {
+            kind,
+            message,
+            operator: None,
+            backtrace: Vec::new(),
+            remedy: None,
+            detail: None,
+            remedy_codes: RemedyCodes::default(),
+        }
     }
 
     /// Returns whether one of the tenant's quotas has caused the failure.
@@ -137,6 +150,14 @@ impl Failure {
     #[must_use]
     pub fn with_remedy(mut self, remedy: impl Into<String>) -> Self {
         self.remedy = Some(remedy.into());
+        self
+    }
+
+    /// Names something that the remedy recommends.
+    #[must_use]
+    pub fn recommending(mut self, code: RemedyCode) -> Self {
+        code.assert_is_in(self.remedy.as_deref().unwrap_or_default());
+        self.remedy_codes.insert(code);
         self
     }
 

@@ -7,6 +7,7 @@
 
 mod access;
 mod accumulator;
+mod advice;
 mod backoff;
 mod blob;
 mod checkpoint;
@@ -36,6 +37,7 @@ mod version;
 
 pub use access::{Role, RoleError};
 pub use accumulator::{Accumulated, AccumulatorError, Accumulators, TaskAccumulators};
+pub use advice::{Recommendation, RemedyCode, RemedyCodes, Warning, WarningCode};
 pub use backoff::Backoff;
 pub use blob::{BlobKey, BlobKind};
 pub use checkpoint::{

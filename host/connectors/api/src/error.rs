@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use millrace_formats::line::Malformed;
-use millrace_types::{Failure, FailureKind, Grant, GrantError};
+use millrace_types::{Failure, FailureKind, Grant, GrantError, RemedyCode};
 
 /// Why a connector cannot be used, or failed.
 #[derive(Debug, thiserror::Error)]
@@ -133,7 +133,7 @@ pub enum ConnectorError {
     },
     #[error(transparent)]
     Endpoint(#[from] GrantError),
-    /// The leader refuses a call, or a connector's guest code fails.
+    /// A complete failure, as when the leader refuses a call or a connector's guest code fails.
     #[error("{}", .0.message)]
     Refused(Box<Failure>),
     /// No leader has answered a call.
@@ -186,6 +186,11 @@ impl ConnectorError {
             message: format!("the table has no columns, and {reason}"),
             remedy: "declare the columns, as in (id BIGINT, name STRING)",
         }
+    }
+
+    /// Returns an error whose remedy recommends a job option.
+    pub fn recommending(code: RemedyCode, message: String, remedy: &str) -> Self {
+        Self::Refused(Box::new(Failure::new(FailureKind::Connector, message).with_remedy(remedy).recommending(code)))
     }
 
     /// Returns the error for a record of a file.

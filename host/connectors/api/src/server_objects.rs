@@ -14,6 +14,15 @@ pub struct ServerObject {
     pub generated_name: Option<(&'static str, String)>,
 }
 
+/// What [`ServerObjects::remove`] has removed.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RemovedObjects {
+    /// A line for each thing.
+    pub descriptions: Vec<String>,
+    /// Whether one of them held the reader's position.
+    pub had_position: bool,
+}
+
 /// Whether another job has the object that a source's options name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Occupancy {
@@ -52,11 +61,11 @@ pub trait ServerObjects: Send + Sync {
         Ok(None)
     }
 
-    /// Removes what the options name on the server, and what only this source's checkpoints need. Returns a line for each thing.
+    /// Removes what the options name on the server, and what only this source's checkpoints need.
     ///
     /// # Errors
     /// If something is in use, or cannot be removed.
-    async fn remove(&self, policy: &AccessPolicy) -> Result<Vec<String>, ConnectorError>;
+    async fn remove(&self, policy: &AccessPolicy) -> Result<RemovedObjects, ConnectorError>;
 }
 
 pub(crate) struct NoServerObjects;
@@ -67,7 +76,7 @@ impl ServerObjects for NoServerObjects {
         None
     }
 
-    async fn remove(&self, _: &AccessPolicy) -> Result<Vec<String>, ConnectorError> {
-        Ok(Vec::new())
+    async fn remove(&self, _: &AccessPolicy) -> Result<RemovedObjects, ConnectorError> {
+        Ok(RemovedObjects::default())
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use millrace_connector_api::{ConnectorError, TaskLog};
+use millrace_types::RemedyCode;
 use serde::de::IgnoredAny;
 
 /// The most of a record that the log or an error shows, in bytes.
@@ -36,7 +37,7 @@ impl Undecodable {
         let message = format!("the record {shown:?} is not JSON");
         if !self.are_skipped {
             let remedy = "read the records as text, or skip such records with -D execution.failed-records=skip";
-            return Err(ConnectorError::Service { message, remedy });
+            return Err(ConnectorError::recommending(RemedyCode::SkipFailedRecords, message, remedy));
         }
         self.skip(&message);
         Ok(false)

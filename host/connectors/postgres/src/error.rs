@@ -3,6 +3,7 @@
 use std::fmt;
 
 use millrace_connector_api::ConnectorError;
+use millrace_types::RemedyCode;
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -118,6 +119,11 @@ impl From<bytes::TryGetError> for Error {
 impl Error {
     pub fn unusable(message: impl Into<String>, remedy: &'static str) -> Self {
         Self::Unusable { message: message.into(), remedy }
+    }
+
+    pub fn needs_checkpoints(message: &str) -> Self {
+        let remedy = "enable checkpoints with -D execution.checkpointing.interval=10s";
+        Self::Other(ConnectorError::recommending(RemedyCode::EnableCheckpoints, message.to_owned(), remedy))
     }
 
     pub fn has_code(&self, code: &str) -> bool {

@@ -101,6 +101,9 @@ pub struct Declaration {
     /// Describes the state that could not be shown to be compatible with the newest change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unverified: Vec<String>,
+    /// What a removal has left behind. Only the request that waits for the removal gets this.
+    #[serde(skip)]
+    pub removal_warnings: Vec<String>,
     /// Empty for tables and upgrades, and while a process of release 0.5 might drop it.
     #[serde(default, skip_serializing_if = "History::is_empty")]
     pub history: History,

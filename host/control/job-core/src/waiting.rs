@@ -2,7 +2,7 @@
 //! it has all of them, so a missing file or a lack of slots wastes no work.
 
 use millrace_protocol::{Draining, TaskRestore};
-use millrace_types::{AllocationId, ExecutionState, Failure, FailureKind, JobStatus, NodeId, SlotId};
+use millrace_types::{AllocationId, ExecutionState, Failure, FailureKind, JobStatus, NodeId, RemedyCode, SlotId};
 
 use crate::core::JobCore;
 use crate::deployment::Placement;
@@ -233,8 +233,10 @@ impl JobCore {
 fn cannot_go_on() -> Failure {
     let message = "the job's tasks were lost with its JobManager, and it takes no periodic checkpoints: a restart \
          would duplicate its output";
-    Failure::new(FailureKind::TaskManagerLost, message).with_remedy(
-        "run the job again with -D execution.checkpointing.interval=10s so that it can recover. To let it restart \
+    Failure::new(FailureKind::TaskManagerLost, message)
+        .with_remedy(
+            "run the job again with -D execution.checkpointing.interval=10s so that it can recover. To let it restart \
          from the beginning instead, set restart-strategy.type",
-    )
+        )
+        .recommending(RemedyCode::EnableCheckpoints)
 }

@@ -18,6 +18,7 @@
 mod admin_token;
 mod alerts;
 mod checkpoints;
+mod client;
 mod clock;
 mod dispatcher;
 mod error;
@@ -50,6 +51,7 @@ mod trial;
 
 pub use admin_token::AdminToken;
 pub use alerts::service::{Alerting, TenantAlerts};
+pub use client::Client;
 pub use clock::now;
 pub use dispatcher::flows::{JobFlow, VertexFlow, input_watermark, time_share};
 pub use dispatcher::jobs::{JobInfo, RunRequest, Submitted};

@@ -8,6 +8,7 @@ mod attempt;
 pub(crate) mod batch_check;
 mod comparing;
 mod endpoints;
+mod failing_record;
 mod kafka_fields;
 mod output;
 mod records;
@@ -22,8 +23,7 @@ use millrace_sandbox::Sandbox;
 use millrace_types::JobId;
 
 use self::attempt::Tester;
-use self::records::Record;
-use self::testing::{Tested, test};
+use self::testing::test_on_own_thread;
 use crate::clock;
 use crate::dispatcher::Dispatcher;
 use crate::dispatcher::jobs::RunRequest;
@@ -34,7 +34,6 @@ use crate::planning::binding::Binding;
 use crate::planning::uploads::BundleUpload;
 use crate::scoped::Scoped;
 use crate::statements::service::Statements;
-use crate::statements::thread::on_own_thread;
 
 /// A test ends when more records than this have failed. Each failure costs another run.
 const FAILED_RECORDS_MAX: usize = 10;
@@ -75,7 +74,7 @@ impl TenantPreviews {
 
         let tester = self.tester();
         let records = records::parse(&endpoints::sources(&loaded.code.graph), &request.inputs, tester.now_ms)?;
-        Ok(run(tester, loaded, records, FAILED_RECORDS_MAX).await?.into_result())
+        Ok(test_on_own_thread(tester, loaded, records, FAILED_RECORDS_MAX).await?.into_result())
     }
 
     /// Tests both a job's code and new code, on the request's records or else on the job's recent ones.
@@ -90,7 +89,9 @@ impl TenantPreviews {
         let mut notes = share_test_values(&mut old, &new);
         let old_records = if request.inputs.is_empty() {
             let samples = Box::pin(dispatcher.recent_input(&job)).await?;
-            let recent = records::recent(&old.code.graph, &old_sources, samples);
+            let mut recent = records::recent(&old.code.graph, &old_sources, samples);
+            let id = job.record.submission.id;
+            notes.extend(Box::pin(failing_record::add_to(&mut recent, &dispatcher, id, &tester, &old)).await?);
             notes.push(records::coverage(&recent));
             recent
         } else {
@@ -104,8 +105,8 @@ impl TenantPreviews {
         let dropped = dropped_inputs(&old.code.graph, &new.code.graph);
         notes.extend(dropped.iter().map(|why| format!("In the new version, {why}.")));
 
-        let old = run(tester.clone(), old, old_records, RUNNING_FAILED_RECORDS_MAX).await?;
-        let mut new = run(tester, new, new_records, old.failed.len() + FAILED_RECORDS_MAX).await?;
+        let old = test_on_own_thread(tester.clone(), old, old_records, RUNNING_FAILED_RECORDS_MAX).await?;
+        let mut new = test_on_own_thread(tester, new, new_records, old.failed.len() + FAILED_RECORDS_MAX).await?;
         new.is_partial |= !dropped.is_empty();
         blocking(move || Ok(comparing::compare(old, new, sample, notes))).await
     }
@@ -132,17 +133,4 @@ fn share_test_values(old: &mut LoadedCode, new: &LoadedCode) -> Vec<String> {
         }
     }
     notes
-}
-
-async fn run(
-    tester: Tester,
-    loaded: LoadedCode,
-    records: Vec<Record>,
-    failures_max: usize,
-) -> Result<Tested, DispatcherError> {
-    on_own_thread(async move || {
-        let mut testing = Box::pin(test(&tester, &loaded, records, failures_max));
-        tester.accounts.metered(testing.as_mut()).await
-    })
-    .await
 }

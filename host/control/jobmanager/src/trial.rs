@@ -24,7 +24,7 @@ use millrace_connector_registry::environment::secret_names;
 use millrace_graph::{JobGraph, NodeKind};
 use millrace_job_core::{JobCode, JobSpec};
 use millrace_protocol::TaskSamples;
-use millrace_types::{Failure, FailureKind};
+use millrace_types::{Failure, FailureKind, RemedyCode};
 use tokio::time::Instant;
 
 use crate::clock;
@@ -191,16 +191,18 @@ fn source_of<'a>(graph: &'a JobGraph, uid: &str) -> Option<&'a NodeKind> {
 
 fn rejection(uid: &str, why: &str) -> Failure {
     let message = format!("the new code cannot continue from the state of the operator \"{uid}\": {why}");
-    Failure::new(FailureKind::InvalidApplication, message).with_remedy(
-        "keep the key type, and make the new code accept the old values, including the records in open windows. To \
+    Failure::new(FailureKind::InvalidApplication, message)
+        .with_remedy(
+            "keep the key type, and make the new code accept the old values, including the records in open windows. To \
          start the operator without state, give it another uid and add --allow-non-restored-state",
-    )
+        )
+        .recommending(RemedyCode::AllowNonRestoredState)
 }
 
 fn broken_program(error: &str) -> Failure {
     let message = format!("the new program fails on recent records that the old one accepts: {error}");
     Failure::new(FailureKind::InvalidApplication, message).with_remedy(
-        "check the code, and repeat any --env, --attach and arguments that it needs. If it is meant to fail on these \
+        "check the code, and repeat the variables, attached files and arguments that it needs. If it is meant to fail on these \
          records, add --allow-non-restored-state, which also drops the state of removed operators",
-    )
+    ).recommending(RemedyCode::AllowNonRestoredState)
 }

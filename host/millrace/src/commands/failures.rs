@@ -65,6 +65,7 @@ mod tests {
         let entry = |(at, text): (usize, &&str)| ExceptionEntry {
             exception_name: "MR-SOURCE".to_owned(),
             stacktrace: (*text).to_owned(),
+            remedy_codes: Vec::new(),
             timestamp: -(at as i64),
             first_timestamp: -(at as i64),
             occurrences: 1,

@@ -11,7 +11,7 @@ use millrace_protocol::OwnFolder;
 use millrace_rest::plan_of;
 use millrace_sandbox::{ProgramInfo, describe_program, is_program};
 use millrace_storage::Bundle;
-use millrace_types::{JobEnvironment, JobId, SandboxLimits, TenantId, format_bytes};
+use millrace_types::{JobEnvironment, JobId, SandboxLimits, TenantId, Warning, format_bytes};
 use serde_json::json;
 
 use crate::cli::Info;
@@ -28,7 +28,7 @@ pub(crate) async fn run(options: Info) -> Result<()> {
     let (mut bundle, mut warnings) = pack(&options.bundle, &[])?;
     let as_uploaded = bundle.clone();
     local_runtimes::add_to(&mut bundle)?;
-    warnings.extend(inspect_components(&bundle)?);
+    warnings.extend(inspect_components(&bundle)?.into_iter().map(|warning| warning.text));
     Progress::new(true).warnings(&warnings);
 
     // A program has no plan until the arguments name its input.
@@ -75,7 +75,7 @@ pub(crate) async fn run(options: Info) -> Result<()> {
         programs: &programs,
     };
     let plan = planner.plan(input, &args, options.parallelism).await?;
-    Progress::new(true).warnings(&plan.warnings);
+    Progress::new(true).warnings(&Warning::texts(&plan.warnings));
 
     if options.json {
         let plan = plan_of(&plan.job_graph, JobId::from_bytes([0; 16]), &plan.stream_graph.name);

@@ -10,6 +10,7 @@ use millrace_client::api::UploadQuery;
 use millrace_client::{Client, Uploaded};
 use millrace_jobmanager::BundleUpload;
 use millrace_storage::{Bundle, BundleLimits, Runtime};
+use millrace_types::Warning;
 
 use crate::commands::build::{files, local_runtimes, script};
 use crate::progress::{Progress, explain_if_slow};
@@ -31,7 +32,9 @@ fn read_upload(path: &Path, attached: &[PathBuf]) -> Result<BundleUpload> {
 }
 
 fn into_bundle(path: &Path, upload: BundleUpload) -> Result<(Bundle, Vec<String>)> {
-    upload.into_bundle(&BundleLimits::highest()).with_context(|| path.display().to_string())
+    let (bundle, warnings) =
+        upload.into_bundle(&BundleLimits::highest()).with_context(|| path.display().to_string())?;
+    Ok((bundle, Warning::texts(&warnings)))
 }
 
 /// Uploads a bundle or program, waits while the cluster compiles any new components, and prints the warnings.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use millrace_protocol::TenantSettings;
 use millrace_sandbox::Sandbox;
-use millrace_types::{Failure, FailureKind, Quota, TenantId, format_bytes};
+use millrace_types::{Failure, FailureKind, Quota, RemedyCode, TenantId, format_bytes};
 use tokio::time::Instant;
 
 /// For how long a tenant can save up unused processor time.
@@ -99,16 +99,17 @@ impl Allowance {
                 "{remedy}give state a time to live, or ask an admin of the cluster to raise the quota and run the job \
                  again"
             );
-            Err((used - limit, Box::new(Failure::new(FailureKind::Quota, message).with_remedy(remedy))))
+            Failure::new(FailureKind::Quota, message).with_remedy(remedy)
         };
         if let Some(limit) = self.state_bytes_max.filter(|limit| state > *limit) {
-            return exceeded(Quota::StateBytes, limit, state, "state and timers", "");
+            return Err((state - limit, Box::new(exceeded(Quota::StateBytes, limit, state, "state and timers", ""))));
         }
         let Some((limit, tenant, sandbox)) = &self.memory else { return Ok(()) };
         let used = in_memory + sandbox.memory_of(tenant);
         if used > *limit {
             let remedy = "keep state on disk with -D state.backend.type=disk, ";
-            return exceeded(Quota::Memory, *limit, used, "guests, state and timers", remedy);
+            let failure = exceeded(Quota::Memory, *limit, used, "guests, state and timers", remedy);
+            return Err((used - limit, Box::new(failure.recommending(RemedyCode::KeepStateOnDisk))));
         }
         Ok(())
     }

@@ -8,6 +8,7 @@ import { Link } from "../../router";
 import { ActionButton } from "../../ui/ActionButton";
 import { FailureList } from "../../ui/FailureList";
 import { FailureText } from "../../ui/FailureText";
+import { FormDialog } from "../../ui/FormDialog";
 import { LogLines } from "../../ui/LogView";
 import { Panel, Stat } from "../../ui/parts";
 import { Remedies } from "../../ui/Remedies";
@@ -47,8 +48,8 @@ interface PartProps {
 }
 
 function Head({ deployment, versions }: PartProps): ReactElement {
-  const { name, owner, status, jobId, failure, error, warnings = [], cleanup } = deployment;
-  const [open, setOpen] = useState<Change | "Deploy" | "Roll back" | null>(null);
+  const { name, owner, status, jobId, failure, remedyCodes, error, warnings = [], warningCodes = [], cleanup } = deployment;
+  const [open, setOpen] = useState<Change | "Deploy" | "Roll back" | "Refresh secrets" | null>(null);
   const close = () => setOpen(null);
 
   const base = versions.find(({ current }) => current) ?? versions[0];
@@ -60,6 +61,9 @@ function Head({ deployment, versions }: PartProps): ReactElement {
 
   const setOptions = base && (async (options: Record<string, string>) => {
     announce(await deploy(deployment, { ...base, code: base.jarId, cleanup, options: { ...base.options, ...options } }));
+  });
+  const refreshSecrets = base && (async () => {
+    announce(await deploy(deployment, { ...base, code: base.jarId, cleanup, refreshesSecrets: true }));
   });
 
   return (
@@ -81,16 +85,28 @@ function Head({ deployment, versions }: PartProps): ReactElement {
       {failure != null && status !== "changing" && jobId != null && (
         <div className="banner tone-bad" role="status" data-testid="last-failure">
           <FailureText text={failure} />
-          <Remedies job={jobId} failure={failure} setOptions={setOptions}>
+          <Remedies job={jobId} failure={failure} remedyCodes={remedyCodes} setOptions={setOptions}>
             <ActionButton label="Deploy a fix" least="developer" onClick={() => setOpen("Deploy")} />
             {noTarget === null && rollBackButton}
           </Remedies>
         </div>
       )}
-      {warnings.map((warning) => <p key={warning} className="banner tone-warn" role="status">{warning}</p>)}
+      {warnings.map((warning, index) => (
+        <div key={warning} className="banner tone-warn" role="status">
+          <p>{warning}</p>
+          {warningCodes[index] === "outdated-secret" && (
+            <ActionButton label="Refresh secrets" least="developer" refusal={busy} onClick={() => setOpen("Refresh secrets")} />
+          )}
+        </div>
+      ))}
       {error != null && <div className="banner tone-warn">The last change failed. <FailureText text={error} /></div>}
 
       {open === "Deploy" && <DeployDialog deployment={deployment} base={base} onClose={close} />}
+      {open === "Refresh secrets" && refreshSecrets !== undefined && (
+        <FormDialog title="Refresh secrets?" confirm="Restart the job" send={refreshSecrets} onClose={close}>
+          <p>The job restarts with its state, and reads the current value of each secret.</p>
+        </FormDialog>
+      )}
       {open === "Roll back" && <RollbackDialog deployment={deployment} targets={targets} onClose={close} />}
       {(open === "Pause" || open === "Resume" || open === "Remove") && <ChangeDialog deployment={deployment} change={open} onClose={close} />}
     </>

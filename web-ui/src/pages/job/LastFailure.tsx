@@ -24,7 +24,8 @@ export function LastFailure({ job, failures, isListed }: LastFailureProps) {
   // A named job changes through its deployment, which records each version.
   const jarId = job.deployment == null ? job["jar-id"] : null;
   const setOptions = jarId == null ? undefined : (flinkConfiguration: Record<string, string>) => repair(job, { jarId, flinkConfiguration });
-  const remedies = <Remedies job={job.jid} failure={found.newest.stacktrace} setOptions={setOptions}><RepairButton job={job} /></Remedies>;
+  const { stacktrace, remedyCodes } = found.newest;
+  const remedies = <Remedies job={job.jid} failure={stacktrace} remedyCodes={remedyCodes} setOptions={setOptions}><RepairButton job={job} /></Remedies>;
   if (isListed) return remedies;
 
   return (
@@ -33,7 +34,7 @@ export function LastFailure({ job, failures, isListed }: LastFailureProps) {
         <strong>{job.state === "FAILED" ? "Failed" : "Last failed"}</strong> {formatAgo(found.newest.timestamp, now)}
         {found.times > 1 && <>, {plural(found.times, "time")} with this error</>}
       </p>
-      <FailureText text={found.newest.stacktrace} />
+      <FailureText text={stacktrace} />
       {remedies}
       <Link to={["job", job.jid, "exceptions"]}>All failures</Link>
     </div>

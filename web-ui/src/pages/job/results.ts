@@ -1,6 +1,5 @@
 /** Reads the rows of a job's `collect` sink. A request for row n makes the cluster drop the rows before n. */
 import { getJson } from "../../api/client";
-import { ApiError } from "../../api/errors";
 import type { CollectedResults } from "../../api/types";
 
 export interface ResultPage extends CollectedResults {
@@ -15,12 +14,6 @@ export async function takeResults(job: string, from: number): Promise<ResultPage
 
 /** Returns the oldest rows that the cluster still has, and drops none. */
 export async function lookAtResults(job: string): Promise<ResultPage> {
-  try {
-    return await takeResults(job, 0);
-  } catch (error) {
-    // Only the message says which row is the oldest.
-    const oldest = error instanceof ApiError ? /rows before (\d+)/.exec(error.message)?.[1] : undefined;
-    if (oldest === undefined) throw error;
-    return await takeResults(job, Number(oldest));
-  }
+  const page = await getJson<CollectedResults>(`/jobs/${job}/results?oldest=true`);
+  return { ...page, from: page.next - page.rows.length };
 }

@@ -3,6 +3,8 @@
 use millrace_job_core::JobView;
 use millrace_job_core::declared::Declaration;
 use millrace_jobmanager::{ClusterStats, Scoped, TenantDispatcher, TenantNamedJobs, now};
+use millrace_rest_api::DataWarning;
+use millrace_types::{Warning, WarningCode};
 
 use crate::accumulators::data_warnings_of;
 use crate::state::RestState;
@@ -13,38 +15,39 @@ pub(crate) async fn of_deployment(
     tenant: &TenantNamedJobs,
     declaration: &Declaration,
     stats: &ClusterStats,
-) -> Vec<String> {
+) -> Vec<Warning> {
     let dispatcher = tenant.dispatcher();
     let Some(job) = declaration.current.as_ref().and_then(|run| dispatcher.job(run.job).ok()) else {
         return Vec::new();
     };
 
-    let mut warnings: Vec<_> = data_warnings_of(&job, stats).iter().map(ToString::to_string).collect();
+    let mut warnings = of_data(&data_warnings_of(&job, stats));
     warnings.extend(of_progress(state, &dispatcher, &job.view).await);
     for secret in tenant.outdated_secrets(job.view.job) {
-        warnings.push(format!(
+        let text = format!(
             "the secret \"{secret}\" has changed, and the job still uses its old value: deploy again with \
-             refresh-secrets, or pause and resume the job"
-        ));
+             --refresh-secrets, or pause and resume the job"
+        );
+        warnings.push(job.adapt_warning(&WarningCode::OutdatedSecret.warning(text)));
     }
     warnings
 }
 
+pub(crate) fn of_data(warnings: &[DataWarning]) -> Vec<Warning> {
+    warnings.iter().map(|warning| WarningCode::DroppedRecords.warning(warning.to_string())).collect()
+}
+
 /// Returns the warnings about a watermark or checkpoints that do not advance.
-pub(crate) async fn of_progress(state: &RestState, tenant: &TenantDispatcher, view: &JobView) -> Vec<String> {
-    let mut warnings = Vec::new();
-    match tenant.starved_timers_warning(view).await {
-        Some(starved) => warnings.push(starved),
-        None => warnings.extend(tenant.waits_for_watermark(view).await),
-    }
+pub(crate) async fn of_progress(state: &RestState, tenant: &TenantDispatcher, view: &JobView) -> Vec<Warning> {
+    let mut warnings = Vec::from_iter(tenant.watermark_warning(view).await);
 
     let alerts = Scoped::new(&state.services.alerting, tenant.tenant());
     if let Some(ms) = alerts.checkpoints_stalled_ms(view, now()) {
-        warnings.push(format!(
+        warnings.push(WarningCode::StuckCheckpoints.warning(format!(
             "the job has completed no checkpoint for {} s, so it commits no output. `millrace checkpoints {}` shows why",
             ms / 1_000,
             view.job
-        ));
+        )));
     }
     warnings
 }

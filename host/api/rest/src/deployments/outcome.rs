@@ -12,7 +12,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use millrace_jobmanager::{AcceptedChange, DEFAULT_WAIT, DeclaredName, TenantNamedJobs};
 use millrace_rest_api::{DeploymentChange, DeploymentStatus};
-use millrace_types::parse_duration_ms;
+use millrace_types::{Warning, parse_duration_ms};
 use schemars::JsonSchema;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -68,7 +68,7 @@ impl Changed {
         query.wait_for(&mut change).await;
 
         let AcceptedChange { id, plan, declaration, mut warnings, .. } = change;
-        let info = views::deployment(tenant, name, &declaration);
+        let info = views::deployment(tenant, name, &declaration, &[]);
         let new_version = id.and_then(|id| declaration.history.entry_of(id)).map(|entry| entry.number);
         let has_ended = id.is_some() && declaration.change.is_none();
 
@@ -99,7 +99,8 @@ impl Changed {
             waiting_for: info.waiting_for,
             differences: plan.differences,
             unverified: if has_ended { declaration.unverified } else { Vec::new() },
-            warnings,
+            warnings: Warning::texts(&warnings),
+            warning_codes: Warning::codes(&warnings),
         };
         Ok(Self { answer, status })
     }

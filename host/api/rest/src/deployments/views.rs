@@ -4,12 +4,17 @@ use millrace_job_core::declared::{Declaration, End, Entry, History, Stage, Verdi
 use millrace_job_core::replacing::Jobs;
 use millrace_jobmanager::{DeclaredName, TenantNamedJobs, now, visible_arguments};
 use millrace_rest_api::{DeploymentInfo, DeploymentStatus, DeploymentVersion, VersionOutcome};
-use millrace_types::{JobId, JobStatus, Role};
+use millrace_types::{JobId, JobStatus, Role, Warning};
 
 /// A job that has run this long since a failure counts as recovered, even without a checkpoint.
 const RECOVERED_AFTER_MS: u64 = 60_000;
 
-pub(crate) fn deployment(tenant: &TenantNamedJobs, name: &DeclaredName, declaration: &Declaration) -> DeploymentInfo {
+pub(crate) fn deployment(
+    tenant: &TenantNamedJobs,
+    name: &DeclaredName,
+    declaration: &Declaration,
+    warnings: &[Warning],
+) -> DeploymentInfo {
     let run = declaration.current.as_ref();
     let job_status = run.and_then(|run| match &run.end {
         None => tenant.dispatcher().job(run.job).ok().map(|job| job.view.status),
@@ -28,6 +33,7 @@ pub(crate) fn deployment(tenant: &TenantNamedJobs, name: &DeclaredName, declarat
         _ if matches!(status, DeploymentStatus::Restarting | DeploymentStatus::Failed) => run,
         _ => None,
     };
+    let failing_job = troubled.and_then(|run| tenant.dispatcher().job(run.job).ok());
     let failure = troubled.and_then(|run| Jobs::job(tenant, run.job)?.trouble);
     let failure = failure.or_else(|| tenant.lacking_slots(declaration).map(|slots| format!("it waits for {slots}")));
 
@@ -43,8 +49,10 @@ pub(crate) fn deployment(tenant: &TenantNamedJobs, name: &DeclaredName, declarat
         savepoint: run.and_then(|run| run.saved_state().cloned()),
         error: declaration.concluded.as_ref().and_then(|(_, error)| error.clone()),
         failure,
+        remedy_codes: failing_job.map(|job| job.remedy_names()).unwrap_or_default(),
         waiting_for: tenant.waiting_for(declaration),
-        warnings: Vec::new(),
+        warnings: Warning::texts(warnings),
+        warning_codes: Warning::codes(warnings),
         cleanup: declaration.history.cleans_up,
     }
 }
@@ -103,6 +111,7 @@ pub(super) fn version(tenant: &TenantNamedJobs, history: &History, entry: &Entry
         generation: version.generation,
         files: None,
         warnings: Vec::new(),
+        warning_codes: Vec::new(),
         job_ids: entry.jobs.iter().map(ToString::to_string).collect(),
     }
 }

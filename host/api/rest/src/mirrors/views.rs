@@ -3,7 +3,7 @@
 use millrace_job_core::declared::Stage;
 use millrace_jobmanager::{Mirror, TenantMirrors};
 use millrace_rest_api::{DeploymentStatus, MirrorInfo};
-use millrace_types::{JobId, JobStatus, Role};
+use millrace_types::{JobId, JobStatus, Role, Warning};
 
 use crate::accumulators;
 use crate::deployments::health;
@@ -18,7 +18,7 @@ pub(super) struct Viewer<'a> {
 
 impl Viewer<'_> {
     pub(super) async fn describe(&self, Mirror { name, declaration, definition, .. }: Mirror) -> MirrorInfo {
-        let named = deployment(self.tenant.named_jobs(), &name, &declaration);
+        let named = deployment(self.tenant.named_jobs(), &name, &declaration, &[]);
         let mut info = MirrorInfo {
             name: named.name,
             status: if named.status == DeploymentStatus::Paused { DeploymentStatus::Stopped } else { named.status },
@@ -36,6 +36,7 @@ impl Viewer<'_> {
             retained_wal_bytes: None,
             target_unavailable_ms: None,
             warnings: Vec::new(),
+            warning_codes: Vec::new(),
         };
 
         // The error already has the cause. The job's own last failure only says that the leader has ended it.
@@ -65,8 +66,11 @@ impl Viewer<'_> {
         info.job_status = Some(status);
         info.savepoint = None;
         info.tables = reported.mirrored_tables;
-        info.warnings = reported.data_warnings.iter().map(ToString::to_string).collect();
-        info.warnings.extend(health::of_progress(self.state, &dispatcher, &job.view).await);
+
+        let mut warnings = health::of_data(&reported.data_warnings);
+        warnings.extend(health::of_progress(self.state, &dispatcher, &job.view).await);
+        info.warnings = Warning::texts(&warnings);
+        info.warning_codes = Warning::codes(&warnings);
 
         // The figures of a failed attempt would hide that the mirror is falling behind.
         if status != JobStatus::Running {

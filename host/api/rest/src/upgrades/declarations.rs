@@ -5,7 +5,7 @@ use axum::Json;
 use millrace_job_core::declared::{Declaration, End, Version};
 use millrace_jobmanager::TenantNamedJobs;
 use millrace_rest_api::{DeclarationPlan, DeclarationRequest, DeclaredJob, DeclaredJobs, DeclaredVersion, Empty};
-use millrace_types::JobStatus;
+use millrace_types::{JobStatus, Warning};
 
 use crate::body::Body;
 use crate::error::RestError;
@@ -69,6 +69,7 @@ fn described(tenant: &TenantNamedJobs, name: String, declaration: Declaration) -
         error: error.flatten(),
         unverified: declaration.unverified,
         warnings: Vec::new(),
+        warning_codes: Vec::new(),
     }
 }
 
@@ -92,7 +93,11 @@ async fn one(Tenant(tenant): Tenant<TenantNamedJobs>, Path((owner, name)): Named
     if let Some(job) = running.filter(|_| declaration.change.is_none()) {
         warnings = tenant.dispatcher().warnings_after_change(job, last_change).await.unwrap_or_default();
     }
-    Ok(Json(DeclaredJob { warnings, ..described(&tenant, name, declaration) }))
+    Ok(Json(DeclaredJob {
+        warnings: Warning::texts(&warnings),
+        warning_codes: Warning::codes(&warnings),
+        ..described(&tenant, name, declaration)
+    }))
 }
 
 /// `PUT /declarations/:owner/:name`.

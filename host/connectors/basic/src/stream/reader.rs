@@ -11,7 +11,7 @@ use millrace_connector_api::{
 };
 use millrace_graph::Format;
 use millrace_protocol::{DataCounter, LeaderAnswer, LeaderCall, StreamRecords};
-use millrace_types::{StreamId, StreamName};
+use millrace_types::{RemedyCode, StreamId, StreamName};
 use millrace_wire::{BatchBuilder, BatchFlags};
 use serde::de::IgnoredAny;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -154,10 +154,9 @@ impl StreamReader {
     }
 
     fn undecodable(&self, number: u64, reason: &str) -> ConnectorError {
-        ConnectorError::Service {
-            message: format!("record {number} of the stream \"{}\" cannot be decoded: {reason}", self.name),
-            remedy: "to skip such records, run the job with -D execution.failed-records=skip",
-        }
+        let message = format!("record {number} of the stream \"{}\" cannot be decoded: {reason}", self.name);
+        let remedy = "to skip such records, run the job with -D execution.failed-records=skip";
+        ConnectorError::recommending(RemedyCode::SkipFailedRecords, message, remedy)
     }
 
     fn skip(&mut self, number: u64, reason: &str) -> Result<(), ConnectorError> {

@@ -136,8 +136,7 @@ impl Writer {
 
     async fn open_tables(&mut self) -> Result<()> {
         if !self.context.checkpointed {
-            let remedy = "enable checkpoints with -D execution.checkpointing.interval=1s";
-            return Err(Error::unusable("a job without checkpoints cannot pause tables", remedy));
+            return Err(Error::needs_checkpoints("a job without checkpoints cannot pause tables"));
         }
 
         let connection = self.session.connection().await?;

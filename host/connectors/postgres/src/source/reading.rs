@@ -64,12 +64,12 @@ impl Reading {
         {
             // Its slot ends with the connection.
             let message = "a job without checkpoints cannot copy a table again";
-            return Err(Error::unusable(message, "enable checkpoints with -D execution.checkpointing.interval=1s"));
+            return Err(Error::needs_checkpoints(message));
         }
         if offset.log.is_some() && !self.context.checkpointed {
             // It would confirm what it reads, and so ruin the savepoint.
             let message = "a job without checkpoints cannot resume from a position in a replication slot";
-            return Err(Error::unusable(message, "enable checkpoints with -D execution.checkpointing.interval=1s"));
+            return Err(Error::needs_checkpoints(message));
         }
         Ok(())
     }

@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use millrace_connector_api::RemovedObjects;
 use tokio::time::{Instant, sleep};
 
 use super::lsn::Lsn;
@@ -191,8 +192,8 @@ pub async fn advance(connection: &mut Connection, slot: &str, lsn: Lsn) -> Resul
     connection.query(advance, &[slot, &lsn.to_string()]).await.map(drop)
 }
 
-/// Drops a slot of this database, and the publication with its name. Returns a line for each.
-pub async fn remove(connection: &mut Connection, slot: &str, has_publication: bool) -> Result<Vec<String>> {
+/// Drops a slot of this database, and the publication with its name.
+pub async fn remove(connection: &mut Connection, slot: &str, has_publication: bool) -> Result<RemovedObjects> {
     let drop = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots \
                 WHERE slot_name = $1 AND database = current_database()";
     let deadline = Instant::now() + RELEASE_TIMEOUT / 10;
@@ -208,5 +209,5 @@ pub async fn remove(connection: &mut Connection, slot: &str, has_publication: bo
         connection.execute(&format!("DROP PUBLICATION {}", identifier(slot))).await?;
         removed.push(format!("the publication \"{slot}\""));
     }
-    Ok(removed)
+    Ok(RemovedObjects { descriptions: removed, had_position: !dropped.is_empty() })
 }

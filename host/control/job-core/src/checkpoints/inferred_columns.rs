@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use millrace_graph::JobGraph;
-use millrace_types::{Failure, FailureDetail, FailureKind};
+use millrace_types::{Failure, FailureDetail, FailureKind, RemedyCode};
 
 use super::completed::CompletedCheckpoint;
 
@@ -26,6 +26,8 @@ pub(super) fn check(graph: &JobGraph, checkpoint: &CompletedCheckpoint) -> Resul
         format!("the inferred columns or types of the table '{table}' have changed since checkpoint {}", checkpoint.id);
     let remedy = "declare the table with its earlier columns, or run the script as a new job. To resume with the new \
          types, pass --allow-non-restored-state";
-    let failure = Failure::new(FailureKind::InvalidApplication, message).with_remedy(remedy);
+    let failure = Failure::new(FailureKind::InvalidApplication, message)
+        .with_remedy(remedy)
+        .recommending(RemedyCode::AllowNonRestoredState);
     Err(Failure { detail: Some(FailureDetail::UnrestoredState), ..failure })
 }

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use millrace_graph::{GuestCode, JobGraph, JobVertex, NodeKind};
 use millrace_protocol::{DataCounts, InFlight, Note, OperatorRestore, Rerouting, StateSegment, TaskRestore};
-use millrace_types::{ExecutionState, Failure, FailureDetail, FailureKind, KeyGroupRange};
+use millrace_types::{ExecutionState, Failure, FailureDetail, FailureKind, KeyGroupRange, RemedyCode};
 
 use super::completed::{CompletedCheckpoint, OperatorState, StoredCheckpoint};
 use super::coordinator::Coordinator;
@@ -216,7 +216,7 @@ pub fn fit_graph(
         );
         let remedy = "rebuild the result: run this query as a new job, without a savepoint and into an empty table. \
              To accept a result with only the rows that change from now on, pass --allow-non-restored-state";
-        return refused(message, remedy);
+        return refused(message, remedy).map_err(|failure| failure.recommending(RemedyCode::AllowNonRestoredState));
     }
     if !lost.is_empty() && !allow_non_restored_state {
         let message = format!(
@@ -227,7 +227,9 @@ pub fn fit_graph(
         let remedy = "give the operators these uids, or skip their state with --allow-non-restored-state. If this is \
              a changed SQL query, which derives its own uids, rebuild the result: run it as a new job that writes to an \
              empty table";
-        let failure = Failure::new(FailureKind::InvalidApplication, message).with_remedy(remedy);
+        let failure = Failure::new(FailureKind::InvalidApplication, message)
+            .with_remedy(remedy)
+            .recommending(RemedyCode::AllowNonRestoredState);
         return Err(Failure { detail: Some(FailureDetail::UnrestoredState), ..failure });
     }
     mark_late(&mut graph, checkpoint);

@@ -16,7 +16,7 @@ use millrace_graph::{JobGraph, NativeConnector, NodeKind, Partitioning, StreamNo
 use millrace_job_core::{CompletedCheckpoint, SourceState, SplitListing, SplitState, StartFrom, counted};
 use millrace_protocol::SplitId;
 use millrace_storage::{CheckpointStoreError, StorageAccess, StorageLocation};
-use millrace_types::{Failure, FailureKind, JobId};
+use millrace_types::{Failure, FailureKind, JobId, RemedyCode};
 use serde::{Deserialize, Serialize};
 
 use crate::checkpoints::checkpoint_files::{delete_folder, of_store, open, opened};
@@ -236,7 +236,10 @@ async fn revise(
         ));
     }
 
-    let refused = |message: String| Failure::new(FailureKind::InvalidApplication, message).with_remedy(START_ANEW);
+    let refused = |message: String| {
+        let failure = Failure::new(FailureKind::InvalidApplication, message);
+        failure.with_remedy(START_ANEW).recommending(RemedyCode::AllowNonRestoredState)
+    };
     let splits = state.splits.iter().map(|split| (split.split.to_vec(), split.offset.to_vec())).collect();
     let saved = Saved { splits, seen: state.seen.as_ref().map(|seen| seen.to_vec()) };
     let Revision { saved, notes } = match source.revise(&saved, policy).await {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 use millrace_metadata_core::{BundleRecord, Command, Response};
 use millrace_storage::{Bundle, Manifest, is_generated_for_source};
-use millrace_types::{BlobKey, BlobKind, BundleId, Grant, TenantId};
+use millrace_types::{BlobKey, BlobKind, BundleId, Grant, TenantId, Warning, WarningCode};
 
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
@@ -33,14 +33,14 @@ const LISTED_FILES_MAX: usize = 1_000;
 pub(super) struct CheckedUpload<'a> {
     id: BundleId,
     pub bundle: Bundle,
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
     _runtimes: Option<HeldRuntimes<'a>>,
 }
 
 impl TenantDispatcher {
     /// Checks and compiles a bundle, stores its bytes, then records it. The same bytes under the same name yield the
     /// same bundle. Returns its id, and warnings for the user.
-    pub async fn upload_bundle(&self, sent: BundleUpload) -> Result<(BundleId, Vec<String>), DispatcherError> {
+    pub async fn upload_bundle(&self, sent: BundleUpload) -> Result<(BundleId, Vec<Warning>), DispatcherError> {
         Box::pin(self.upload_bundle_with(sent, Binding::Keep)).await
     }
 
@@ -49,7 +49,7 @@ impl TenantDispatcher {
         &self,
         sent: BundleUpload,
         binding: Binding,
-    ) -> Result<(BundleId, Vec<String>), DispatcherError> {
+    ) -> Result<(BundleId, Vec<Warning>), DispatcherError> {
         let services = &self.services;
         let CheckedUpload { id, bundle, warnings, _runtimes } = Box::pin(self.check_upload(sent, binding)).await?;
         let blobs = blobs_of(&self.tenant, &bundle);
@@ -100,7 +100,7 @@ impl TenantDispatcher {
         let sent = self.with_sql_runtime(sent).await?;
         let (bundle, mut warnings) =
             services.bundles.read(BundleUpload { file_name: file_name.clone(), ..sent }).await?;
-        warnings.extend(self.unrequested_http_warning(&bundle));
+        warnings.extend(self.unrequested_http_warning(&bundle).map(|text| WarningCode::ManifestDefaults.warning(text)));
 
         // This precedes the measurement, because no tenant pays for compiling the cluster's runtimes.
         let (bundle, _runtimes) = Box::pin(self.bind_runtimes(bundle, binding)).await?;

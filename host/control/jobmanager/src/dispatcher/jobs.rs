@@ -11,7 +11,10 @@ use millrace_job_core::{CompletedCheckpoint, Input, JobView, fit_graph};
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::{Command, JobRecord, JobSubmission, Rejection};
 use millrace_storage::{Manifest, StorageLocation};
-use millrace_types::{BundleId, Failure, JobEnvironment, JobId, JobStatus, StateBackendKind, TaskManagerId, Timestamp};
+use millrace_types::{
+    BundleId, Failure, JobEnvironment, JobId, JobStatus, StateBackendKind, TaskManagerId, Timestamp, Warning,
+    WarningCode,
+};
 use tokio::time::Instant;
 
 use crate::checkpoints::shared_folder;
@@ -21,9 +24,11 @@ use crate::clock;
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::{claims, warnings};
 use crate::error::DispatcherError;
+use crate::job::interface::Interface;
 use crate::job::job_spec::{JobInputs, job_spec};
 use crate::job::results::{ResultRows, ResultsError, collects};
 use crate::job::run_settings::{RECOVERY_PATH, RunSettings, option_bytes_max, portable_options};
+use crate::job::views::root_failure;
 use crate::job::views::{current_view, live_tasks};
 use crate::job_master::inbox::MasterInput;
 use crate::planning::planner::Plan;
@@ -69,10 +74,20 @@ pub struct JobInfo {
 pub struct Submitted {
     pub job: JobId,
     /// The builder's warnings, and how the job's sources and code differ from the savepoint that it starts from.
-    pub notes: Vec<String>,
+    pub notes: Vec<Warning>,
 }
 
 impl JobInfo {
+    /// Returns a warning whose advice suits the current client, and the way in which the job was submitted.
+    pub fn adapt_warning(&self, warning: &Warning) -> Warning {
+        Interface::of(&self.record.submission).adapt_warning(warning)
+    }
+
+    /// Returns the codes of the remedy for its last failure.
+    pub fn remedy_names(&self) -> Vec<String> {
+        root_failure(&self.view).map(|failure| failure.remedy_codes.names()).unwrap_or_default()
+    }
+
     /// Returns the TaskManagers that have tasks of the job.
     pub fn task_managers(&self) -> BTreeSet<TaskManagerId> {
         live_tasks(&self.view).into_iter().map(|(_, task_manager)| task_manager).collect()
@@ -142,8 +157,9 @@ impl TenantDispatcher {
         starts.notes.extend(foreign.and_then(warnings::of_foreign));
         starts.notes.extend(saved_by.and_then(|job| warnings::of_continued(from?, &self.job(job).ok()?.record)));
         // A named job gets only the notes above, because the trial of its new version reports on the state's types.
-        let mut notes = [plan.warnings.as_slice(), &starts.notes].concat();
-        notes.extend(from.and_then(|saved| warnings::of_other_code(saved, &plan, &request.args)));
+        let of_other_code = from.and_then(|saved| warnings::of_other_code(saved, &plan, &request.args));
+        let mut notes = plan.warnings.clone();
+        notes.extend(starts.notes.iter().chain(&of_other_code).map(|text| WarningCode::RestoredState.warning(text)));
 
         let name = settings.name().unwrap_or(&plan.stream_graph.name).to_owned();
         let encode = |error: postcard::Error| DispatcherError::Internal(format!("a graph cannot be encoded: {error}"));
@@ -348,7 +364,10 @@ impl TenantDispatcher {
     }
 
     /// Returns rows of a job's `collect` sinks from a position on; waits up to `wait_ms` for the first one.
-    pub async fn results(&self, job: JobId, from: u64, wait_ms: u64) -> Result<ResultRows, DispatcherError> {
+    pub async fn results(&self, job: JobId, from: Option<u64>, wait_ms: u64) -> Result<ResultRows, DispatcherError> {
+        let oldest = || self.services.registry.of_tenant(&self.tenant, job).map_or(0, |entry| entry.results.oldest());
+        let from = from.unwrap_or_else(oldest);
+
         // Reading on releases rows, which would let a viewer break another user's query.
         if from > 0 && idle_timeout(&self.job(job)?.record.submission.args).is_some() {
             return Err(DispatcherError::Invalid(format!(

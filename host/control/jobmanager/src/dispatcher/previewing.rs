@@ -10,7 +10,7 @@ use futures::future::try_join_all;
 use millrace_job_core::JobCode;
 use millrace_protocol::{Answer, InputSample, Question};
 use millrace_sandbox::CompiledComponent;
-use millrace_types::{AttemptId, Failure, JobEnvironment, ProtocolVersion, TaskManagerId};
+use millrace_types::{AttemptId, Failure, JobEnvironment, ProtocolVersion, TaskManagerId, Warning};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::dispatcher::environment::secret_arguments_of;
@@ -36,7 +36,7 @@ pub(crate) struct LoadedCode {
     /// By the component's name.
     pub compiled: BTreeMap<String, CompiledComponent>,
     /// What its upload would warn of.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
 }
 
 impl TenantDispatcher {

@@ -10,7 +10,7 @@ use millrace_job_core::CompletedCheckpoint;
 use millrace_metadata_core::JobRecord;
 use millrace_protocol::Note;
 use millrace_storage::state_writer;
-use millrace_types::{JobId, NodeId, SnapshotKind};
+use millrace_types::{JobId, NodeId, SnapshotKind, Warning, WarningCode};
 
 use crate::dispatcher::TenantDispatcher;
 use crate::error::DispatcherError;
@@ -25,7 +25,7 @@ const KEY_EXCESS_PERCENT_MAX: u32 = 15;
 
 impl TenantDispatcher {
     /// Returns the warnings about a submitted job.
-    pub async fn warnings(&self, job: JobId) -> Result<Vec<String>, DispatcherError> {
+    pub async fn warnings(&self, job: JobId) -> Result<Vec<Warning>, DispatcherError> {
         self.warnings_about(job, false).await
     }
 
@@ -34,13 +34,13 @@ impl TenantDispatcher {
         &self,
         job: JobId,
         change: Option<JobId>,
-    ) -> Result<Vec<String>, DispatcherError> {
+    ) -> Result<Vec<Warning>, DispatcherError> {
         let mut warnings = self.warnings(job).await?;
 
         // A change gives its id to the job that it starts. One that only replaces code restores nothing.
         let has_started_job = change == Some(job);
         if has_started_job && let Some(entry) = self.services.registry.get(job) {
-            warnings.extend_from_slice(&entry.restore_warnings);
+            warnings.extend(entry.restore_warnings.iter().map(|text| WarningCode::RestoredState.warning(text)));
         }
         Ok(warnings)
     }
@@ -50,7 +50,7 @@ impl TenantDispatcher {
         record: &JobRecord,
         job_graph: &JobGraph,
         is_endless_insert: bool,
-    ) -> Result<Vec<String>, DispatcherError> {
+    ) -> Result<Vec<Warning>, DispatcherError> {
         let submission = &record.submission;
         let job = submission.id;
         let checkpoints = RunSettings::parse(&submission.settings)?.checkpoint_options(&self.services.options)?;
@@ -59,16 +59,17 @@ impl TenantDispatcher {
 
         let mut warnings = of(&graph, checkpoints.interval_ms.is_some());
         if is_endless_insert && warnings.is_empty() && checkpoints.interval_ms.is_none() {
-            warnings.push(
+            warnings.push(WarningCode::NoCheckpoints.warning(
                 "the job takes no checkpoints and its input is unbounded: after a failure it loses its state and \
-                 starts over. Put SET 'execution.checkpointing.interval' = '10 s'; before the INSERT"
-                    .to_owned(),
-            );
+                 starts over. Put -D execution.checkpointing.interval=10s before the INSERT",
+            ));
         }
-        warnings.extend(of_watermarks(&graph));
-        warnings.extend(of_order(&graph, submission.default_parallelism));
-        warnings.extend(warning_of_lost_keys(&graph));
-        warnings.extend(of_key_groups(job_graph));
+        warnings.extend(of_watermarks(&graph).into_iter().map(|text| WarningCode::NoWatermarks.warning(text)));
+        warnings.extend(
+            of_order(&graph, submission.default_parallelism).map(|text| WarningCode::RecordOrder.warning(text)),
+        );
+        warnings.extend(warning_of_lost_keys(&graph).map(|text| WarningCode::LostKeys.warning(text)));
+        warnings.extend(of_key_groups(job_graph).map(|text| WarningCode::UnevenKeyGroups.warning(text)));
         Ok(warnings)
     }
 
@@ -76,7 +77,7 @@ impl TenantDispatcher {
         &self,
         job: JobId,
         is_endless_insert: bool,
-    ) -> Result<Vec<String>, DispatcherError> {
+    ) -> Result<Vec<Warning>, DispatcherError> {
         let info = self.job(job)?;
         let submission = &info.record.submission;
         let mut warnings = self.warnings_of_record(&info.record, &info.view.graph, is_endless_insert)?;
@@ -86,15 +87,15 @@ impl TenantDispatcher {
         let asked =
             manifest.map(|manifest| self.quotas().asked_capabilities(&manifest.capabilities)).unwrap_or_default();
         warnings.extend(asked.into_iter().filter(|asked| !asked.is_granted).map(|asked| {
-            format!(
+            WarningCode::MissingGrant.warning(format!(
                 "the application requests \"{}\", which tenant {} may not use: calls that need it fail. `millrace \
                  tenant allow` grants hosts and variables, effective the next time the job starts",
                 asked.name, self.tenant
-            )
+            ))
         }));
 
         let interface = Interface::of(submission);
-        Ok(warnings.iter().map(|warning| interface.translate(warning)).collect())
+        Ok(warnings.iter().map(|warning| interface.adapt_warning(warning)).collect())
     }
 }
 
@@ -158,7 +159,7 @@ pub(crate) fn of_other_code(saved: &CompletedCheckpoint, plan: &Plan, args: &[St
 }
 
 /// Returns the warnings about a job with this graph. Ignores guest sources, since their boundedness is unknown.
-pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<String> {
+pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<Warning> {
     let endless = |node: &&StreamNode| match &node.kind {
         NodeKind::NativeSource(connector) => source(connector).is_ok_and(|source| source.is_endless()),
         _ => false,
@@ -189,11 +190,11 @@ pub(crate) fn of(graph: &StreamGraph, checkpointed: bool) -> Vec<String> {
     let repeating = graph.nodes.iter().find(repeats).filter(|_| !checkpointed).map(|sink| {
         format!(
             "the job takes no checkpoints: if it starts over, \"{}\" writes its records again. Run the job with -D \
-             execution.checkpointing.interval=1s so that each record appears exactly once",
+             execution.checkpointing.interval=10s so that each record appears exactly once",
             sink.name
         )
     });
-    hidden.map(warning).into_iter().chain(repeating).collect()
+    hidden.map(warning).into_iter().chain(repeating).map(|text| WarningCode::NoCheckpoints.warning(text)).collect()
 }
 
 /// Returns a warning for each source that may never end, and that feeds an event-time operator without watermarks.
@@ -337,9 +338,9 @@ mod tests {
     #[test]
     fn a_job_whose_files_never_become_visible_causes_a_warning() {
         let warnings = of(&graph("{}", "{ rows = 1 }"), false);
-        assert!(warnings.len() == 1 && warnings[0].contains("\"files\""), "{warnings:?}");
-        assert!(warnings[0].contains("execution.checkpointing.interval"), "{warnings:?}");
-        assert_eq!(of(&graph("{}", "{ rows = 1 }"), true), [""; 0], "they appear with each checkpoint");
-        assert_eq!(of(&graph("{ rows = 1 }", "{}"), false), [""; 0], "they appear when their input has ended");
+        assert!(warnings.len() == 1 && warnings[0].text.contains("\"files\""), "{warnings:?}");
+        assert!(warnings[0].text.contains("execution.checkpointing.interval"), "{warnings:?}");
+        assert_eq!(of(&graph("{}", "{ rows = 1 }"), true), [], "they appear with each checkpoint");
+        assert_eq!(of(&graph("{ rows = 1 }", "{}"), false), [], "they appear when their input has ended");
     }
 }

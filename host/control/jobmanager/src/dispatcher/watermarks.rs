@@ -6,7 +6,9 @@ use std::sync::Arc;
 use millrace_graph::{HoldUp, OperatorSubtask, Watermarks};
 use millrace_job_core::JobView;
 use millrace_protocol::{OperatorCounter, OperatorDetail};
-use millrace_types::{AttemptId, EventTime, JobStatus, MAX_EVENT_TIME, MIN_EVENT_TIME, Timestamp};
+use millrace_types::{
+    AttemptId, EventTime, JobStatus, MAX_EVENT_TIME, MIN_EVENT_TIME, Timestamp, Warning, WarningCode,
+};
 
 use crate::clock;
 use crate::dispatcher::TenantDispatcher;
@@ -17,6 +19,14 @@ use crate::monitoring::stats::ClusterStats;
 const STUCK_AFTER_MS: u64 = 10_000;
 
 impl TenantDispatcher {
+    /// Returns the warning about a running job whose watermark does not advance.
+    pub async fn watermark_warning(&self, view: &JobView) -> Option<Warning> {
+        if let Some(starved) = self.starved_timers_warning(view).await {
+            return Some(WarningCode::NoWatermarks.warning(starved));
+        }
+        Some(WarningCode::StuckWatermark.warning(self.waits_for_watermark(view).await?))
+    }
+
     /// Explains the first stuck watermark that an operator of a running job waits for.
     pub async fn waits_for_watermark(&self, view: &JobView) -> Option<String> {
         let stats = self.stats_of_settled(view).await?;

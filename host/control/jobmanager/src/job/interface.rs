@@ -1,18 +1,22 @@
 //! Adapts remedies to the interface through which a job was submitted.
 //!
-//! Tasks do not know that interface, and write a job option as `-D KEY=VALUE`. The remedy is translated when it is shown,
+//! Tasks do not know that interface, and write for the command line. A remedy's codes say what to translate when it is shown,
 //! so stored failures are the same for all interfaces. Connectors name the spellings of their own options themselves.
 
+use millrace_job_core::declared::Kind;
 use millrace_metadata_core::JobSubmission;
-use millrace_types::Failure;
+use millrace_types::{Failure, Recommendation, Warning};
 
+use crate::client::{Client, respell, respell_remedy};
+use crate::job::declared_name::DeclaredName;
 use crate::planning::sql::{STATEMENT_ARGUMENT, TABLE_VARIABLE};
 
 /// How a job was submitted, and therefore how its user sets options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Interface<'a> {
-    /// An application, a SQL project or a mirror. The commands that start them accept `-D`.
+    /// An application, a SQL project or a mirror.
     Bundle,
+    Deployment,
     /// A SQL statement.
     Sql,
     /// The job of the materialized table of this name.
@@ -21,6 +25,9 @@ pub(crate) enum Interface<'a> {
 
 impl<'a> Interface<'a> {
     pub(crate) fn of(submission: &'a JobSubmission) -> Self {
+        if DeclaredName::of_job(submission).is_some_and(|name| name.kind() == Kind::Deployment) {
+            return Self::Deployment;
+        }
         Self::detect(&submission.args)
     }
 
@@ -37,42 +44,42 @@ impl<'a> Interface<'a> {
         }
     }
 
-    /// Translates a failure's remedy. Its message is left alone, because it may quote the user's data.
+    /// Returns a failure whose remedy suits this interface.
     pub(crate) fn adapt(self, failure: &Failure) -> Failure {
-        let remedy = failure.remedy.as_deref().map(|remedy| self.translate(remedy));
-        Failure { remedy, ..failure.clone() }
+        respell_remedy(failure, |setting| self.spell(setting))
     }
 
-    /// Rewrites the options that a remedy or a warning recommends.
-    pub(crate) fn translate(self, advice: &str) -> String {
-        match self {
-            Self::Bundle => advice.to_owned(),
-            Self::Sql => replace_flags(advice, |option| format!("`SET {option};`")),
-            Self::MaterializedTable(name) => {
-                replace_flags(advice, |option| format!("ALTER MATERIALIZED TABLE `{name}` RESUME WITH ({option})"))
+    pub(crate) fn adapt_warning(self, warning: &Warning) -> Warning {
+        let text = respell(&warning.text, warning.code.remedy(), |setting| self.spell(setting));
+        Warning { code: warning.code, text }
+    }
+
+    fn spell(self, setting: Recommendation) -> String {
+        let client = Client::current();
+        match (self, setting) {
+            (Self::Sql, Recommendation::JobOption { key, value }) => format!("`SET '{key}' = '{value}';`"),
+            (Self::MaterializedTable(name), Recommendation::JobOption { key, value }) => {
+                format!("ALTER MATERIALIZED TABLE `{name}` RESUME WITH ('{key}' = '{value}')")
             }
+            // A deployment is changed with a form, whichever route shows its job.
+            (Self::Deployment, _) if client == Client::Json => Client::Form.spell(setting),
+            _ => client.spell(setting),
         }
     }
-}
-
-/// Replaces each `-D KEY=VALUE` with a statement, which is made from `'KEY' = 'VALUE'`.
-fn replace_flags(advice: &str, statement: impl Fn(String) -> String) -> String {
-    let mut text = advice.to_owned();
-    for after_flag in advice.split("-D ").skip(1) {
-        let word = after_flag.split_whitespace().next().unwrap_or_default();
-        let option = word.trim_end_matches(['.', ',', ';']);
-        if let Some((key, value)) = option.split_once('=') {
-            text = text.replacen(&format!("-D {option}"), &statement(format!("'{key}' = '{value}'")), 1);
-        }
-    }
-    text
 }
 
 #[cfg(test)]
 mod tests {
-    use millrace_types::FailureKind;
+    use millrace_types::{FailureKind, RemedyCode};
 
     use super::*;
+
+    fn remedy_for(interface: Interface<'_>) -> String {
+        let failure = Failure::new(FailureKind::GuestError, "bad")
+            .with_remedy("use -D execution.failed-records=skip")
+            .recommending(RemedyCode::SkipFailedRecords);
+        interface.adapt(&failure).remedy.unwrap_or_default()
+    }
 
     #[test]
     fn the_interface_is_detected_from_the_arguments() {
@@ -83,25 +90,22 @@ mod tests {
 
     #[test]
     fn job_options_become_set_statements_only_in_sql() {
-        let advice = "use -D a.b=10s, or -D c=skip. Then retry without -D flags";
-        let in_sql = "use `SET 'a.b' = '10s';`, or `SET 'c' = 'skip';`. Then retry without -D flags";
-        assert_eq!(Interface::Sql.translate(advice), in_sql);
-        assert_eq!(Interface::Bundle.translate(advice), advice);
+        assert_eq!(remedy_for(Interface::Sql), "use `SET 'execution.failed-records' = 'skip';`");
+        assert_eq!(remedy_for(Interface::Bundle), "use -D execution.failed-records=skip");
     }
 
     #[test]
     fn a_materialized_table_is_told_how_to_apply_an_option() {
         let args = ["--sql.statement=SELECT 1", "--millrace-table=sales.1"].map(str::to_owned);
-        let table = Interface::detect(&args);
-        assert_eq!(table.translate("use -D a=b"), "use ALTER MATERIALIZED TABLE `sales` RESUME WITH ('a' = 'b')");
-        assert_eq!(table.translate("add slots"), "add slots");
+        assert_eq!(
+            remedy_for(Interface::detect(&args)),
+            "use ALTER MATERIALIZED TABLE `sales` RESUME WITH ('execution.failed-records' = 'skip')"
+        );
     }
 
-    #[test]
-    fn a_record_that_looks_like_an_option_is_not_translated() {
-        let failure = Failure::new(FailureKind::GuestError, "The record: -D a=b").with_remedy("use -D a=b");
-        let adapted = Interface::Sql.adapt(&failure);
-        assert_eq!(adapted.message, failure.message);
-        assert_eq!(adapted.remedy.as_deref(), Some("use `SET 'a' = 'b';`"));
+    #[tokio::test]
+    async fn the_job_of_a_deployment_names_a_form_field_on_every_route() {
+        let remedy = Client::Json.serve(async { remedy_for(Interface::Deployment) }).await;
+        assert_eq!(remedy, "use -F option=execution.failed-records=skip");
     }
 }

@@ -123,6 +123,13 @@ impl Results {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Returns the position from which a client gets all buffered rows, and releases none.
+    pub(crate) fn oldest(&self) -> u64 {
+        let state = self.lock();
+        // After a restart or a gap, a client has to begin again at 0.
+        if state.void || state.has_gap { 0 } else { state.first }
+    }
+
     /// Voids the rows of a vertex's earlier attempts: its tasks have restarted from the beginning.
     pub(crate) fn restarted(&self, vertex: VertexId, attempt: u32) {
         let mut guard = self.lock();

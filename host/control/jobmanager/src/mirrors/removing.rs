@@ -108,9 +108,7 @@ impl TenantMirrors {
             )));
         }
 
-        // The list may have only the publication.
-        let dropped = source.server_objects().remove(policy).await?;
-        if dropped.iter().any(|object| object.starts_with("the replication slot")) {
+        if source.server_objects().remove(policy).await?.had_position {
             return Ok(None);
         }
         Ok(Some(format!(

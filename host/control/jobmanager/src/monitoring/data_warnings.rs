@@ -6,6 +6,7 @@ mod wording;
 
 use millrace_protocol::{DataCounter, DataCounts};
 use millrace_rest_api::DataWarning;
+use millrace_types::JobId;
 
 /// Returns a warning for each counter. `operators` has the counts of each operator, summed over its subtasks.
 pub fn data_warnings(operators: impl Iterator<Item = DataCounts>) -> Vec<DataWarning> {
@@ -32,12 +33,19 @@ fn is_outermost_missing_field(accumulator: &str, counts: &DataCounts) -> bool {
 }
 
 pub(crate) fn data_warning(accumulator: &str, count: u64) -> Option<DataWarning> {
+    data_warning_naming(None, accumulator, count)
+}
+
+/// Like [`data_warning`], but the commands in the remedy name the job.
+pub(crate) fn data_warning_naming(job: Option<JobId>, accumulator: &str, count: u64) -> Option<DataWarning> {
     let (counter, detail) = DataCounter::parse(accumulator)?;
     // The detail comes from a guest, and a NUL would end a message of the PostgreSQL protocol.
     let detail = detail.replace('\t', "\\t").replace(char::is_control, " ");
 
     let (reason, remedy) = wording::explain(counter, &detail, count)?;
-    Some(DataWarning { counter: accumulator.to_owned(), count, reason, remedy: remedy.to_owned() })
+    let argument = job.map(|job| format!(" {job}")).unwrap_or_default();
+    let remedy = remedy.replace(wording::JOB_PLACEHOLDER, &argument);
+    Some(DataWarning { counter: accumulator.to_owned(), count, reason, remedy })
 }
 
 #[cfg(test)]

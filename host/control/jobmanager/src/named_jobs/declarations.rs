@@ -9,7 +9,7 @@ mod checking;
 use std::sync::Arc;
 
 use millrace_job_core::declared::{Action, Artifact, Change, Declaration, Goal, Kind, Origin, Plan, Stage, Version};
-use millrace_types::JobId;
+use millrace_types::{JobId, Warning};
 use tokio::sync::{OwnedRwLockReadGuard, broadcast};
 
 use crate::clock;
@@ -61,7 +61,7 @@ pub struct AcceptedChange {
     pub plan: Plan,
     pub declaration: Declaration,
     /// What the new version's builder has warned of.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
     pub(super) ends: broadcast::Receiver<Arc<Declaration>>,
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::future::try_join_all;
 use millrace_job_core::declared::{Artifact, Declaration, Goal, Stage};
-use millrace_types::{BundleId, JobId, JobStatus, ProtocolVersion};
+use millrace_types::{BundleId, JobId, JobStatus, ProtocolVersion, Warning, WarningCode};
 use tokio::sync::broadcast::Receiver;
 use tokio::time::{Instant, timeout_at};
 
@@ -87,7 +87,7 @@ impl TenantNamedJobs {
         code: BundleUpload,
         settings: VersionSettings,
         by: &Principal,
-    ) -> Result<(AcceptedChange, Vec<String>), DispatcherError> {
+    ) -> Result<(AcceptedChange, Vec<Warning>), DispatcherError> {
         self.check_release_supports("deployments")?;
         let (_, declaration) = self.read_declaration(name).await?;
 
@@ -99,11 +99,11 @@ impl TenantNamedJobs {
         let created = if earlier.contains(&bundle) { Vec::new() } else { vec![Artifact::Bundle(bundle.clone())] };
 
         if declaration == Declaration::default() && settings.start_from.is_none() && self.has_run_before(name) {
-            warnings.push(format!(
+            warnings.push(WarningCode::ReusedName.warning(format!(
                 "a job has run as {} before, but this one starts without its state: it reads its input again, and may \
                  repeat output. To continue instead, deploy with start-from and the savepoint of the removal",
                 name.name
-            ));
+            )));
         }
 
         let (cleans_up, refreshes_secrets) = (settings.cleanup, settings.refresh_secrets);

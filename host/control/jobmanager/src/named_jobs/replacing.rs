@@ -12,6 +12,7 @@ use millrace_resource_core::Input as ResourceInput;
 use millrace_types::{Failure, FailureKind, JobId, JobStatus};
 use tokio::time::sleep;
 
+use crate::client::Client;
 use crate::clock;
 use crate::dispatcher::savepoints::SavepointRequest;
 use crate::error::DispatcherError;
@@ -60,9 +61,11 @@ impl TenantNamedJobs {
     /// Brings a declaration up to date in the background: completes its change, or notes the end of its job.
     pub(super) fn settle(&self, name: DeclaredName) {
         let tenant = self.clone();
+        // The error of a change is stored as text, so it is written for the client that has asked for the change.
+        let client = Client::current();
         self.service.runtime.spawn(async move {
             // An accepted change outlives its request and that request's token, but not its tenant.
-            let settling = Box::pin(tenant.settle_with_retries(&name));
+            let settling = Box::pin(client.serve(tenant.settle_with_retries(&name)));
             tenant.service.records.mandates.run(&tenant.tenant, std::future::pending(), settling).await;
         });
     }
@@ -163,7 +166,7 @@ impl TenantNamedJobs {
                 Step::Abandon(job) => self.dispatcher().abandon(job).await,
                 Step::Release => {
                     let released = self.service.mirrors.release(self, name, declaration).await;
-                    released.map(|warnings| declaration.unverified = warnings)
+                    released.map(|warnings| declaration.removal_warnings = warnings)
                 }
                 Step::Submit { run, replaces } => Box::pin(self.submit(name, &run, replaces)).await,
                 Step::Checkpoint(job) => self.dispatcher().checkpoint(job, None).await.map(drop),
@@ -172,7 +175,7 @@ impl TenantNamedJobs {
                 Ok(()) => None,
                 Err(error) if error.is_retryable() => return Err(error),
                 Err(DispatcherError::Application(failure)) => {
-                    Some(Refusal { why: failure.to_string(), failure: Some(*failure) })
+                    Some(Refusal { why: Client::current().adapt(&failure).to_string(), failure: Some(*failure) })
                 }
                 Err(error) => Some(Refusal { why: error.to_string(), failure: None }),
             };

@@ -10,7 +10,7 @@ use millrace_job_core::JobSpec;
 use millrace_protocol::ComponentRef;
 use millrace_sandbox::{CompileUrgency, CompiledComponent, Sandbox, is_program};
 use millrace_storage::{BlobStore, Bundle, BundleLimits, Manifest, StorageError, read_manifest};
-use millrace_types::{BlobKey, BlobKind, BundleId, Digest, Failure, FailureKind, NodeId, TenantId};
+use millrace_types::{BlobKey, BlobKind, BundleId, Digest, Failure, FailureKind, NodeId, TenantId, Warning};
 
 use crate::error::{DispatcherError, blocking, lost_task};
 use crate::planning::uploads::{BundleUpload, inspect_components};
@@ -33,7 +33,7 @@ impl BundleStore {
     }
 
     /// Parses and inspects an upload on a blocking thread. Returns its bundle and warnings.
-    pub(crate) async fn read(&self, upload: BundleUpload) -> Result<(Bundle, Vec<String>), DispatcherError> {
+    pub(crate) async fn read(&self, upload: BundleUpload) -> Result<(Bundle, Vec<Warning>), DispatcherError> {
         let limits = self.limits.clone();
         blocking(move || {
             let (bundle, mut warnings) = upload.into_bundle(&limits)?;

@@ -12,7 +12,8 @@ use millrace_protocol::ComponentRef;
 use millrace_sandbox::{BuiltJob, CompiledComponent, Sandbox};
 use millrace_storage::{Bundle, Manifest};
 use millrace_types::{
-    Digest, Failure, FailureKind, JobEnvironment, MAX_PARALLELISM_PER_VERTEX, NodeId, SandboxLimits, TenantId,
+    Digest, Failure, FailureKind, JobEnvironment, MAX_PARALLELISM_PER_VERTEX, NodeId, SandboxLimits, TenantId, Warning,
+    WarningCode,
 };
 
 use crate::planning::instance_quotas::InstanceQuotas;
@@ -37,7 +38,7 @@ pub struct Plan {
     /// The environment with which the graph was built.
     pub env: JobEnvironment,
     /// What the builder has warned of.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<Warning>,
 }
 
 /// The input for a plan.
@@ -127,6 +128,7 @@ impl Planner {
             .await
             .map_err(|failure| of.policy.secrets.used.hide_in(failure))?;
         let manifest = Arc::new(of.manifest.clone());
+        let warnings = warnings.into_iter().map(|text| WarningCode::Application.warning(text)).collect();
         Ok(Plan { graph_digest, stream_graph, job_graph, components, manifest, env: of.env, warnings })
     }
 

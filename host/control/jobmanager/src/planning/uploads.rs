@@ -16,7 +16,7 @@ use millrace_storage::{
     Application, Bundle, BundleError, BundleLimits, Component, ComponentFiles, ComponentSpec, HandMade, MANIFEST_FILE,
     Manifest, SOURCE_MARKER, digest_of, normalize_path, read_bundle, select_paths, write_bundle,
 };
-use millrace_types::Failure;
+use millrace_types::{Failure, Warning, WarningCode};
 
 use crate::error::DispatcherError;
 
@@ -37,7 +37,7 @@ impl BundleUpload {
     }
 
     /// Returns the bundle to store, and warnings about its files. This is CPU-bound.
-    pub fn into_bundle(self, limits: &BundleLimits) -> Result<(Bundle, Vec<String>), DispatcherError> {
+    pub fn into_bundle(self, limits: &BundleLimits) -> Result<(Bundle, Vec<Warning>), DispatcherError> {
         let mut bundle = read_bundle(self.bytes, &self.file_name, limits).map_err(|error| rejected(&error))?;
         let is_bare = bundle.components.values().any(|component| component.digest == bundle.digest);
         let needs_repacking = bundle.hand_made.is_some() || !self.attached.is_empty();
@@ -45,15 +45,16 @@ impl BundleUpload {
 
         let mut warnings = Vec::new();
         if let Some(path) = skipped.first() {
-            warnings.push(format!("hidden files of Finder or Explorer were left out, such as {path:?}"));
+            let text = format!("hidden files of Finder or Explorer were left out, such as {path:?}");
+            warnings.push(WarningCode::UploadedFiles.warning(text));
         }
 
         for (path, content) in self.attached {
             if path == MANIFEST_FILE {
-                warnings.push(format!(
+                warnings.push(WarningCode::UploadedFiles.warning(format!(
                     "{MANIFEST_FILE} was attached as an ordinary file: to use it as the manifest, upload a zip that \
                      contains it"
-                ));
+                )));
             }
             let receiver = receiver_of_attachments(&bundle.manifest)?;
             insert_file(files.entry(receiver.clone()).or_default(), &path, content.into())?;
@@ -63,7 +64,8 @@ impl BundleUpload {
             let files = files.remove(name).unwrap_or_default();
             warnings.extend(missing_file_warning(spec, component, &files));
             if files.contains_key(SOURCE_MARKER) {
-                warnings.extend(older_defaults_warning(&bundle.manifest.application, name, spec));
+                let text = older_defaults_warning(&bundle.manifest.application, name, spec);
+                warnings.extend(text.map(|text| WarningCode::ManifestDefaults.warning(text)));
             }
             if !files.is_empty() {
                 *component = embed(name, component, files, limits)?;
@@ -78,7 +80,7 @@ impl BundleUpload {
 }
 
 /// Rejects a bundle with a component that nothing can call. Returns warnings about its WASI programs. This is CPU-bound.
-pub fn inspect_components(bundle: &Bundle) -> Result<Vec<String>, Failure> {
+pub fn inspect_components(bundle: &Bundle) -> Result<Vec<Warning>, Failure> {
     let mut warnings = Vec::new();
     for (name, component) in &bundle.components {
         if is_thin(&component.bytes) {
@@ -90,7 +92,9 @@ pub fn inspect_components(bundle: &Bundle) -> Result<Vec<String>, Failure> {
         if is_program(&component.bytes)
             && let Ok(program) = describe_program(&component.bytes)
         {
-            warnings.extend(program.warnings().iter().map(|warning| format!("{name}: {warning}")));
+            warnings.extend(
+                program.warnings().iter().map(|text| WarningCode::ProgramImports.warning(format!("{name}: {text}"))),
+            );
         }
     }
     Ok(warnings)
@@ -138,7 +142,7 @@ fn insert_file(files: &mut ComponentFiles, stated_path: &str, content: Vec<u8>) 
 }
 
 /// Reports the first entry of the manifest's `files` that the upload lacks.
-fn missing_file_warning(spec: &ComponentSpec, component: &Component, files: &ComponentFiles) -> Option<String> {
+fn missing_file_warning(spec: &ComponentSpec, component: &Component, files: &ComponentFiles) -> Option<Warning> {
     let missing = spec.files.iter().find(|listed| select_paths(files, &normalize_path(listed)).next().is_none())?;
 
     // `millrace build` has put the listed files, or what it made of them, into the component.
@@ -146,7 +150,8 @@ fn missing_file_warning(spec: &ComponentSpec, component: &Component, files: &Com
     if spec.runtime.is_some() || !embedded.is_empty() {
         return None;
     }
-    Some(format!("{MANIFEST_FILE} lists {missing:?} for {}, but the upload has no such file", spec.path))
+    let text = format!("{MANIFEST_FILE} lists {missing:?} for {}, but the upload has no such file", spec.path);
+    Some(WarningCode::UploadedFiles.warning(text))
 }
 
 /// Reports the settings that source has without a manifest, and loses if its manifest omits them. The manifest's defaults
@@ -225,7 +230,7 @@ mod tests {
 
     const MODULE: Bytes = Bytes::from_static(b"\0asm\x01\0\0\0");
 
-    fn upload(bytes: Bytes, paths: &[&str]) -> Result<(Bundle, Vec<String>), DispatcherError> {
+    fn upload(bytes: Bytes, paths: &[&str]) -> Result<(Bundle, Vec<Warning>), DispatcherError> {
         let attached = paths.iter().map(|path| ((*path).to_owned(), Bytes::from(vec![0; 100]))).collect();
         let limits = BundleLimits { entry_bytes_max: 300, ..BundleLimits::default() };
         BundleUpload { attached, ..BundleUpload::new("app.wasm", bytes) }.into_bundle(&limits)
@@ -283,7 +288,7 @@ mod tests {
 
         let (unchanged, warnings) = upload(zip.clone(), &[]).unwrap();
         assert_eq!(unchanged.bytes, zip);
-        assert!(warnings[0].contains("lists \"lib\""), "{warnings:?}");
+        assert!(warnings[0].text.contains("lists \"lib\""), "{warnings:?}");
 
         let (complete, warnings) = upload(zip, &["lib/b"]).unwrap();
         assert!(warnings.is_empty(), "{warnings:?}");

@@ -91,7 +91,7 @@ fn find_source<'a>(sources: &'a [Endpoint], name: Option<&str>) -> Result<&'a En
     })
 }
 
-fn encode(line: &[u8], source: &Endpoint, offset: usize, now_ms: i64) -> Result<Bytes, String> {
+pub(super) fn encode(line: &[u8], source: &Endpoint, offset: usize, now_ms: i64) -> Result<Bytes, String> {
     if let Some(kafka) = &source.kafka
         && !line.trim_ascii_start().starts_with(b"[")
     {

@@ -7,7 +7,7 @@ use millrace_connector_registry::environment::{STAND_IN, secret_names};
 use millrace_graph::NodeKind;
 use millrace_rest_api::{SinkOutput, TestResult};
 use millrace_sandbox::CompiledComponent;
-use millrace_types::{Failure, FailureKind};
+use millrace_types::{Failure, FailureKind, Warning};
 use tokio::time::Instant;
 
 use super::attempt::{Attempt, End, Pace, TIMER_ROUNDS_MAX, Tester};
@@ -18,6 +18,7 @@ use super::records::Record;
 use crate::dispatcher::previewing::LoadedCode;
 use crate::error::DispatcherError;
 use crate::in_memory::host::LOG_LINES_MAX;
+use crate::statements::thread::on_own_thread;
 
 /// Time limit of all attempts of a test, apart from the check of batches.
 const DURATION_MAX: Duration = Duration::from_secs(60);
@@ -27,6 +28,8 @@ pub(super) struct Tested {
     pub output: Output,
     /// The numbers of the records on which the code fails.
     pub failed: BTreeSet<usize>,
+    /// The failures on those records.
+    pub failures: Vec<Failure>,
     /// Whether it has processed the other records to their end.
     pub is_finished: bool,
     pub depends_on_batches: bool,
@@ -36,7 +39,20 @@ pub(super) struct Tested {
     pub result: TestResult,
 }
 
-pub(super) async fn test(
+pub(super) async fn test_on_own_thread(
+    tester: Tester,
+    loaded: LoadedCode,
+    records: Vec<Record>,
+    failures_max: usize,
+) -> Result<Tested, DispatcherError> {
+    on_own_thread(async move || {
+        let mut testing = Box::pin(test(&tester, &loaded, records, failures_max));
+        tester.accounts.metered(testing.as_mut()).await
+    })
+    .await
+}
+
+async fn test(
     tester: &Tester,
     loaded: &LoadedCode,
     mut records: Vec<Record>,
@@ -98,7 +114,7 @@ fn uses_host_variables(loaded: &LoadedCode) -> bool {
 }
 
 fn notes_on_code(loaded: &LoadedCode, records: &[Record]) -> Vec<String> {
-    let mut notes = loaded.warnings.clone();
+    let mut notes = Warning::texts(&loaded.warnings);
 
     for (_, id, source) in loaded.code.graph.sources() {
         if !records.iter().any(|record| record.source == id) {
@@ -125,6 +141,7 @@ impl Tested {
         let text = source.and_then(|source| source.texts_of(&record.payload).next()).unwrap_or_default();
         self.result.errors.push(format!("record {} ({text:.QUOTED_CHARS_MAX$}): {failure}", record.number));
         self.failed.insert(record.number);
+        self.failures.push(failure.clone());
     }
 
     /// Takes the results of the last attempt.

@@ -2,7 +2,7 @@
 //! Only changes of the catalog and queries on stored tables need no job.
 
 use millrace_rest_api::{SqlOutcome, SqlRequest, SqlStarted};
-use millrace_types::{JobId, Role};
+use millrace_types::{JobId, Role, Warning};
 
 use super::planning::Script;
 use super::service::TenantStatements;
@@ -118,7 +118,7 @@ impl TenantStatements {
         // The warnings are about output that a failure loses or repeats, which a query reports by itself.
         let warnings =
             if is_insert { self.dispatcher().warnings_about(job, !description.bounded).await? } else { Vec::new() };
-        let warnings = [warnings, description.warnings.clone(), notes].concat();
+        let warnings = [Warning::texts(&warnings), description.warnings.clone(), Warning::texts(&notes)].concat();
         Ok(SqlStarted { description, jobid: Some(job.to_string()), warnings, rows: None })
     }
 

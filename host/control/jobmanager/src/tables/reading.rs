@@ -75,6 +75,7 @@ fn table_info(name: &str, columns: &StoredColumns, (job, health): (TableJob, Tab
         skipped_records: None,
         data_warnings: None,
         warnings: Vec::new(),
+        warning_codes: Vec::new(),
         change: None,
     }
 }

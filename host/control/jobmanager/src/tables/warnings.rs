@@ -15,7 +15,7 @@ use millrace_table_core::{Listing, TableCheckpoint};
 use tokio::time::Instant;
 
 use crate::checkpoints::checkpoint_files;
-use crate::monitoring::data_warnings::data_warnings;
+use crate::monitoring::data_warnings::{data_warning_naming, data_warnings};
 
 /// Maximum number of checkpoints whose warnings are remembered.
 const REMEMBERED_MAX: usize = 4_096;
@@ -48,13 +48,10 @@ pub(super) fn for_readers(listing: &Listing, table: &str, of_job: &[DataWarning]
             continue;
         }
 
-        let mut remedy = warning.remedy.clone();
         // A reader does not know the job.
-        if let Some(job) = job {
-            for command in ["millrace logs", "millrace failed"] {
-                remedy = remedy.replace(command, &format!("{command} {job}"));
-            }
-        }
+        let Some(DataWarning { mut remedy, .. }) = data_warning_naming(job, &warning.counter, warning.count) else {
+            continue;
+        };
         if let Some(repair) = repair(counter, materialized) {
             remedy = format!("{remedy}. {repair}");
         }

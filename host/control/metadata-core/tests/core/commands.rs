@@ -436,6 +436,7 @@ fn what_a_guest_says_of_its_failure_is_cut() {
         backtrace: vec!["f".repeat(1 << 20); 100],
         remedy: None,
         detail: None,
+        remedy_codes: millrace_types::RemedyCodes::default(),
     };
     let at = Timestamp(1);
     let status = JobStatus::Failed;

@@ -13,7 +13,7 @@ use millrace_protocol::{
     TaskDeployment, too_many_failed,
 };
 use millrace_rest_api::{FailedRecord, RecordContent};
-use millrace_types::{AttemptId, CheckpointId, Failure, FailureKind, NodeId, Timestamp};
+use millrace_types::{AttemptId, CheckpointId, Failure, FailureKind, NodeId, RemedyCode, Timestamp};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 
 use crate::log::Level;
@@ -158,7 +158,7 @@ impl Reporter {
         Err(match refusal {
             Some(limit) => {
                 let message = format!("{}\nThe last error: {}", limit.message, failure.message);
-                Failure { kind: limit.kind, remedy: limit.remedy, message, ..failure }
+                Failure { kind: limit.kind, remedy: limit.remedy, remedy_codes: limit.remedy_codes, message, ..failure }
             }
             None => failure,
         })
@@ -252,5 +252,11 @@ fn showing(failure: &Failure, record: &FailedRecord, verdict: Verdict) -> Failur
         }
     };
     let job = &record.job;
-    failure.with_remedy(format!("{own}{skipping}. To save the record for a test, run `millrace capture {job}`"))
+    let remedy = format!("{own}{skipping}. To save the record for a test, run `millrace capture {job}`");
+    let failure = failure.with_remedy(remedy).recommending(RemedyCode::InspectRecord);
+    match verdict {
+        Verdict::Skippable => failure.recommending(RemedyCode::SkipFailedRecords),
+        Verdict::DependsOnState => failure.recommending(RemedyCode::InspectState),
+        Verdict::Required => failure,
+    }
 }

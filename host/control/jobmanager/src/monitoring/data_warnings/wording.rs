@@ -5,6 +5,9 @@
 
 use millrace_protocol::DataCounter;
 
+/// Marks where a remedy's command takes the job's id, for readers who do not know it.
+pub(super) const JOB_PLACEHOLDER: &str = "{job}";
+
 /// A reason and its remedy.
 type Wording = (String, &'static str);
 
@@ -43,7 +46,7 @@ fn about_processing(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
         ),
         DataCounter::SkippedRecords if detail == "other-topics" => (
             format!("{} dropped for matching no topic filter", were(count, "MQTT message")),
-            "`millrace logs` names the topics. To keep such messages, set other-topics (SQL: 'scan.other-topics')",
+            "`millrace logs{job}` names the topics. To keep such messages, set other-topics (SQL: 'scan.other-topics')",
         ),
         DataCounter::SkippedRecords => (
             format!("{} skipped", were(count, "malformed record")),
@@ -51,11 +54,11 @@ fn about_processing(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
         ),
         DataCounter::UnreadableRecords => (
             format!("{} skipped by a source, counting a lost part of a file as one", were(count, "unreadable record")),
-            "`millrace logs` shows the causes. Repair the input, or correct the source's format options",
+            "`millrace logs{job}` shows the causes. Repair the input, or correct the source's format options",
         ),
         DataCounter::FailedRecords => (
             format!("{} skipped after causing a failure", were(count, "record")),
-            "`millrace failed` shows each record and its error. Fix the code or the input, and process them again",
+            "`millrace failed{job}` shows each record and its error. Fix the code or the input, and process them again",
         ),
         DataCounter::FutureTimestamps => (
             format!("{} too far in the future to advance the watermark", were(count, "timestamp")),
@@ -77,26 +80,26 @@ fn about_processing(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
         ),
         DataCounter::LostInput => (
             format!("A part of {detail} was gone before it could be read"),
-            "`millrace logs` shows what is missing. Supply it again, and keep the input for longer",
+            "`millrace logs{job}` shows what is missing. Supply it again, and keep the input for longer",
         ),
         DataCounter::RepeatedInput => (
             format!("A part of {detail} was read again, so rows may be repeated"),
-            "`millrace logs` shows the cause. Deduplicate the rows by a key, or process the input from its beginning",
+            "`millrace logs{job}` shows the cause. Deduplicate the rows by a key, or process the input from its beginning",
         ),
         DataCounter::RewrittenFiles => (
             format!(
                 "{} read again, so the result also has the rows of the earlier content",
                 were(count, "rewritten file")
             ),
-            "`millrace logs` names the files. Only append to a monitored file, and give new data a new file name",
+            "`millrace logs{job}` names the files. Only append to a monitored file, and give new data a new file name",
         ),
         DataCounter::RejectedOutput => (
             format!("{} rejected by a sink and skipped", were(count, "record")),
-            "`millrace logs` shows the causes. Correct the records or the target's constraints, and write them again",
+            "`millrace logs{job}` shows the causes. Correct the records or the target's constraints, and write them again",
         ),
         DataCounter::LostOutput => (
             format!("{} written in a transaction that is lost, or may be", were(count, "record")),
-            "`millrace logs` shows the offsets. To write them again, restore an earlier checkpoint or savepoint",
+            "`millrace logs{job}` shows the offsets. To write them again, restore an earlier checkpoint or savepoint",
         ),
         DataCounter::SplitTransactions => (
             "A checkpoint split a source transaction, so readers of the target could see only part of it for a time"
@@ -106,7 +109,7 @@ fn about_processing(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
         ),
         DataCounter::ReducedBatches => (
             "A batch failed and its parts succeeded, so the job continued with smaller batches".to_owned(),
-            "No record was lost, and `millrace logs` shows the failure. For a WASI program, --batch-size avoids the retries",
+            "No record was lost, and `millrace logs{job}` shows the failure. For a WASI program, --batch-size avoids the retries",
         ),
         DataCounter::SlowStarts => (
             "The program takes long to start, and starts again for each batch".to_owned(),
@@ -124,12 +127,12 @@ fn about_text_input(counter: DataCounter, detail: &str, count: u64) -> Option<Wo
         ),
         DataCounter::UnterminatedLines => (
             format!("{} held back at the end of a monitored file", were(count, "unterminated record")),
-            "It is read when the rest of it arrives, and `millrace logs` names the file. If such files are complete, \
+            "It is read when the rest of it arrives, and `millrace logs{job}` names the file. If such files are complete, \
              set 'source.last-line-timeout'",
         ),
         DataCounter::DrainedLines => (
             format!("{} treated as complete when the job was drained", were(count, "unterminated line")),
-            "If the file was still being written, that record is cut short; `millrace logs` names the file. Stop the \
+            "If the file was still being written, that record is cut short; `millrace logs{job}` names the file. Stop the \
              writer first, or stop the job without --drain",
         ),
         DataCounter::PaddedFiles => (

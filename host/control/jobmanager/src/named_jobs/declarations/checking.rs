@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use millrace_graph::JobGraph;
 use millrace_job_core::declared::{Action, Declaration, End, Kind, Plan, Run, TIMEOUT_MS, Version};
 use millrace_job_core::{CompletedCheckpoint, fit_graph};
-use millrace_types::{BundleId, JobStatus, SnapshotKind};
+use millrace_types::{BundleId, JobStatus, SnapshotKind, Warning};
 
 use crate::checkpoints::checkpoint_folders;
 use crate::dispatcher::jobs::RunRequest;
@@ -23,7 +23,7 @@ impl TenantNamedJobs {
         name: &DeclaredName,
         declaration: &Declaration,
         to: Option<&Version>,
-    ) -> Result<(Plan, Vec<String>), DispatcherError> {
+    ) -> Result<(Plan, Vec<Warning>), DispatcherError> {
         let plan = declaration.plan(to).map_err(DispatcherError::Conflict)?;
         let Some(to) = to.filter(|_| plan.action != Action::Keep) else { return Ok((plan, Vec::new())) };
         if !TIMEOUT_MS.contains(&to.timeout_ms) {
@@ -88,7 +88,7 @@ impl TenantNamedJobs {
         &self,
         bundle: &BundleId,
         request: &RunRequest,
-    ) -> Result<(JobGraph, Vec<String>), DispatcherError> {
+    ) -> Result<(JobGraph, Vec<Warning>), DispatcherError> {
         let plan = self.dispatcher().plan(bundle, request).await?;
         self.dispatcher().environment_of(&plan).await?;
         Ok((plan.job_graph, plan.warnings))

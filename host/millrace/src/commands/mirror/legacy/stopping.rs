@@ -112,7 +112,7 @@ pub(super) async fn remove(
 
     let policy = AccessPolicy::unrestricted();
     let dropped = millrace_connector_registry::source(&plan.source())?.server_objects().remove(&policy).await;
-    removed.extend(dropped.context("cannot drop the replication slot and the publication")?);
+    removed.extend(dropped.context("cannot drop the replication slot and the publication")?.descriptions);
 
     // Releasing the WAL must not depend on the destination.
     let had_tables = release_tables(&*sink, plan, found, progress).await;
