@@ -18,6 +18,7 @@ mod nexmark;
 mod peek;
 mod recovery;
 mod returned_memory;
+mod slow_calls;
 mod slow_consumer;
 mod source_environment;
 mod spans;

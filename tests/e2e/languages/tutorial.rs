@@ -27,6 +27,8 @@ fn script(page: &str, language: &str) -> Result<(String, Vec<String>)> {
         match pair[1].split_once('\n').context("a block of code")? {
             _ if !is_followed => {}
             ("sh", commands) => script.push_str(commands),
+            // These need servers that a test does not have.
+            ("console", _) => {}
             ("text", output) => promised.push(output.to_owned()),
             (_, source) => {
                 let file = pair[0].rsplit('`').nth(1).context("the name of a file")?;
@@ -105,6 +107,20 @@ async fn the_timer_guide_works() -> Result<()> {
     let (script, promised) = script("write/timers.md", "Python")?;
     assert_eq!(promised.len(), 1);
     run(script.replace("localhost:8081", "$MILLRACE_JOBMANAGER"), &promised, "timers").await
+}
+
+#[tokio::test]
+async fn the_guide_to_slow_calls_tests_its_job_with_prepared_answers() -> Result<()> {
+    let (script, promised) = script("write/slow-calls.md", "Python")?;
+    assert_eq!(promised.len(), 1);
+    run(
+        format!(
+            "millrace runtimes build python\nmillrace standalone --http-origin https://models.example.com &\n{script}"
+        ),
+        &promised,
+        "slow-calls",
+    )
+    .await
 }
 
 async fn follow_guide_to_source_files(language: &str) -> Result<()> {

@@ -413,6 +413,7 @@ fn checkpoint_options(rng: &mut Rng, exactly_once: bool, unaligned: bool) -> Che
     CheckpointOptions {
         interval_ms: Some(rng.between(10, 60)),
         timeout_ms,
+        progress_extends_timeout: true,
         min_pause_ms: rng.one_of(&[0, 0, 20]),
         max_concurrent: if unaligned { 1 } else { rng.one_of(&[1, 1, 2, 3]) },
         tolerable_failures: rng.one_of(&tolerable),

@@ -146,6 +146,7 @@ impl Jobs for Cluster {
             is_healthy: job.is_healthy(),
             is_periodic: true,
             is_checkpointing: false,
+            progressed_at: None,
             restarts: job.restarts,
             newest: job.kind.map(|kind| (kind, format!("at-{}", job.base))),
             scaled: BTreeMap::new(),
@@ -489,6 +490,35 @@ fn whatever_breaks_a_replacement_loses_and_repeats_nothing() {
         };
         for (verb, code) in scenarios() {
             replace(verb, code, 1 + draw(STEPS_MAX, 12), |at| FAULTS.get(draw(at, 12)).copied().filter(|_| at < 60));
+        }
+    }
+}
+
+#[test]
+fn a_change_that_is_interrupted_at_any_step_leaves_its_job_and_state_to_the_removal() {
+    for (verb, code) in scenarios().filter(|(verb, _)| *verb != Verb::Remove) {
+        for interrupted_at in 0..replace(verb, code, 7, |_| None).1 {
+            let (mut cluster, mut declaration) = begin(verb, code);
+            let (mut replacer, mut refusal) = (Replacer::default(), None);
+            let mut number = 0;
+            while declaration.change.is_some() {
+                assert!(number < interrupted_at + 10, "{verb:?} to {code:?} goes on");
+                if number >= interrupted_at {
+                    replacer.interrupt();
+                }
+                let step = replacer.step(Timestamp(number as u64 * STEP_MS), &mut declaration, refusal, &cluster);
+                refusal = cluster.execute(&step).err().map(|why| Refusal { why: why.to_owned(), failure: None });
+                cluster.tick(number % 7 == 6);
+                number += 1;
+            }
+
+            let run = declaration.current.as_mut().unwrap();
+            run.note_end(&cluster);
+            let has_all_state = run.saved_state() == Some(&format!("at-{}", cluster.committed));
+            assert!(
+                cluster.running() == [run.job] || (cluster.running().is_empty() && has_all_state),
+                "{verb:?} to {code:?}"
+            );
         }
     }
 }

@@ -70,5 +70,5 @@ async fn preview(
 fn request_of(sent: SentVersion, binding: Binding) -> (TestRequest, UploadPermit) {
     let VersionSettings { args, env, options, parallelism, .. } = sent.settings;
     let run = RunRequest { args, env, parallelism, options, ..RunRequest::default() };
-    (TestRequest { code: sent.code, binding, run, inputs: sent.inputs }, sent.permit)
+    (TestRequest { code: sent.code, binding, run, inputs: sent.inputs, answers: sent.answers }, sent.permit)
 }

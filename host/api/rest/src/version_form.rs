@@ -51,6 +51,9 @@ const FIELDS: &[(&str, Kind, &str)] = &[
 /// The field with the records of a test. `input.SOURCE` has those of one source.
 const INPUT: &str = "input";
 
+/// The field with the responses for a test's lookups. `answers.LOOKUP` has those of one lookup.
+const ANSWERS: &str = "answers";
+
 const EXAMPLE: &str = "curl -F code=@app.py";
 
 /// The unread form. With `HAS_INPUT`, it also takes the records of a test.
@@ -62,6 +65,7 @@ pub(crate) struct SentVersion {
     pub(crate) settings: VersionSettings,
     /// The records of a test, with their source if the field names one.
     pub(crate) inputs: Vec<(Option<String>, Bytes)>,
+    pub(crate) answers: Vec<(Option<String>, Bytes)>,
     pub(crate) permit: UploadPermit,
 }
 
@@ -72,13 +76,14 @@ impl<const HAS_INPUT: bool> VersionForm<HAS_INPUT> {
 
         let mut fields = Fields::default();
         let mut inputs = Vec::new();
+        let mut answers = Vec::new();
         for part in parts.into_iter().filter(|part| !part.is_blank()) {
             part.check_not_encoded()?;
-            if HAS_INPUT && part.field.split('.').next() == Some(INPUT) {
-                let source = part.field.split_once('.').map(|(_, source)| source.to_owned());
-                inputs.push((source, part.content));
-            } else {
-                fields.add(part)?;
+            let connector = part.field.split_once('.').map(|(_, name)| name.to_owned());
+            match part.field.split('.').next() {
+                Some(INPUT) if HAS_INPUT => inputs.push((connector, part.content)),
+                Some(ANSWERS) if HAS_INPUT => answers.push((connector, part.content)),
+                _ => fields.add(part)?,
             }
         }
 
@@ -96,7 +101,7 @@ impl<const HAS_INPUT: bool> VersionForm<HAS_INPUT> {
             }
         };
         let code = BundleUpload { attached: fields.attached, ..code };
-        Ok(SentVersion { code, settings: fields.settings, inputs, permit })
+        Ok(SentVersion { code, settings: fields.settings, inputs, answers, permit })
     }
 }
 
@@ -196,6 +201,7 @@ impl<const HAS_INPUT: bool> OperationInput for VersionForm<HAS_INPUT> {
         let mut fields = FIELDS.to_vec();
         if HAS_INPUT {
             fields.push((INPUT, Kind::Text, "The records to run the code on, one per line."));
+            fields.push((ANSWERS, Kind::Text, "The responses for its lookups, one JSON object per line."));
         }
 
         let mut properties = Map::new();

@@ -94,6 +94,12 @@ pub struct TaskStats {
     pub idle_ms: u64,
     /// Time spent waiting for output buffers, in milliseconds.
     pub backpressured_ms: u64,
+    /// Calls and requests that have finished.
+    #[serde(default, with = "millrace_types::named::only")]
+    pub work_done: u64,
+    /// The id of the newest checkpoint whose barrier has passed the task.
+    #[serde(default, with = "millrace_types::named::only")]
+    pub last_barrier: u64,
 }
 
 /// Reports that a task's state has changed.

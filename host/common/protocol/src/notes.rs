@@ -24,6 +24,8 @@ pub enum Note<'a> {
     Drained,
     /// A sink's lineage, which a restore gives to every subtask.
     Lineage,
+    /// The counter from which this subtask of a sink derives its idempotency keys.
+    SinkCounter(u32),
     /// The value of the data counter with this accumulator name.
     Count(&'a str),
     /// The watermark of this subtask.
@@ -46,6 +48,7 @@ impl Note<'_> {
             Self::Origin => "#origin".to_owned(),
             Self::Drained => "#drained".to_owned(),
             Self::Lineage => LINEAGE.to_owned(),
+            Self::SinkCounter(subtask) => format!("#sink-counter.{subtask}"),
             Self::Count(accumulator) => format!("{COUNT_PREFIX}{accumulator}"),
             Self::Watermark(subtask) => format!("#watermark.{subtask}"),
             Self::WatermarkSetBack => "#watermark-set-back".to_owned(),
@@ -105,6 +108,7 @@ mod tests {
             (Note::Origin, "#origin"),
             (Note::Drained, "#drained"),
             (Note::Lineage, "lineage"),
+            (Note::SinkCounter(3), "#sink-counter.3"),
             (Note::Count("late"), "#count.late"),
             (Note::Watermark(3), "#watermark.3"),
             (Note::WatermarkSetBack, "#watermark-set-back"),

@@ -57,8 +57,8 @@ pub use key_group::{
 };
 pub use key_head::{key_head, key_word};
 pub use limits::{
-    AUTO_WATERMARK_INTERVAL_MS, BATCH_BYTES, BUFFER_TIMEOUT_MS, MAX_PARALLELISM_PER_VERTEX, RECORD_BYTES_MAX,
-    STATE_CACHE_BYTES, STATE_DISK_OPTION, STATE_HEAP_OPTION, SandboxLimits, TIMERS_OPTION,
+    AUTO_WATERMARK_INTERVAL_MS, BATCH_BYTES, BUFFER_TIMEOUT_MS, GUEST_POLL_BYTES_MIN, MAX_PARALLELISM_PER_VERTEX,
+    RECORD_BYTES_MAX, STATE_CACHE_BYTES, STATE_DISK_OPTION, STATE_HEAP_OPTION, SandboxLimits, TIMERS_OPTION,
 };
 pub use log_tail::{LOG_TAIL_BYTES_MAX, LogTail};
 pub use quantity::{QuantityError, format_bytes, parse_bytes, parse_duration_ms, parse_seconds_ms};

@@ -7,6 +7,9 @@ use crate::grants::Grants;
 /// Target size of a batch, in bytes.
 pub const BATCH_BYTES: u32 = 64 * 1024;
 
+/// Minimum size of a poll of guest code. An SDK counts a batch's header, so a smaller poll might never return a record.
+pub const GUEST_POLL_BYTES_MIN: usize = 64;
+
 /// How long a partly filled batch waits for more rows: Flink's `execution.buffer-timeout`, with a shorter default.
 pub const BUFFER_TIMEOUT_MS: u64 = 5;
 

@@ -95,6 +95,12 @@ pub struct BatchView {
     index: usize,
 }
 
+/// Returns the number of rows that a batch's header states, without checking the batch.
+pub fn stated_rows(batch: &[u8]) -> u32 {
+    const ROWS_AT: usize = MAGIC.len() + size_of::<u32>();
+    batch.get(ROWS_AT..).and_then(<[u8]>::first_chunk).copied().map_or(0, u32::from_le_bytes)
+}
+
 impl BatchView {
     /// Checks a complete batch. An error describes the first fault, with its offset.
     pub fn parse(bytes: Bytes) -> Result<Self, BatchError> {

@@ -21,7 +21,7 @@ mod hello;
 mod host_calls;
 mod text;
 
-pub use batch::{BatchView, Row, Rows};
+pub use batch::{BatchView, Row, Rows, stated_rows};
 pub use builder::BatchBuilder;
 pub use error::BatchError;
 pub use fields::{Fields, FieldsError, encode_fields};

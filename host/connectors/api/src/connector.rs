@@ -219,6 +219,8 @@ pub struct SinkProperties {
     pub depends_on_order: bool,
     /// Whether a barrier must not overtake what the subtasks hand over to their committer.
     pub needs_aligned_barriers: bool,
+    /// Whether the server aborts a transaction that waits too long for its checkpoint.
+    pub transactions_expire: bool,
 }
 
 /// Fails for a record that a sink would refuse.
@@ -306,6 +308,15 @@ pub trait OperatorConnector: Send + Sync {
     /// If the service cannot be asked. The probe must return within seconds.
     async fn probe(&self, _policy: &AccessPolicy) -> Result<(), ConnectorError> {
         Ok(())
+    }
+
+    /// Returns the result that a record would have if the service gave an answer that a test has prepared.
+    ///
+    /// # Errors
+    /// If no request can be made from the record, or the answer cannot be used.
+    fn prepared_result(&self, _record: &Bytes, _answer: &[u8]) -> Result<Bytes, ConnectorError> {
+        let message = "only an HTTP lookup takes prepared answers".to_owned();
+        Err(ConnectorError::Service { message, remedy: "name that lookup, as in answers.NAME" })
     }
 
     /// Prepares for requests, without sending any.

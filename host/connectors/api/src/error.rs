@@ -258,7 +258,8 @@ impl ConnectorError {
             }
             Self::Timeout { .. } => {
                 "check that the service responds; if it is only slow, raise the lookup's timeout or lower its \
-                 capacity (SQL: 'lookup.timeout' and 'lookup.capacity')"
+                 capacity (SQL: 'lookup.timeout' and 'lookup.capacity'). In an SDK, an HTTP lookup with \"on-failure\" set \
+                 to \"emit\" continues instead"
             }
             Self::BadCommittable { .. } | Self::BadSnapshot => {
                 "if the uid belonged to another connector, give this one a new uid; otherwise restore the job with the \

@@ -35,6 +35,9 @@ pub trait TaskLog: Send + Sync {
     /// Adds to a counter, for which the job's users and the readers of its tables get a warning. `detail` may be empty.
     fn count(&self, _counter: DataCounter, _detail: &str, _count: u64) {}
 
+    /// Reports that a part of a long call has finished, which shows that the task is slow and not stuck.
+    fn work_done(&self) {}
+
     /// Reports the state of a replicated table, by its `SCHEMA.TABLE` in the source. `None` withdraws the report.
     fn table_status(&self, _table: &str, _status: Option<TableStatus>) {}
 
@@ -136,6 +139,19 @@ pub trait Sink: Send {
     fn lineage(&self) -> Option<String> {
         None
     }
+
+    /// Returns how many rows it sends in one request, if each request has a high fixed cost.
+    fn rows_per_request(&self) -> Option<usize> {
+        None
+    }
+
+    /// Returns a subtask's number and a counter that its snapshot should store. Like the lineage, it is not state.
+    fn counter(&self) -> Option<(u32, u64)> {
+        None
+    }
+
+    /// Continues from the counter of a restored snapshot. It is called before any other method.
+    fn restore_counter(&mut self, _counter: u64) {}
 
     /// Makes all written rows durable, and returns committables for all uncommitted rows. This includes rows prepared
     /// for earlier, incomplete checkpoints, so each checkpoint subsumes its predecessors. A sink that is not

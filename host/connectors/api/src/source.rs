@@ -166,6 +166,11 @@ pub trait SourceReader: Send {
         None
     }
 
+    /// Returns the smallest `max_bytes` with which a poll makes progress at a reasonable cost.
+    fn poll_bytes_min(&self) -> usize {
+        1
+    }
+
     /// Appends about `max_bytes` of rows from a split to `out`, a builder of batches with [`flags`](Self::flags).
     ///
     /// `offset` is empty in the first call. Later it may be any offset that any reader has returned for the split. A

@@ -58,6 +58,7 @@ impl SinkConnector for TableSink {
             depends_on_order: true,
             // An unaligned checkpoint has records in flight, so its tables would not be of one moment.
             needs_aligned_barriers: true,
+            transactions_expire: false,
         }
     }
 

@@ -9,7 +9,7 @@ use millrace_connector_api::{Backlog, ConnectorError, PollStatus, Polled, Source
 use millrace_graph::{Format, GUEST_CONNECTOR};
 use millrace_protocol::PendingRecords;
 use millrace_sandbox::{ConnectorInstance, ConnectorRole, PollStatus as GuestStatus};
-use millrace_types::{Failure, FailureKind, RECORD_BYTES_MAX};
+use millrace_types::{Failure, FailureKind, GUEST_POLL_BYTES_MIN, RECORD_BYTES_MAX};
 use millrace_wire::{BatchBuilder, BatchView};
 
 use crate::code::{self, Code, Subtask, failed};
@@ -162,6 +162,10 @@ impl SourceReader for GuestReader {
     fn checkpointed(&mut self, offsets: &[(Bytes, Bytes)]) {
         self.progress.get().checkpointed = offsets.to_vec();
         self.reading.iter().for_each(Shared::wake);
+    }
+
+    fn poll_bytes_min(&self) -> usize {
+        GUEST_POLL_BYTES_MIN
     }
 
     async fn poll(

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_api::Pending;
-use millrace_connector_api::{AccessPolicy, ConnectorError, Sink, SinkConnector, SinkContext};
+use millrace_connector_api::{AccessPolicy, ConnectorError, Sink, SinkConnector, SinkContext, TaskLog};
 use millrace_graph::{Format, GUEST_CONNECTOR};
 use millrace_sandbox::{ConnectorInstance, ConnectorRole};
 use millrace_types::{CheckpointId, SnapshotKind};
@@ -66,7 +66,10 @@ impl SinkConnector for GuestSink {
         writing.commit(context.restored.as_ref().map_or(&[], |restored| &restored.committables)).await?;
         writing.recover(&Recovery { first: open, parallelism, predecessor: predecessor(&context) }).await?;
         Ok(Box::new(Writer {
-            writing: Shared::start(writing, context.log),
+            writing: Shared::start(writing, Arc::clone(&context.log)),
+            log: context.log,
+            subtask,
+            key_counter: (self.spec.derives_keys && checkpointed).then_some(after),
             pending: Pending::new(&format!("the sink {}", context.node)),
             lineage: format!("{job} {sink:x}"),
             rows_per_write: self.spec.rows_per_write,
@@ -150,6 +153,11 @@ impl Ticked for Writing {
 
 struct Writer {
     writing: Shared<Writing>,
+    log: Arc<dyn TaskLog>,
+    subtask: u32,
+    /// For a sink that derives keys: the first barrier after its last rows. Unlike the last barrier, this is the same after
+    /// a restore, whichever idle checkpoint that uses.
+    key_counter: Option<u64>,
     /// The prepared transactions that are not committed yet.
     pending: Pending<Bytes>,
     lineage: String,
@@ -166,7 +174,10 @@ impl Sink for Writer {
         let (mut rows, mut part) = (batch.rows().peekable(), BatchBuilder::new(BatchFlags::default()));
         while rows.peek().is_some() {
             rows.by_ref().take(rows_max).for_each(|row| part.push(None, None, row.payload));
-            self.writing.lock().await?.connector.write(&part.finish()).await?;
+            let writing = &mut self.writing.lock().await?.connector;
+            writing.open.after = self.key_counter.unwrap_or(writing.open.after);
+            writing.write(&part.finish()).await?;
+            self.log.work_done();
         }
         Ok(())
     }
@@ -179,8 +190,24 @@ impl Sink for Writer {
         Some(self.lineage.clone())
     }
 
+    fn rows_per_request(&self) -> Option<usize> {
+        self.rows_per_write.filter(|rows| *rows > 1)
+    }
+
+    fn counter(&self) -> Option<(u32, u64)> {
+        Some((self.subtask, self.key_counter?))
+    }
+
+    fn restore_counter(&mut self, counter: u64) {
+        self.key_counter = self.key_counter.and(Some(counter));
+    }
+
     async fn prepare(&mut self, checkpoint: CheckpointId, _: SnapshotKind) -> Result<Vec<Bytes>, ConnectorError> {
         let writing = &mut self.writing.lock().await?.connector;
+        if let Some(counter) = self.key_counter.as_mut().filter(|_| writing.has_rows) {
+            *counter = checkpoint.0.max(*counter);
+        }
+
         match self.checkpointed {
             true => writing.prepare().await?.map_or(Ok(()), |it| self.pending.push(it.clone(), it))?,
             false => writing.publish().await?,

@@ -53,6 +53,8 @@ pub(crate) struct Spec {
     pub discovery_interval: Option<Duration>,
     /// Maximum number of rows in one `write`, for a sink that waits for each.
     pub rows_per_write: Option<usize>,
+    /// Whether a sink derives keys from the names of its transactions, so that a replay should get the same barrier in them.
+    pub derives_keys: bool,
 }
 
 impl Spec {

@@ -42,6 +42,7 @@ impl SinkConnector for Iceberg {
             journals_rows: !self.0.commit_interval.0.is_zero(),
             depends_on_order: self.0.takes_changes(),
             needs_aligned_barriers: self.0.takes_changes(),
+            transactions_expire: false,
         }
     }
 

@@ -142,7 +142,7 @@ impl KafkaReader {
         let mut failed = None;
         let mut admits = |record: &Record<'_>, out: &BatchBuilder| {
             is_over |= record.offset >= end;
-            !is_over && out.byte_len() < max_bytes
+            !is_over && (out.is_empty() || out.byte_len() < max_bytes)
         };
         let is_read = if columns.is_empty() && decoder.is_raw() {
             // The most common case has its own loop, so that the loop's variables fit into registers.

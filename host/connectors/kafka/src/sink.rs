@@ -36,7 +36,12 @@ impl SinkConnector for KafkaSink {
 
     fn properties(&self) -> SinkProperties {
         let delivery = if self.uses_transactions() { Delivery::ExactlyOnce } else { Delivery::AtLeastOnce };
-        SinkProperties { delivery, depends_on_order: self.options.topic_prefix.is_some(), ..SinkProperties::default() }
+        SinkProperties {
+            delivery,
+            transactions_expire: self.uses_transactions(),
+            depends_on_order: self.options.topic_prefix.is_some(),
+            ..SinkProperties::default()
+        }
     }
 
     fn claims(&self) -> Vec<String> {

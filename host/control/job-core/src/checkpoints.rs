@@ -63,6 +63,7 @@ mod invariants;
 mod options;
 mod orphans;
 mod pace;
+pub(crate) mod progress;
 mod publishing;
 mod requests;
 mod restoring;

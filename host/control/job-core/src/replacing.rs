@@ -19,7 +19,8 @@ use millrace_types::{Failure, JobId, JobStatus, Timestamp};
 
 pub use facts::{JobFacts, Jobs};
 
-use crate::declared::{Artifact, Change, Declaration, End, Run, Stage, Version};
+use crate::checkpoints::progress::STILL_WORKING;
+use crate::declared::{Artifact, Change, DEFAULT_TIMEOUT_MS, Declaration, End, Run, Stage, Version};
 
 /// How long a job may take to get all its tasks running before it counts as unable to take a savepoint.
 const HEALTHY_WITHIN_MS: u64 = 10_000;
@@ -35,6 +36,8 @@ const RECOVERED_WITHIN_MS: u64 = 60_000;
 
 const FINDINGS_LOST: &str =
     "the upgrade was interrupted, so it is not known whether any record checked the new version";
+
+const INTERRUPTED: &str = "a removal has interrupted the change";
 
 /// How a new version gets the state of a running job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,6 +93,8 @@ pub struct Replacer {
     asked: Option<Step>,
     /// Whether this leader has seen the new version pass its check.
     has_checked: bool,
+    /// Whether a removal waits for the change to end.
+    is_interrupted: bool,
 }
 
 enum Next {
@@ -170,6 +175,11 @@ impl Replacer {
         Step::Store
     }
 
+    /// Ends the change as soon as it is known which job belongs to the declaration. That job may still be running.
+    pub fn interrupt(&mut self) {
+        self.is_interrupted = true;
+    }
+
     /// Records what the previous step has achieved.
     fn note_success(&mut self, declared: &mut Declaration) {
         match &self.asked {
@@ -188,6 +198,10 @@ impl Replacer {
     fn next(&mut self, turn: Turn<'_>) -> Next {
         let (declared, jobs) = (turn.declared, turn.jobs);
         match &turn.change.stage {
+            Stage::Accepted | Stage::Upgrading if self.is_interrupted => failed(INTERRUPTED.to_owned()),
+            Stage::Trying(trial) if self.is_interrupted => {
+                Next::Over(Some(Box::new(trial.clone())), Some(INTERRUPTED.to_owned()))
+            }
             Stage::Accepted => match declared.running().and_then(|run| Some((run, jobs.job(run.job)?))) {
                 Some((run, job)) => self.make_way(turn, run, &job),
                 None => turn.begin(),
@@ -270,6 +284,7 @@ impl Replacer {
         let without_savepoint = |why: &str| match (upgrade, job.is_periodic) {
             (Some(_), _) => refuse(format!("the job cannot take a savepoint: {why}")),
             (None, true) => check_or(Handover::Checkpoint, Step::Abandon(run.job)),
+            (None, false) if turn.change.removes => Next::Do(Step::Abandon(run.job)),
             (None, false) => refuse(format!(
                 "the job cannot take a savepoint ({why}), and it has no periodic checkpoints: to discard its \
                  progress, run `millrace cancel {}` and try again",
@@ -282,6 +297,7 @@ impl Replacer {
                 Next::Refused(run.job, refusal)
             }
             (Some(Step::Check { .. }), None) => Next::Do(Step::Stop(run.job)),
+            (_, Some(refusal)) if turn.change.removes => without_savepoint(&refusal.why),
             // A job that fails on some record runs for a moment after each restart.
             (_, Some(refusal)) if upgrade.is_none() && job.restarts > restarts => without_savepoint(&refusal.why),
             (_, Some(refusal)) => Next::Refused(run.job, refusal),
@@ -300,6 +316,8 @@ impl Replacer {
     fn try_out(&mut self, turn: &Turn<'_>, trial: &Run, job: &JobFacts) -> Next {
         let (now, timeout_ms) = (turn.now, trial.version.timeout_ms);
         let (began, restarts) = *self.began.get_or_insert((now, job.restarts));
+        // A timeout that the user has chosen stays fixed.
+        let began = began.max(job.progressed_at.filter(|_| timeout_ms == DEFAULT_TIMEOUT_MS).unwrap_or(began));
         let why = match job.restarts.saturating_sub(restarts) {
             _ if job.has_proved_itself(turn.is_in_place(trial)) => {
                 return Next::Over(Some(Box::new(trial.clone())), None);
@@ -314,7 +332,11 @@ impl Replacer {
                 return Next::Do(if is_due { Step::Checkpoint(trial.job) } else { Step::Wait });
             }
         };
-        let cause = job.trouble.as_ref().map(|cause| format!(": {cause}")).unwrap_or_default();
+        let cause = match &job.trouble {
+            Some(cause) => format!(": {cause}"),
+            None if job.is_healthy && job.progressed_at > Some(began) => format!(". {STILL_WORKING}."),
+            None => String::new(),
+        };
         enter(Stage::Ending { trial: trial.clone(), why: format!("the new version {why} without a checkpoint{cause}") })
     }
 }

@@ -70,7 +70,11 @@ impl JobCore {
     pub(crate) fn stats_updated(&mut self, stats: &[(AttemptId, TaskStats)]) {
         for (attempt, stats) in stats {
             match self.job.live_task(attempt) {
-                Ok(task) => self.merge_stats(task, stats),
+                Ok(task) => {
+                    let earlier = self.job.subtask(task).stats;
+                    self.coordinator.note_progress(&mut self.job, task, &earlier, stats);
+                    self.merge_stats(task, stats);
+                }
                 // The task ended while the heartbeat was on its way.
                 Err(reason) => self.job.drop_message(reason),
             }

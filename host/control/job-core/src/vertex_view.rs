@@ -175,5 +175,7 @@ pub(crate) fn combine(one: &TaskStats, other: &TaskStats, with: fn(u64, u64) -> 
         busy_ms: with(one.busy_ms, other.busy_ms),
         idle_ms: with(one.idle_ms, other.idle_ms),
         backpressured_ms: with(one.backpressured_ms, other.backpressured_ms),
+        work_done: with(one.work_done, other.work_done),
+        last_barrier: one.last_barrier.max(other.last_barrier),
     }
 }

@@ -4,6 +4,7 @@
 //! - The code starts without state, and has no connector, secret or grant. Nothing of a test is stored.
 //! - A test counts against the same quotas as the tenant's queries, and is billed like them.
 
+mod answers;
 mod attempt;
 pub(crate) mod batch_check;
 mod comparing;
@@ -22,6 +23,7 @@ use millrace_rest_api::{TestResult, VersionPreview};
 use millrace_sandbox::Sandbox;
 use millrace_types::JobId;
 
+use self::answers::PreparedAnswers;
 use self::attempt::Tester;
 use self::testing::test_on_own_thread;
 use crate::clock;
@@ -59,6 +61,8 @@ pub struct TestRequest {
     pub run: RunRequest,
     /// Lines of records, each with the name of their source. The name is optional if there is only one source.
     pub inputs: Vec<(Option<String>, Bytes)>,
+    /// Lines of responses, each with the name of their lookup. Those without a name serve all lookups.
+    pub answers: Vec<(Option<String>, Bytes)>,
 }
 
 impl TenantPreviews {
@@ -72,7 +76,7 @@ impl TenantPreviews {
         let dispatcher = self.service.dispatcher.as_tenant(self.tenant.clone());
         let loaded = Box::pin(dispatcher.load_upload(request.code, request.binding, request.run)).await?;
 
-        let tester = self.tester();
+        let tester = self.tester(PreparedAnswers::parse(&loaded.code.graph, &request.answers)?);
         let records = records::parse(&endpoints::sources(&loaded.code.graph), &request.inputs, tester.now_ms)?;
         Ok(test_on_own_thread(tester, loaded, records, FAILED_RECORDS_MAX).await?.into_result())
     }
@@ -84,7 +88,7 @@ impl TenantPreviews {
         let job = dispatcher.job(job)?;
         let mut old = Box::pin(dispatcher.load_job(&job)).await?;
 
-        let tester = self.tester();
+        let tester = self.tester(PreparedAnswers::parse(&new.code.graph, &request.answers)?);
         let old_sources = endpoints::sources(&old.code.graph);
         let mut notes = share_test_values(&mut old, &new);
         let old_records = if request.inputs.is_empty() {
@@ -111,11 +115,12 @@ impl TenantPreviews {
         blocking(move || Ok(comparing::compare(old, new, sample, notes))).await
     }
 
-    fn tester(&self) -> Tester {
+    fn tester(&self, answers: PreparedAnswers) -> Tester {
         Tester {
             sandbox: self.service.sandbox.clone(),
             accounts: Scoped::new(&self.service.statements, &self.tenant),
             now_ms: clock::now().0.cast_signed(),
+            answers,
         }
     }
 }

@@ -73,6 +73,10 @@ pub(crate) enum DeploymentsAction {
         /// A file with one record per line. If the job has several sources, repeat this as SOURCE=FILE.
         #[arg(long, value_name = "FILE", required = true)]
         input: Vec<String>,
+        /// A file with one response per line for the code's lookups, such as {"status": 200, "body": "yes"}. If it has
+        /// several lookups, repeat this as LOOKUP=FILE.
+        #[arg(long, value_name = "FILE")]
+        answers: Vec<String>,
         #[command(flatten)]
         version: VersionArgs,
     },

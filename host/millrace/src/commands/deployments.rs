@@ -23,7 +23,7 @@ pub(crate) async fn run(options: Deployments) -> Result<()> {
         }
         DeploymentsAction::Describe(job) => showing::describe(&job).await,
         DeploymentsAction::Logs(job) => showing::logs(&job).await,
-        DeploymentsAction::Test { input, version } => testing::test(&version, &input).await,
+        DeploymentsAction::Test { input, answers, version } => testing::test(&version, &input, &answers).await,
         DeploymentsAction::Preview(version) => testing::preview(&version).await,
         DeploymentsAction::Rollback { job, number, allow_non_restored_state } => {
             let request = RollbackRequest { version: number, allow_non_restored_state: Some(allow_non_restored_state) };

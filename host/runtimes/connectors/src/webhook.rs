@@ -1,5 +1,8 @@
 //! The sink `webhook`. The host passes the records of one request to each `write`.
 
+mod keys;
+mod signing;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -9,6 +12,7 @@ use millrace::{Error, Level, Result};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use self::keys::Keys;
 use crate::backoff::Backoff;
 use crate::counters;
 use crate::envelope::{id_of, shown};
@@ -26,8 +30,9 @@ const EARLIER_RUN_MS: i64 = 45_000;
 const BACKOFF: Backoff = Backoff::from_ms(100, 10_000);
 
 /// The statuses that blame a request's content.
-const REJECTIONS: [u16; 4] = [400, CONFLICT, 413, 422];
+const REJECTIONS: [u16; 4] = [400, CONFLICT, 413, UNPROCESSABLE];
 const CONFLICT: u16 = 409;
+const UNPROCESSABLE: u16 = 422;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -36,6 +41,7 @@ struct Options {
     headers: BTreeMap<String, String>,
     is_batched: bool,
     id_field: Option<String>,
+    signing_secret: Option<String>,
     rejected: Rejected,
 }
 
@@ -49,6 +55,7 @@ enum Rejected {
 pub struct Webhook {
     context: ConnectorContext,
     options: Options,
+    keys: Keys,
     requests: u64,
     opened_ms: i64,
     secrets_read_ms: i64,
@@ -72,6 +79,7 @@ impl Webhook {
         Ok(Self {
             context: context.clone(),
             options: serde_json::from_str(&context.options)?,
+            keys: Keys::default(),
             requests: 0,
             opened_ms: context.now_ms(),
             secrets_read_ms: context.now_ms(),
@@ -80,15 +88,25 @@ impl Webhook {
 
     fn post(&mut self, transaction: &str, body: &[u8], record_count: usize) -> Result<()> {
         self.requests += 1;
+        let fresh_key = format!("{transaction}-{}", self.requests);
         let key = match &self.options.id_field {
             Some(field) => id_of(body, field)?,
-            None => format!("{transaction}-{}", self.requests),
+            None if self.context.checkpointed => self.keys.next(transaction, body),
+            // Such a job may restart with new input, in which an equal body is another event.
+            None => fresh_key.clone(),
         };
         if (self.context.now_ms() - self.secrets_read_ms).abs() >= SECRETS_CACHED_MS {
             self.reread_secrets();
         }
 
-        let Response { status, body: answer, .. } = self.send(&key, body)?;
+        let mut response = self.send(&key, body)?;
+        // Some servers refuse a key that they have seen, even if its first request has had no effect.
+        let may_be_repeat = self.context.attempt > 0 && self.keys.is_in_first_span();
+        if may_be_repeat && matches!(response.status, CONFLICT | UNPROCESSABLE) {
+            response = self.send(&fresh_key, body)?;
+        }
+
+        let Response { status, body: answer, .. } = response;
         if (200..300).contains(&status) {
             return Ok(());
         }
@@ -116,18 +134,26 @@ impl Webhook {
         self.secrets_read_ms = self.context.now_ms();
         let Some(current) = current else { return false };
 
-        let has_changed = current.url != self.options.url || current.headers != self.options.headers;
+        let has_changed = current.url != self.options.url
+            || current.headers != self.options.headers
+            || current.signing_secret != self.options.signing_secret;
         self.options = current;
         has_changed
     }
 
-    fn request(&self, key: &str, body: &[u8]) -> Request {
+    fn request(&self, key: &str, body: &[u8]) -> Result<Request> {
         let content_type = if is_json(body) { "application/json" } else { "text/plain; charset=utf-8" };
         let mut headers = BTreeMap::from([("content-type", content_type), ("user-agent", "millrace")]);
         headers.extend(self.options.headers.iter().map(|(name, value)| (name.as_str(), value.as_str())));
         headers.insert("idempotency-key", key);
+
+        let seconds = self.context.now_ms() / 1_000;
+        let secret = self.options.signing_secret.as_ref();
+        let signed = secret.map(|secret| signing::headers(secret, key, seconds, body)).transpose()?;
+        headers.extend(signed.iter().flatten().map(|(name, value)| (*name, value.as_str())));
+
         let request = Request { accepts_partial_body: true, ..Request::new("POST", &self.options.url, body.to_vec()) };
-        headers.into_iter().fold(request, |request, (name, value)| request.header(name, value))
+        Ok(headers.into_iter().fold(request, |request, (name, value)| request.header(name, value)))
     }
 
     /// Sends a request until it gets an answer that another attempt would not change.
@@ -138,7 +164,7 @@ impl Webhook {
         let keeps_keys = self.options.id_field.is_some() && self.options.rejected == Rejected::Skip;
         let mut unknown_until_ms = if keeps_keys { self.opened_ms + EARLIER_RUN_MS } else { i64::MIN };
         loop {
-            let answer = http::send(&self.request(key, body));
+            let answer = http::send(&self.request(key, body)?);
             // Servers refuse an outdated token or URL with many different statuses.
             let is_accepted = answer.as_ref().is_ok_and(|response| (200..300).contains(&response.status));
             let is_outdated = !is_accepted && self.reread_secrets();

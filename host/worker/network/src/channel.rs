@@ -6,7 +6,7 @@ use millrace_protocol::ChannelId;
 use millrace_types::{Alignment, Barrier};
 use tokio::sync::mpsc::Sender;
 
-use crate::credit::{Credit, CreditSources, Credits};
+use crate::credit::{Buffers, Credit, CreditSources, Credits};
 use crate::error::{Cause, ChannelClosed};
 use crate::item::Item;
 use crate::plane::outgoing::RemoteLink;
@@ -72,6 +72,7 @@ pub struct ChannelSender {
     credits: Credits,
     link: Link,
     ended: bool,
+    pub(crate) buffers: Buffers,
 }
 
 impl ChannelSender {
@@ -82,11 +83,17 @@ impl ChannelSender {
         queue: Sender<Queued>,
         priority: Arc<Priority>,
     ) -> Self {
-        Self { id, credits, link: Link::Local(LocalLink { position, queue, priority }), ended: false }
+        Self {
+            id,
+            credits,
+            link: Link::Local(LocalLink { position, queue, priority }),
+            ended: false,
+            buffers: Buffers::Any,
+        }
     }
 
     pub(crate) fn remote(id: ChannelId, credits: Credits, link: RemoteLink) -> Self {
-        Self { id, credits, link: Link::Remote(link), ended: false }
+        Self { id, credits, link: Link::Remote(link), ended: false, buffers: Buffers::Any }
     }
 
     pub fn id(&self) -> ChannelId {
@@ -96,10 +103,10 @@ impl ChannelSender {
     /// Returns the credit to send an item of this size ([`Item::byte_len`]), if it is available at once.
     pub fn try_reserve(&self, bytes: usize) -> Option<Credit> {
         match &self.link {
-            Link::Local(_) => self.credits.try_reserve(bytes),
+            Link::Local(_) => self.credits.try_reserve(bytes, self.buffers),
             Link::Remote(link) => {
-                let granted = link.try_reserve(bytes)?;
-                Some(self.credits.try_reserve(bytes)?.with_grant(granted))
+                let granted = link.try_reserve(bytes, self.buffers)?;
+                Some(self.credits.try_reserve(bytes, Buffers::Any)?.with_grant(granted))
             }
         }
     }
@@ -108,10 +115,10 @@ impl ChannelSender {
     /// which [`Self::send`] then reports. Cancel-safe.
     pub async fn reserve(&self, bytes: usize) -> Credit {
         match &self.link {
-            Link::Local(_) => self.credits.reserve(bytes).await,
+            Link::Local(_) => self.credits.reserve(bytes, self.buffers).await,
             Link::Remote(link) => {
-                let granted = link.reserve(bytes).await;
-                self.credits.reserve(bytes).await.with_grant(granted)
+                let granted = link.reserve(bytes, self.buffers).await;
+                self.credits.reserve(bytes, Buffers::Any).await.with_grant(granted)
             }
         }
     }

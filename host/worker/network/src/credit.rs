@@ -29,6 +29,14 @@ impl Credit {
     }
 }
 
+/// The buffer space that a batch may use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Buffers {
+    Any,
+    /// Only the channel's exclusive credit, so the batch waits until the gate has taken the one before it.
+    Exclusive,
+}
+
 /// The credits of a channel's sender.
 #[derive(Debug)]
 pub(crate) struct Credits {
@@ -53,19 +61,20 @@ impl Credits {
         }
     }
 
-    pub(crate) fn try_reserve(&self, bytes: usize) -> Option<Credit> {
+    pub(crate) fn try_reserve(&self, bytes: usize, buffers: Buffers) -> Option<Credit> {
         let place = Arc::clone(&self.places).try_acquire_owned().ok()?;
         let buffer = match bytes {
             0 => None,
             _ => {
                 let own = Arc::clone(&self.exclusive).try_acquire_owned().ok();
-                Some(own.or_else(|| self.budget.try_take(bytes))?)
+                let shared = || if buffers == Buffers::Any { self.budget.try_take(bytes) } else { None };
+                Some(own.or_else(shared)?)
             }
         };
         Some(Credit::of(place, buffer))
     }
 
-    pub(crate) async fn reserve(&self, bytes: usize) -> Credit {
+    pub(crate) async fn reserve(&self, bytes: usize, buffers: Buffers) -> Credit {
         // The semaphores are never closed, so `ok` discards no error.
         let place = Arc::clone(&self.places).acquire_owned().await.ok();
         let buffer = match bytes {
@@ -73,7 +82,7 @@ impl Credits {
             _ => tokio::select! {
                 biased;
                 own = Arc::clone(&self.exclusive).acquire_owned() => own.ok(),
-                shared = self.budget.take(bytes) => shared,
+                shared = self.budget.take(bytes), if buffers == Buffers::Any => shared,
             },
         };
         Credit { _place: place, _buffer: buffer, granted: None }

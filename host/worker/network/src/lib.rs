@@ -26,6 +26,7 @@ mod error;
 mod exchange;
 mod gate;
 mod item;
+mod pace;
 mod plane;
 mod priority;
 mod selector;

@@ -22,9 +22,10 @@ use tokio::time::Instant;
 use crate::budget::BufferBudget;
 use crate::capture::InFlight;
 use crate::channel::ChannelSender;
-use crate::credit::Credit;
+use crate::credit::{Buffers, Credit};
 use crate::error::{ChannelClosed, WriteError};
 use crate::item::Item;
+use crate::pace::Pace;
 use crate::selector::{KeyShare, Route, Selector};
 use crate::watermark_limit::WatermarkLimit;
 
@@ -56,7 +57,9 @@ pub struct OutputEdgeWriter {
     selector: Selector,
     channels: Vec<ChannelSender>,
     budget: BufferBudget,
-    batch_bytes_max: usize,
+    pace: Option<Pace>,
+    /// The size of a batch, while the pace keeps it below the usual one.
+    paced_bytes: Option<usize>,
     /// One for each channel if rows are partitioned by key, otherwise a single one.
     builders: Vec<BatchBuilder>,
     /// Deadline for sending the oldest waiting row.
@@ -95,7 +98,8 @@ impl OutputEdgeWriter {
             selector,
             channels,
             budget,
-            batch_bytes_max: usize::MAX,
+            pace: None,
+            paced_bytes: None,
             builders,
             flush_at: None,
             buffer_timeout: options.buffer_timeout,
@@ -108,10 +112,37 @@ impl OutputEdgeWriter {
         })
     }
 
-    /// Lowers the target size of batches, and with it the data that can queue up in front of a slow consumer. The
-    /// channels of a key exchange share these bytes.
-    pub fn limit_batch_bytes(&mut self, bytes: usize) {
-        self.batch_bytes_max = bytes.div_ceil(self.builders.len().max(1));
+    /// Sends single records until the consumers have shown how fast they are, and follows their speed from then on.
+    pub fn start_slowly(&mut self, now: Instant) {
+        // Without buffering, the machine's speed must not decide which batches the consumers see.
+        if !self.buffer_timeout.is_zero() {
+            self.pace = Some(Pace::new(self.channels.len(), now));
+            self.follow_pace();
+        }
+    }
+
+    fn follow_pace(&mut self) {
+        self.paced_bytes = self.pace.as_ref().map(Pace::batch_bytes).filter(|bytes| *bytes < self.budget.batch_bytes());
+        let buffers = if self.paced_bytes.is_some() { Buffers::Exclusive } else { Buffers::Any };
+        self.channels.iter_mut().for_each(|channel| channel.buffers = buffers);
+    }
+
+    /// Like [`Self::push_batch`], for the rows from `first_row` on. Returns the next row to push.
+    ///
+    /// While batches are small, this adds only one batch's worth, so that the remaining rows benefit if they grow.
+    pub fn push_rows(&mut self, batch: &BatchView, first_row: usize, now: Instant) -> Result<usize, WriteError> {
+        let bytes_max = self.paced_bytes.unwrap_or(usize::MAX);
+        if first_row == 0 && batch.byte_len() <= bytes_max {
+            return self.push_batch(batch, now).map(|()| batch.len());
+        }
+
+        let mut part = BatchBuilder::new(batch.flags());
+        let mut next_row = first_row;
+        while next_row < batch.len() && (part.is_empty() || part.byte_len() < bytes_max) {
+            part.push_encoded(batch.row(next_row).bytes);
+            next_row += 1;
+        }
+        self.push_batch(&part.finish_view(), now).map(|()| next_row)
     }
 
     /// Adds a batch. If [`Self::is_ready`] is then true, the caller must drain before the next push. This limits the
@@ -120,7 +151,7 @@ impl OutputEdgeWriter {
         if batch.is_empty() {
             return Ok(());
         }
-        let target_bytes = self.budget.batch_bytes().min(self.batch_bytes_max);
+        let target_bytes = self.paced_bytes.unwrap_or_else(|| self.budget.batch_bytes());
         match self.selector {
             Selector::ByKey(keys) => self.push_by_key(keys, batch, target_bytes)?,
             _ => self.push_whole(batch, target_bytes),
@@ -135,12 +166,13 @@ impl OutputEdgeWriter {
 
     /// Returns whether pending items should be sent: there are enough batches, or rows have waited long enough.
     pub fn is_ready(&self) -> bool {
-        self.is_urgent || self.pending.len() >= BATCHES_TOGETHER
+        let together = if self.paced_bytes.is_some() { 1 } else { BATCHES_TOGETHER };
+        self.is_urgent || self.pending.len() >= together
     }
 
-    /// Passes large batches on unchanged, joins small ones, and splits those that exceed a frame or the limit.
+    /// Passes large batches on unchanged, joins small ones, and splits those that exceed a frame.
     fn push_whole(&mut self, batch: &BatchView, target_bytes: usize) {
-        if batch.byte_len() > self.batch_bytes_max.min(BATCH_FRAME_BYTES_MAX as usize) {
+        if batch.byte_len() > BATCH_FRAME_BYTES_MAX as usize {
             return self.push_in_parts(batch, target_bytes);
         }
         let passes = batch.byte_len() >= target_bytes / 2;
@@ -377,7 +409,11 @@ impl OutputEdgeWriter {
     pub async fn drain(&mut self) -> Result<(), ChannelClosed> {
         while !self.try_drain()? {
             if let Some((channel, item)) = self.pending.front() {
+                let began = Instant::now();
                 let credit = self.channels[*channel].reserve(item.byte_len()).await;
+                if let Some(pace) = &mut self.pace {
+                    pace.waited(began.elapsed());
+                }
                 self.send_front(credit)?;
             }
         }
@@ -385,10 +421,14 @@ impl OutputEdgeWriter {
     }
 
     fn send_front(&mut self, credit: Credit) -> Result<(), ChannelClosed> {
-        match self.pending.pop_front() {
-            Some((channel, item)) => self.channels[channel].send(credit, item),
-            None => Ok(()),
+        let Some((channel, item)) = self.pending.pop_front() else { return Ok(()) };
+        if let (Some(pace), Item::Batch(batch)) = (&mut self.pace, &item)
+            && pace.sent(batch.byte_len())
+        {
+            pace.end_round(Instant::now());
+            self.follow_pace();
         }
+        self.channels[channel].send(credit, item)
     }
 
     /// Returns the number of batches written. A broadcast batch counts once per channel.

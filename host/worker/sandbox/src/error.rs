@@ -233,7 +233,9 @@ impl GuestError {
                 "look for an infinite loop. If the call needs this much time, raise taskmanager.sandbox.call-deadline \
                  (and limits.call-deadline in millrace.toml, if that is lower), or do less work per call"
             }
-            GuestErrorKind::Blocked => "do not sleep or poll in an operator; use timers",
+            GuestErrorKind::Blocked => {
+                "do not sleep or poll in an operator; use timers to wait, and `lookup` for many slow requests"
+            }
             GuestErrorKind::Unanswered => "check that the connector's server answers, and give each wait a timeout",
             GuestErrorKind::Memory => {
                 "reduce the operator's memory use, or raise the limit, which is the lowest of \

@@ -10,12 +10,12 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
-use millrace_types::{Failure, NodeId, SandboxLimits};
+use millrace_types::{Failure, Grant, NodeId, SandboxLimits};
 use wasmtime::Store;
 use wasmtime::component::Instance;
 
 use crate::capability::filesystem::tree::Tree;
-use crate::capability::outgoing::Recipients;
+use crate::capability::outgoing::{BLOCKED_TIME_WITH_REQUESTS, Recipients};
 use crate::capability::{stop_clock_at, wasi_builder};
 use crate::component::CompiledComponent;
 use crate::connector_host::ConnectorHost;
@@ -64,6 +64,12 @@ pub(crate) struct Started {
 }
 
 impl Started {
+    /// Sets the number of the call's records or timers, each of which may send a few requests.
+    pub(crate) fn with_items(mut self, items: u32) -> Self {
+        self.budget.items = items.max(1).into();
+        self
+    }
+
     /// Like [`Self::run`], for calls that can afford an allocation. Erasing the type of Wasmtime's future shortens the
     /// build: otherwise rustc proves again that the future is `Send` for every caller, in every crate above this one.
     pub(crate) async fn run_boxed<R>(
@@ -150,6 +156,9 @@ impl Guest {
     /// Switches to the operators: real clocks, the operators' functions, the operators' deadline.
     pub(crate) fn begin_operating(&mut self, limits: &SandboxLimits) {
         self.deadline = Duration::from_millis(limits.call_deadline_ms);
+        if limits.grants.endpoints.iter().any(Grant::is_http) {
+            self.blocked_time_max = self.blocked_time_max.max(BLOCKED_TIME_WITH_REQUESTS);
+        }
         let data = self.store.data_mut();
 
         let mut wasi = wasi_builder(Phase::Operate, &data.log);
@@ -186,7 +195,7 @@ impl Guest {
         if data.host.as_ref().is_some_and(|host| host.wants_sample()) {
             self.ticker.hurry();
         }
-        let budget = CallBudget { run: self.deadline, blocked: self.blocked_time_max };
+        let budget = CallBudget { run: self.deadline, blocked: self.blocked_time_max, items: 1 };
         let meter = Arc::clone(&data.meter);
         Ok(Started { ticker: Arc::clone(&self.ticker), meter, budget, member: Arc::clone(&self.member) })
     }
@@ -209,6 +218,9 @@ impl Guest {
                 let blocked_ms = blocked_time_max.as_millis();
                 let (kind, what) = match data.connector {
                     Some(_) => (GuestErrorKind::Unanswered, "waited"),
+                    None if blocked_time_max >= BLOCKED_TIME_WITH_REQUESTS => {
+                        (GuestErrorKind::Blocked, "slept, or repeated requests for one record,")
+                    }
                     None => (GuestErrorKind::Blocked, "slept or polled"),
                 };
                 error(kind, "", None, format!("the call {what} for more than {blocked_ms} ms"))

@@ -1,7 +1,9 @@
 //! The interface between an instance and its task: the host's half of the `host` interface.
 
 use std::any::Any;
+
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -103,6 +105,11 @@ pub trait OperatorHost: Any + Send {
 
     /// Writes a line to the task's log. Its rate and length are already checked.
     fn log(&mut self, level: LogLevel, line: &str, from: LogSource);
+
+    /// Returns a counter to raise for each HTTP request that has finished. With one, such requests renew a call's limits.
+    fn work_done(&self) -> Option<Arc<AtomicU64>> {
+        None
+    }
 
     /// Returns whether to call [`Self::sampled`]. Called before every call, and whenever one is interrupted.
     fn wants_sample(&self) -> bool {

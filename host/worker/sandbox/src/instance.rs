@@ -10,6 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use millrace_graph::GuestCode;
 use millrace_types::{Digest, EventTime, NodeId, SandboxLimits, StateKind, TimerClock};
+use millrace_wire::stated_rows;
 
 pub use crate::bindings::diagnostics::exports::millrace::diagnostics::failures::Care;
 use crate::bindings::diagnostics::exports::millrace::diagnostics::{failures, stored_state};
@@ -238,7 +239,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
     /// As for every call: if the guest traps, returns an error or exceeds a limit.
     pub async fn process(&mut self, node: NodeId, port: u32, batch: &[u8]) -> Result<(), GuestError> {
         self.watch_cache().await?;
-        let started = self.guest.begin("process", Some(node))?;
+        let started = self.guest.begin("process", Some(node))?.with_items(stated_rows(batch));
         let call = self.operator.call_process(&mut self.guest.store, node.0, port, batch);
         let outcome = started.run(call).await;
         self.end(outcome)
@@ -256,7 +257,8 @@ impl<H: OperatorHost> OperatorInstance<H> {
         offset: &[u8],
         max_bytes: u32,
     ) -> Result<Polled, GuestError> {
-        let started = self.guest.begin("poll", Some(node))?;
+        // A record has at least one byte.
+        let started = self.guest.begin("poll", Some(node))?.with_items(max_bytes);
         let call = self.operator.call_poll(&mut self.guest.store, node.0, split, offset, max_bytes);
         let outcome = started.run(call).await;
         let polled = self.end(outcome)?;
@@ -301,7 +303,7 @@ impl<H: OperatorHost> OperatorInstance<H> {
         due: &[u8],
     ) -> Result<(), GuestError> {
         self.watch_cache().await?;
-        let started = self.guest.begin("timers", Some(node))?;
+        let started = self.guest.begin("timers", Some(node))?.with_items(stated_rows(due));
         let clock = match clock {
             TimerClock::EventTime => wit_host::Clock::EventTime,
             TimerClock::ProcessingTime => wit_host::Clock::ProcessingTime,

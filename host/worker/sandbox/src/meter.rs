@@ -6,6 +6,8 @@
 //! - Waiting for the task, in `emit` or for state, counts as neither running nor blocked.
 //! - A call that blocks in a WASI function (a sleep, a poll) ends when it reaches its wall-clock limit of blocked time.
 //!   So no guest can sleep forever.
+//! - A finished HTTP request renews both limits, but only a few times for each record. So a batch of slow requests does
+//!   not fail, and a loop of requests does.
 //!
 //! Reading a thread's CPU clock costs a microsecond on some machines, as much as a whole small call. So the meter uses
 //! the wall clock until a tick interrupts the call for the first time. After that it uses the CPU clock.
@@ -46,7 +48,12 @@ pub(crate) struct CallBudget {
     pub run: Duration,
     /// Time blocked in WASI functions.
     pub blocked: Duration,
+    /// The number of records or timers in the call.
+    pub items: u64,
 }
+
+/// How many finished requests of one record or timer renew the limits of its call.
+const RENEWALS_PER_ITEM_MAX: u64 = 20;
 
 /// Each run of a program has its own deadline, but none starts after its call has used this many.
 const DEADLINES_PER_CALL_MAX: u64 = 3;
@@ -84,13 +91,16 @@ pub(crate) struct Meter {
     slice_ns: AtomicU64,
     /// Limit of the call's running time, in nanoseconds.
     budget_ns: AtomicU64,
-    /// The call's running time when a program's latest run began, in nanoseconds. The limit counts from there.
+    /// The call's running time when a program's latest run began or a request finished, in nanoseconds. The limit counts
+    /// from there.
     run_began_ns: AtomicU64,
     /// The rest of the call's [`CallCost`].
     blocked_ns: AtomicU64,
     startup_ns: AtomicU64,
     runs: AtomicU64,
     is_resident: AtomicBool,
+    /// Whether an HTTP request has finished since the call was last polled. The request's own task sets this.
+    has_finished_request: AtomicBool,
     /// Whether the call waits for its task: for buffers or state.
     in_task: AtomicBool,
     /// Whether the call yielded at the end of a slice.
@@ -113,6 +123,7 @@ impl Meter {
         }
         // A call that was cancelled while it waited leaves its flags set.
         self.in_task.store(false, Ordering::Relaxed);
+        self.has_finished_request.store(false, Ordering::Relaxed);
         self.precise.store(false, Ordering::Relaxed);
         self.yielded.store(false, Ordering::Relaxed);
     }
@@ -211,6 +222,14 @@ impl Meter {
         Ok(UpdateDeadline::YieldCustom(1, Box::pin(tokio::task::yield_now())))
     }
 
+    pub(crate) fn request_finished(&self) {
+        self.has_finished_request.store(true, Ordering::Relaxed);
+    }
+
+    fn take_finished_request(&self) -> bool {
+        self.has_finished_request.load(Ordering::Relaxed) && self.has_finished_request.swap(false, Ordering::Relaxed)
+    }
+
     /// Marks that the call is about to yield.
     pub(crate) fn mark_yield(&self) {
         self.yielded.store(true, Ordering::Relaxed);
@@ -276,11 +295,18 @@ pub(crate) async fn metered<F: Future>(
 ) -> Result<F::Output, BlockedTooLong> {
     let mut call = pin!(call);
     let mut blocked = BlockedTime { left: budget.blocked, since: None, alarm: None };
+    let mut renewals_left = budget.items.saturating_mul(RENEWALS_PER_ITEM_MAX);
     meter.begin_call(budget);
     let query = QueryBudget::current();
     let mut pause = query.as_ref().and_then(QueryBudget::pause);
     poll_fn(|cx| {
         blocked.end(&meter);
+        if meter.take_finished_request() && renewals_left > 0 {
+            renewals_left -= 1;
+            blocked.left = budget.blocked;
+            meter.run_began_ns.store(meter.call_ns.load(Ordering::Relaxed), Ordering::Relaxed);
+        }
+
         if let Some(pause) = &mut pause {
             ready!(pause.as_mut().poll(cx));
         }
@@ -316,7 +342,7 @@ mod tests {
     use crate::query_budget::QueryScheduler;
     use crate::shares::{Member, Shares};
 
-    const BUDGET: CallBudget = CallBudget { run: Duration::from_secs(1), blocked: Duration::from_millis(20) };
+    const BUDGET: CallBudget = CallBudget { run: Duration::from_secs(1), blocked: Duration::from_millis(20), items: 1 };
 
     fn alone() -> Member {
         Shares::new(1, 1).join(&TenantId::default_tenant(), &SandboxLimits::default()).unwrap()
@@ -330,6 +356,27 @@ mod tests {
     async fn a_call_that_is_blocked_for_too_long_ends() {
         let result = metered(meter(), BUDGET, alone().claim(), std::future::pending::<()>()).await;
         assert_eq!(result, Err(BlockedTooLong));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn finished_requests_renew_the_limit_a_few_times_for_each_record() {
+        let make_requests = async |items: u64, requests: u64| {
+            let meter = meter();
+            let call = async {
+                for _ in 0..requests {
+                    let meter = Arc::clone(&meter);
+                    let request = async move {
+                        tokio::time::sleep(BUDGET.blocked.mul_f64(0.75)).await;
+                        meter.request_finished();
+                    };
+                    tokio::spawn(request).await.unwrap();
+                }
+            };
+            metered(Arc::clone(&meter), CallBudget { items, ..BUDGET }, alone().claim(), call).await
+        };
+
+        assert_eq!(make_requests(100, 100).await, Ok(()));
+        assert_eq!(make_requests(1, 100).await, Err(BlockedTooLong));
     }
 
     #[tokio::test]
@@ -411,7 +458,7 @@ mod tests {
         let meter = meter();
         let inner = Arc::clone(&meter);
         // Far above the short spins, which a busy machine stretches.
-        let budget = CallBudget { run: Duration::from_millis(400), blocked: Duration::from_secs(5) };
+        let budget = CallBudget { run: Duration::from_millis(400), blocked: Duration::from_secs(5), items: 1 };
         let call = async move {
             spin(&inner, Duration::from_millis(2)).await;
             let early = inner.is_exhausted();

@@ -17,7 +17,7 @@ use wasmtime_wasi_http::WasiHttpCtx;
 
 pub(crate) use crate::bindings::programs::millrace::program::process::Command as ProgramCommand;
 use crate::capability::filesystem::tree::Tree;
-use crate::capability::outgoing::{Outgoing, Recipients};
+use crate::capability::outgoing::{Outgoing, Recipients, RequestProgress};
 use crate::connector_host::ConnectorHost;
 use crate::environment::GuestEnvironment;
 use crate::error::GuestError;
@@ -117,6 +117,10 @@ impl StoreData {
         self.phase = Phase::Operate;
         self.wasi = wasi;
         self.outgoing = Outgoing::new(Recipients::Granted(Arc::clone(&self.grants)), self.log.clone());
+
+        let work_done = self.host.as_ref().and_then(|host| host.work_done());
+        self.outgoing.progress =
+            work_done.map(|work_done| RequestProgress { meter: Arc::clone(&self.meter), work_done });
     }
 
     /// Writes finished lines to the task's log.

@@ -222,6 +222,13 @@ impl SplitQueue {
         self.active.front()
     }
 
+    /// Notes that the split at the front was read up to an offset and has more. This does not count towards its turn.
+    pub fn read_part(&mut self, offset: Bytes) {
+        if let Some(split) = self.active.front_mut() {
+            split.offset = offset;
+        }
+    }
+
     /// Applies the result of reading the split at the front.
     pub fn read(&mut self, offset: Bytes, status: ReadStatus, now_ms: u64) {
         self.polls_in_turn += 1;

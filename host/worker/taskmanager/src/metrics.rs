@@ -15,7 +15,8 @@ use millrace_protocol::{
     TaskGauge, TaskStats, WatermarkStatus,
 };
 use millrace_types::{
-    Accumulated, AccumulatorError, Accumulators, AttemptId, EventTime, MIN_EVENT_TIME, NodeId, TaskAccumulators, Usage,
+    Accumulated, AccumulatorError, Accumulators, AttemptId, CheckpointId, EventTime, MIN_EVENT_TIME, NodeId,
+    TaskAccumulators, Usage,
 };
 use millrace_wire::BatchView;
 
@@ -167,6 +168,9 @@ pub(crate) struct TaskMetrics {
     /// Processor time inside and outside the task's guests.
     guest_ns: AtomicU64,
     host_ns: AtomicU64,
+    /// Counts finished calls and requests. The task's guests share it.
+    pub work_done: Arc<AtomicU64>,
+    last_barrier: AtomicU64,
     rates: Mutex<Rates>,
     /// Time of the last usage reading, and the cumulative values at that time.
     used: Mutex<(Duration, Usage)>,
@@ -191,6 +195,8 @@ impl TaskMetrics {
             source: None,
             guest_ns: AtomicU64::new(0),
             host_ns: AtomicU64::new(0),
+            work_done: Arc::default(),
+            last_barrier: AtomicU64::new(0),
             rates: Mutex::default(),
             used: Mutex::default(),
             sampler: Sampler::default(),
@@ -208,6 +214,14 @@ impl TaskMetrics {
 
     pub(crate) fn with_source(self, source: Option<NodeId>) -> Self {
         Self { source, ..self }
+    }
+
+    pub(crate) fn count_work(&self) {
+        self.work_done.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn barrier_passed(&self, checkpoint: CheckpointId) {
+        self.last_barrier.fetch_max(checkpoint.0, Ordering::Relaxed);
     }
 
     pub(crate) fn add_processor_time(&self, guest_ns: u64, host_ns: u64) {
@@ -370,6 +384,8 @@ impl TaskMetrics {
             busy_ms,
             idle_ms,
             backpressured_ms,
+            work_done: self.work_done.load(Ordering::Relaxed),
+            last_barrier: self.last_barrier.load(Ordering::Relaxed),
         }
     }
 

@@ -18,6 +18,7 @@ mod orders;
 mod outlet;
 mod overtaken;
 mod poll_size;
+mod polling;
 mod preview;
 mod rejected;
 mod replay;

@@ -41,6 +41,11 @@ pub trait AsyncFunction: Send + Sync + 'static {
     fn timed_out(&self, _row: AsyncRow, after: Duration) -> Result<Vec<Bytes>, ConnectorError> {
         Err(ConnectorError::Timeout { service: self.service().to_owned(), after })
     }
+
+    /// Returns how many failures have become results since the last call.
+    fn take_failures(&self) -> u64 {
+        0
+    }
 }
 
 /// The result order, concurrency limit and timeout of requests.
@@ -119,6 +124,11 @@ impl AsyncRequests {
     /// Returns whether nothing is in flight or waiting.
     pub fn is_idle(&self) -> bool {
         self.waiting.is_empty() && self.queue.is_empty() && self.failed.is_none()
+    }
+
+    /// See [`AsyncFunction::take_failures`].
+    pub fn take_failures(&self) -> u64 {
+        self.function.take_failures()
     }
 
     /// Requests results for a row as soon as there is room.

@@ -139,3 +139,47 @@ async fn a_rate_limit_is_waited_for_if_the_record_has_time() {
         "{requests:?}"
     );
 }
+
+#[tokio::test]
+async fn a_post_can_send_one_field_and_be_retried() {
+    let server = Server::answering([response("529 Overloaded", ""), response("200 OK", "yes")]).await;
+    let options = r#"{"url": "ORIGIN", "format": "json", "method": "POST", "body": "ask", "retries": 1}"#;
+    let record = r#"{"id":7,"ask":{"n":12345678901234567890123}}"#;
+    assert_eq!(
+        lookup(&server, options, record).await.unwrap(),
+        format!(r#"{{"input":{record},"status":200,"body":"yes"}}"#)
+    );
+    assert!(server.requests()[1].ends_with("\r\n\r\n{\"n\":12345678901234567890123}"), "{:?}", server.requests());
+
+    let error = lookup(&server, options, r#"{"id":8}"#).await.unwrap_err();
+    assert!(error.to_string().contains("no member \"ask\""), "{error}");
+}
+
+#[tokio::test]
+async fn failures_become_counted_results_on_request() {
+    let server = Server::answering([String::new(), response("200 OK", "too long")]).await;
+    let options = format!(r#"{{"url": "{}", "retries": 0, "body-max": 3, "on-failure": "emit"}}"#, server.origin);
+    let lookup = HttpLookup::new(HttpLookupPlan::parse(&options).unwrap(), &server.policy());
+    let row = AsyncRow { timestamp: None, payload: Bytes::from("x") };
+
+    let broken_off = lookup.invoke(row.clone()).await;
+    let too_long = lookup.invoke(row.clone()).await;
+    for results in [broken_off, too_long, lookup.timed_out(row, Duration::from_secs(1))] {
+        let results = results.unwrap();
+        assert!(results.len() == 1 && results[0].starts_with(br#"{"input":"x","status":0,"body":""#), "{results:?}");
+    }
+    assert_eq!(lookup.take_failures(), 3);
+}
+
+#[tokio::test]
+async fn a_rate_limit_holds_back_the_other_requests() {
+    let limited = "HTTP/1.1 429 Too Many Requests\r\nretry-after: 1000\r\ncontent-length: 0\r\n\r\n".to_owned();
+    let server = Server::answering([limited, response("200 OK", "")]).await;
+    let options = format!(r#"{{"url": "{}", "retries": 0, "timeout-ms": 3600000}}"#, server.origin);
+    let lookup = HttpLookup::new(HttpLookupPlan::parse(&options).unwrap(), &server.policy());
+    let row = AsyncRow { timestamp: None, payload: Bytes::from("x") };
+
+    lookup.invoke(row.clone()).await.unwrap();
+    assert!(tokio::time::timeout(Duration::from_millis(200), lookup.invoke(row)).await.is_err());
+    assert_eq!(server.requests().len(), 1);
+}

@@ -62,6 +62,16 @@ pub enum Mode {
     Unordered,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum OnFailure {
+    /// the task fails, and the restart repeats its pending requests
+    #[default]
+    Fail,
+    /// the result has the status 0, and the reason as its body
+    Emit,
+}
+
 /// Sends an HTTP request for each record, and emits the response as JSON: `{"input": …, "status": 200, "body": "…"}`.
 ///
 /// The cluster must allow access to the service: start it with `--http-origin https://HOST`, or grant one tenant access
@@ -75,6 +85,9 @@ pub struct Options {
     /// HTTP method of the requests.
     #[serde(default)]
     method: Method,
+    /// For a POST of JSON records: the field to send, instead of the whole record. The result's `input` is still the whole
+    /// record.
+    body: Option<String>,
     /// Format of the records.
     #[serde(default)]
     format: RecordFormat,
@@ -87,10 +100,13 @@ pub struct Options {
     /// Timeout for one record, including retries, in milliseconds. At most one hour.
     #[schemars(extend("default" = TIMEOUT_MS))]
     timeout_ms: Option<u64>,
-    /// How many times to retry a GET if the service is unavailable or responds with 429, at most 100. A POST is not
-    /// retried.
+    /// How many times to retry if the service is unavailable or responds with 429, at most 100. A POST is retried only if
+    /// this is set, since its first attempt may have taken effect.
     #[schemars(extend("default" = GET_RETRIES))]
     retries: Option<u32>,
+    /// What to do if a request times out, cannot reach the service, or gets a response that is too large or unreadable.
+    #[serde(default)]
+    on_failure: OnFailure,
     /// Maximum size of a response's body after decompression, up to 2 MiB.
     #[schemars(extend("default" = ByteSize(BODY_BYTES)))]
     body_max: Option<ByteSize>,
@@ -106,7 +122,9 @@ pub struct HttpLookupPlan {
     pub(super) url: UrlTemplate,
     pub(super) method: Method,
     pub(super) format: RecordFormat,
+    pub(super) body_field: Option<String>,
     pub(super) retries: u32,
+    pub(super) on_failure: OnFailure,
     pub(super) body_bytes_max: usize,
     pub(super) headers: Headers,
     pub(super) tls: TlsOptions,
@@ -134,7 +152,12 @@ impl HttpLookupPlan {
         first_fault([
             (!(1..=TIMEOUT_MS_MAX).contains(&timeout_ms), "timeout-ms", &range(TIMEOUT_MS_MAX)),
             (body_max > BODY_BYTES_MAX, "body-max", &range(BODY_BYTES_MAX)),
-            (is_post && retries > 0, "retries", "a POST is not retried, since the first attempt may have taken effect"),
+            (options.body.is_some() && !is_post, "body", "only a POST has a body: set \"method\" to \"POST\""),
+            (
+                options.body.is_some() && options.format != RecordFormat::Json,
+                "body",
+                "it names a field of a JSON record: set \"format\" to \"json\" (Python and JavaScript: `records`)",
+            ),
             (retries > RETRIES_MAX, "retries", &format!("at most {RETRIES_MAX} are allowed")),
         ])?;
         let order = match options.mode {
@@ -143,8 +166,9 @@ impl HttpLookupPlan {
         };
         let settings = AsyncSettings { order, capacity, timeout: Some(Duration::from_millis(timeout_ms)) };
         let (headers, tls) = (options.headers.unwrap_or_default(), options.tls.unwrap_or_default());
-        let Options { method, format, .. } = options;
-        Ok(Self { url, method, format, retries, body_bytes_max: body_max as usize, headers, tls, settings })
+        let Options { method, format, body: body_field, on_failure, .. } = options;
+        let body_bytes_max = body_max as usize;
+        Ok(Self { url, method, format, body_field, retries, on_failure, body_bytes_max, headers, tls, settings })
     }
 }
 
@@ -177,7 +201,9 @@ mod tests {
             (r#"{"url": "http://a", "timeout-ms": 0}"#, "timeout-ms"),
             (r#"{"url": "http://a", "method": "PUT"}"#, "method"),
             (r#"{"url": "http://a", "mode": "any"}"#, "mode"),
-            (r#"{"url": "http://a", "method": "POST", "retries": 1}"#, "retries"),
+            (r#"{"url": "http://a", "format": "json", "body": "prompt"}"#, "POST"),
+            (r#"{"url": "http://a", "method": "POST", "body": "prompt"}"#, "json"),
+            (r#"{"url": "http://a", "on-failure": "skip"}"#, "on-failure"),
             (r#"{"url": "http://a", "retries": 101}"#, "retries"),
             (r#"{"url": "http://a", "body-max": "1 gb"}"#, "body-max"),
             (r#"{"url": "http://a", "header": "x"}"#, "header"),

@@ -1,10 +1,13 @@
 //! Converts records for requests and results.
 
+use std::collections::BTreeMap;
+
 use millrace_wire::Fields;
 use schemars::JsonSchema;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 /// Format of the records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, Serialize, JsonSchema)]
@@ -64,6 +67,15 @@ impl<'a> Record<'a> {
             Self::Json(text, _) => (*text).to_owned(),
             Self::Fields(fields) => Value::from(fields.clone()).to_string(),
         }
+    }
+
+    /// Returns a member of a JSON object as it is written, so that its numbers keep all digits.
+    pub fn member_json(&self, name: &str) -> Result<String, String> {
+        let json = self.json();
+        let members: BTreeMap<String, &RawValue> =
+            serde_json::from_str(&json).map_err(|_| "it is not a JSON object".to_owned())?;
+        let member = members.get(name).ok_or_else(|| format!("it has no member \"{name}\" to send as the body"))?;
+        Ok(member.get().to_owned())
     }
 
     /// Returns a field by its name, or by its number from 0.

@@ -26,6 +26,8 @@ pub(crate) struct SinkOptions {
     batch: Option<NonZeroUsize>,
     /// The JSON field to send as the `Idempotency-Key` header. Cannot be combined with `batch`.
     id_field: Option<String>,
+    /// A secret with which to sign each request, as Standard Webhooks specifies: `${secret:NAME}`.
+    signing_secret: Option<SecretText>,
     /// What to do if the server rejects a request with status 400, 409, 413 or 422.
     #[serde(default)]
     rejected: Reaction,
@@ -35,7 +37,7 @@ impl Options for SinkOptions {
     const NAME: &'static str = NAME;
 
     fn spec(self) -> Result<Spec, String> {
-        let Self { url, headers, batch, id_field, rejected } = self;
+        let Self { url, headers, batch, id_field, signing_secret, rejected } = self;
         if batch.is_some() && id_field.is_some() {
             return Err(
                 "\"id-field\" cannot be used with \"batch\", because records may be batched differently after a failure"
@@ -43,8 +45,11 @@ impl Options for SinkOptions {
             );
         }
         let options = json!({ "is-batched": batch.is_some(), "id-field": id_field, "rejected": rejected });
+        let mut secret_options = vec![("url", url)];
+        secret_options.extend(signing_secret.map(|secret| ("signing-secret", secret)));
         Ok(Spec {
-            secret_options: vec![("url", url)],
+            secret_options,
+            derives_keys: true,
             headers: Some(headers.unwrap_or_default()),
             rows_per_write: Some(batch.map_or(1, NonZeroUsize::get)),
             ..Spec::new(Place::Included, NAME, options)

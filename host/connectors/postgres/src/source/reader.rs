@@ -9,6 +9,7 @@ use bytes::Bytes;
 use millrace_connector_api::{
     Arrived, Backlog, BadRecords, ConnectorError, DataCounter, PollStatus, Polled, SourceContext, SourceReader,
 };
+use millrace_types::BATCH_BYTES;
 use millrace_wire::BatchBuilder;
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::mpsc::{self};
@@ -29,6 +30,9 @@ pub const TRIMMED_SPLIT: &[u8] = b"postgres trim-char";
 
 /// Maximum number of chunks that are read ahead.
 const CHUNKS_AHEAD: usize = 4;
+
+/// Each chunk has an offset, and costs a switch between tasks.
+const CHUNK_BYTES_MIN: usize = 256;
 
 /// The task is woken when a chunk arrives, so this can be long.
 const IDLE: PollStatus = PollStatus::Idle { wait_ms: 1_000 };
@@ -147,6 +151,11 @@ impl SourceReader for Reader {
         if self.checkpointed.len() >= self.reading.options.retained_checkpoints.get().into() {
             self.checkpointed.pop_front().into_iter().for_each(|lsn| self.reading.status.confirm(lsn));
         }
+    }
+
+    /// The size applies to what is read ahead, and an independent table keeps it for its whole snapshot.
+    fn poll_bytes_min(&self) -> usize {
+        if self.reading.options.has_independent_tables() { BATCH_BYTES as usize } else { CHUNK_BYTES_MIN }
     }
 
     async fn poll(

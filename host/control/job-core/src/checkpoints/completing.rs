@@ -12,6 +12,7 @@ use millrace_types::{CheckpointId, ExecutionState, Failure, FailureKind, Snapsho
 use super::acknowledging::files_of;
 use super::completed::{CompletedCheckpoint, StoredCheckpoint};
 use super::coordinator::{Coordinator, Pending, Retained, Stage};
+use super::progress::STILL_WORKING;
 use crate::counted::counted;
 use crate::dropped::DropReason;
 use crate::event::{Command, SnapshotLocation, WriteId};
@@ -166,15 +167,20 @@ impl Coordinator {
                     out.push(Command::ReadPointer { checkpoint: *id });
                 }
                 Stage::Reading(..) => {}
-                _ if pending.deadline <= now => late.push((*id, pending.awaited.len())),
+                _ if pending.deadline <= now => late.push((*id, pending.awaited.len(), pending.barrier.triggered_at)),
                 _ => {}
             }
         }
         self.upgrade_overdue(job, out);
-        for (id, missing) in late {
+        for (id, missing, triggered_at) in late {
             let have = if missing == 1 { "has" } else { "have" };
             let tasks = counted(missing, "task");
-            let why = format!("it was not complete after {timeout_ms} ms: {tasks} {have} not acknowledged it");
+            let mut why = format!("it was not complete after {timeout_ms} ms: {tasks} {have} not acknowledged it");
+            if !job.spec.checkpoints.progress_extends_timeout
+                && job.checkpoints_view().progressed_at > Some(triggered_at)
+            {
+                why = format!("{why}. {STILL_WORKING}");
+            }
             self.checkpoint_failed(job, id, &why, out);
         }
     }

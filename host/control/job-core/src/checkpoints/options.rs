@@ -34,9 +34,12 @@ pub const CHECKPOINT_OPTIONS: &[Setting<CheckpointOptions>] = &[
         "checkpoint interval; periodic checkpoints are disabled if unset or 0",
         |options, value| interval_ms(value).map(|it| options.interval_ms = it),
     ),
-    Setting::new(TIMEOUT, "10 min", "time limit for a checkpoint or savepoint", |options, value| {
-        value.duration_ms_at_least(TIMEOUT_MS_MIN).map(|it| options.timeout_ms = it)
-    }),
+    Setting::new(
+        TIMEOUT,
+        "10 min",
+        "time limit for a checkpoint or savepoint; the default starts again while the tasks make progress",
+        |options, value| value.duration_ms_at_least(TIMEOUT_MS_MIN).map(|it| options.timeout_ms = it),
+    ),
     Setting::new(
         MIN_PAUSE,
         "0 ms",
@@ -122,6 +125,9 @@ pub struct CheckpointOptions {
     pub interval_ms: Option<u64>,
     /// Timeout of a checkpoint, in milliseconds.
     pub timeout_ms: u64,
+    /// Whether the timeout starts again whenever a task finishes work that is ahead of the barrier.
+    #[serde(skip)]
+    pub progress_extends_timeout: bool,
     /// Minimum time from the end of a checkpoint to the start of the next, in milliseconds.
     pub min_pause_ms: u64,
     /// Maximum number of checkpoints in progress at a time.
@@ -147,6 +153,7 @@ impl Default for CheckpointOptions {
         let unset = Self {
             interval_ms: None,
             timeout_ms: 0,
+            progress_extends_timeout: false,
             min_pause_ms: 0,
             max_concurrent: 0,
             tolerable_failures: 0,
@@ -169,6 +176,11 @@ impl CheckpointOptions {
     /// The option does not exist, or its value is invalid; nothing is changed then.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), OptionError> {
         Setting::set_by_key(CHECKPOINT_OPTIONS, self, key, value)
+    }
+
+    /// Returns whether the timeout is the default one. `stated` has the options that the job sets itself.
+    pub fn has_default_timeout<'a>(&self, mut stated: impl Iterator<Item = &'a str>) -> bool {
+        self.timeout_ms == Self::default().timeout_ms && stated.all(|key| key != TIMEOUT)
     }
 
     /// Checks that the options are consistent.
@@ -250,6 +262,7 @@ mod tests {
         let expected = CheckpointOptions {
             interval_ms: Some(1_000),
             timeout_ms: 60_000,
+            progress_extends_timeout: false,
             min_pause_ms: 5_000,
             max_concurrent: 2,
             tolerable_failures: 3,

@@ -168,6 +168,9 @@ pub struct CheckpointsView {
     /// Not archived with an ended job.
     #[serde(skip)]
     pub backfill: Backfill,
+    /// When a task last finished work that a checkpoint or an upgrade was waiting for.
+    #[serde(skip)]
+    pub progressed_at: Option<Timestamp>,
 }
 
 impl CheckpointsView {
@@ -182,6 +185,7 @@ impl CheckpointsView {
             latest_savepoint: None,
             latest_failed: None,
             latest_restored: None,
+            progressed_at: None,
             backfill: Backfill::None,
         }
     }

@@ -27,6 +27,8 @@ pub struct JobFacts {
     pub is_healthy: bool,
     pub is_periodic: bool,
     pub is_checkpointing: bool,
+    /// When it last finished work that a checkpoint was waiting for.
+    pub progressed_at: Option<Timestamp>,
     pub restarts: u32,
     /// The kind and the folder of what it would restart from, unless that is what it started from.
     pub newest: Option<(SnapshotKind, String)>,

@@ -8,7 +8,7 @@ use millrace_job_core::{
 };
 use millrace_protocol::{
     CheckpointAck, CheckpointDecline, OperatorSnapshot, ReaderSnapshot, SnapshotStats, SplitPosition, SplitRequest,
-    StateBlob, StateSegment, SubtaskSnapshot, TaskOrder, file_prefix,
+    StateBlob, StateSegment, SubtaskSnapshot, TaskOrder, TaskStats, file_prefix,
 };
 use millrace_types::{
     Alignment, AttemptId, CheckpointId, ExecutionState, Failure, FailureKind, JobStatus, KeyGroupRange, NodeId,
@@ -218,6 +218,36 @@ fn a_checkpoint_that_takes_too_long_is_given_up() {
     assert_eq!(harness.now, triggered.plus_ms(700));
     assert_eq!(kinds(&commands)[..4], ["aborted"; 4]);
     assert_eq!(harness.status(), JobStatus::Restarting);
+}
+
+#[test]
+fn only_work_ahead_of_the_barrier_extends_a_default_timeout() {
+    let working = TaskStats { work_done: 1, busy_ms: 500, ..TaskStats::default() };
+    let cases = [
+        ("slow", true, working, 1_200),
+        ("a stated timeout", false, working, 700),
+        ("stuck in a call", true, TaskStats { work_done: 0, ..working }, 700),
+        ("stuck in an upload", true, TaskStats { last_barrier: 1, ..working }, 700),
+        ("idle but for timers", true, TaskStats { busy_ms: 1, idle_ms: 499, ..working }, 700),
+    ];
+
+    for (case, is_default, stats, fails_after_ms) in cases {
+        let mut harness = checkpointed(|spec| {
+            spec.checkpoints.timeout_ms = 700;
+            spec.checkpoints.progress_extends_timeout = is_default;
+        });
+        harness.deadline();
+        let triggered = harness.now;
+
+        harness.now = triggered.plus_ms(500);
+        harness.step(Input::StatsUpdated(vec![(harness.attempt(1, 0), stats)]));
+        harness.deadline();
+        assert_eq!(
+            (harness.status(), harness.now),
+            (JobStatus::Restarting, triggered.plus_ms(fails_after_ms)),
+            "{case}"
+        );
+    }
 }
 
 #[test]

@@ -21,6 +21,11 @@ const TIMERS_PER_CALL: usize = 1024;
 /// Receives the records for native sinks and native operators.
 pub(crate) trait Sinks {
     fn accept(&mut self, node: NodeId, batch: &BatchView) -> Result<(), DispatcherError>;
+
+    /// Returns what a native operator emits for records that it has accepted. By default, they end there.
+    fn results_of(&mut self, _node: NodeId, _batch: &BatchView) -> Result<Option<BatchView>, DispatcherError> {
+        Ok(None)
+    }
 }
 
 pub(crate) struct GraphRun<'a, S> {
@@ -111,8 +116,11 @@ impl<'a, S: Sinks> GraphRun<'a, S> {
         let mut emitted = BTreeMap::new();
         for vertex in &self.graph.vertices {
             for (id, node) in &vertex.nodes {
-                let Some(&place) = self.places.get(id) else { continue };
                 let mut watermark = self.lowest_input(*id, &emitted);
+                let Some(&place) = self.places.get(id) else {
+                    emitted.insert(*id, watermark);
+                    continue;
+                };
                 if watermark > self.watermark_of(*id) {
                     self.advance(*id, watermark).await?;
                 }
@@ -201,7 +209,12 @@ impl<'a, S: Sinks> GraphRun<'a, S> {
                     let outcome = self.instances[place].process(node, port, batch.as_bytes()).await;
                     self.take_output(place, outcome)?;
                 }
-                None => self.sinks.accept(node, &batch)?,
+                None => {
+                    self.sinks.accept(node, &batch)?;
+                    if let Some(results) = self.sinks.results_of(node, &batch)? {
+                        self.route(node, 0, &results);
+                    }
+                }
             }
         }
         Ok(())

@@ -46,7 +46,9 @@ pub(crate) fn job_spec(
     let JobInputs { graph, components, folder, start_from, restored, lost } = inputs;
     let submission = &record.submission;
     let settings = RunSettings::parse(&submission.settings)?;
-    let checkpoints = settings.checkpoint_options(options)?;
+    let mut checkpoints = settings.checkpoint_options(options)?;
+    // A checkpoint that completes after its transactions have expired would lose their records.
+    checkpoints.progress_extends_timeout &= !has_sink(&graph, |sink| sink.transactions_expire);
     // Checkpoint ids continue from the id of the checkpoint that the job started from.
     let begun_at = start_from.as_ref().map_or(0, |start| start.from.checkpoint.id.0);
     // A job submitted to this leader has never run before, so none of its tasks can have survived an earlier leader.

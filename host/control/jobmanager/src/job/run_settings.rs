@@ -376,6 +376,8 @@ impl RunSettings {
         let mut checkpoints = options.checkpoints.clone();
         let set = self.checkpoints.iter().try_for_each(|(key, value)| checkpoints.set(key, value));
         set.and_then(|()| checkpoints.check()).map_err(|error| DispatcherError::Invalid(error.to_string()))?;
+        checkpoints.progress_extends_timeout =
+            checkpoints.has_default_timeout(self.checkpoints.keys().map(String::as_str));
         Ok(checkpoints)
     }
 

@@ -1,11 +1,11 @@
 //! What the requests and tasks that change declarations share within one tenure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use millrace_job_core::declared::Declaration;
 use millrace_types::{JobId, ProtocolVersion, TenantId};
-use tokio::sync::{Notify, OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, broadcast};
+use tokio::sync::{Notify, OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, broadcast, watch};
 
 /// Number of ended changes by which a waiting request may fall behind. It then reports its own as still under way.
 const UNREAD_ENDS_MAX: usize = 1_024;
@@ -18,6 +18,20 @@ pub(crate) struct Changes {
     artifacts: Mutex<BTreeMap<TenantId, Arc<RwLock<()>>>>,
     /// The changes that wait for slots, each with a description of those and the signal that aborts it.
     slot_waits: Mutex<BTreeMap<JobId, (String, Arc<Notify>)>>,
+    /// The changes that are under way, and whose end a removal waits for.
+    interrupted: watch::Sender<BTreeSet<JobId>>,
+}
+
+/// Asks a change to end at once, for as long as this exists.
+pub(crate) struct Interruption<'a> {
+    changes: &'a Changes,
+    change: JobId,
+}
+
+impl Drop for Interruption<'_> {
+    fn drop(&mut self) {
+        self.changes.interrupted.send_if_modified(|interrupted| interrupted.remove(&self.change));
+    }
 }
 
 /// Lists a change as waiting for slots, for as long as this exists.
@@ -47,6 +61,7 @@ impl Changes {
             ends: broadcast::Sender::new(UNREAD_ENDS_MAX),
             artifacts: Mutex::default(),
             slot_waits: Mutex::default(),
+            interrupted: watch::Sender::default(),
         }
     }
 
@@ -85,6 +100,21 @@ impl Changes {
     /// Returns whether the change was waiting for slots.
     pub(crate) fn abort_slot_wait(&self, change: JobId) -> bool {
         self.slot_waits().get(&change).inspect(|(_, abort)| abort.notify_one()).is_some()
+    }
+
+    pub(crate) fn interrupt(&self, change: JobId) -> Interruption<'_> {
+        self.interrupted.send_if_modified(|interrupted| interrupted.insert(change));
+        Interruption { changes: self, change }
+    }
+
+    pub(crate) fn is_interrupted(&self, change: JobId) -> bool {
+        self.interrupted.borrow().contains(&change)
+    }
+
+    /// Waits until a change is interrupted.
+    pub(crate) async fn interruption_of(&self, change: JobId) {
+        // This cannot fail, because `self` holds the sender.
+        let _ = self.interrupted.subscribe().wait_for(|interrupted| interrupted.contains(&change)).await;
     }
 
     fn slot_waits(&self) -> MutexGuard<'_, BTreeMap<JobId, (String, Arc<Notify>)>> {

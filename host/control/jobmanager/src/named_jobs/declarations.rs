@@ -183,8 +183,8 @@ impl TenantNamedJobs {
             self.settle(name.clone());
             if change.to != to || change.removes != removes {
                 return Err(DispatcherError::Conflict(format!(
-                    "another change of the job {} is under way: try again when it has ended. If the job is waiting \
-                     for slots, you can pause or remove it to end the wait",
+                    "another change of the job {} is under way: try again when it has ended. A removal ends any \
+                     change, and a pause ends a wait for slots",
                     name.name
                 )));
             }

@@ -160,11 +160,23 @@ impl TenantNamedJobs {
     ) -> Result<AcceptedChange, DispatcherError> {
         self.check_release_supports("deployments")?;
         self.deployment(name).await?;
-        if matches!(goal, Goal::Pause | Goal::Remove) {
-            self.end_waiting_trial(name).await?;
+        match goal {
+            Goal::Pause => self.end_waiting_trial(name).await?,
+            Goal::Remove => self.interrupt_change(name).await?,
+            _ => {}
         }
 
         self.request_change(name, &ChangeRequest { by: self.author(by), ..ChangeRequest::new(goal) }).await
+    }
+
+    /// Ends the change that is under way, unless it is a removal itself.
+    async fn interrupt_change(&self, name: &DeclaredName) -> Result<(), DispatcherError> {
+        let mut ends = self.service.changes.subscribe();
+        if let Some(change) = self.current_declaration(name).await?.change.filter(|change| !change.removes) {
+            let _interruption = self.service.changes.interrupt(change.id);
+            end_of(change.id, &mut ends, DEFAULT_WAIT).await;
+        }
+        Ok(())
     }
 
     /// Ends a version that waits for slots or for a restart. It would keep the job from being stopped until its timeout.

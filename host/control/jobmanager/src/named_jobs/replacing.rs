@@ -31,6 +31,9 @@ const POLL: Duration = Duration::from_millis(50);
 const TRIES_MAX: u32 = 600;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// How long a removal waits for a savepoint. The request's default wait is twice as long.
+const REMOVAL_SAVEPOINT_WAIT: Duration = Duration::from_secs(60);
+
 impl TenantNamedJobs {
     /// Stores a declaration with a new change, and begins to carry that out. `order` is the planned code of an upgrade
     /// that keeps its job, which saves planning it again.
@@ -147,29 +150,29 @@ impl TenantNamedJobs {
         name: &DeclaredName,
         declaration: &mut Declaration,
     ) -> Result<Step, DispatcherError> {
+        let Some(change) = declaration.change.as_ref().map(|change| change.id) else { return Ok(Step::Store) };
+        let changes = &self.service.changes;
+
         let (mut replacer, mut refusal) = (Replacer::default(), None);
         loop {
             check_mandate()?;
+            if changes.is_interrupted(change) {
+                replacer.interrupt();
+            }
+
             let step = replacer.step(clock::now(), declaration, refusal, self);
-            let outcome = match step {
-                Step::Store | Step::Remove => return Ok(step),
-                Step::Wait => {
-                    sleep(POLL).await;
+            if matches!(step, Step::Store | Step::Remove) {
+                return Ok(step);
+            }
+
+            // These steps wait for a barrier, which takes long in a slow job.
+            let is_long = matches!(step, Step::Check { .. } | Step::Upgrade { .. } | Step::Stop(_));
+            let outcome = tokio::select! {
+                outcome = Box::pin(self.carry_out(name, step, declaration)) => outcome,
+                () = changes.interruption_of(change), if is_long => {
+                    replacer = Replacer::default();
                     Ok(())
                 }
-                Step::Check { change, job, to, handover } => {
-                    let checked = Box::pin(self.check_handover(name, change, job, &to, handover)).await;
-                    checked.map(|unverified| declaration.unverified = unverified)
-                }
-                Step::Upgrade { job, to } => Box::pin(self.upgrade_in_place(name, job, &to, declaration)).await,
-                Step::Stop(job) => self.stop(job, declaration.upgrade.as_ref().and_then(|it| it.target.clone())).await,
-                Step::Abandon(job) => self.dispatcher().abandon(job).await,
-                Step::Release => {
-                    let released = self.service.mirrors.release(self, name, declaration).await;
-                    released.map(|warnings| declaration.removal_warnings = warnings)
-                }
-                Step::Submit { run, replaces } => Box::pin(self.submit(name, &run, replaces)).await,
-                Step::Checkpoint(job) => self.dispatcher().checkpoint(job, None).await.map(drop),
             };
             refusal = match outcome {
                 Ok(()) => None,
@@ -180,6 +183,44 @@ impl TenantNamedJobs {
                 Err(error) => Some(Refusal { why: error.to_string(), failure: None }),
             };
         }
+    }
+
+    async fn carry_out(
+        &self,
+        name: &DeclaredName,
+        step: Step,
+        declaration: &mut Declaration,
+    ) -> Result<(), DispatcherError> {
+        match step {
+            Step::Store | Step::Remove => {}
+            Step::Wait => sleep(POLL).await,
+            Step::Check { change, job, to, handover } => {
+                declaration.unverified = Box::pin(self.check_handover(name, change, job, &to, handover)).await?;
+            }
+            Step::Upgrade { job, to } => Box::pin(self.upgrade_in_place(name, job, &to, declaration)).await?,
+            Step::Stop(job) if declaration.change.as_ref().is_some_and(|change| change.removes) => {
+                self.stop_for_removal(job).await?;
+            }
+            Step::Stop(job) => self.stop(job, declaration.upgrade.as_ref().and_then(|it| it.target.clone())).await?,
+            Step::Abandon(job) => self.dispatcher().abandon(job).await?,
+            Step::Release => {
+                declaration.removal_warnings = self.service.mirrors.release(self, name, declaration).await?
+            }
+            Step::Submit { run, replaces } => Box::pin(self.submit(name, &run, replaces)).await?,
+            Step::Checkpoint(job) => drop(self.dispatcher().checkpoint(job, None).await?),
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::stop`], but gives up early if the job has a checkpoint to keep instead.
+    async fn stop_for_removal(&self, job: JobId) -> Result<(), DispatcherError> {
+        if self.dispatcher().job(job)?.view.checkpoints.options.interval_ms.is_none() {
+            return self.stop(job, None).await;
+        }
+
+        let late =
+            |_| DispatcherError::Conflict(format!("job {job} has taken no savepoint in {REMOVAL_SAVEPOINT_WAIT:?}"));
+        tokio::time::timeout(REMOVAL_SAVEPOINT_WAIT, self.stop(job, None)).await.map_err(late)?
     }
 
     /// Stops a job with a savepoint, and waits for its end.

@@ -48,6 +48,7 @@ impl Jobs for TenantNamedJobs {
                 && tasks.all(|task| matches!(task.state, ExecutionState::Running | ExecutionState::Finished)),
             is_periodic: view.checkpoints.options.interval_ms.is_some(),
             is_checkpointing: view.checkpoints.counts.in_progress > 0,
+            progressed_at: view.checkpoints.progressed_at,
             restarts: view.restarts,
             newest: record.checkpoints.last().map(|newest| (newest.kind, newest.folder.clone())),
             scaled: required.filter_map(|(vertex, (_, upper))| Some((head(vertex)?.clone(), *upper))).collect(),

@@ -10,6 +10,7 @@ use millrace_types::{BATCH_BYTES, EventTime, Failure, FailureKind, TimerClock};
 use millrace_wire::{BatchBuilder, BatchFlags};
 use tokio::time::{Instant, timeout_at};
 
+use super::answers::PreparedAnswers;
 use super::output::Output;
 use super::records::Record;
 use crate::dispatcher::previewing::LoadedCode;
@@ -74,6 +75,7 @@ pub(super) struct Tester {
     pub accounts: TenantStatements,
     /// All attempts begin at one time, so that their processing-time windows and timers are comparable.
     pub now_ms: i64,
+    pub answers: PreparedAnswers,
 }
 
 impl Tester {
@@ -87,7 +89,7 @@ impl Tester {
     ) -> Result<Attempt, DispatcherError> {
         let graph = &loaded.code.graph;
         let memory = self.accounts.run_memory();
-        let mut run = Run::new(graph, Arc::clone(&memory), Output::of(graph));
+        let mut run = Run::new(graph, Arc::clone(&memory), Output::of(graph, self.answers.clone()));
         run.timer_calls_max = TIMER_ROUNDS_MAX;
 
         let mut progress = Progress::default();

@@ -6,6 +6,7 @@ use millrace_graph::{JobGraph, NodeKind};
 use millrace_types::{NodeId, format_bytes};
 use millrace_wire::BatchView;
 
+use super::answers::PreparedAnswers;
 use super::endpoints::{Endpoint, sinks};
 use crate::error::DispatcherError;
 use crate::in_memory::graph::Sinks;
@@ -37,17 +38,18 @@ pub(super) struct Output {
     /// The check of each sink, if it has one.
     checks: Vec<Option<RecordCheck>>,
     bytes: usize,
+    pub answers: PreparedAnswers,
 }
 
 impl Output {
-    pub fn of(graph: &JobGraph) -> Self {
+    pub fn of(graph: &JobGraph, answers: PreparedAnswers) -> Self {
         let sinks = sinks(graph);
         let check_of = |endpoint: &Endpoint| match &endpoint.node.kind {
             NodeKind::NativeSink(connector) => sink(connector).ok()?.record_check(endpoint.format),
             _ => None,
         };
         let checks = sinks.iter().map(check_of).collect();
-        Self { records: vec![Vec::new(); sinks.len()], checks, sinks, ..Self::default() }
+        Self { records: vec![Vec::new(); sinks.len()], checks, sinks, answers, ..Self::default() }
     }
 
     /// Returns the names of the sinks that have got records, and that only a real job could show to accept them.
@@ -94,6 +96,11 @@ impl Sinks for Output {
             self.records[at].push(text);
         }
         Ok(())
+    }
+
+    fn results_of(&mut self, node: NodeId, batch: &BatchView) -> Result<Option<BatchView>, DispatcherError> {
+        let Some(lookup) = self.sinks.iter().find(|sink| sink.id == node) else { return Ok(None) };
+        self.answers.results(lookup, batch)
     }
 }
 

@@ -45,6 +45,7 @@ pub(super) async fn test_on_own_thread(
     records: Vec<Record>,
     failures_max: usize,
 ) -> Result<Tested, DispatcherError> {
+    let tester = Tester { answers: tester.answers.unassigned(), ..tester };
     on_own_thread(async move || {
         let mut testing = Box::pin(test(&tester, &loaded, records, failures_max));
         tester.accounts.metered(testing.as_mut()).await
@@ -166,10 +167,13 @@ impl Tested {
             notes.push(format!("Timers kept setting new timers, and were dropped after {TIMER_ROUNDS_MAX} rounds."));
         }
         for (sink, records) in attempt.output.sinks.iter().zip(&attempt.output.records) {
-            if matches!(sink.node.kind, NodeKind::NativeOperator(_)) && !records.is_empty() {
+            if matches!(sink.node.kind, NodeKind::NativeOperator(_))
+                && !records.is_empty()
+                && !attempt.output.answers.cover(sink)
+            {
                 self.is_partial = true;
                 notes
-                    .push(format!("Records ended at the lookup \"{}\", and the output shows its requests.", sink.name));
+                    .push(format!("Records ended at the lookup \"{}\", and the output shows its requests. To test the code after it, send `answers`.", sink.name));
             }
         }
 

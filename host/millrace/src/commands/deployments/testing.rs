@@ -12,14 +12,16 @@ use crate::commands::uploading::read;
 use crate::commands::{client, print_json};
 use crate::progress::{plural, println_stdout};
 
-pub(super) async fn test(version: &VersionArgs, inputs: &[String]) -> Result<()> {
+pub(super) async fn test(version: &VersionArgs, inputs: &[String], answers: &[String]) -> Result<()> {
     let mut form = form::of_version(version)?;
-    for input in inputs {
-        let (field, path) = match input.split_once('=') {
-            Some((source, path)) if !Path::new(input).exists() => (format!("input.{source}"), path),
-            _ => ("input".to_owned(), input.as_str()),
-        };
-        form.inputs.push((field, read(Path::new(path))?));
+    for (field, files) in [("input", inputs), ("answers", answers)] {
+        for file in files {
+            let (field, path) = match file.split_once('=') {
+                Some((connector, path)) if !Path::new(file).exists() => (format!("{field}.{connector}"), path),
+                _ => (field.to_owned(), file.as_str()),
+            };
+            form.inputs.push((field, read(Path::new(path))?));
+        }
     }
 
     let job = &version.job;

@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::budget::WINDOW_BYTES_MAX;
+use crate::credit::Buffers;
 use crate::error::Cause;
 use crate::item::{BARRIERS_MAX, CHANNEL_ITEMS_MAX};
 
@@ -80,28 +81,29 @@ impl Grants {
         right
     }
 
-    pub(crate) fn try_reserve(&self, bytes: usize) -> Option<Granted> {
+    pub(crate) fn try_reserve(&self, bytes: usize, buffers: Buffers) -> Option<Granted> {
         let item = Arc::clone(&self.items).try_acquire_owned().ok()?;
         let window = || Arc::clone(&self.window).try_acquire_many_owned(u32::try_from(bytes).ok()?).ok();
         let exclusive = || Arc::clone(&self.exclusive).try_acquire_owned().ok();
         let buffer = match bytes {
             0 => None,
+            _ if buffers == Buffers::Exclusive => Some(Buffer::Exclusive(exclusive()?)),
             _ => Some(window().map(Buffer::Window).or_else(|| exclusive().map(Buffer::Exclusive))?),
         };
         Some(Granted { item, buffer })
     }
 
     /// Waits for the credit to send an item; `None` once the channel is closed. Cancel-safe.
-    pub(crate) async fn reserve(&self, bytes: usize) -> Option<Granted> {
+    pub(crate) async fn reserve(&self, bytes: usize, buffers: Buffers) -> Option<Granted> {
         let item = Arc::clone(&self.items).acquire_owned().await.ok()?;
         let buffer = match u32::try_from(bytes) {
             Ok(0) => None,
-            Ok(len) => tokio::select! {
+            Ok(len) if buffers == Buffers::Any => tokio::select! {
                 biased;
                 window = Arc::clone(&self.window).acquire_many_owned(len) => Some(Buffer::Window(window.ok()?)),
                 right = Arc::clone(&self.exclusive).acquire_owned() => Some(Buffer::Exclusive(right.ok()?)),
             },
-            Err(_) => Some(Buffer::Exclusive(Arc::clone(&self.exclusive).acquire_owned().await.ok()?)),
+            _ => Some(Buffer::Exclusive(Arc::clone(&self.exclusive).acquire_owned().await.ok()?)),
         };
         Some(Granted { item, buffer })
     }
@@ -133,16 +135,16 @@ mod tests {
     #[test]
     fn rights_that_are_not_spent_go_back() {
         let grants = Grants::new();
-        assert!(grants.try_reserve(0).is_none());
+        assert!(grants.try_reserve(0, Buffers::Any).is_none());
         assert!(grants.add(2, 100, 0, true));
-        drop(grants.try_reserve(100).unwrap());
-        assert!(!grants.try_reserve(100).unwrap().spend());
+        drop(grants.try_reserve(100, Buffers::Any).unwrap());
+        assert!(!grants.try_reserve(100, Buffers::Any).unwrap().spend());
         // No bytes are left: only the exclusive credit admits another batch.
-        assert!(grants.try_reserve(1).unwrap().spend());
-        assert!(grants.try_reserve(0).is_none());
+        assert!(grants.try_reserve(1, Buffers::Any).unwrap().spend());
+        assert!(grants.try_reserve(0, Buffers::Any).is_none());
         assert!(grants.add(1, 0, 0, false));
-        assert!(grants.try_reserve(1).is_none());
-        assert!(grants.try_reserve(0).is_some());
+        assert!(grants.try_reserve(1, Buffers::Any).is_none());
+        assert!(grants.try_reserve(0, Buffers::Any).is_some());
     }
 
     #[test]
@@ -162,11 +164,11 @@ mod tests {
     async fn a_closed_channel_wakes_whoever_waits_for_it() {
         let grants = Grants::new();
         assert!(grants.add(1, 10, 0, false));
-        let mut waiting = pin!(grants.reserve(11));
+        let mut waiting = pin!(grants.reserve(11, Buffers::Any));
         assert!(poll_once(waiting.as_mut()).is_pending());
         grants.close(Cause::of("tested"));
         assert!(waiting.await.is_none());
         assert_eq!(grants.closed(), Some(&Cause::of("tested")));
-        assert!(grants.reserve(0).await.is_none());
+        assert!(grants.reserve(0, Buffers::Any).await.is_none());
     }
 }

@@ -14,7 +14,7 @@ use millrace_wire::{BATCH_FRAME_BYTES_MAX, ChannelName, Frame, FrameHeader, Side
 use tokio::io::AsyncRead;
 use tokio::sync::oneshot;
 
-use crate::credit::Credit;
+use crate::credit::{Buffers, Credit};
 use crate::error::{Cause, ExchangeError};
 use crate::item::Item;
 use crate::plane::dial::dial;
@@ -66,17 +66,17 @@ pub(crate) struct RemoteLink {
 }
 
 impl RemoteLink {
-    pub(crate) fn try_reserve(&self, bytes: usize) -> Option<Option<Granted>> {
+    pub(crate) fn try_reserve(&self, bytes: usize, buffers: Buffers) -> Option<Option<Granted>> {
         match self.grants.closed() {
             // The channel is closed. Let the caller continue, so that `send` reports the cause.
             Some(_) => Some(None),
-            None => self.grants.try_reserve(bytes).map(Some),
+            None => self.grants.try_reserve(bytes, buffers).map(Some),
         }
     }
 
     /// Waits for a credit that the consumer grants; `None` if the consumer is gone. Cancel-safe.
-    pub(crate) async fn reserve(&self, bytes: usize) -> Option<Granted> {
-        self.grants.reserve(bytes).await
+    pub(crate) async fn reserve(&self, bytes: usize, buffers: Buffers) -> Option<Granted> {
+        self.grants.reserve(bytes, buffers).await
     }
 
     /// Queues an item. Never waits.

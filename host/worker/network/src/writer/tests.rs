@@ -350,13 +350,17 @@ async fn a_barrier_follows_all_rows_so_far_on_every_channel() {
 }
 
 #[tokio::test]
-async fn a_limit_divides_batches_for_any_number_of_consumers() {
+async fn a_slow_start_queues_one_record_for_each_consumer() {
     let keys: Vec<u8> = (0..=u8::MAX).collect();
-    for consumers in [1, 4] {
-        let (mut writer, _gate) = writer(Partitioning::Hash, consumers, &BufferBudget::default()).await;
-        writer.limit_batch_bytes(2048);
-        writer.push_batch(&keyed_batch(&keys, 0, 100), Instant::now()).unwrap();
+    let batch = keyed_batch(&keys, 0, 100);
+    for partitioning in [Partitioning::Hash, Partitioning::Rebalance] {
+        let (mut writer, gate) = writer(partitioning, 4, &BufferBudget::default()).await;
+        writer.start_slowly(Instant::now());
 
-        assert!(writer.pending() >= 10 * consumers as usize, "{}", writer.pending());
+        let mut next_row = 0;
+        while writer.try_drain().unwrap() {
+            next_row = writer.push_rows(&batch, next_row, Instant::now()).unwrap();
+        }
+        assert!(gate.queued().0 <= 4 && next_row == gate.queued().0 + 1, "{next_row}");
     }
 }

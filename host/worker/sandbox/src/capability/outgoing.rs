@@ -7,7 +7,7 @@
 //! - No request goes through a proxy, which would resolve the name again.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -20,9 +20,16 @@ use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
 use crate::connector_host::{ConnectorHost, Network};
 use crate::host::{LogLevel, LogSource};
 use crate::log_gate::{SharedLog, WARNING_PREFIX};
+use crate::meter::Meter;
 
 /// Time limit for a request and its answer, unless the guest sets a shorter one.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// The same for a connector, whose retries have to fit into one call.
+const CONNECTOR_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long an operator that may send requests can be blocked. It outlasts a request, so the code can catch that timeout.
+pub(crate) const BLOCKED_TIME_WITH_REQUESTS: Duration = Duration::from_secs(120);
 
 /// Maximum sizes of a request and of an answer, in bytes.
 const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -58,10 +65,19 @@ pub(crate) enum Recipients {
     OfConnector(Arc<dyn ConnectorHost>),
 }
 
+#[derive(Clone)]
+pub(crate) struct RequestProgress {
+    pub meter: Arc<Meter>,
+    /// The task's counter of finished work.
+    pub work_done: Arc<AtomicU64>,
+}
+
 /// Sends the requests of an instance.
 #[derive(Clone)]
 pub(crate) struct Outgoing {
     pub recipients: Recipients,
+    /// Told of each request that has finished.
+    pub progress: Option<RequestProgress>,
     unserved: Unserved,
     log: SharedLog,
     /// The origins whose denial is in the log already.
@@ -70,7 +86,7 @@ pub(crate) struct Outgoing {
 
 impl Outgoing {
     pub(crate) fn new(recipients: Recipients, log: SharedLog) -> Self {
-        Self { recipients, unserved: Unserved::default(), log, denied: Arc::default() }
+        Self { recipients, progress: None, unserved: Unserved::default(), log, denied: Arc::default() }
     }
 
     pub(crate) fn has_unserved(&self) -> bool {
@@ -117,6 +133,28 @@ impl Outgoing {
             self.log.with(|gate, now| gate.line(now, LogLevel::Warn, LogSource::Host, &text));
         }
     }
+
+    fn log_time_limit(&self, url: &Url) {
+        let text = format!(
+            "a request to {} got no answer in {} s, which is the limit for direct requests. `lookup` can wait longer, and \
+             sends many requests at once",
+            url.origin().ascii_serialization(),
+            REQUEST_TIMEOUT.as_secs()
+        );
+        self.log.with(|gate, now| gate.line(now, LogLevel::Warn, LogSource::Host, &text));
+    }
+}
+
+/// Reports the end of a request when it is dropped.
+struct InFlight(Option<RequestProgress>);
+
+impl Drop for InFlight {
+    fn drop(&mut self) {
+        if let Some(progress) = &self.0 {
+            progress.meter.request_finished();
+            progress.work_done.fetch_add(1, Ordering::Relaxed);
+        }
+    }
 }
 
 type Answer = (http::Response<WasiBody>, Box<dyn Future<Output = Result<(), Error>> + Send>);
@@ -137,9 +175,20 @@ impl WasiHttpHooks for Outgoing {
 
             let log_denial = |error: &Error| outgoing.log_denial(&url, error);
             let client = outgoing.judge(&url).inspect_err(log_denial)?;
-            let timeout = options.and_then(|options| options.first_byte_timeout).unwrap_or(REQUEST_TIMEOUT);
-            let answer =
-                send(client, url.clone(), request, timeout.min(REQUEST_TIMEOUT)).await.inspect_err(log_denial)?;
+            let timeout_max = match outgoing.recipients {
+                Recipients::OfConnector(_) => CONNECTOR_REQUEST_TIMEOUT,
+                Recipients::None | Recipients::Granted(_) => REQUEST_TIMEOUT,
+            };
+            let timeout = options.and_then(|options| options.first_byte_timeout).unwrap_or(timeout_max);
+
+            // A request also counts as finished if the guest cancels it, which drops this future.
+            let in_flight = InFlight(outgoing.progress.clone());
+            let answer = send(client, url.clone(), request, timeout.min(timeout_max)).await;
+            drop(in_flight);
+            if matches!(answer, Err(Error::ConnectionReadTimeout)) && timeout.min(timeout_max) == REQUEST_TIMEOUT {
+                outgoing.log_time_limit(&url);
+            }
+            let answer = answer.inspect_err(log_denial)?;
 
             unserved.answered(answer.status());
             let broken_off = move |error| {

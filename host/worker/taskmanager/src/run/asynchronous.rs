@@ -104,6 +104,7 @@ impl AsyncSegment {
                 }
             }
         }
+        self.outlet.count_errors(self.node, self.requests.take_failures());
         self.emit(&mut rows).await?;
         Ok(emitted)
     }

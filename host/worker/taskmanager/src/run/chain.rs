@@ -17,7 +17,7 @@ mod splits;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use millrace_protocol::{SnapshotStats, SplitId, TaskGauge};
+use millrace_protocol::{Note, SnapshotStats, SplitId, TaskGauge};
 use millrace_task_core::{ChainProgress, Command, Input};
 use millrace_types::{
     Barrier, CheckpointId, CrashPoints, EventTime, Failure, FailureKind, MIN_EVENT_TIME, NodeId, SnapshotKind,
@@ -33,6 +33,7 @@ use crate::run::generators::Generators;
 use crate::run::outlet::ChainTarget;
 use crate::run::segment::Segment;
 use crate::run::shared::{TaskError, wall_clock};
+use crate::run::slow_start::SlowStart;
 use crate::run::snapshot::{OperatorParts, OvertakenRecords};
 
 /// A chain at run time.
@@ -52,6 +53,9 @@ pub(crate) struct Chain {
     watermarks_changed: bool,
     /// The split that the metrics name as the slowest.
     slowest_split: Option<SplitId>,
+    slow_start: Option<SlowStart>,
+    /// The input since generated watermarks have been held back; `None` if they are not.
+    held_bytes: Option<u64>,
 }
 
 impl Chain {
@@ -73,6 +77,8 @@ impl Chain {
             metrics,
             watermarks_changed: false,
             slowest_split: None,
+            slow_start: None,
+            held_bytes: None,
         }
     }
 
@@ -116,6 +122,7 @@ impl Chain {
         let mut next_row = 0;
         while next_row < batch.len() {
             next_row = self.segment(node)?.process(node, port, batch, next_row).await?;
+            self.metrics.count_work();
             self.settle().await?;
         }
 
@@ -134,6 +141,9 @@ impl Chain {
     /// Applies a change of the inputs' watermarks, idleness or ends.
     pub(crate) async fn apply(&mut self, input: Input) -> Result<(), TaskError> {
         // The end of an input must not overtake watermarks that were emitted earlier.
+        if self.holds_watermarks() {
+            self.set_held_bytes(None);
+        }
         self.note_watermarks(true)?;
         self.progress.apply(input).map_err(Failure::from)?;
         self.watermarks_changed = true;
@@ -151,6 +161,7 @@ impl Chain {
             let Some((target, batch, first_row)) = queued.or_else(|| unfinished.pop()) else { break };
 
             let next_row = self.segments[target.segment].process(target.node, target.port, &batch, first_row).await?;
+            self.metrics.count_work();
             if next_row < batch.len() {
                 unfinished.push((target, batch, next_row));
             }
@@ -276,6 +287,7 @@ impl Chain {
         };
         let guest = self.segment(node)?.guest()?;
         guest.timers(node, clock, watermark, &due).await?;
+        self.metrics.count_work();
         self.settle().await?;
         Ok(true)
     }
@@ -285,7 +297,8 @@ impl Chain {
         &mut self,
         barrier: &Arc<Barrier>,
     ) -> Result<BTreeMap<String, OperatorParts>, TaskError> {
-        self.note_watermarks(true)?;
+        self.metrics.barrier_passed(barrier.checkpoint);
+        self.note_watermarks(!self.holds_watermarks())?;
         self.advance().await?;
         // Goes in topological order, so that each operator processes upstream output before it is called itself.
         for at in 0..self.segments.len() {
@@ -324,13 +337,20 @@ impl Chain {
                     if let Some((_, outlet)) = sink.to_stage.as_deref_mut() {
                         outlet.push_barrier(barrier)?;
                     }
-                    parts.insert(sink.uid.clone(), OperatorParts::of_sink(committables, sink.sink.lineage()));
+                    let mut part = OperatorParts::of_sink(committables, sink.sink.lineage());
+                    if let Some((subtask, counter)) = sink.sink.counter() {
+                        Note::SinkCounter(subtask).write(&mut part.fingerprints, counter.to_string());
+                    }
+                    parts.insert(sink.uid.clone(), part);
                 }
             }
         }
 
         for (uid, notes) in self.watermark_notes(barrier.alignment) {
             parts.entry(uid).or_default().fingerprints.extend(notes);
+        }
+        if barrier.kind == SnapshotKind::Upgrade {
+            self.start_slowly_again();
         }
         Ok(parts)
     }
@@ -450,7 +470,7 @@ impl Chain {
             }
         }
         let timer = timer.map(|at| Instant::now() + wall_clock_until(at));
-        let asked = self.generators.next_asked().filter(|_| has_room);
+        let asked = self.generators.next_asked().filter(|_| has_room && !self.holds_watermarks());
         [deadline, timer, asked, self.generators.next_deadline()].into_iter().flatten().min()
     }
 
@@ -471,7 +491,7 @@ impl Chain {
             // Record activity now: the periodic watermarks below must not count as activity.
             self.note_watermarks(false)?;
         }
-        if self.has_room() {
+        if self.has_room() && !self.holds_watermarks() {
             self.ask_for_watermarks(now).await?;
         }
         self.note_watermarks(false)?;

@@ -237,7 +237,11 @@ fn showing(failure: &Failure, record: &FailedRecord, verdict: Verdict) -> Failur
     ];
     for (label, text) in parts.iter().filter_map(|(label, text)| Some((label, text.as_ref()?))) {
         let cut = if text.chars().nth(SHOWN_CHARS_MAX).is_some() { "…" } else { "" };
-        failure.message = format!("{}\n{label}: {text:.SHOWN_CHARS_MAX$}{cut}", failure.message.trim_end());
+        let line = format!("{label}: {text:.SHOWN_CHARS_MAX$}{cut}");
+        // An SDK may have shown the record itself.
+        if failure.message.lines().all(|shown| shown != line) {
+            failure.message = format!("{}\n{line}", failure.message.trim_end());
+        }
     }
     let own = failure.remedy.take().map(|remedy| remedy + ". ").unwrap_or_default();
     let skipping = match verdict {

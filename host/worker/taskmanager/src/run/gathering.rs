@@ -1,4 +1,4 @@
-//! Joins the queued batches of an input, for a program whose calls have a high fixed cost.
+//! Joins the queued batches of an input, for a program or a sink whose calls have a high fixed cost.
 //!
 //! Invariant: records overtake nothing but watermarks, which cannot make a record late.
 
@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::run::guest::Demand;
 
 /// A backlog has ended if its producers send nothing for this long.
-const PAUSE_MAX: Duration = Duration::from_millis(30);
+pub(crate) const PAUSE_MAX: Duration = Duration::from_millis(30);
 
 pub(crate) struct Gathered {
     /// Each batch with its channel.
@@ -20,12 +20,14 @@ pub(crate) struct Gathered {
     pub postponed: Vec<Received>,
 }
 
-/// Adds further batches of the same input to the first one. `input_of` has the input of each channel.
+/// Adds further batches of the same input to the first one. `input_of` has the input of each channel. `is_backlog`
+/// says whether the first one had to wait for the task.
 pub(crate) async fn gather(
     gate: &mut Gate,
     input_of: &[usize],
     (channel, first): (usize, BatchView),
     demand: Demand,
+    is_backlog: bool,
 ) -> Result<Gathered, GateError> {
     let (input, flags) = (input_of[channel], first.flags());
     let until = Instant::now() + demand.wait_max;
@@ -39,7 +41,7 @@ pub(crate) async fn gather(
 
         // The queue holds only a few batches of a backlog, and its producers need a moment to refill it.
         let mut next = gate.try_recv()?;
-        if next.is_none() && may_wait && batches.len() > 1 {
+        if next.is_none() && may_wait && (is_backlog || batches.len() > 1) {
             next = timeout_at(now + PAUSE_MAX, gate.recv()).await.unwrap_or(Ok(None))?;
         }
         let Some(Received { channel, item }) = next else { break };

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -409,6 +410,10 @@ impl OperatorHost for SegmentHost {
                 failure.with_remedy("use a few fixed accumulator names, and emit other data as records"),
             )
         })
+    }
+
+    fn work_done(&self) -> Option<Arc<AtomicU64>> {
+        Some(Arc::clone(&self.shared.metrics.work_done))
     }
 
     fn wants_sample(&self) -> bool {

@@ -9,15 +9,18 @@ use millrace_graph::StreamNode;
 use millrace_network::{Gate, InFlight, Item, Received};
 use millrace_protocol::{InputGate, Rerouting, TaskGauge, UpgradeOrder};
 use millrace_task_core::{Alignment, GatedBody, Gates, Input, Orders, Signal, TaskBody, TaskProtocol};
-use millrace_types::{Barrier, CheckpointId, Failure, FailureKind, NodeId, TaskManagerId, Timestamp};
-use millrace_wire::BatchView;
+use millrace_types::{
+    BATCH_BYTES, BUFFER_TIMEOUT_MS, Barrier, CheckpointId, Failure, FailureKind, NodeId, TaskManagerId, Timestamp,
+};
+use millrace_wire::{BatchView, HEADER_BYTES};
 use tokio::time::Instant;
 
 use crate::metrics::rows_in;
 use crate::run::alignment::Alignments;
 use crate::run::chain::Chain;
 use crate::run::checkpoints::{Operators, Participation, SnapshotExtras, Snapshots, end};
-use crate::run::gathering::{Gathered, gather, join};
+use crate::run::gathering::{Gathered, PAUSE_MAX, gather, join};
+use crate::run::guest::Demand;
 use crate::run::orders::OrderBox;
 use crate::run::shared::{TaskError, steady_clock};
 use crate::run::snapshot::{OvertakenRecords, Snapshot};
@@ -25,6 +28,12 @@ use crate::time_account::Activity;
 
 /// Maximum size of the in-flight records in one unaligned checkpoint of a task, in bytes.
 const CAPTURED_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// If a batch takes this long, its cost may be fixed, so the task tries larger ones.
+const SLOW_BATCH: Duration = Duration::from_millis(100);
+
+/// Held watermarks are released once the task has waited this long for input in total, since there is no backlog then.
+const HOLD_WAIT_MAX: Duration = Duration::from_millis(BUFFER_TIMEOUT_MS);
 
 /// One gate of the deployment, and the operator that it leads to.
 struct Entry {
@@ -53,6 +62,11 @@ struct Intake {
     /// An unaligned snapshot that still waits for barriers. It includes the records that arrive ahead of them.
     unfinished: Option<Snapshot>,
     subtask: u32,
+    /// Whether the last item was already queued when the task asked for it.
+    is_behind: bool,
+    was_last_batch_slow: bool,
+    /// How long the task has waited for input while its chain has held watermarks.
+    waited_while_holding: Duration,
 }
 
 /// A task that receives its input from other tasks.
@@ -91,6 +105,9 @@ impl Inputs {
             alignments: Alignments::default(),
             unfinished: None,
             subtask,
+            is_behind: false,
+            was_last_batch_slow: false,
+            waited_while_holding: Duration::ZERO,
         };
         Self {
             gates: Gates::new(inputs.iter().map(|input| (input.channels.len(), input.idles_together))),
@@ -201,14 +218,20 @@ impl InputTask<'_> {
         let (queued, queued_max) = gate.queued();
         metrics.set(TaskGauge::InputQueue, queued as u64);
         metrics.set(TaskGauge::InputQueueMax, queued_max as u64);
-        if takes && let Some(received) = gate.try_recv()? {
-            return Ok(Some(received));
+        let queued = if takes { gate.try_recv()? } else { None };
+        self.intake.is_behind = queued.is_some();
+        if queued.is_some() {
+            return Ok(queued);
         }
         // Queued input could show that a source is no longer idle.
         if takes && gate.queued().0 == 0 && chain.release_held().await? {
             return Ok(None);
         }
-        let deadline = [chain.next_deadline(), alignment.map(instant_of)].into_iter().flatten().min();
+
+        let began = Instant::now();
+        let is_holding = takes && chain.holds_watermarks();
+        let release = is_holding.then(|| began + HOLD_WAIT_MAX.saturating_sub(self.intake.waited_while_holding));
+        let deadline = [chain.next_deadline(), alignment.map(instant_of), release].into_iter().flatten().min();
         // A task that has no room for input counts as busy, since it causes backpressure.
         metrics.switch(if takes { Activity::Idle } else { Activity::Busy });
         let is_finished = gate.is_finished();
@@ -219,6 +242,13 @@ impl InputTask<'_> {
             () = sleep_until(deadline) => Ok(None),
         };
         metrics.switch(Activity::Busy);
+
+        if is_holding {
+            self.intake.waited_while_holding += began.elapsed();
+            if self.intake.waited_while_holding >= HOLD_WAIT_MAX {
+                chain.release_watermarks().await?;
+            }
+        }
         Ok(received?)
     }
 
@@ -230,7 +260,11 @@ impl InputTask<'_> {
         is_local: &[bool],
     ) -> Result<Vec<Received>, TaskError> {
         let Some(Received { channel, item: Item::Batch(batch) }) = received else { return Ok(Vec::new()) };
-        let demand = self.operators.chain.demand();
+        let mut demand = self.operators.chain.demand();
+        if let Some(wanted_bytes) = self.operators.chain.portion_bytes().filter(|_| self.intake.was_last_batch_slow) {
+            let wanted_bytes = wanted_bytes.min(BATCH_BYTES as usize);
+            demand = demand.and(Demand { wanted_bytes, wait_max: PAUSE_MAX, ..Demand::ANY });
+        }
         if demand.wanted_bytes <= batch.byte_len() {
             return Ok(Vec::new());
         }
@@ -238,7 +272,7 @@ impl InputTask<'_> {
         let first = (*channel, batch.clone());
         *received = None;
         let Gathered { batches, postponed } =
-            gather(&mut self.intake.gate, &self.intake.entry_of, first, demand).await?;
+            gather(&mut self.intake.gate, &self.intake.entry_of, first, demand, self.intake.is_behind).await?;
         Box::pin(self.process(&batches, is_local)).await?;
         Ok(postponed)
     }
@@ -254,7 +288,19 @@ impl InputTask<'_> {
 
         let Entry { node, port, .. } = self.intake.entries[gate];
         let joined = join(first, rest.iter().map(|(_, batch)| batch));
-        self.operators.chain.process(node, port, &joined).await
+        let chain = &mut *self.operators.chain;
+        let is_small = chain.portion_bytes().is_some() && joined.byte_len() < BATCH_BYTES as usize / 2;
+        if is_small && !chain.holds_watermarks() {
+            chain.hold_watermarks();
+            self.intake.waited_while_holding = Duration::ZERO;
+        }
+
+        let began = Instant::now();
+        chain.process(node, port, &joined).await?;
+        let took = began.elapsed();
+        self.intake.was_last_batch_slow = took >= SLOW_BATCH;
+        chain.note_portion(joined.byte_len() as u64, took);
+        chain.count_held((joined.byte_len() - HEADER_BYTES) as u64, BATCH_BYTES).await
     }
 
     /// Notes the arrival of a checkpoint's first barrier.

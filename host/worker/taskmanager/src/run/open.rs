@@ -95,6 +95,10 @@ impl TaskLog for ConnectorLog {
         self.shared.line(Level::Warn, &self.name, text);
     }
 
+    fn work_done(&self) {
+        self.shared.metrics.count_work();
+    }
+
     fn count(&self, counter: DataCounter, detail: &str, count: u64) {
         let name = counter.about(&self.shared.secrets.hide(detail));
         self.shared.metrics.add_count(self.node, &name, count);
@@ -161,7 +165,8 @@ impl Opener<'_> {
         let edge = output.channels.first().map_or(0, |channel| channel.id.edge);
         let rng = attempt_rng(self.task, 0, edge);
         let writer = OutputEdgeWriter::new(&options, channels, exchange.budget().clone(), rng);
-        let writer = writer.map_err(|error| broken(error.to_string()))?;
+        let mut writer = writer.map_err(|error| broken(error.to_string()))?;
+        writer.start_slowly(tokio::time::Instant::now());
         let reader = Reader {
             uid: output.target_uid.clone(),
             port: output.target_port,
@@ -342,6 +347,7 @@ impl Opener<'_> {
                         outlet,
                         progress: SourceProgress::default(),
                         bytes_read: 0,
+                        polled_line_bytes: 0,
                         previewer,
                     }))
                 })
@@ -446,11 +452,26 @@ impl Opener<'_> {
             log: Arc::new(ConnectorLog { shared: Arc::clone(&shared), node: id, name: node.name.clone() }),
             collect: Arc::new(CollectLink::new(id, outbound, acknowledged, shared)),
         };
-        let sink = sink_with_code(connector, &self.code()).await?.open(context).await?;
+        let mut sink = sink_with_code(connector, &self.code()).await?.open(context).await?;
+        let subtask = self.task.attempt.subtask;
+        if let Some(counter) =
+            self.task.restore.as_ref().and_then(|restore| restore::sink_counter(restore, &node.uid, subtask))
+        {
+            sink.restore_counter(counter);
+        }
+
         let uid = node.uid.clone();
         let name = node.name.clone();
         let to_stage = to_stage.map(|outlet| Box::new((id, outlet)));
-        Ok(Segment::Sink(NativeSink { uid, name, sink, closed: false, prepared: BTreeMap::new(), to_stage }))
+        Ok(Segment::Sink(NativeSink {
+            uid,
+            name,
+            sink,
+            closed: false,
+            request_bytes: 0,
+            prepared: BTreeMap::new(),
+            to_stage,
+        }))
     }
 }
 

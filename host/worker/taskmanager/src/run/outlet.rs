@@ -77,6 +77,8 @@ pub(crate) struct Outlet {
     /// When to report the watermarks to the chain; `None` if there are none.
     watermarks_due: Option<Instant>,
     watermark_interval: Duration,
+    /// Whether the watermarks wait for more records, even if they are due.
+    pub holds_watermarks: bool,
     /// The operators that called `emit-watermark` since the last `take_emitters`; `None` if tracking is off.
     emitters: Option<Vec<NodeId>>,
     /// For operators that were switched to a split: that split, and its greatest watermark.
@@ -100,6 +102,7 @@ impl Outlet {
             watermarks: Vec::new(),
             watermarks_due: None,
             watermark_interval: WATERMARK_INTERVAL,
+            holds_watermarks: false,
             emitters: None,
             turns: BTreeMap::new(),
             bytes_counted: 0,
@@ -141,16 +144,37 @@ impl Outlet {
         }
         let now = Instant::now();
         let is_looked_at = self.shared.metrics.peeks.is_wanted();
+        let mut unfinished = Vec::new();
         for edge in &route.edges {
             if is_looked_at && let Some(reader) = self.readers.get(*edge) {
                 self.shared.metrics.peeks.copy(&reader.uid, reader.port, &batch);
             }
             let (_, writer) = &mut self.edges[*edge];
-            writer.push_batch(&batch, now).map_err(write_error)?;
+            let next_row = writer.push_rows(&batch, 0, now).map_err(write_error)?;
             writer.flush_due(now);
+            if next_row < batch.len() {
+                unfinished.push((*edge, next_row));
+            }
         }
         self.shared.metrics.add(TaskCounter::RecordsOut, rows_in(&batch) as u64);
+
+        if !unfinished.is_empty() {
+            Box::pin(self.push_in_parts(&batch, unfinished)).await?;
+        }
         if self.edges.iter().any(|(_, writer)| writer.is_ready()) { self.drain().await } else { Ok(()) }
+    }
+
+    /// Passes the rest of a batch to edges whose consumers get small batches. Each edge comes with its next row.
+    async fn push_in_parts(&mut self, batch: &BatchView, mut unfinished: Vec<(usize, usize)>) -> Result<(), TaskError> {
+        while !unfinished.is_empty() {
+            self.drain().await?;
+            for (edge, next_row) in &mut unfinished {
+                let (_, writer) = &mut self.edges[*edge];
+                *next_row = writer.push_rows(batch, *next_row, Instant::now()).map_err(write_error)?;
+            }
+            unfinished.retain(|(_, next_row)| *next_row < batch.len());
+        }
+        Ok(())
     }
 
     /// Counts the records and bytes that a source has read.
@@ -158,7 +182,7 @@ impl Outlet {
         self.shared.metrics.operator_in(node, records, bytes);
     }
 
-    /// Counts records that a source skipped because it could not read them.
+    /// Counts records that a source could not read, or for which a lookup got no response.
     pub(crate) fn count_errors(&self, node: NodeId, records: u64) {
         if records > 0 {
             self.shared.metrics.operator_errors(node, records);
@@ -179,6 +203,7 @@ impl Outlet {
             Some((_, watermark)) => *watermark = (*watermark).max(timestamp),
             None => self.watermarks.push((node, timestamp)),
         }
+        self.holds_watermarks &= timestamp != EventTime::MAX;
         let wait = if timestamp == EventTime::MAX { Duration::ZERO } else { self.watermark_interval };
         let due = Instant::now() + wait;
         self.watermarks_due = Some(self.watermarks_due.map_or(due, |known| known.min(due)));
@@ -186,7 +211,7 @@ impl Outlet {
 
     /// Takes the watermarks to report to the chain. Unless `all` is set, takes them only if they are due.
     pub(crate) fn take_watermarks(&mut self, all: bool) -> Vec<(NodeId, EventTime)> {
-        if self.watermarks_due.is_some_and(|due| all || due <= Instant::now()) {
+        if self.watermarks_due.is_some_and(|due| all || (!self.holds_watermarks && due <= Instant::now())) {
             self.watermarks_due = None;
             return std::mem::take(&mut self.watermarks);
         }
@@ -295,12 +320,12 @@ impl Outlet {
     /// Returns when waiting rows have to be sent, or watermarks reported.
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let rows = self.edges.iter().filter_map(|(_, writer)| writer.next_flush_deadline());
-        rows.chain(self.watermarks_due).min()
+        rows.chain(self.watermarks_due.filter(|_| !self.holds_watermarks)).min()
     }
 
-    /// Lowers the target size of the batches for other tasks.
-    pub(crate) fn limit_batch_bytes(&mut self, bytes: u32) {
-        self.edges.iter_mut().for_each(|(_, writer)| writer.limit_batch_bytes(bytes as usize));
+    /// Forgets how fast the other tasks are.
+    pub(crate) fn start_slowly(&mut self) {
+        self.edges.iter_mut().for_each(|(_, writer)| writer.start_slowly(Instant::now()));
     }
 
     /// Sends the rows that have waited long enough.

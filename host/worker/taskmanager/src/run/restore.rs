@@ -228,3 +228,8 @@ pub(crate) fn lineage(restore: &TaskRestore, sink: &StreamNode) -> Option<String
     let of_table = restore.operators.get(&sink.store_uid()).and_then(|store| store.fingerprints.get(ROWS_STATE));
     of_table.or_else(|| Note::Lineage.read(&restore.operators.get(&sink.uid)?.fingerprints)).cloned()
 }
+
+/// Returns the counter that a sink's subtask had at the restored barrier.
+pub(crate) fn sink_counter(restore: &TaskRestore, uid: &str, subtask: u32) -> Option<u64> {
+    Note::SinkCounter(subtask).read(&restore.operators.get(uid)?.fingerprints)?.parse().ok()
+}

@@ -6,8 +6,10 @@ use bytes::Bytes;
 use millrace_connector_api::{PollStatus, Sink, SourceReader};
 use millrace_sandbox::PollStatus as GuestPollStatus;
 use millrace_task_core::split_queue::{ReadStatus, Split};
-use millrace_types::{Barrier, CheckpointId, CrashPoint, CrashPoints, EventTime, Failure, FailureKind, NodeId};
-use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
+use millrace_types::{
+    BATCH_BYTES, Barrier, CheckpointId, CrashPoint, CrashPoints, EventTime, Failure, FailureKind, NodeId,
+};
+use millrace_wire::{BatchBuilder, BatchFlags, BatchView, HEADER_BYTES};
 
 use crate::run::asynchronous::AsyncSegment;
 use crate::run::guest::{Demand, GuestSegment};
@@ -32,6 +34,8 @@ pub(crate) struct NativeSource {
     pub ends_by_checkpoint: bool,
     /// The size of all records so far.
     pub bytes_read: u64,
+    /// The size of the last poll's records as lines of text, which is the least that a reader counts for them.
+    pub polled_line_bytes: u64,
     pub previewer: Option<Previewer>,
 }
 
@@ -52,6 +56,8 @@ pub(crate) struct NativeSink {
     pub closed: bool,
     /// Uncommitted transactions at the barriers of incomplete checkpoints.
     pub prepared: BTreeMap<CheckpointId, Vec<Bytes>>,
+    /// The size of the rows that would fill one of its requests, or 0 if it has no such wish.
+    pub request_bytes: usize,
     /// The sink's node and the way to its committer or store, if it has one.
     pub to_stage: Option<Box<(NodeId, Outlet)>>,
 }
@@ -102,7 +108,11 @@ impl Segment {
     }
 
     pub(crate) fn demand(&mut self) -> Demand {
-        if let Self::Guest(guest) = self { guest.demand() } else { Demand::ANY }
+        match self {
+            Self::Guest(guest) => guest.demand(),
+            Self::Sink(sink) => Demand { wanted_bytes: sink.request_bytes, ..Demand::ANY },
+            Self::Source(_) | Self::Async(_) | Self::Table(_) => Demand::ANY,
+        }
     }
 
     /// Processes a batch from `first_row` on, and returns the next row to pass. Only a guest may stop before the end.
@@ -168,6 +178,11 @@ impl Segment {
 
 impl NativeSink {
     async fn write(&mut self, batch: &BatchView) -> Result<(), TaskError> {
+        if let Some(rows) = self.sink.rows_per_request() {
+            let row_bytes = (batch.byte_len() - HEADER_BYTES).div_ceil(batch.len().max(1));
+            self.request_bytes = rows.saturating_mul(row_bytes).min(BATCH_BYTES as usize);
+        }
+
         self.sink.write(batch).await.map_err(|error| connector_failed(&self.name, error))?;
         match self.to_stage.as_deref_mut().zip(self.sink.take_rows()) {
             Some(((node, outlet), rows)) => outlet.emit(*node, NATIVE_PORT, rows).await,
@@ -257,8 +272,12 @@ impl NativeSource {
     async fn read(&mut self, split: &Split, bytes: u32) -> Result<(Bytes, ReadStatus), TaskError> {
         let polled = self.reader.poll(&split.bytes, &split.offset, &mut self.rows, bytes as usize).await;
         let polled = polled.map_err(|error| connector_failed(&self.name, error))?;
+        self.polled_line_bytes = 0;
         if !self.rows.is_empty() {
             let rows = self.rows.finish_view();
+            let overhead_per_row = rows.flags().row_bytes_min() as usize + size_of::<u32>() - 1;
+            self.polled_line_bytes =
+                rows.byte_len().saturating_sub(HEADER_BYTES + rows.len() * overhead_per_row) as u64;
             self.bytes_read += rows.byte_len() as u64;
             self.outlet.count_read(self.node, rows.len(), rows.byte_len());
             self.outlet.emit(self.node, NATIVE_PORT, rows).await?;

@@ -1,73 +1,43 @@
-//! Keeps the batches of a source small until the downstream program has shown that it keeps up.
+//! Limits the input that a task takes at once to what its chain has shown that it can finish soon.
 //!
-//! A barrier waits for the current poll, and for the batches that are queued in front of a keyed program. At 20 ms for a
-//! record, a queue of full batches could outlast the checkpoint's timeout.
+//! A barrier waits for the current poll or batch. At two seconds for a record, a full one would outlast any timeout.
 
 use std::time::Duration;
 
-use millrace_network::CHANNEL_ITEMS_MAX;
-use millrace_types::BATCH_BYTES;
+/// How long the chain should need for one portion of input. It is half of a call's default deadline.
+const PORTION_TIME: Duration = Duration::from_secs(5);
 
-const FIRST_BYTES: u32 = 2 * 1024;
-const BYTES_MIN: u32 = 256;
-
-/// Backpressure shows a consumer's speed only once its queue is full.
-const BATCHES_TO_FILL_QUEUE: u32 = 3 * CHANNEL_ITEMS_MAX as u32;
-
-/// This many queued batches should fit into one call deadline.
-const BATCHES_PER_DEADLINE: u32 = 4;
+/// A portion is at most this many times as large as the largest one so far.
+const GROWTH_MAX: u64 = 2;
 
 #[derive(Debug)]
 pub(crate) struct SlowStart {
-    bytes: u32,
-    deadline: Duration,
-    /// Watermarks advance between polls, so smaller polls would make more records late. They shrink only if one has
-    /// taken longer than the deadline.
-    has_watermarks: bool,
-    has_exceeded_deadline: bool,
-    /// The batches since the last change of the size, and the longest time that one of them has taken.
-    batches: u32,
-    slowest: Duration,
+    bytes: u64,
 }
 
 impl SlowStart {
-    pub(crate) fn new(deadline: Duration, has_watermarks: bool) -> Self {
-        let slowest = Duration::ZERO;
-        Self { bytes: FIRST_BYTES, deadline, has_watermarks, has_exceeded_deadline: false, batches: 0, slowest }
+    /// Begins with a single record.
+    pub(crate) fn new() -> Self {
+        Self { bytes: 1 }
     }
 
-    /// Returns the limit on the batches for other tasks.
-    pub(crate) fn batch_bytes(&self) -> u32 {
-        if self.bytes < BATCH_BYTES { self.bytes } else { u32::MAX }
+    /// Returns the size at which a portion is complete.
+    pub(crate) fn bytes(&self) -> usize {
+        usize::try_from(self.bytes).unwrap_or(usize::MAX)
     }
 
-    /// Returns the size of the next poll, if it has to be smaller than usual.
-    pub(crate) fn poll_limit(&self) -> Option<u32> {
-        let may_shrink = !self.has_watermarks || self.has_exceeded_deadline;
-        (may_shrink && self.bytes < BATCH_BYTES).then_some(self.bytes)
-    }
-
-    /// Notes how much a poll has read. `took` includes backpressure.
-    pub(crate) fn polled(&mut self, bytes: u64, took: Duration) {
-        let batches = (bytes as f64 / f64::from(self.bytes)).round() as u32;
-        if batches == 0 {
+    /// Notes how long a portion has taken, including backpressure.
+    pub(crate) fn processed(&mut self, bytes: u64, took: Duration) {
+        if bytes == 0 {
             return;
         }
 
-        self.batches += batches;
-        self.slowest = self.slowest.max(took / batches);
-        let is_too_slow = took > self.deadline;
-        self.has_exceeded_deadline |= is_too_slow;
-        if !is_too_slow && self.batches < BATCHES_TO_FILL_QUEUE {
-            return;
+        let affordable = (bytes as f64 * PORTION_TIME.div_duration_f64(took)) as u64;
+        if took > PORTION_TIME {
+            self.bytes = self.bytes.min(affordable).max(1);
+        } else {
+            self.bytes = self.bytes.max(affordable.min(GROWTH_MAX * bytes));
         }
-
-        let factor = (self.deadline / BATCHES_PER_DEADLINE).div_duration_f64(self.slowest);
-        if is_too_slow || factor > 1.0 {
-            self.bytes = ((f64::from(self.bytes) * factor) as u32).clamp(BYTES_MIN, BATCH_BYTES);
-        }
-        self.batches = 0;
-        self.slowest = Duration::ZERO;
     }
 }
 
@@ -75,27 +45,41 @@ impl SlowStart {
 mod tests {
     use super::*;
 
-    fn limit_after(start: &mut SlowStart, polls: u32, bytes: u64, took_ms: u64) -> Option<u32> {
-        for _ in 0..polls {
-            start.polled(bytes, Duration::from_millis(took_ms));
+    const RECORD_BYTES: usize = 100;
+
+    /// Returns the records of each portion of a backlog.
+    fn portions<const N: usize>(start: &mut SlowStart, ms_of: impl Fn(u64) -> u64) -> [u64; N] {
+        [(); N].map(|()| {
+            let records = start.bytes().div_ceil(RECORD_BYTES) as u64;
+            start.processed(records * RECORD_BYTES as u64, Duration::from_millis(ms_of(records)));
+            records
+        })
+    }
+
+    #[test]
+    fn portions_double_until_they_take_five_seconds() {
+        assert_eq!(portions(&mut SlowStart::new(), |records| records * 500), [1, 2, 4, 8, 10, 10]);
+        assert_eq!(portions(&mut SlowStart::new(), |records| records * 60_000), [1, 1, 1]);
+    }
+
+    #[test]
+    fn a_fixed_cost_for_each_portion_does_not_keep_them_small() {
+        assert_eq!(portions(&mut SlowStart::new(), |_| 2_000), [1, 2, 4, 8, 16, 32]);
+    }
+
+    #[test]
+    fn one_slow_portion_shrinks_the_next() {
+        let mut start = SlowStart::new();
+        assert_eq!(portions(&mut start, |_| 0), [1, 2, 4, 8, 16, 32]);
+        assert_eq!(portions(&mut start, |records| records * 1_000), [64, 5, 5]);
+    }
+
+    #[test]
+    fn a_trickle_proves_nothing_about_a_backlog() {
+        let mut start = SlowStart::new();
+        for _ in 0..100 {
+            start.processed(RECORD_BYTES as u64, Duration::ZERO);
         }
-        start.poll_limit()
-    }
-
-    #[test]
-    fn polls_follow_the_speed_of_the_consumer_on_a_backlog() {
-        let mut start = SlowStart::new(Duration::from_secs(8), false);
-        assert_eq!(limit_after(&mut start, 100, 50, 0), Some(2048), "a trickle proves nothing");
-        assert_eq!(limit_after(&mut start, BATCHES_TO_FILL_QUEUE, 2048, 1000), Some(4096));
-        assert_eq!(limit_after(&mut start, BATCHES_TO_FILL_QUEUE, 4096, 0), None);
-        assert_eq!(limit_after(&mut start, 1, 65_536, 16_000), Some(8192));
-    }
-
-    #[test]
-    fn with_watermarks_polls_shrink_only_after_one_has_exceeded_the_deadline() {
-        let mut start = SlowStart::new(Duration::from_secs(8), true);
-        assert_eq!(limit_after(&mut start, 1, 8192, 0), None);
-        assert_eq!(start.batch_bytes(), 2048);
-        assert_eq!(limit_after(&mut start, 1, 65_536, 32_000), Some(4096));
+        assert_eq!(start.bytes(), 2 * RECORD_BYTES);
     }
 }

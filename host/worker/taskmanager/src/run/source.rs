@@ -23,8 +23,8 @@ use crate::run::checkpoints::{Operators, Participation, SnapshotExtras, Snapshot
 use crate::run::generators::EXPECTED_SPLITS;
 use crate::run::input::sleep_until;
 use crate::run::poll_size::PollSize;
+use crate::run::polling::poll;
 use crate::run::shared::{TaskError, TaskShared};
-use crate::run::slow_start::SlowStart;
 use crate::time_account::Activity;
 
 /// Capacity of the queue of split assignments for a source task. Each request gets one answer, and only a few are
@@ -82,7 +82,6 @@ struct Reader {
     uid: String,
     queue: SplitQueue,
     poll_size: PollSize,
-    slow_start: Option<SlowStart>,
     began: Instant,
     /// The chain was told that all splits were read.
     is_finished: bool,
@@ -145,7 +144,6 @@ impl SourceDriver {
             uid,
             queue: queue_of(kind),
             poll_size,
-            slow_start: None,
             began,
             is_finished: false,
             is_drained: false,
@@ -270,7 +268,6 @@ impl SourceDriver {
     ) -> Result<(), TaskError> {
         let shared = Arc::clone(&participation.shared);
         self.arrived = chain.arrivals(self.reader.node);
-        self.reader.slow_start = chain.slow_start();
         chain.watch_backlog(self.reader.node);
         self.reader.update_status(chain).await?;
         loop {
@@ -318,6 +315,7 @@ impl SourceDriver {
                 Step::Request(finished) => self.request(finished, chain, &shared).await?,
                 // A source reports its watermark even if it has nothing to read: others may wait for its last report.
                 step @ (Step::Wait(until_ms) | Step::HeldBack(until_ms)) => {
+                    chain.release_watermarks().await?;
                     let is_held_back = matches!(step, Step::HeldBack(_));
                     let check = if is_held_back { None } else { self.report_catching_up(chain, &shared).await? };
                     let report = self.alignment.as_ref().map(|alignment| alignment.next_report);
@@ -429,26 +427,13 @@ impl Reader {
 
     async fn read(&mut self, chain: &mut Chain) -> Result<(), TaskError> {
         if let Some(split) = self.queue.front() {
-            let began = Instant::now();
-            let read_before = chain.bytes_read();
-            if let Some(slow_start) = &self.slow_start {
-                chain.limit_batch_bytes(slow_start.batch_bytes());
-            }
-            let limit = self.slow_start.as_ref().and_then(SlowStart::poll_limit);
-            let bytes = limit.unwrap_or_else(|| chain.demand().poll_bytes(self.poll_size.bytes()));
-            let (offset, status) = chain.read(self.node, split, bytes).await?;
-
-            if self.slow_start.take_if(|_| chain.has_run_program()).is_some() {
-                chain.limit_batch_bytes(u32::MAX);
-            }
-            if let Some(slow_start) = &mut self.slow_start {
-                slow_start.polled(chain.bytes_read() - read_before, began.elapsed());
+            let (offset, status) = poll(chain, self.node, split, &mut self.poll_size).await?;
+            if chain.holds_watermarks() && !split.is_parked {
+                // Turning to another split would release them.
+                self.queue.read_part(offset);
+                return Ok(());
             }
 
-            // An asynchronous operator only queues its input, so the time of a poll says nothing about its speed.
-            if status == ReadStatus::More && !chain.awaits_answers() {
-                self.poll_size.adjust(began.elapsed());
-            }
             if self.queue.parks(status) && chain.is_ready(self.node, split) {
                 chain.drop_splits([split.id]).await?;
             } else if split.is_parked && status == ReadStatus::More {

@@ -206,7 +206,11 @@ impl Body {
         let nodes = &task.vertex.nodes;
         let interval = Duration::from_millis(task.settings.auto_watermark_interval_ms);
         let generators = Generators::new(nodes, Instant::now()).asked_every(interval);
-        let chain = Chain::new(places(task), progress, generators, links.metrics.clone());
+        let mut chain = Chain::new(places(task), progress, generators, links.metrics.clone());
+        // Without a buffer timeout, results must not depend on the machine's speed.
+        if task.settings.buffer_timeout_ms > 0 {
+            chain.start_slowly();
+        }
         let inputs = Inputs::new(gate, &task.inputs, nodes, task.attempt.subtask, &environment.id);
         Ok(Self { chain, inputs, source })
     }

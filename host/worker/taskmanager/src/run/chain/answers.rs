@@ -98,6 +98,7 @@ impl Chain {
             let node = segment.node;
             let AsyncOutput { rows, watermark } = segment.forward_results().await?;
             if rows {
+                self.metrics.count_work();
                 self.settle().await?;
             }
             if let Some(watermark) = watermark {

@@ -5,7 +5,7 @@ use millrace_connector_api::Arrived;
 use millrace_protocol::SplitId;
 use millrace_task_core::Input;
 use millrace_task_core::split_queue::{ReadStatus, Split};
-use millrace_types::{EventTime, NodeId};
+use millrace_types::{EventTime, GUEST_POLL_BYTES_MIN, NodeId};
 use tokio::time::Instant;
 
 use super::Chain;
@@ -40,6 +40,21 @@ impl Chain {
         self.advance().await?;
         self.report_slowest_split(node, split);
         Ok(polled)
+    }
+
+    /// Returns the size of the next poll, which is `usual_bytes` unless the chain is slow or wants more.
+    pub(crate) fn poll_bytes(&mut self, usual_bytes: u32) -> u32 {
+        let bytes_min = match self.segments.first() {
+            Some(Segment::Source(source)) => source.reader.poll_bytes_min(),
+            _ => GUEST_POLL_BYTES_MIN,
+        };
+        let bytes = self.portion_bytes().unwrap_or(usize::MAX).min(usual_bytes as usize);
+        self.demand().poll_bytes(bytes).max(bytes_min) as u32
+    }
+
+    /// Returns the size of the last poll's records as lines; `None` for a guest's source, whose records stay inside it.
+    pub(crate) fn polled_line_bytes(&self) -> Option<u64> {
+        if let Some(Segment::Source(source)) = self.segments.first() { Some(source.polled_line_bytes) } else { None }
     }
 
     /// Names the split that was just read in the metrics, for as long as it holds the watermark back.

@@ -17,9 +17,6 @@ const TIMERS_PER_CALL: usize = 1024;
 /// The number in an SDK's first call. Timers often fire after much state has built up, when a retry would need a restart.
 const FIRST_TIMERS: usize = 32;
 
-/// Readers count a batch's header, so a smaller poll might never return a record.
-const POLL_BYTES_MIN: usize = 64;
-
 /// Limits of a gathered batch.
 const GATHERED_TIMERS_MAX: usize = 64 * 1024;
 const GATHERED_BYTES_MAX: u64 = 8 * 1024 * 1024;
@@ -53,9 +50,9 @@ pub(crate) struct Demand {
 impl Demand {
     pub(crate) const ANY: Self = Self { wanted_bytes: 0, tolerable_bytes: usize::MAX, wait_max: Duration::ZERO };
 
-    /// Returns the size of a poll that would otherwise have `usual_bytes`.
-    pub(crate) fn poll_bytes(self, usual_bytes: u32) -> u32 {
-        self.wanted_bytes.max(usual_bytes as usize).min(self.tolerable_bytes.max(POLL_BYTES_MIN)) as u32
+    /// Returns the size of a poll that would otherwise have `bytes`.
+    pub(crate) fn poll_bytes(self, bytes: usize) -> usize {
+        self.wanted_bytes.max(bytes).min(self.tolerable_bytes)
     }
 
     pub(crate) fn and(self, other: Self) -> Self {
@@ -95,11 +92,7 @@ impl GuestSegment {
     /// Returns how many timers a node should get in its next call.
     pub(crate) fn timers_per_call(&mut self, node: NodeId) -> usize {
         let size = &self.input(node, InputKind::Timers).size;
-        size.wanted(Duration::ZERO).clamp(TIMERS_PER_CALL, GATHERED_TIMERS_MAX).min(size.limit())
-    }
-
-    pub(crate) fn has_run_program(&self) -> bool {
-        self.batching.inputs.values().any(|input| input.has_run_program)
+        size.wanted(Duration::ZERO).clamp(TIMERS_PER_CALL, GATHERED_TIMERS_MAX).min(size.limit()).min(size.tolerable())
     }
 
     pub(crate) fn demand(&mut self) -> Demand {
