@@ -36,6 +36,11 @@ async fn skipped_records_show_beside_every_status_and_a_reused_name_starts_anew(
     let (has_succeeded, log) = user.command(&["logs", "sum"]).await?;
     ensure!(has_succeeded && log.contains("skipped"), "{log}");
 
+    // The record belongs to the job before the pause.
+    post(&user, "sum/resume").await?;
+    let (has_succeeded, failed) = user.command(&["failed", "sum"]).await?;
+    ensure!(has_succeeded && failed.contains("a poisoned record"), "{failed}");
+
     user.delete("/deployments/sum").await?.ok()?;
     let again = deploy(&user, "sum", counter("kg", "a").text("env", "POISON=none")).await?;
     assert!(again.warnings.concat().contains("reads its input again"), "{again:?}");
@@ -72,5 +77,18 @@ async fn a_failing_record_gets_advice_for_each_client_and_is_part_of_a_preview()
     let preview: VersionPreview = send(&user, "sum/preview", fixed).await?.parsed()?;
     assert!(preview.running.errors.concat().contains("a poisoned record"), "{preview:?}");
     assert!(preview.new.passed && preview.new.output[0].records == ["1 kg a"], "{preview:?}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn removing_a_secret_that_a_deployment_needs_causes_a_warning() -> Result<()> {
+    let hosted = start_with_javascript(&[]).await?;
+    let user = hosted.tenant("acme").await?;
+    user.put("/secrets/unit", "kilograms").await?.ok()?;
+    deploy(&user, "sum", counter("${secret:unit}", "a")).await?;
+
+    let (has_succeeded, printed) = user.command(&["secret", "remove", "unit"]).await?;
+    ensure!(has_succeeded && printed.contains("warning: sum: the secret"), "{printed}");
+    assert_eq!(user.get("/deployments/sum").await?.parsed::<DeploymentInfo>()?.warning_codes, ["missing-secret"]);
     Ok(())
 }

@@ -511,6 +511,7 @@ export type components = {
             operator: string;
             origin?: string | null;
             printable?: string | null;
+            readAgain?: boolean;
             record: string;
             skipped: boolean;
             stack: string[];

@@ -4,8 +4,10 @@ use aide::axum::ApiRouter;
 use axum::Json;
 use axum::extract::{DefaultBodyLimit, State};
 use axum::http::StatusCode;
+use millrace_job_core::declared::Run;
 use millrace_jobmanager::{Binding, RunRequest, TenantNamedJobs, TenantPreviews, TestRequest, VersionSettings};
 use millrace_rest_api::{TestResult, VersionPreview};
+use millrace_types::JobStatus;
 
 use crate::deployment_name::Named;
 use crate::error::RestError;
@@ -55,9 +57,11 @@ async fn preview(
 ) -> Result<Json<VersionPreview>, RestError> {
     let sent = form.receive(&state, &tenant).await?;
     let declaration = named_jobs.deployment(&name).await?;
-    let Some(running) = declaration.running() else {
+    let has_failed = |run: &&Run| tenant.job(run.job).is_ok_and(|job| job.record.status == JobStatus::Failed);
+    let Some(running) = declaration.running().or_else(|| declaration.current.as_ref().filter(has_failed)) else {
         let name = &name.name;
-        let text = format!("{name} has no running version to compare with: use POST /deployments/{name}/test");
+        let text =
+            format!("{name} has no running version to compare with: resume it, or test the code on sample records");
         return Err(RestError::new(StatusCode::CONFLICT, text));
     };
 

@@ -66,6 +66,6 @@ pub struct FailedRecordReport {
 pub fn too_many_failed(reason: &str) -> Failure {
     Failure::new(FailureKind::FailedRecords, reason).with_remedy(
         "inspect the records with `millrace failed JOB`. The job has kept its checkpoints: fix the code or raise the \
-         limit, then resume with `millrace upgrade --from-checkpoint`",
+         limit. Then deploy again, or resume a job that is no deployment with `millrace upgrade --from-checkpoint`",
     ).recommending(RemedyCode::InspectRecord)
 }

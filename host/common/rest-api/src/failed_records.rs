@@ -22,6 +22,9 @@ pub struct FailedRecord {
     pub failed_at: u64,
     /// Whether the job went on without it. Otherwise it has failed its task.
     pub skipped: bool,
+    /// Whether the job has failed before a checkpoint covered the skip. A job that continues it gets the record again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub read_again: bool,
     /// The operator's name.
     pub operator: String,
     pub uid: String,

@@ -113,6 +113,7 @@ pub enum WarningCode {
     StuckWatermark,
     StuckCheckpoints,
     OutdatedSecret,
+    MissingSecret,
     SlotNotDropped,
 }
 
@@ -135,6 +136,7 @@ impl WarningCode {
             Self::StuckWatermark => "stuck-watermark",
             Self::StuckCheckpoints => "stuck-checkpoints",
             Self::OutdatedSecret => "outdated-secret",
+            Self::MissingSecret => "missing-secret",
             Self::SlotNotDropped => "slot-not-dropped",
         }
     }

@@ -431,9 +431,11 @@ impl Turn<'_> {
         let earlier = self.declared.current.as_ref().filter(|_| self.change.was_running);
         match earlier.and_then(|earlier| earlier.successor(self.change.spare, earlier.version.clone())) {
             Some(run) => {
-                let error =
-                    Some(format!("{why}\nThe job is rolling back to the previous version, as job {}.", run.job));
-                enter(Stage::Resuming { run, error })
+                let mut error = format!("{why}\nThe job is rolling back to the previous version, as job {}.", run.job);
+                if self.change.restarts {
+                    error += " It reads the new secrets too: if one of them is wrong, store its earlier value again.";
+                }
+                enter(Stage::Resuming { run, error: Some(error) })
             }
             None => failed(format!("{why}\nNo job was running before this change, and none is running now.")),
         }

@@ -225,12 +225,16 @@ impl Step {
         let mut job = accepted?;
         let mut error = None;
         if let Some(change) = job.change.clone() {
+            let early_warnings = std::mem::take(&mut job.warnings);
+            let early_codes = std::mem::take(&mut job.warning_codes);
             let timeout = Duration::from_millis(self.wanted.as_ref().map_or(0, |wanted| wanted.version.timeout_ms));
             job = wait(client, owner, &self.name, &change, timeout + CHANGE_WITHIN).await?;
             ensure!(
                 job.last_change == Some(change),
                 "another client changed the job at the same time\nRerun `millrace apply`."
             );
+            job.warnings.splice(..0, early_warnings);
+            job.warning_codes.splice(..0, early_codes);
             error.clone_from(&job.error);
             for why in &job.unverified {
                 eprintln!("warning: unverified state in job {}: {why}", self.name);

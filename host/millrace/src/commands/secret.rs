@@ -1,5 +1,6 @@
 //! `millrace secret`: the secrets of a tenant. A value is never an argument, which other users and histories would see.
 
+use millrace_types::WarningCode;
 use std::io::{IsTerminal, Read};
 
 use anyhow::{Context, Result, ensure};
@@ -41,7 +42,17 @@ pub(crate) async fn run(options: Secret) -> Result<()> {
             Ok(())
         }
         SecretAction::Remove { name, cluster } => {
-            client(&cluster)?.remove_secret(&name).await?;
+            let client = client(&cluster)?;
+            client.remove_secret(&name).await?;
+
+            // The secret is gone even if the deployments cannot be listed.
+            for deployment in client.deployments().await.map(|list| list.deployments).unwrap_or_default() {
+                for (code, warning) in deployment.warning_codes.iter().zip(&deployment.warnings) {
+                    if code == WarningCode::MissingSecret.name() {
+                        eprintln!("warning: {}: {warning}", deployment.name);
+                    }
+                }
+            }
             print_done(&cluster, &json!({ "removed": name }), &format!("The secret {name} was removed."))
         }
     }

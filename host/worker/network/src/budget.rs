@@ -47,6 +47,14 @@ pub(crate) const WINDOW_BYTES_MAX: usize = 4 * BATCH_BYTES as usize;
 /// Minimum target size of a batch, however many channels share the budget, in bytes.
 const BATCH_BYTES_MIN: usize = 1024;
 
+/// The buffer space that a batch may use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Buffers {
+    Any,
+    /// Only the channel's exclusive credit, so the batch waits until the gate has taken the one before it.
+    Exclusive,
+}
+
 /// The buffer budget of a TaskManager. Cheap to clone; all clones share one budget.
 #[derive(Debug, Clone)]
 pub struct BufferBudget {

@@ -6,7 +6,8 @@ use millrace_protocol::ChannelId;
 use millrace_types::{Alignment, Barrier};
 use tokio::sync::mpsc::Sender;
 
-use crate::credit::{Buffers, Credit, CreditSources, Credits};
+use crate::budget::Buffers;
+use crate::credit::{Credit, CreditSources, Credits};
 use crate::error::{Cause, ChannelClosed};
 use crate::item::Item;
 use crate::plane::outgoing::RemoteLink;

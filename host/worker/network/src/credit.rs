@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::budget::{BufferBudget, ChannelShare};
+use crate::budget::{BufferBudget, Buffers, ChannelShare};
 use crate::item::{BARRIERS_MAX, CHANNEL_ITEMS_MAX};
 use crate::plane::grants::Granted;
 
@@ -27,14 +27,6 @@ impl Credit {
     pub(crate) fn of(place: OwnedSemaphorePermit, buffer: Option<OwnedSemaphorePermit>) -> Self {
         Self { _place: Some(place), _buffer: buffer, granted: None }
     }
-}
-
-/// The buffer space that a batch may use.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Buffers {
-    Any,
-    /// Only the channel's exclusive credit, so the batch waits until the gate has taken the one before it.
-    Exclusive,
 }
 
 /// The credits of a channel's sender.

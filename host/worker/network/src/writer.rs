@@ -19,10 +19,10 @@ use millrace_wire::{BATCH_FRAME_BYTES_MAX, BatchBuilder, BatchFlags, BatchView};
 use rand::rngs::StdRng;
 use tokio::time::Instant;
 
-use crate::budget::BufferBudget;
+use crate::budget::{BufferBudget, Buffers};
 use crate::capture::InFlight;
 use crate::channel::ChannelSender;
-use crate::credit::{Buffers, Credit};
+use crate::credit::Credit;
 use crate::error::{ChannelClosed, WriteError};
 use crate::item::Item;
 use crate::pace::Pace;

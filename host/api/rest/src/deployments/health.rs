@@ -30,6 +30,12 @@ pub(crate) async fn of_deployment(
         );
         warnings.push(job.adapt_warning(&WarningCode::OutdatedSecret.warning(text)));
     }
+    for secret in tenant.removed_secrets(&job) {
+        warnings.push(WarningCode::MissingSecret.warning(format!(
+            "the secret \"{secret}\" was removed, so the job cannot restart or resume: set it again, or deploy a version \
+             without it"
+        )));
+    }
     warnings
 }
 

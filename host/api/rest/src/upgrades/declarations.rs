@@ -109,7 +109,12 @@ async fn declare(
 ) -> Answer<DeclaredJob> {
     let change = tenant.declare(&owner, &name, request.version.map(version_of).transpose()?, &user).await?;
     let declaration = tenant.declaration(&owner, &name).await?;
-    Ok(Json(DeclaredJob { change: change.map(|id| id.to_string()), ..described(&tenant, name, declaration) }))
+    Ok(Json(DeclaredJob {
+        change: change.id.map(|id| id.to_string()),
+        warnings: Warning::texts(&change.warnings),
+        warning_codes: Warning::codes(&change.warnings),
+        ..described(&tenant, name, declaration)
+    }))
 }
 
 /// `DELETE /declarations/:owner/:name`.

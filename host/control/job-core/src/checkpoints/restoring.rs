@@ -224,9 +224,9 @@ pub fn fit_graph(
             checkpoint.id,
             lost.join(", ")
         );
-        let remedy = "give the operators these uids, or skip their state with --allow-non-restored-state. If this is \
-             a changed SQL query, which derives its own uids, rebuild the result: run it as a new job that writes to an \
-             empty table";
+        let remedy = "give the operators these uids, or skip their state with --allow-non-restored-state, which loses \
+             their totals and open windows. If this is a changed SQL query, which derives its own uids, rebuild the \
+             result: run it as a new job, or as a deployment's next generation, that writes to an empty table";
         let failure = Failure::new(FailureKind::InvalidApplication, message)
             .with_remedy(remedy)
             .recommending(RemedyCode::AllowNonRestoredState);

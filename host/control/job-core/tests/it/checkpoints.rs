@@ -239,8 +239,8 @@ fn only_work_ahead_of_the_barrier_extends_a_default_timeout() {
         harness.deadline();
         let triggered = harness.now;
 
-        harness.now = triggered.plus_ms(500);
-        harness.step(Input::StatsUpdated(vec![(harness.attempt(1, 0), stats)]));
+        let report = Input::StatsUpdated(vec![(harness.attempt(1, 0), stats)]);
+        harness.core.step(triggered.plus_ms(500), report, &mut Vec::new());
         harness.deadline();
         assert_eq!(
             (harness.status(), harness.now),

@@ -185,7 +185,8 @@ impl TenantAlerts {
         }
         let Some(entry) = self.service.registry.of_tenant(&self.tenant, submission.id) else { return };
         let view = entry.view.borrow().clone();
-        let last = view.exceptions.entries.first().filter(|last| now.since_ms(last.at) < RESTARTS_WITHIN_MS);
+        let last = view.exceptions.entries.iter().find(|entry| !entry.failure.is_end_on_request());
+        let last = last.filter(|last| now.since_ms(last.at) < RESTARTS_WITHIN_MS);
         let why = || last.map_or_else(String::new, |last| format!("; its last failure: {}", last.failure));
         if restarts.are_frequent(view.restarts, now) {
             let message = format!("the job has restarted {} times{}", view.restarts, why());

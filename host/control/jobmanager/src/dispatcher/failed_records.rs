@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use millrace_inspect::Capture;
-use millrace_rest_api::FailedRecords;
+use millrace_rest_api::{FailedRecord, FailedRecords};
 use millrace_sandbox::{bound_runtime, replace_code};
 use millrace_storage::Component;
 use millrace_types::{Digest, JobId};
@@ -51,10 +51,15 @@ impl TenantDispatcher {
             });
             let page: Vec<Name> = page.collect();
             let files: Vec<_> =
-                stream::iter(page).map(|name| folder.read(name)).buffered(READS_AT_ONCE).try_collect().await?;
+                stream::iter(page.clone()).map(|name| folder.read(name)).buffered(READS_AT_ONCE).try_collect().await?;
             if let Some(files) = files.into_iter().collect::<Option<Vec<_>>>() {
-                let records = files.iter().map(|json| serde_json::from_slice(json).map_err(unreadable));
-                return Ok(FailedRecords { records: records.collect::<Result<_, _>>()?, total: all.len() as u64 });
+                let view = self.job(job)?.view;
+                let mut records = Vec::new();
+                for (name, json) in page.iter().zip(&files) {
+                    let record = serde_json::from_slice(json).map_err(unreadable)?;
+                    records.push(FailedRecord { read_again: name.is_read_again(&view), ..record });
+                }
+                return Ok(FailedRecords { records, total: all.len() as u64 });
             }
         }
         Err(changing())

@@ -11,10 +11,11 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
+use millrace_job_core::JobView;
 use millrace_metadata_core::JobRecord;
 use millrace_protocol::{FAILED_COUNT_OPTION, FailedRecordReport, too_many_failed};
 use millrace_storage::{CheckpointStore, StorageLocation};
-use millrace_types::{AttemptId, CheckpointId, JobId, TenantId, VertexId, format_bytes, stored_bytes};
+use millrace_types::{AttemptId, CheckpointId, JobId, JobStatus, TenantId, VertexId, format_bytes, stored_bytes};
 
 use crate::error::DispatcherError;
 use crate::job::registry::JobRegistry;
@@ -52,6 +53,12 @@ impl fmt::Display for Name {
 }
 
 impl Name {
+    /// Returns whether the record was skipped after the last checkpoint of a job that has failed.
+    pub(crate) fn is_read_again(&self, job: &JobView) -> bool {
+        let is_covered = job.checkpoints.latest_completed.as_ref().is_some_and(|last| last.id.0 > self.after);
+        self.is_skipped && job.status == JobStatus::Failed && !is_covered
+    }
+
     fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split(['-', '.']);
         let name = Self {

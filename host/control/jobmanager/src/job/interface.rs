@@ -17,6 +17,8 @@ pub(crate) enum Interface<'a> {
     /// An application, a SQL project or a mirror.
     Bundle,
     Deployment,
+    /// The file of `millrace apply`.
+    JobsFile,
     /// A SQL statement.
     Sql,
     /// The job of the materialized table of this name.
@@ -25,10 +27,11 @@ pub(crate) enum Interface<'a> {
 
 impl<'a> Interface<'a> {
     pub(crate) fn of(submission: &'a JobSubmission) -> Self {
-        if DeclaredName::of_job(submission).is_some_and(|name| name.kind() == Kind::Deployment) {
-            return Self::Deployment;
+        match DeclaredName::of_job(submission).map(|name| name.kind()) {
+            Some(Kind::Deployment) => Self::Deployment,
+            Some(Kind::Applied) => Self::JobsFile,
+            _ => Self::detect(&submission.args),
         }
-        Self::detect(&submission.args)
     }
 
     fn detect(args: &'a [String]) -> Self {
@@ -60,6 +63,9 @@ impl<'a> Interface<'a> {
             (Self::Sql, Recommendation::JobOption { key, value }) => format!("`SET '{key}' = '{value}';`"),
             (Self::MaterializedTable(name), Recommendation::JobOption { key, value }) => {
                 format!("ALTER MATERIALIZED TABLE `{name}` RESUME WITH ('{key}' = '{value}')")
+            }
+            (Self::JobsFile, Recommendation::JobOption { key, value }) => {
+                format!("`\"{key}\" = \"{value}\"` in its `options`")
             }
             // A deployment is changed with a form, whichever route shows its job.
             (Self::Deployment, _) if client == Client::Json => Client::Form.spell(setting),

@@ -98,18 +98,18 @@ impl TenantNamedJobs {
         self.checked_plan(&name, &declaration, to.as_ref()).await.map(|(plan, _)| plan)
     }
 
-    /// Accepts a version, or stops the job. Returns the id of the change; `None` if nothing has to change. The leader
-    /// completes the change by itself. A request for what is under way gets the same id.
+    /// Accepts a version, or stops the job. The leader completes the change by itself. A request for what is under
+    /// way gets the same id.
     pub async fn declare(
         &self,
         owner: &str,
         name: &str,
         to: Option<Version>,
         by: &Principal,
-    ) -> Result<Option<JobId>, DispatcherError> {
+    ) -> Result<AcceptedChange, DispatcherError> {
         let goal = Goal::from(to.map(portable));
         let request = ChangeRequest { by: self.author(by), cleans_up: Some(false), ..ChangeRequest::new(goal) };
-        Ok(self.request_change(&DeclaredName::new(owner, name)?, &request).await?.id)
+        self.request_change(&DeclaredName::new(owner, name)?, &request).await
     }
 
     pub(crate) async fn declare_as(
@@ -198,7 +198,10 @@ impl TenantNamedJobs {
         }
 
         let origin = self.origin_of(request, &declaration)?;
-        let (mut plan, warnings) = self.checked_plan(name, &declaration, to.as_ref()).await?;
+        let (mut plan, mut warnings) = self.checked_plan(name, &declaration, to.as_ref()).await?;
+        if let Some(first) = to.as_ref().filter(|_| declaration == Declaration::default()) {
+            warnings.extend(self.reused_name_warning(name, first));
+        }
 
         let mut restarts = false;
         if let Some(run) = declaration.running().filter(|_| request.refreshes_secrets && plan.action == Action::Keep) {

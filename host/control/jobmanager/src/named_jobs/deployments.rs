@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use millrace_job_core::declared::{Artifact, Declaration, Goal, Stage};
+use millrace_job_core::declared::{Artifact, Declaration, Goal, Stage, Version};
 use millrace_types::{BundleId, JobId, JobStatus, ProtocolVersion, Warning, WarningCode};
 use tokio::sync::broadcast::Receiver;
 use tokio::time::{Instant, timeout_at};
@@ -94,17 +94,9 @@ impl TenantNamedJobs {
         let protection = self.protect_artifacts().await;
         let listed = self.dispatcher().bundles().into_iter().filter(|bundle| !bundle.is_hidden);
         let earlier: BTreeSet<BundleId> = listed.map(|bundle| bundle.id.clone()).collect();
-        let (bundle, mut warnings) =
+        let (bundle, warnings) =
             Box::pin(self.dispatcher().upload_bundle_with(code, settings.binding(&declaration))).await?;
         let created = if earlier.contains(&bundle) { Vec::new() } else { vec![Artifact::Bundle(bundle.clone())] };
-
-        if declaration == Declaration::default() && settings.start_from.is_none() && self.has_run_before(name) {
-            warnings.push(WarningCode::ReusedName.warning(format!(
-                "a job has run as {} before, but this one starts without its state: it reads its input again, and may \
-                 repeat output. To continue instead, deploy with start-from and the savepoint of the removal",
-                name.name
-            )));
-        }
 
         let (cleans_up, refreshes_secrets) = (settings.cleanup, settings.refresh_secrets);
         let goal = Goal::Run(Box::new(self.version_of(bundle, settings)));
@@ -122,6 +114,18 @@ impl TenantNamedJobs {
             self.delete_unused_upload(&request, &accepted).await;
         }
         Ok((accepted?, warnings))
+    }
+
+    /// Returns the warning about a first version whose name a removed job has had.
+    pub(super) fn reused_name_warning(&self, name: &DeclaredName, first: &Version) -> Option<Warning> {
+        if !name.rules().is_listed_as_deployment || first.start_from.is_some() || !self.has_run_before(name) {
+            return None;
+        }
+        Some(WarningCode::ReusedName.warning(format!(
+            "a job has run as {} before, but this one starts without its state: it reads its input again, and may \
+             repeat output. To continue instead, deploy with start-from and the savepoint of the removal",
+            name.name
+        )))
     }
 
     /// A removal leaves no declaration. But ended jobs are known for an hour, and their usage by name for weeks.

@@ -30,6 +30,15 @@ impl TenantNamedJobs {
         names.filter(|name| tenant.secrets.get(name).is_some_and(|secret| secret.updated_at > read_at)).collect()
     }
 
+    /// Returns the secrets in a job's variables and arguments that the tenant no longer has.
+    pub fn removed_secrets(&self, job: &JobInfo) -> Vec<String> {
+        let state = self.service.records.state();
+        let Some(tenant) = state.tenant(&self.tenant) else { return Vec::new() };
+
+        let used = secret_names(&job.record.submission.env);
+        used.iter().map(|name| name.as_str().to_owned()).filter(|name| !tenant.secrets.contains_key(name)).collect()
+    }
+
     /// Returns the deployments that run with an earlier value of a secret.
     pub fn deployments_with_outdated(&self, secret: &str) -> Vec<DeclaredName> {
         let mut names = Vec::new();

@@ -61,6 +61,16 @@ impl TenantNamedJobs {
             return Some(slots);
         }
 
+        if let Stage::Trying(trial) = &change.stage
+            && let Some(waiting) = self.dispatcher().job(trial.job).ok().and_then(|job| job.view.waiting)
+            && waiting.slots_have < waiting.slots_needed
+        {
+            return Some(format!(
+                "slots: the new version needs {}, and has {}",
+                waiting.slots_needed, waiting.slots_have
+            ));
+        }
+
         let step = match &change.stage {
             Stage::Accepted if change.to.is_none() => "the job to stop",
             Stage::Accepted | Stage::Upgrading if change.was_running => {

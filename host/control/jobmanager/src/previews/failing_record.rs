@@ -1,4 +1,4 @@
-//! Finds the input on which a job is failing. A task forgets its recent records when it fails, so they lack this one.
+//! Finds the input on which a job has last failed. Tasks remember only the records that have succeeded.
 
 use millrace_rest_api::FailedRecord;
 use millrace_types::JobId;
@@ -24,7 +24,7 @@ pub(super) async fn add_to(
 ) -> Result<Option<String>, DispatcherError> {
     let total = dispatcher.failed_records(job, 0, 0).await?.total as usize;
     let newest = dispatcher.failed_records(job, total.saturating_sub(1), 1).await?.records.pop();
-    let Some(failed) = newest.filter(|failed| !failed.skipped) else { return Ok(None) };
+    let Some(failed) = newest else { return Ok(None) };
 
     let Some(record) = reproduce(&failed, tester, running).await? else {
         return Ok(Some(format!(
@@ -39,7 +39,7 @@ pub(super) async fn add_to(
     for (index, record) in records.iter_mut().enumerate() {
         record.number = index + 1;
     }
-    Ok(Some(format!("Record {} is the one on which the job has failed.", records.len())))
+    Ok(Some(format!("Record {} is the one on which the job has last failed.", records.len())))
 }
 
 /// Earlier operators may have changed the record. So it counts as a source's only if the code fails on it in the same way.

@@ -77,7 +77,11 @@ fn print_preview(preview: &VersionPreview) {
         PreviewVerdict::Fails => "The new version fails on the sample.",
         PreviewVerdict::Unchecked => "The versions could not be compared.",
     });
-    print_field("note", &preview.notes);
+    // The errors of a version that fails become the command's own error.
+    if preview.verdict != PreviewVerdict::Fails {
+        print_field("error", &preview.new.errors);
+    }
+    print_field("note", [preview.new.notes.as_slice(), &preview.notes].concat());
 }
 
 fn print_records(mark: char, records: &[String]) {

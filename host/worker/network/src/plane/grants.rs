@@ -7,8 +7,8 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::budget::Buffers;
 use crate::budget::WINDOW_BYTES_MAX;
-use crate::credit::Buffers;
 use crate::error::Cause;
 use crate::item::{BARRIERS_MAX, CHANNEL_ITEMS_MAX};
 

@@ -14,7 +14,8 @@ use millrace_wire::{BATCH_FRAME_BYTES_MAX, ChannelName, Frame, FrameHeader, Side
 use tokio::io::AsyncRead;
 use tokio::sync::oneshot;
 
-use crate::credit::{Buffers, Credit};
+use crate::budget::Buffers;
+use crate::credit::Credit;
 use crate::error::{Cause, ExchangeError};
 use crate::item::Item;
 use crate::plane::dial::dial;

@@ -107,6 +107,7 @@ impl Reporter {
             code: failure.kind.code().to_owned(),
             error: failure.message.clone(),
             stack: failure.backtrace.clone(),
+            read_again: false,
             truncated: false,
         };
         // A server may have answered with a secret, and its answer may be the record.

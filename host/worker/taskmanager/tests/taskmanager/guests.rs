@@ -58,7 +58,8 @@ async fn run_relay(relay: relay::Relay, partitioning: Partitioning, sources: u32
 
 #[tokio::test]
 async fn records_timers_and_state_pass_through_a_guest() {
-    assert_eq!(relay(Partitioning::Forward, 1, None).await, [0], "nothing was flushed");
+    let flushes = relay(Partitioning::Forward, 1, None).await.len() - 1;
+    assert!(flushes < 30, "only a batch that is larger than all before it needs a flush, but there were {flushes}");
     relay(Partitioning::Rebalance, 2, None).await;
 }
 
