@@ -34,8 +34,8 @@ async fn answer_slowly(State(requests): State<Requests>, body: String) -> String
     body
 }
 
-/// Starts the API, and returns a step that calls it.
-async fn slow_step(hosted: &Hosted) -> Result<(String, Requests)> {
+/// Starts the API, and returns its origin.
+async fn slow_api(hosted: &Hosted) -> Result<(String, Requests)> {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
     let origin = format!("http://{}", listener.local_addr()?);
     let requests = Requests::default();
@@ -43,6 +43,12 @@ async fn slow_step(hosted: &Hosted) -> Result<(String, Requests)> {
     tokio::spawn(axum::serve(listener, server).into_future());
 
     grant(&hosted.admin, "acme", json!({ "http": [origin] })).await?;
+    Ok((origin, requests))
+}
+
+/// Starts the API, and returns a function that calls it.
+async fn slow_step(hosted: &Hosted) -> Result<(String, Requests)> {
+    let (origin, requests) = slow_api(hosted).await?;
     Ok((format!(r#"async (body) => (await fetch("{origin}", {{ method: "POST", body }})).text()"#), requests))
 }
 
@@ -92,6 +98,27 @@ async fn a_slow_step_commits_pauses_and_resumes_within_its_backlog() -> Result<(
 #[tokio::test]
 async fn a_slow_step_behind_an_exchange_does_too_with_event_time() -> Result<()> {
     gets_through_a_backlog(|call| format!(r#".timestamps(Number).keyBy(() => "key").process(async (body, context) => context.emit(await ({call})(body)))"#)).await
+}
+
+#[tokio::test]
+async fn a_pause_repeats_no_lookup_and_an_emitted_failure_is_no_lost_record() -> Result<()> {
+    let hosted = start_with_javascript(&[]).await?;
+    let user = hosted.tenant("acme").await?;
+    let (origin, requests) = slow_api(&hosted).await?;
+    let options =
+        json!({ "method": "POST", "capacity": 5, "mode": "unordered", "timeout-ms": 5_000, "on-failure": "emit" });
+    let steps = format!(r#".lookup("{origin}", {options}).map((answer) => `${{answer.input}} ${{answer.status}}`)"#);
+    user.append("in", "stuck\n").await?;
+    user.append("in", (0..BACKLOG).map(|number| format!("{number}\n")).collect::<String>()).await?;
+
+    deploy(&user, "lookup", job(&steps, TO_STREAM)).await?;
+    output(&user, 1).await?;
+    assert_eq!(deployments::post(&user, "lookup/pause").await?.warnings, [""; 0]);
+
+    let sent = requests.lock().unwrap().len();
+    let rows = output(&user, sent).await?;
+    assert!(sent < BACKLOG && rows.len() == sent && rows.contains(&"stuck 0".to_owned()), "{rows:?}");
+    Ok(())
 }
 
 #[tokio::test]

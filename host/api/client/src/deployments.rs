@@ -140,9 +140,19 @@ impl Client {
         self.change_deployment(Call::keyed_post(&named_route(name, &format!("/resume?{SHORT_WAIT}"))?)).await
     }
 
-    /// `DELETE /deployments/:name`.
+    /// `DELETE /deployments/:name`. Waits for the end of the removal.
     pub async fn remove_deployment(&self, name: &DeploymentName) -> Result<DeploymentChange, ClientError> {
-        self.change_deployment(Call::new(Method::DELETE, &named_route(name, &format!("?{SHORT_WAIT}"))?)).await
+        let path = named_route(name, &format!("?{SHORT_WAIT}"))?;
+        let mut change = self.change_deployment(Call::new(Method::DELETE, &path)).await?;
+
+        // Only a request that waits for the removal learns where the state is. A repeated one joins the same removal.
+        while change.status == api::DeploymentStatus::Changing {
+            match self.change_deployment(Call::new(Method::DELETE, &path)).await {
+                Err(error) if error.is_status(404) => break,
+                later => change = later?,
+            }
+        }
+        Ok(change)
     }
 
     async fn change_deployment(&self, call: Call<'_>) -> Result<DeploymentChange, ClientError> {

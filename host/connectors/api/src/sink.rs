@@ -35,8 +35,8 @@ pub trait TaskLog: Send + Sync {
     /// Adds to a counter, for which the job's users and the readers of its tables get a warning. `detail` may be empty.
     fn count(&self, _counter: DataCounter, _detail: &str, _count: u64) {}
 
-    /// Reports that a part of a long call has finished, which shows that the task is slow and not stuck.
-    fn work_done(&self) {}
+    /// Reports the end of one of a call's requests, which shows that the task is slow and not stuck.
+    fn request_finished(&self) {}
 
     /// Reports the state of a replicated table, by its `SCHEMA.TABLE` in the source. `None` withdraws the report.
     fn table_status(&self, _table: &str, _status: Option<TableStatus>) {}

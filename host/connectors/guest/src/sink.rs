@@ -13,6 +13,7 @@ use millrace_sandbox::{ConnectorInstance, ConnectorRole};
 use millrace_types::{CheckpointId, SnapshotKind};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::code::{self, Code, Subtask, failed};
@@ -25,6 +26,9 @@ const PENDING_BYTES_MAX: usize = 1024 * 1024;
 
 /// How long a task that has failed or was cancelled tries to abort its open transaction.
 const ABORT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+
+/// How long a restarted sink keeps its restored counter. Barriers fall elsewhere in a replay, and would change its keys.
+const REPLAY_TIME: std::time::Duration = std::time::Duration::from_secs(10);
 
 const UNREADABLE: ConnectorError = ConnectorError::BadCommittable { connector: GUEST_CONNECTOR };
 
@@ -70,6 +74,8 @@ impl SinkConnector for GuestSink {
             log: context.log,
             subtask,
             key_counter: (self.spec.derives_keys && checkpointed).then_some(after),
+            is_restarted: attempt > 0,
+            first_request: None,
             pending: Pending::new(&format!("the sink {}", context.node)),
             lineage: format!("{job} {sink:x}"),
             rows_per_write: self.spec.rows_per_write,
@@ -158,11 +164,22 @@ struct Writer {
     /// For a sink that derives keys: the first barrier after its last rows. Unlike the last barrier, this is the same after
     /// a restore, whichever idle checkpoint that uses.
     key_counter: Option<u64>,
+    is_restarted: bool,
+    /// The counter of the first request, and when that was sent.
+    first_request: Option<(u64, Instant)>,
     /// The prepared transactions that are not committed yet.
     pending: Pending<Bytes>,
     lineage: String,
     rows_per_write: Option<usize>,
     checkpointed: bool,
+}
+
+impl Writer {
+    fn counter_for_request(&mut self) -> Option<u64> {
+        let counter = self.key_counter?;
+        let (first_counter, sent_at) = *self.first_request.get_or_insert_with(|| (counter, Instant::now()));
+        Some(if self.is_restarted && sent_at.elapsed() < REPLAY_TIME { first_counter } else { counter })
+    }
 }
 
 #[async_trait]
@@ -174,10 +191,11 @@ impl Sink for Writer {
         let (mut rows, mut part) = (batch.rows().peekable(), BatchBuilder::new(BatchFlags::default()));
         while rows.peek().is_some() {
             rows.by_ref().take(rows_max).for_each(|row| part.push(None, None, row.payload));
+            let counter = self.counter_for_request();
             let writing = &mut self.writing.lock().await?.connector;
-            writing.open.after = self.key_counter.unwrap_or(writing.open.after);
+            writing.open.after = counter.unwrap_or(writing.open.after);
             writing.write(&part.finish()).await?;
-            self.log.work_done();
+            self.log.request_finished();
         }
         Ok(())
     }

@@ -214,6 +214,9 @@ impl Guest {
             }
             Ok(Ok(Err(message))) => explain_returned(message + &stderr, &circumstances),
             Ok(Err(error)) => explain(&error, &circumstances),
+            Err(BlockedTooLong) if data.meter.suspects_retry() => {
+                error(GuestErrorKind::Blocked, "", None, "the call waited after a request was denied".to_owned())
+            }
             Err(BlockedTooLong) => {
                 let blocked_ms = blocked_time_max.as_millis();
                 let (kind, what) = match data.connector {

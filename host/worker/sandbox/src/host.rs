@@ -106,8 +106,8 @@ pub trait OperatorHost: Any + Send {
     /// Writes a line to the task's log. Its rate and length are already checked.
     fn log(&mut self, level: LogLevel, line: &str, from: LogSource);
 
-    /// Returns a counter to raise for each HTTP request that has finished. With one, such requests renew a call's limits.
-    fn work_done(&self) -> Option<Arc<AtomicU64>> {
+    /// Returns a counter to raise for each HTTP request that has finished.
+    fn finished_requests(&self) -> Option<Arc<AtomicU64>> {
         None
     }
 

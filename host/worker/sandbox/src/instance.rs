@@ -354,6 +354,11 @@ impl<H: OperatorHost> OperatorInstance<H> {
         self.guest.store.data().outgoing.has_unserved()
     }
 
+    /// Makes a call fail if it sleeps after a denied request, as code does that is about to send it again.
+    pub fn forbid_retries(&mut self) {
+        self.guest.store.data().meter.forbid_retries();
+    }
+
     /// Returns whether something outside the instance has failed it since it was opened: a service has not served a
     /// request, or the tenant or the machine had no memory left.
     pub fn has_met_outage(&self) -> bool {

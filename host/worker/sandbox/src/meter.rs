@@ -55,6 +55,9 @@ pub(crate) struct CallBudget {
 /// How many finished requests of one record or timer renew the limits of its call.
 const RENEWALS_PER_ITEM_MAX: u64 = 20;
 
+/// The blocked time that is left after a denied request, if retries are forbidden.
+const BLOCKED_TIME_AFTER_DENIAL: Duration = Duration::from_millis(250);
+
 /// Each run of a program has its own deadline, but none starts after its call has used this many.
 const DEADLINES_PER_CALL_MAX: u64 = 3;
 
@@ -101,6 +104,9 @@ pub(crate) struct Meter {
     is_resident: AtomicBool,
     /// Whether an HTTP request has finished since the call was last polled. The request's own task sets this.
     has_finished_request: AtomicBool,
+    has_denied_request: AtomicBool,
+    /// Whether a call may hardly wait once a request was denied.
+    forbids_retries: AtomicBool,
     /// Whether the call waits for its task: for buffers or state.
     in_task: AtomicBool,
     /// Whether the call yielded at the end of a slice.
@@ -226,6 +232,19 @@ impl Meter {
         self.has_finished_request.store(true, Ordering::Relaxed);
     }
 
+    pub(crate) fn request_denied(&self) {
+        self.has_denied_request.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn forbid_retries(&self) {
+        self.forbids_retries.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether a wait is probably for a forbidden retry.
+    pub(crate) fn suspects_retry(&self) -> bool {
+        self.forbids_retries.load(Ordering::Relaxed) && self.has_denied_request.load(Ordering::Relaxed)
+    }
+
     fn take_finished_request(&self) -> bool {
         self.has_finished_request.load(Ordering::Relaxed) && self.has_finished_request.swap(false, Ordering::Relaxed)
     }
@@ -326,7 +345,12 @@ pub(crate) async fn metered<F: Future>(
 
         match polled {
             Poll::Ready(output) => Poll::Ready(Ok(output)),
-            Poll::Pending if meter.is_blocked() => blocked.begin(cx).map(|()| Err(BlockedTooLong)),
+            Poll::Pending if meter.is_blocked() => {
+                if meter.suspects_retry() {
+                    blocked.left = blocked.left.min(BLOCKED_TIME_AFTER_DENIAL);
+                }
+                blocked.begin(cx).map(|()| Err(BlockedTooLong))
+            }
             Poll::Pending => Poll::Pending,
         }
     })
@@ -377,6 +401,19 @@ mod tests {
 
         assert_eq!(make_requests(100, 100).await, Ok(()));
         assert_eq!(make_requests(1, 100).await, Err(BlockedTooLong));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_trial_does_not_wait_for_the_retry_of_a_denied_request() {
+        let meter = meter();
+        let budget = CallBudget { blocked: Duration::from_secs(10), ..BUDGET };
+        let sleep =
+            async || metered(Arc::clone(&meter), budget, alone().claim(), tokio::time::sleep(budget.blocked / 2)).await;
+
+        meter.forbid_retries();
+        assert_eq!(sleep().await, Ok(()));
+        meter.request_denied();
+        assert_eq!(sleep().await, Err(BlockedTooLong));
     }
 
     #[tokio::test]

@@ -118,9 +118,8 @@ impl StoreData {
         self.wasi = wasi;
         self.outgoing = Outgoing::new(Recipients::Granted(Arc::clone(&self.grants)), self.log.clone());
 
-        let work_done = self.host.as_ref().and_then(|host| host.work_done());
-        self.outgoing.progress =
-            work_done.map(|work_done| RequestProgress { meter: Arc::clone(&self.meter), work_done });
+        let finished = self.host.as_ref().and_then(|host| host.finished_requests()).unwrap_or_default();
+        self.outgoing.progress = Some(RequestProgress { meter: Arc::clone(&self.meter), finished });
     }
 
     /// Writes finished lines to the task's log.

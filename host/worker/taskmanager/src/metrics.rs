@@ -168,8 +168,9 @@ pub(crate) struct TaskMetrics {
     /// Processor time inside and outside the task's guests.
     guest_ns: AtomicU64,
     host_ns: AtomicU64,
-    /// Counts finished calls and requests. The task's guests share it.
-    pub work_done: Arc<AtomicU64>,
+    finished_calls: AtomicU64,
+    /// Counts the HTTP requests that the task has waited for. Its guests share it.
+    pub finished_requests: Arc<AtomicU64>,
     last_barrier: AtomicU64,
     rates: Mutex<Rates>,
     /// Time of the last usage reading, and the cumulative values at that time.
@@ -195,7 +196,8 @@ impl TaskMetrics {
             source: None,
             guest_ns: AtomicU64::new(0),
             host_ns: AtomicU64::new(0),
-            work_done: Arc::default(),
+            finished_calls: AtomicU64::new(0),
+            finished_requests: Arc::default(),
             last_barrier: AtomicU64::new(0),
             rates: Mutex::default(),
             used: Mutex::default(),
@@ -216,8 +218,8 @@ impl TaskMetrics {
         Self { source, ..self }
     }
 
-    pub(crate) fn count_work(&self) {
-        self.work_done.fetch_add(1, Ordering::Relaxed);
+    pub(crate) fn count_call(&self) {
+        self.finished_calls.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(crate) fn barrier_passed(&self, checkpoint: CheckpointId) {
@@ -384,7 +386,7 @@ impl TaskMetrics {
             busy_ms,
             idle_ms,
             backpressured_ms,
-            work_done: self.work_done.load(Ordering::Relaxed),
+            work_done: self.finished_calls.load(Ordering::Relaxed) + self.finished_requests.load(Ordering::Relaxed),
             last_barrier: self.last_barrier.load(Ordering::Relaxed),
         }
     }

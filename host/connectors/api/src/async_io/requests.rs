@@ -90,6 +90,8 @@ pub struct AsyncRequests {
     waiting: VecDeque<Waiting>,
     /// The error of a failed request, until it is returned.
     failed: Option<ConnectorError>,
+    /// Whether waiting rows stay where they are, even if there is room.
+    is_paused: bool,
 }
 
 impl AsyncRequests {
@@ -112,6 +114,7 @@ impl AsyncRequests {
             running: JoinSet::new(),
             waiting: restored.iter().map(row).collect::<Result<_, _>>()?,
             failed: None,
+            is_paused: false,
         })
     }
 
@@ -124,6 +127,16 @@ impl AsyncRequests {
     /// Returns whether nothing is in flight or waiting.
     pub fn is_idle(&self) -> bool {
         self.waiting.is_empty() && self.queue.is_empty() && self.failed.is_none()
+    }
+
+    /// Sets whether no further requests are started. Those in flight continue.
+    pub fn set_paused(&mut self, is_paused: bool) {
+        self.is_paused = is_paused;
+    }
+
+    /// Returns whether there are rows whose requests were sent, and whose results were not taken yet.
+    pub fn has_started(&self) -> bool {
+        self.queue.rows().next().is_some()
     }
 
     /// See [`AsyncFunction::take_failures`].
@@ -148,7 +161,9 @@ impl AsyncRequests {
     }
 
     fn start_waiting(&mut self) {
-        while let Some(next) = self.waiting.pop_front() {
+        while !self.is_paused
+            && let Some(next) = self.waiting.pop_front()
+        {
             match next {
                 Waiting::Watermark(at) => self.queue.watermark(at),
                 Waiting::Row(row) => match self.queue.push(row.clone()) {

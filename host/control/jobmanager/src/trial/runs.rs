@@ -97,6 +97,9 @@ impl<'a> Version<'a> {
             Err(message) => return Run::not_started(message),
         };
 
+        // The upgrade waits for this, and every retry would be denied too.
+        instance.forbid_retries();
+
         let mut run = Run::default();
         if let Err(mut error) = drive(&mut instance, stage, stored, input, &mut run).await {
             if instance.has_met_outage() || self.lacks_secrets() {

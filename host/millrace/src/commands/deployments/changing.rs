@@ -62,6 +62,7 @@ async fn refresh(client: &Client, name: &DeploymentName, change: &mut Deployment
     let info = match client.deployment(name).await {
         Err(error) if error.is_status(404) && change.action == "stop" => {
             change.status = DeploymentStatus::Removed;
+            change.waiting_for = None;
             return Ok(());
         }
         found => found.context(UNKNOWN_OUTCOME)?,

@@ -18,6 +18,10 @@ pub fn headers(secret: &str, id: &str, seconds: i64, body: &[u8]) -> Result<[(&'
         None => secret.as_bytes().to_vec(),
     };
 
+    if key.is_empty() {
+        return Err(Error::msg("the signing secret is empty after whsec_: set the secret again"));
+    }
+
     let mut mac = Hmac::<Sha256>::new_from_slice(&key).map_err(Error::msg)?;
     mac.update(format!("{id}.{seconds}.").as_bytes());
     mac.update(body);

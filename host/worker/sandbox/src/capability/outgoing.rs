@@ -68,8 +68,8 @@ pub(crate) enum Recipients {
 #[derive(Clone)]
 pub(crate) struct RequestProgress {
     pub meter: Arc<Meter>,
-    /// The task's counter of finished work.
-    pub work_done: Arc<AtomicU64>,
+    /// The task's counter of finished requests.
+    pub finished: Arc<AtomicU64>,
 }
 
 /// Sends the requests of an instance.
@@ -119,7 +119,7 @@ impl Outgoing {
             ),
             (Recipients::Granted(_), Error::HttpRequestDenied) => format!(
                 "a request to {origin} was denied. A job needs `millrace tenant allow TENANT http={origin}` before it \
-                 starts, and if it has a millrace.toml, the host under `[capabilities] http`"
+                 starts, and if it has a millrace.toml, the host under `[capabilities] http`. A test denies all requests"
             ),
             (Recipients::Granted(_), Error::DestinationIpProhibited) => format!(
                 "a request to {origin} was denied, because its address is private. A job needs `millrace tenant allow \
@@ -152,7 +152,7 @@ impl Drop for InFlight {
     fn drop(&mut self) {
         if let Some(progress) = &self.0 {
             progress.meter.request_finished();
-            progress.work_done.fetch_add(1, Ordering::Relaxed);
+            progress.finished.fetch_add(1, Ordering::Relaxed);
         }
     }
 }
@@ -174,7 +174,8 @@ impl WasiHttpHooks for Outgoing {
             unserved.add();
 
             let log_denial = |error: &Error| outgoing.log_denial(&url, error);
-            let client = outgoing.judge(&url).inspect_err(log_denial)?;
+            let note_denial = |_: &Error| outgoing.progress.iter().for_each(|progress| progress.meter.request_denied());
+            let client = outgoing.judge(&url).inspect_err(log_denial).inspect_err(note_denial)?;
             let timeout_max = match outgoing.recipients {
                 Recipients::OfConnector(_) => CONNECTOR_REQUEST_TIMEOUT,
                 Recipients::None | Recipients::Granted(_) => REQUEST_TIMEOUT,

@@ -14,12 +14,13 @@ use millrace_connector_api::{AsyncEvent, AsyncRequests, AsyncRow, ConnectorError
 use millrace_protocol::TaskDeployment;
 use millrace_state::{OperatorState, SubtaskState};
 use millrace_storage::StorageAccess;
-use millrace_types::{BATCH_BYTES, EventTime, Failure, FailureKind, NodeId, StateKind};
+use millrace_types::{EventTime, Failure, FailureKind, NodeId, StateKind};
 use millrace_wire::{BatchBuilder, BatchFlags, BatchView};
 
 use crate::run::outlet::{NATIVE_PORT, Outlet};
 use crate::run::restore;
 use crate::run::shared::{TaskError, connector_failed};
+use crate::run::slow_start::SlowStart;
 use crate::run::snapshot::OperatorParts;
 
 /// Name of the list state with the rows whose results were not emitted.
@@ -37,12 +38,15 @@ pub(crate) struct AsyncSegment {
     pub outlet: Outlet,
     /// Whether the chain's progress has been told that the operator has pending output.
     pub known_pending: bool,
+    /// Limits the results that are emitted at once, since the operators after this one may be slow too.
+    pub results: SlowStart,
 }
 
 /// Output that an operator emitted.
 #[derive(Debug, Default)]
 pub(crate) struct AsyncOutput {
     pub rows: bool,
+    pub bytes: usize,
     /// The watermark that follows the rows.
     pub watermark: Option<EventTime>,
 }
@@ -81,11 +85,11 @@ impl AsyncSegment {
         self.requests.poll_ready(cx)
     }
 
-    /// Emits available results, about one batch, up to the next watermark.
-    pub(crate) async fn forward_results(&mut self) -> Result<AsyncOutput, TaskError> {
+    /// Emits available results, about `bytes_max` of them, up to the next watermark.
+    pub(crate) async fn forward_results(&mut self, bytes_max: usize) -> Result<AsyncOutput, TaskError> {
         let mut emitted = AsyncOutput::default();
         let mut rows = BatchBuilder::new(BatchFlags::default());
-        while rows.byte_len() < BATCH_BYTES as usize {
+        while emitted.bytes < bytes_max {
             match self.requests.take().map_err(|error| self.failed(error))? {
                 None => break,
                 Some(AsyncEvent::Watermark(at)) => {
@@ -95,6 +99,7 @@ impl AsyncSegment {
                 Some(AsyncEvent::Results { timestamp, records }) => {
                     // A row without results counts as emitted as well.
                     emitted.rows = true;
+                    emitted.bytes += records.iter().map(Bytes::len).sum::<usize>();
                     let flags = BatchFlags { timestamped: timestamp.is_some(), keyed: false };
                     if rows.flags() != flags {
                         self.emit(&mut rows).await?;
@@ -104,7 +109,6 @@ impl AsyncSegment {
                 }
             }
         }
-        self.outlet.count_errors(self.node, self.requests.take_failures());
         self.emit(&mut rows).await?;
         Ok(emitted)
     }

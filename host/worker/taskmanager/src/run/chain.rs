@@ -122,7 +122,7 @@ impl Chain {
         let mut next_row = 0;
         while next_row < batch.len() {
             next_row = self.segment(node)?.process(node, port, batch, next_row).await?;
-            self.metrics.count_work();
+            self.metrics.count_call();
             self.settle().await?;
         }
 
@@ -161,7 +161,7 @@ impl Chain {
             let Some((target, batch, first_row)) = queued.or_else(|| unfinished.pop()) else { break };
 
             let next_row = self.segments[target.segment].process(target.node, target.port, &batch, first_row).await?;
-            self.metrics.count_work();
+            self.metrics.count_call();
             if next_row < batch.len() {
                 unfinished.push((target, batch, next_row));
             }
@@ -287,7 +287,7 @@ impl Chain {
         };
         let guest = self.segment(node)?.guest()?;
         guest.timers(node, clock, watermark, &due).await?;
-        self.metrics.count_work();
+        self.metrics.count_call();
         self.settle().await?;
         Ok(true)
     }
@@ -297,9 +297,12 @@ impl Chain {
         &mut self,
         barrier: &Arc<Barrier>,
     ) -> Result<BTreeMap<String, OperatorParts>, TaskError> {
-        self.metrics.barrier_passed(barrier.checkpoint);
         self.note_watermarks(!self.holds_watermarks())?;
         self.advance().await?;
+        if self.is_asynchronous && barrier.kind == (SnapshotKind::Savepoint { stop: true }) {
+            Box::pin(self.pause_requests()).await?;
+        }
+
         // Goes in topological order, so that each operator processes upstream output before it is called itself.
         for at in 0..self.segments.len() {
             if let Segment::Guest(guest) = &mut self.segments[at] {
@@ -349,6 +352,10 @@ impl Chain {
         for (uid, notes) in self.watermark_notes(barrier.alignment) {
             parts.entry(uid).or_default().fingerprints.extend(notes);
         }
+
+        self.metrics.barrier_passed(barrier.checkpoint);
+        // The savepoint may still be aborted.
+        self.resume_requests();
         if barrier.kind == SnapshotKind::Upgrade {
             self.start_slowly_again();
         }

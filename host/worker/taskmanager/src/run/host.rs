@@ -412,8 +412,8 @@ impl OperatorHost for SegmentHost {
         })
     }
 
-    fn work_done(&self) -> Option<Arc<AtomicU64>> {
-        Some(Arc::clone(&self.shared.metrics.work_done))
+    fn finished_requests(&self) -> Option<Arc<AtomicU64>> {
+        Some(Arc::clone(&self.shared.metrics.finished_requests))
     }
 
     fn wants_sample(&self) -> bool {

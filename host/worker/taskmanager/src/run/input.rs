@@ -295,11 +295,9 @@ impl InputTask<'_> {
             self.intake.waited_while_holding = Duration::ZERO;
         }
 
-        let began = Instant::now();
+        let portion = chain.begin_portion();
         chain.process(node, port, &joined).await?;
-        let took = began.elapsed();
-        self.intake.was_last_batch_slow = took >= SLOW_BATCH;
-        chain.note_portion(joined.byte_len() as u64, took);
+        self.intake.was_last_batch_slow = chain.end_portion(portion, joined.byte_len() as u64) >= SLOW_BATCH;
         chain.count_held((joined.byte_len() - HEADER_BYTES) as u64, BATCH_BYTES).await
     }
 

@@ -39,6 +39,7 @@ use crate::run::preview::{NoLog, Previewer};
 use crate::run::restore;
 use crate::run::segment::{NativeSink, NativeSource, Segment, SourceProgress};
 use crate::run::shared::{TaskError, TaskShared};
+use crate::run::slow_start::SlowStart;
 use crate::run::stop::Stop;
 use crate::run::uploads::{Chains, TaskCopies};
 
@@ -95,8 +96,8 @@ impl TaskLog for ConnectorLog {
         self.shared.line(Level::Warn, &self.name, text);
     }
 
-    fn work_done(&self) {
-        self.shared.metrics.count_work();
+    fn request_finished(&self) {
+        self.shared.metrics.finished_requests.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     }
 
     fn count(&self, counter: DataCounter, detail: &str, count: u64) {
@@ -415,7 +416,15 @@ impl Opener<'_> {
         let requests = opened.map_err(|error| Failure::from(error).in_operator(name))?;
         let uid = uid.clone();
         let name = name.clone();
-        Ok(Segment::Async(Box::new(AsyncSegment { node, uid, name, requests, outlet, known_pending: false })))
+        Ok(Segment::Async(Box::new(AsyncSegment {
+            node,
+            uid,
+            name,
+            requests,
+            outlet,
+            known_pending: false,
+            results: SlowStart::new(),
+        })))
     }
 
     async fn open_sink(

@@ -182,7 +182,7 @@ impl Outlet {
         self.shared.metrics.operator_in(node, records, bytes);
     }
 
-    /// Counts records that a source could not read, or for which a lookup got no response.
+    /// Counts records that a source skipped because it could not read them.
     pub(crate) fn count_errors(&self, node: NodeId, records: u64) {
         if records > 0 {
             self.shared.metrics.operator_errors(node, records);

@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use millrace_task_core::split_queue::{ReadStatus, Split};
 use millrace_types::NodeId;
-use tokio::time::Instant;
 
 use crate::run::chain::Chain;
 use crate::run::poll_size::PollSize;
@@ -23,17 +22,16 @@ pub(crate) async fn poll(
         chain.hold_watermarks();
     }
 
-    let began = Instant::now();
+    let portion = chain.begin_portion();
     let read_before = chain.bytes_read();
     let (offset, status) = chain.read(node, split, asked_bytes).await?;
-    let took = began.elapsed();
 
     // Readers count a record's size in different ways. If one has filled the poll, it has counted at least the poll's size.
     let line_bytes = chain.polled_line_bytes();
     let is_full = line_bytes.is_none() || chain.bytes_read() - read_before >= u64::from(asked_bytes);
     let has_more = status == ReadStatus::More && is_full;
     let read_bytes = line_bytes.unwrap_or(0).max(if has_more { asked_bytes.into() } else { 0 });
-    chain.note_portion(read_bytes, took);
+    let took = chain.end_portion(portion, read_bytes);
 
     if has_more {
         chain.count_held(read_bytes, usual_bytes).await?;

@@ -7,6 +7,9 @@ use std::time::Duration;
 /// How long the chain should need for one portion of input. It is half of a call's default deadline.
 const PORTION_TIME: Duration = Duration::from_secs(5);
 
+/// A service can slow down at any moment, so each request counts as taking at least this long.
+const REQUEST_TIME_MIN: Duration = Duration::from_millis(500);
+
 /// A portion is at most this many times as large as the largest one so far.
 const GROWTH_MAX: u64 = 2;
 
@@ -26,12 +29,13 @@ impl SlowStart {
         usize::try_from(self.bytes).unwrap_or(usize::MAX)
     }
 
-    /// Notes how long a portion has taken, including backpressure.
-    pub(crate) fn processed(&mut self, bytes: u64, took: Duration) {
+    /// Notes how long a portion has taken, including backpressure, and how many requests it has waited for.
+    pub(crate) fn processed(&mut self, bytes: u64, took: Duration, requests: u64) {
         if bytes == 0 {
             return;
         }
 
+        let took = took.max(REQUEST_TIME_MIN.saturating_mul(u32::try_from(requests).unwrap_or(u32::MAX)));
         let affordable = (bytes as f64 * PORTION_TIME.div_duration_f64(took)) as u64;
         if took > PORTION_TIME {
             self.bytes = self.bytes.min(affordable).max(1);
@@ -51,7 +55,7 @@ mod tests {
     fn portions<const N: usize>(start: &mut SlowStart, ms_of: impl Fn(u64) -> u64) -> [u64; N] {
         [(); N].map(|()| {
             let records = start.bytes().div_ceil(RECORD_BYTES) as u64;
-            start.processed(records * RECORD_BYTES as u64, Duration::from_millis(ms_of(records)));
+            start.processed(records * RECORD_BYTES as u64, Duration::from_millis(ms_of(records)), 0);
             records
         })
     }
@@ -75,10 +79,20 @@ mod tests {
     }
 
     #[test]
+    fn fast_requests_do_not_let_a_portion_grow_beyond_ten_of_them() {
+        let mut start = SlowStart::new();
+        for _ in 0..20 {
+            let records = start.bytes().div_ceil(RECORD_BYTES) as u64;
+            start.processed(records * RECORD_BYTES as u64, Duration::ZERO, records);
+        }
+        assert_eq!(start.bytes(), 10 * RECORD_BYTES);
+    }
+
+    #[test]
     fn a_trickle_proves_nothing_about_a_backlog() {
         let mut start = SlowStart::new();
         for _ in 0..100 {
-            start.processed(RECORD_BYTES as u64, Duration::ZERO);
+            start.processed(RECORD_BYTES as u64, Duration::ZERO, 0);
         }
         assert_eq!(start.bytes(), 2 * RECORD_BYTES);
     }

@@ -5,14 +5,25 @@
 //! - Results are emitted between two calls of the operators, and pass down the chain before anything else happens.
 
 use std::task::Poll;
+use std::time::Duration;
 
 use millrace_task_core::Input;
-use millrace_types::{Failure, MAX_EVENT_TIME};
+use millrace_types::{BATCH_BYTES, Failure, MAX_EVENT_TIME};
+use tokio::time::{Instant, timeout_at};
 
 use super::Chain;
 use crate::run::asynchronous::{AsyncOutput, AsyncSegment};
 use crate::run::segment::Segment;
 use crate::run::shared::TaskError;
+
+/// The accumulator with the failures that a lookup has emitted as results.
+const FAILED_LOOKUPS: &str = "numFailedLookups";
+
+/// After emitting results for this long, the task attends to its orders.
+const FORWARDING_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// How long a job that stops waits for its requests in flight. Its successor repeats the remaining ones.
+const LAST_ANSWERS_WAIT: Duration = Duration::from_secs(30);
 
 impl Chain {
     fn asynchronous_mut(&mut self) -> impl Iterator<Item = &mut AsyncSegment> {
@@ -59,11 +70,31 @@ impl Chain {
         if !self.is_asynchronous {
             return Ok(());
         }
-        while self.forward_batch().await? {
+
+        let began = Instant::now();
+        while began.elapsed() < FORWARDING_TIME_MAX && self.forward_batch().await? {
             self.note_watermarks(false)?;
             self.advance().await?;
         }
         self.advance().await
+    }
+
+    /// Starts no further requests, and emits the results of those in flight, so that a savepoint does not repeat them.
+    pub(super) async fn pause_requests(&mut self) -> Result<(), TaskError> {
+        self.asynchronous_mut().for_each(|segment| segment.requests.set_paused(true));
+
+        let deadline = Instant::now() + LAST_ANSWERS_WAIT;
+        while self.asynchronous().any(|segment| segment.requests.has_started())
+            && Instant::now() < deadline
+            && timeout_at(deadline, self.answered()).await.is_ok()
+        {
+            self.forward_batch().await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn resume_requests(&mut self) {
+        self.asynchronous_mut().for_each(|segment| segment.requests.set_paused(false));
     }
 
     /// Waits for the results of all rows before the final watermark, and emits them. Returns at once if the final
@@ -94,12 +125,24 @@ impl Chain {
     async fn forward_batch(&mut self) -> Result<bool, TaskError> {
         let mut any = false;
         for at in 0..self.segments.len() {
+            let portion = self.begin_portion();
             let Segment::Async(segment) = &mut self.segments[at] else { continue };
             let node = segment.node;
-            let AsyncOutput { rows, watermark } = segment.forward_results().await?;
+            let bytes_max = if self.slow_start.is_some() { segment.results.bytes() } else { usize::MAX };
+            let AsyncOutput { rows, bytes, watermark } =
+                segment.forward_results(bytes_max.min(BATCH_BYTES as usize)).await?;
+
+            let failures = segment.requests.take_failures();
+            if failures > 0 {
+                self.metrics.add_count(node, FAILED_LOOKUPS, failures);
+            }
             if rows {
-                self.metrics.count_work();
+                self.metrics.count_call();
                 self.settle().await?;
+                let (took, requests) = self.cost_of(portion);
+                if let Segment::Async(segment) = &mut self.segments[at] {
+                    segment.results.processed(bytes as u64, took, requests);
+                }
             }
             if let Some(watermark) = watermark {
                 self.watermarks_changed = true;

@@ -28,6 +28,7 @@ use crate::run::generators::Generators;
 use crate::run::outlet::{ChainTarget, Outlet, Route};
 use crate::run::segment::NativeSink;
 use crate::run::shared::TaskShared;
+use crate::run::slow_start::SlowStart;
 
 /// A fake service that answers a row once the test releases it. The row `bad` gets an error.
 struct Service(watch::Receiver<Vec<&'static str>>);
@@ -120,7 +121,15 @@ impl Case {
         let outlet = Outlet::new(routes, Vec::new(), shared);
         let uid = "ask".to_owned();
         let name = "ask".to_owned();
-        let operator = AsyncSegment { node: NodeId(0), uid, name, requests, outlet, known_pending: false };
+        let operator = AsyncSegment {
+            node: NodeId(0),
+            uid,
+            name,
+            requests,
+            outlet,
+            known_pending: false,
+            results: SlowStart::new(),
+        };
         let rows = Rows::default();
         let uid = "rows".to_owned();
         let name = "rows".to_owned();

@@ -45,7 +45,7 @@ impl Chain {
                     Ok(next_row) => next_row,
                     Err(error) => return Err(Box::pin(self.with_origin(node, target.segment, first_row, error)).await),
                 };
-                self.metrics.count_work();
+                self.metrics.count_call();
                 self.settle().await?;
             }
         }

@@ -3,13 +3,23 @@
 //! A generated watermark advances between two portions, and never within one. So with small portions, it is held back
 //! until the chain has got as much input as a portion usually has.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::Chain;
 use crate::run::guest::Demand;
 use crate::run::segment::Segment;
 use crate::run::shared::TaskError;
 use crate::run::slow_start::SlowStart;
+
+/// Input that a chain is working on.
+#[derive(Clone, Copy)]
+pub(crate) struct Portion {
+    began: Instant,
+    requests_before: u64,
+}
 
 impl Chain {
     pub(crate) fn demand(&mut self) -> Demand {
@@ -34,13 +44,26 @@ impl Chain {
         self.slow_start.as_ref().map(SlowStart::bytes)
     }
 
-    pub(crate) fn note_portion(&mut self, bytes: u64, took: Duration) {
+    pub(crate) fn begin_portion(&self) -> Portion {
+        Portion { began: Instant::now(), requests_before: self.metrics.finished_requests.load(Ordering::Relaxed) }
+    }
+
+    /// Returns how long a portion has taken, and how many requests it has waited for.
+    pub(super) fn cost_of(&self, portion: Portion) -> (Duration, u64) {
+        (portion.began.elapsed(), self.metrics.finished_requests.load(Ordering::Relaxed) - portion.requests_before)
+    }
+
+    /// Learns from a portion of input, and returns how long it has taken.
+    pub(crate) fn end_portion(&mut self, portion: Portion, bytes: u64) -> Duration {
+        let (took, requests) = self.cost_of(portion);
+
         // An asynchronous operator only queues its input. If that has to wait, the portion was large enough.
         if self.has_room()
             && let Some(slow_start) = &mut self.slow_start
         {
-            slow_start.processed(bytes, took);
+            slow_start.processed(bytes, took, requests);
         }
+        took
     }
 
     /// Holds back the watermarks that the chain generates, because the next portion is small.
