@@ -18,6 +18,7 @@ mod bundles;
 mod checkpoint_stats;
 mod checkpoints;
 mod cluster;
+mod connections;
 mod csv;
 mod deployment_name;
 mod deployments;

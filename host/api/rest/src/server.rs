@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_jobmanager::{JobManager, on_query_threads};
-use millrace_tls::{Incoming, RestTls, Stream};
+use millrace_tls::{Incoming, RestTls};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpListener;
 
+use crate::connections::{self, Connections, connections_max};
 use crate::gate::Gate;
 use crate::options::RestOptions;
 use crate::postgres::RestClient;
@@ -30,25 +31,6 @@ pub struct RestServer {
     address: SocketAddr,
     tls: RestTls,
     gate: Gate,
-}
-
-/// The connections of clients.
-struct Connections {
-    incoming: Incoming,
-    address: SocketAddr,
-}
-
-impl axum::serve::Listener for Connections {
-    type Io = Stream;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> (Stream, SocketAddr) {
-        self.incoming.next().await
-    }
-
-    fn local_addr(&self) -> std::io::Result<SocketAddr> {
-        Ok(self.address)
-    }
 }
 
 async fn listen(address: &str) -> std::io::Result<TcpListener> {
@@ -104,7 +86,8 @@ impl RestServer {
             tokio::time::sleep(DRAIN_MAX).await;
         };
         let incoming = Incoming::new(self.listener, self.tls.acceptor());
-        let connections = Connections { incoming, address: self.address };
+        let connections = Connections::new(incoming, self.address, connections_max());
+        let service = connections::service(self.gate.clone().router());
         let client = Box::new(RestClient::new(self.gate.clone()));
         let postgres = async {
             let port = millrace_postgres_port::serve(self.postgres?, self.tls.acceptor_for("postgresql"), client);
@@ -112,7 +95,7 @@ impl RestServer {
         };
         tokio::select! {
             Some(ended) = postgres => ended.map_err(std::io::Error::other),
-            served = axum::serve(connections, self.gate.router()).with_graceful_shutdown(stop).into_future() => served,
+            served = axum::serve(connections, service).with_graceful_shutdown(stop).into_future() => served,
             () = late => {
                 tracing::warn!("requests that took more than {} s were aborted at shutdown", DRAIN_MAX.as_secs());
                 Ok(())
