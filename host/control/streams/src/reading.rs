@@ -60,6 +60,8 @@ impl Stream {
         self.record()?;
         let mut found = self.recent_from(from);
         if found.is_empty() {
+            // The semaphore is never closed.
+            let _turn = self.owner.reads.acquire().await;
             found = self.read_objects(self.locate(from).await?).await?;
         }
         if let Some(records) = found.first_mut().filter(|records| records.first < from) {

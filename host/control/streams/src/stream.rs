@@ -28,6 +28,9 @@ const HEAD_BYTES_MAX: u64 = 8 * 1024 * 1024;
 /// Maximum number of a tenant's concurrent writes, which share the leader's threads with checkpoints.
 const WRITES_PER_TENANT_MAX: usize = 8;
 
+/// Maximum number of a tenant's concurrent reads from storage. Each can load an object of several megabytes.
+const READS_PER_TENANT_MAX: usize = 8;
+
 /// What a tenant's streams need of the leader.
 #[async_trait]
 pub trait Catalog: Send + Sync {
@@ -52,11 +55,17 @@ pub struct Owner {
     /// The size of the open streams, with the writes under way.
     pub bytes: AtomicU64,
     pub(crate) writes: Semaphore,
+    pub(crate) reads: Semaphore,
 }
 
 impl Owner {
     pub fn new(catalog: Box<dyn Catalog>) -> Arc<Self> {
-        Arc::new(Self { catalog, bytes: AtomicU64::new(0), writes: Semaphore::new(WRITES_PER_TENANT_MAX) })
+        Arc::new(Self {
+            catalog,
+            bytes: AtomicU64::new(0),
+            writes: Semaphore::new(WRITES_PER_TENANT_MAX),
+            reads: Semaphore::new(READS_PER_TENANT_MAX),
+        })
     }
 
     /// Counts bytes that are about to be written, until the result is dropped.

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -252,4 +253,20 @@ async fn an_expired_part_does_not_pass_for_a_committed_one() {
     let stream = stored.open().await;
     stream.commit(vec![committed]).await.unwrap();
     assert!(matches!(stream.commit(vec![abandoned]).await, Err(StreamError::Gone(_))));
+}
+
+#[tokio::test]
+async fn only_reads_from_storage_wait_for_the_tenants_other_reads() {
+    let stored = Stored::new(None);
+    stored.open().await.append(None, Bytes::from("stored\n")).await.unwrap();
+    let stream = stored.open().await;
+    stream.append(None, Bytes::from("recent\n")).await.unwrap();
+
+    let reads = &stream.owner.reads;
+    let other_reads = reads.try_acquire_many(reads.available_permits() as u32).unwrap();
+    assert_eq!(read(&stream, 1).await, ["recent"]);
+    assert!(tokio::time::timeout(Duration::from_millis(100), read(&stream, 0)).await.is_err());
+
+    drop(other_reads);
+    assert_eq!(read(&stream, 0).await, ["stored", "recent"]);
 }
