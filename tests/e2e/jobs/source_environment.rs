@@ -115,6 +115,22 @@ async fn a_failure_to_load_with_the_real_secret_skips_no_record_and_hides_the_se
 }
 
 #[tokio::test]
+async fn what_a_file_prints_while_it_loads_goes_only_to_its_author() -> Result<()> {
+    let hosted = start_with_javascript(&[]).await?;
+    let user = hosted.tenant("acme").await?;
+    let print = "console.log('reading', 'a customer');";
+
+    let failing = source(&format!("{print} throw new Error('no level');"), "");
+    send(&user, "job", failing).await?.refused(400, "printed: reading a customer")?;
+    deploy(&user, "job", source(print, ".map((record) => record)")).await?;
+    log_line(&user, "reading a customer").await?;
+
+    let log = hosted.cluster.log()?;
+    assert!(log.lines().all(|line| !line.contains("reading a customer") || line.contains("acme")), "{log}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_file_needs_only_the_grant_to_send_requests_and_denials_are_logged() -> Result<()> {
     let granted = Server::start(None, |_| response("200 OK", "answered").into()).await;
     let other = Server::answering([response("200 OK", "")]).await;

@@ -51,6 +51,7 @@ mod connector_host;
 mod engine;
 mod environment;
 mod error;
+mod excerpt;
 mod faults;
 mod files;
 #[doc(hidden)]

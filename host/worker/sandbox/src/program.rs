@@ -12,7 +12,6 @@ mod component;
 pub(crate) mod describe;
 pub(crate) mod detect;
 pub(crate) mod entry_point;
-mod excerpt;
 mod module;
 mod numeric;
 mod outline;

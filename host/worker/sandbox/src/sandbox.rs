@@ -173,10 +173,15 @@ impl Sandbox {
         let limits = &self.0.options.builder;
         let (mut guest, instance) = Guest::instantiate(&self.0, component, &limits.sandbox, environment, None).await?;
         let program = builder::program(&mut guest, &instance, component)?;
-        let graph = builder::build(&mut guest, &program, BuildInput { args, parallelism }, limits).await?;
+        let built = builder::build(&mut guest, &program, BuildInput { args, parallelism }, limits).await;
 
-        let warnings = std::mem::take(&mut guest.store.data_mut().warnings);
-        Ok(BuiltJob { graph, warnings })
+        let data = guest.store.data_mut();
+        data.finish_log();
+        match built {
+            Ok(graph) => Ok(BuiltJob { graph, warnings: std::mem::take(&mut data.warnings) }),
+            // No task will load this code and log its lines, so only the error can show them to their author.
+            Err(error) => Err(GuestError { message: error.message + &data.printed.quoted("printed"), ..error }),
+        }
     }
 
     /// Asks a component for the description of its application, in an instance of its own.

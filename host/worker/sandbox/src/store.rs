@@ -21,6 +21,7 @@ use crate::capability::outgoing::{Outgoing, Recipients, RequestProgress};
 use crate::connector_host::ConnectorHost;
 use crate::environment::GuestEnvironment;
 use crate::error::GuestError;
+use crate::excerpt::Excerpt;
 use crate::gc_heap::HeapWatch;
 use crate::host::OperatorHost;
 use crate::limiter::Limiter;
@@ -89,10 +90,12 @@ pub(crate) struct StoreData {
     pub limiter: Limiter,
     pub meter: Arc<Meter>,
     pub log: SharedLog,
-    /// `None` for the builder's own instance, whose lines go to the process's log.
+    /// `None` for the builder's own instance, which has no log.
     pub host: Option<Box<dyn OperatorHost>>,
     /// The warnings that the builder has written in its own instance.
     pub warnings: Vec<String>,
+    /// Its other lines. They are the tenant's data, so they must stay out of the process's log.
+    pub printed: Excerpt,
     pub phase: Phase,
     pub call: Call,
     pub output_bytes_max: u64,
@@ -132,7 +135,8 @@ impl StoreData {
                     self.warnings.push(warning.to_owned());
                 }
             } else {
-                tracing::info!(from = "builder", "{}", line.text);
+                self.printed.push(line.text.as_bytes());
+                self.printed.push(b"\n");
             }
         }
     }
@@ -176,6 +180,7 @@ pub(crate) fn new_store(
         log,
         host,
         warnings: Vec::new(),
+        printed: Excerpt::default(),
         phase: Phase::Build,
         call: Call { name: "instantiate", node: None, output_bytes: 0 },
         output_bytes_max: limits.output_bytes_per_call_max,

@@ -6,8 +6,8 @@ use std::task::Poll;
 
 use bytes::Bytes;
 
-use super::excerpt::Excerpt;
 use crate::error::Stop;
+use crate::excerpt::Excerpt;
 use crate::host::LogSource;
 use crate::log_gate::SharedLog;
 use crate::meter::Meter;

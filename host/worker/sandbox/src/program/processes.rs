@@ -10,10 +10,10 @@ use millrace_types::{SandboxLimits, TenantId};
 use wasmtime_wasi::I32Exit;
 
 use super::code::CompiledProgram;
-use super::excerpt::Excerpt;
 use super::pipes::Pipes;
 use super::start::{Exit, Running, Start};
 use crate::error::{GuestError, GuestErrorKind};
+use crate::excerpt::Excerpt;
 use crate::meter::Meter;
 use crate::shares::{Member, Shares};
 use crate::store::{ProgramCommand, ProgramRunner, StoreData};

@@ -1,17 +1,17 @@
-//! The part of a program's output that an error quotes. Go and JavaScript explain a failure first, and Python last.
+//! The part of a guest's output that an error quotes. Go and JavaScript explain a failure first, and Python last.
 
 const HEAD_BYTES: usize = 600;
 const TAIL_BYTES: usize = 1000;
 
 #[derive(Default)]
-pub(super) struct Excerpt {
+pub(crate) struct Excerpt {
     head: Vec<u8>,
     tail: Vec<u8>,
     total_bytes: usize,
 }
 
 impl Excerpt {
-    pub(super) fn push(&mut self, bytes: &[u8]) {
+    pub(crate) fn push(&mut self, bytes: &[u8]) {
         self.total_bytes += bytes.len();
         let (head, rest) = bytes.split_at(bytes.len().min(HEAD_BYTES - self.head.len()));
         self.head.extend_from_slice(head);
@@ -21,7 +21,7 @@ impl Excerpt {
     }
 
     /// Returns the lines to append to an error, or nothing if the output is blank.
-    pub(super) fn quoted(&self, stream: &str) -> String {
+    pub(crate) fn quoted(&self, stream: &str) -> String {
         let is_whole = self.total_bytes == self.head.len() + self.tail.len();
         let gap = if is_whole { "" } else { "…\n…" };
 
