@@ -51,6 +51,8 @@ pub struct JobManagerOptions {
     pub tenants_dir: StorageLocation,
     /// The quotas that a new tenant gets, unless its request overrides them.
     pub default_quotas: BTreeMap<Quota, Option<u64>>,
+    /// The shortest checkpoint interval that a job gets, in milliseconds.
+    pub checkpoint_interval_ms_min: u64,
     /// Encrypts the secrets that tenants store.
     pub secret_keys: SecretKeys,
     /// How long a new stream keeps records, in milliseconds.
@@ -172,6 +174,12 @@ impl JobManagerOptions {
             "",
             "quotas of new tenants, such as jobs=10,memory=1gb; existing tenants keep theirs",
             |options, value| quotas(value).map(|quotas| options.default_quotas = quotas),
+        ),
+        Setting::new(
+            "tenants.checkpoint-interval-min",
+            "10 ms",
+            "shortest checkpoint interval of any job; a job that asks for less gets this interval",
+            |options, value| value.duration_ms().map(|ms| options.checkpoint_interval_ms_min = ms),
         ),
         Setting::new(
             "streams.retention",
@@ -316,6 +324,7 @@ impl Default for JobManagerOptions {
             checkpoint_dir: StorageLocation::Local("/var/lib/millrace/checkpoints".into()),
             tenants_dir: StorageLocation::Local("/var/lib/millrace/_tenants".into()),
             default_quotas: BTreeMap::new(),
+            checkpoint_interval_ms_min: 0,
             secret_keys: SecretKeys::default(),
             stream_retention_ms: 0,
             archive_bytes_max: 0,

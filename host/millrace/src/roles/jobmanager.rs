@@ -134,6 +134,7 @@ pub(crate) struct Core {
     metadata: MetadataService,
     metadata_handle: MetadataHandle,
     has_credentials: bool,
+    has_default_quotas: bool,
 }
 
 impl Core {
@@ -171,8 +172,9 @@ impl Core {
             options.resources.heartbeat_timeout_ms = NEVER_MS;
         }
         let has_credentials = options.has_credentials;
+        let has_default_quotas = !options.default_quotas.is_empty();
         let job_manager = JobManager::start(options, handle.clone(), blobs.clone(), sandbox.clone());
-        Ok(Self { job_manager, blobs, sandbox, metadata, metadata_handle: handle, has_credentials })
+        Ok(Self { job_manager, blobs, sandbox, metadata, metadata_handle: handle, has_credentials, has_default_quotas })
     }
 
     /// Waits until this process leads. Returns `None` if it was told to stop, and an error if the metadata service
@@ -192,6 +194,13 @@ impl Core {
         stop: impl Future<Output = ()> + Send + 'static,
     ) -> Result<()> {
         let asks_for_tokens = server.asks_for_tokens();
+        if asks_for_tokens && !self.has_default_quotas {
+            tracing::warn!(
+                "new tenants have no quotas, so one of them can use up this cluster. Set defaults, such as -D \
+                 tenants.default-quotas=jobs=10,slots=10,memory=1gb,stream-bytes=1gb,requests=100"
+            );
+        }
+
         let lead = self.job_manager.lead();
         let stop = async move {
             stop.await;

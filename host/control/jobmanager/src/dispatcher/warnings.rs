@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use millrace_connector_api::Delivery;
 use millrace_connector_registry::{sink, source};
-use millrace_graph::{JobGraph, NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
+use millrace_graph::{JobGraph, NativeConnector, NodeKind, Partitioning, StreamEdge, StreamGraph, StreamNode};
 use millrace_inspect::StateType;
 use millrace_job_core::CompletedCheckpoint;
 use millrace_metadata_core::JobRecord;
@@ -53,7 +53,8 @@ impl TenantDispatcher {
     ) -> Result<Vec<Warning>, DispatcherError> {
         let submission = &record.submission;
         let job = submission.id;
-        let checkpoints = RunSettings::parse(&submission.settings)?.checkpoint_options(&self.services.options)?;
+        let checkpoints =
+            RunSettings::parse(&submission.settings)?.requested_checkpoint_options(&self.services.options)?;
         let graph = postcard::from_bytes(&submission.stream_graph)
             .map_err(|error| DispatcherError::Internal(format!("the graph of job {job} cannot be read: {error}")))?;
 
@@ -70,6 +71,15 @@ impl TenantDispatcher {
         );
         warnings.extend(warning_of_lost_keys(&graph).map(|text| WarningCode::LostKeys.warning(text)));
         warnings.extend(of_key_groups(job_graph).map(|text| WarningCode::UnevenKeyGroups.warning(text)));
+        warnings.extend(of_feedback(&graph).into_iter().map(|text| WarningCode::FeedbackLoop.warning(text)));
+
+        let shortest_ms = self.services.options.checkpoint_interval_ms_min;
+        if let Some(requested_ms) = checkpoints.interval_ms.filter(|requested_ms| *requested_ms < shortest_ms) {
+            warnings.push(WarningCode::CheckpointInterval.warning(format!(
+                "the job takes a checkpoint every {shortest_ms} ms instead of every {requested_ms} ms, because this \
+                 cluster allows no shorter interval. Output that needs a checkpoint appears that much later"
+            )));
+        }
         Ok(warnings)
     }
 
@@ -241,6 +251,37 @@ fn of_order(graph: &StreamGraph, default_parallelism: u32) -> Option<String> {
             sink.name
         )
     })
+}
+
+/// Returns a warning for each stream whose records can cause further records in the same stream.
+fn of_feedback(graph: &StreamGraph) -> BTreeSet<String> {
+    let mut warnings = BTreeSet::new();
+    for source in &graph.nodes {
+        let NodeKind::NativeSource(connector) = &source.kind else { continue };
+        let Some(stream) = stream_of(connector).filter(|_| may_be_endless(&source.kind)) else { continue };
+
+        let writes_stream = |node: &StreamNode| match &node.kind {
+            NodeKind::NativeSink(connector) => stream_of(connector).as_ref() == Some(&stream),
+            _ => false,
+        };
+        let downstream = reached_from(graph, |node| node.uid == source.uid);
+        if downstream.iter().filter_map(|id| graph.nodes.get(id.0 as usize)).any(writes_stream) {
+            warnings.insert(format!(
+                "the job writes to the stream \"{stream}\", which it also reads. Unless the code drops its own output, \
+                 each record circulates for ever and fills the storage. Write to another stream"
+            ));
+        }
+    }
+    warnings
+}
+
+/// Returns the name of the stream that a connector reads or writes.
+fn stream_of(connector: &NativeConnector) -> Option<String> {
+    if connector.connector != "stream" {
+        return None;
+    }
+    let options: serde_json::Value = serde_json::from_str(&connector.options).ok()?;
+    options["name"].as_str().map(str::to_owned)
 }
 
 /// Returns the warning about the keyed vertex whose key groups divide most unevenly among its subtasks.

@@ -373,6 +373,17 @@ impl RunSettings {
 
     /// Returns the run's checkpoint options. The cluster's options provide the defaults.
     pub(crate) fn checkpoint_options(&self, options: &JobManagerOptions) -> Result<CheckpointOptions, DispatcherError> {
+        let mut checkpoints = self.requested_checkpoint_options(options)?;
+        // Rejecting a shorter interval would keep existing jobs from recovering once the operator has raised the minimum.
+        checkpoints.interval_ms = checkpoints.interval_ms.map(|ms| ms.max(options.checkpoint_interval_ms_min));
+        Ok(checkpoints)
+    }
+
+    /// As [`Self::checkpoint_options`], but without the cluster's shortest interval.
+    pub(crate) fn requested_checkpoint_options(
+        &self,
+        options: &JobManagerOptions,
+    ) -> Result<CheckpointOptions, DispatcherError> {
         let mut checkpoints = options.checkpoints.clone();
         let set = self.checkpoints.iter().try_for_each(|(key, value)| checkpoints.set(key, value));
         set.and_then(|()| checkpoints.check()).map_err(|error| DispatcherError::Invalid(error.to_string()))?;
