@@ -14,6 +14,7 @@
 mod appending;
 mod error;
 mod keys;
+mod large_objects;
 mod object;
 mod reading;
 mod retention;

@@ -1,20 +1,21 @@
 //! Reads the records of a stream from a number on.
 
+use std::ops::Range;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use millrace_protocol::StreamRecords;
 
-use super::object;
 use super::stream::Stream;
 use crate::error::StreamError;
 
 /// A read ends once it has so many bytes, or so many objects.
-const READ_BYTES: usize = 1024 * 1024;
+const READ_BYTES: u64 = 1024 * 1024;
 const READ_OBJECTS_MAX: u64 = 256;
 
 /// Number of objects that are read at the same time, and how much of each before it is known to be wanted.
-const OBJECTS_AT_ONCE: usize = 16;
+const OBJECTS_AT_ONCE: u64 = 16;
 const READ_AHEAD_BYTES: u64 = 64 * 1024;
 
 /// Maximum time that a read waits for records.
@@ -51,6 +52,14 @@ impl Stream {
     /// # Errors
     /// As [`Self::check_position`], or if the storage fails.
     pub async fn wait_and_read(&self, from: u64) -> Result<Vec<StreamRecords>, StreamError> {
+        self.wait_and_read_until(from, u64::MAX).await
+    }
+
+    /// Like [`Self::wait_and_read`], but returns only records before the number `until`, which must exceed `from`.
+    ///
+    /// # Errors
+    /// As [`Self::wait_and_read`].
+    pub async fn wait_and_read_until(&self, from: u64, until: u64) -> Result<Vec<StreamRecords>, StreamError> {
         self.check_position(from).await?;
         let mut end = self.end.subscribe();
         let arrived = end.wait_for(|end| end.record > from || self.record().is_err());
@@ -62,12 +71,19 @@ impl Stream {
         if found.is_empty() {
             // The semaphore is never closed.
             let _turn = self.owner.reads.acquire().await;
-            found = self.read_objects(self.locate(from).await?).await?;
+            found = self.read_objects(self.locate(from).await?, from..until).await?;
         }
+
+        found.retain(|records| records.first < until);
         if let Some(records) = found.first_mut().filter(|records| records.first < from) {
-            let skipped = usize::try_from(from - records.first - 1).unwrap_or(usize::MAX);
-            let offset = memchr::memchr_iter(b'\n', &records.lines).nth(skipped).map_or(0, |end| end + 1);
-            (records.first, records.lines) = (from, records.lines.slice(offset..));
+            records.lines = records.lines.slice(length_of_lines(&records.lines, from - records.first)..);
+            records.first = from;
+        }
+        if let Some(records) = found.last_mut().filter(|records| records.next > until) {
+            // A slice would keep the whole object in memory until a slow client has read it.
+            let length = length_of_lines(&records.lines, until - records.first);
+            records.lines = Bytes::copy_from_slice(&records.lines[..length]);
+            records.next = until;
         }
         Ok(found)
     }
@@ -100,23 +116,34 @@ impl Stream {
         if record < start.record { Err(self.expired(start.record)) } else { Ok(low) }
     }
 
-    async fn read_objects(&self, first: u64) -> Result<Vec<StreamRecords>, StreamError> {
+    async fn read_objects(&self, first: u64, wanted: Range<u64>) -> Result<Vec<StreamRecords>, StreamError> {
         let numbers = first..self.end().object.min(first + READ_OBJECTS_MAX);
-        let read =
-            |number, bytes| async move { self.read_start(number, bytes).await?.ok_or_else(|| self.missing(number)) };
-        let mut starts = stream::iter(numbers).map(|number| read(number, READ_AHEAD_BYTES)).buffered(OBJECTS_AT_ONCE);
-        let (mut found, mut bytes) = (Vec::new(), 0);
+        let read_start = |number| async move {
+            self.read_start(number, READ_AHEAD_BYTES).await?.ok_or_else(|| self.missing(number))
+        };
+        // A few records need only a few objects.
+        let at_once = (wanted.end - wanted.start).clamp(1, OBJECTS_AT_ONCE) as usize;
+        let mut starts = stream::iter(numbers).map(read_start).buffered(at_once);
+
+        let mut found = Vec::new();
+        let mut bytes = 0;
+        let mut next = wanted.start;
         while bytes < READ_BYTES
-            && let Some((head, offset, mut content)) = starts.try_next().await?
+            && next < wanted.end
+            && let Some((head, offset, start)) = starts.try_next().await?
         {
-            let (number, length) = (head.at.object, offset as u64 + head.lines_bytes);
-            if (content.len() as u64) < length {
-                content = read(number, length).await?.2;
-            }
-            let records = head.records(content.slice(offset..));
-            found.push((number, records.map_err(|reason| self.damaged(&object::path(number), reason))?));
-            bytes += content.len();
+            let length = offset as u64 + head.lines_bytes;
+            let records = if (start.len() as u64) < length {
+                self.read_large(head.at.object, length).await?
+            } else {
+                self.check_records(&head, start.slice(offset..))?
+            };
+
+            bytes += length;
+            next = records.next;
+            found.push((head.at.object, records));
         }
+
         if let Some((number, last)) = found.last() {
             let bookmarks = &mut self.lock().bookmarks;
             bookmarks.truncate(BOOKMARKS_MAX - 1);
@@ -124,4 +151,10 @@ impl Stream {
         }
         Ok(found.into_iter().map(|(_, records)| records).collect())
     }
+}
+
+/// Returns the length of the first `count` lines, in bytes. `count` is at least 1.
+fn length_of_lines(lines: &[u8], count: u64) -> usize {
+    let last = usize::try_from(count - 1).unwrap_or(usize::MAX);
+    memchr::memchr_iter(b'\n', lines).nth(last).map_or(0, |end| end + 1)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use millrace_metadata_core::{StreamPosition, StreamRecord, TenantChange};
 use millrace_protocol::{StagedPart, StreamRecords};
 use millrace_storage::{CheckpointStore, StorageLocation};
 use millrace_types::{StreamId, Timestamp};
-use tokio::sync::{Semaphore, oneshot, watch};
+use tokio::sync::{OnceCell, Semaphore, oneshot, watch};
 
 use super::keys::Keys;
 use super::object::{self, Decoded, Head};
@@ -126,6 +126,8 @@ pub(crate) struct Shared {
     pub(crate) recent: VecDeque<StreamRecords>,
     /// Where recent reads have ended: a record, and an object that begins with it.
     pub(crate) bookmarks: VecDeque<(u64, u64)>,
+    /// The large objects that are being loaded or kept, by number.
+    pub(crate) large_objects: BTreeMap<u64, Weak<OnceCell<StreamRecords>>>,
     /// The oldest object, and when it was appended.
     pub(crate) oldest: Option<(u64, Timestamp)>,
     /// The size with which the stream counts in [`Owner::bytes`].
@@ -216,6 +218,11 @@ impl Stream {
                 Decoded::Longer(_) => return Err(self.damaged(&path, "it is truncated")),
             }
         }
+    }
+
+    /// Returns an object's records, unless `lines` differ from what its head describes.
+    pub(crate) fn check_records(&self, head: &Head, lines: Bytes) -> Result<StreamRecords, StreamError> {
+        head.records(lines).map_err(|reason| self.damaged(&object::path(head.at.object), reason))
     }
 
     /// Returns an object's head and the place of the next one; `None` if it does not exist.

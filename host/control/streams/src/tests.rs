@@ -270,3 +270,19 @@ async fn only_reads_from_storage_wait_for_the_tenants_other_reads() {
     drop(other_reads);
     assert_eq!(read(&stream, 0).await, ["stored", "recent"]);
 }
+
+#[tokio::test]
+async fn readers_share_a_large_object_and_hold_only_their_own_records() {
+    let stored = Stored::new(None);
+    let lines: String = (0..20_000).map(|number| format!("{number:09}\n")).collect();
+    stored.open().await.append(None, lines.into()).await.unwrap();
+    let stream = stored.open().await;
+
+    let (one, other) = tokio::join!(stream.wait_and_read(0), stream.wait_and_read(0));
+    let whole = &one.unwrap()[0].lines;
+    assert_eq!(whole.as_ptr(), other.unwrap()[0].lines.as_ptr());
+
+    let page = &stream.wait_and_read_until(15_000, 15_002).await.unwrap()[0];
+    assert_eq!((page.first, page.next, &page.lines[..]), (15_000, 15_002, &b"000015000\n000015001\n"[..]));
+    assert!(!whole.as_ptr_range().contains(&page.lines.as_ptr()));
+}

@@ -176,7 +176,7 @@ impl Reader {
             }
             return Ok(());
         };
-        let mut found = stream.wait_and_read(self.next).await?;
+        let mut found = stream.wait_and_read_until(self.next, self.end).await?;
         let bytes = found.iter().map(|records| records.lines.len()).sum();
         if bytes > UNCOUNTED_BYTES {
             let (limit, tenant) = (&self.limits.read_bytes, self.tenant.tenant());
@@ -185,7 +185,7 @@ impl Reader {
                 // A reader that waits for memory must not hold any.
                 drop(found);
                 self.memory = Some(limit.take(tenant, bytes).await?);
-                found = stream.wait_and_read(self.next).await?;
+                found = stream.wait_and_read_until(self.next, self.end).await?;
             }
         }
         self.unsent.extend(found.into_iter().map(|StreamRecords { lines, .. }| lines));
