@@ -187,7 +187,9 @@ async fn a_purge_deletes_logs_and_compiled_code_also_on_a_task_manager_that_was_
         let counts = Run { args: vec!["--rate", "10", "--output", "files://rows"], ..Run::default() };
         user.wait_running(&user.run(&repository::bundle("tally")?, counts).await?).await?;
         user.append("cards", "4111-PRIVATE").await?;
-        let job = user.start(Pipe::new(("stream", "name = \"cards\""), ("print", "")), Run::default()).await?;
+        // Arguments are stored in the metadata, as variables and the texts of failures are.
+        let printing = Run { args: vec!["4111-PRIVATE"], ..Run::default() };
+        let job = user.start(Pipe::new(("stream", "name = \"cards\""), ("print", "")), printing).await?;
         let is_logged =
             async || Ok(user.client.log(&job, None, None).await?.log.contains("4111-PRIVATE").then_some(()));
         wait::until("the record to be logged", is_logged).await?;
@@ -207,9 +209,10 @@ async fn a_purge_deletes_logs_and_compiled_code_also_on_a_task_manager_that_was_
             wait::until("the tenant's files to go", async || Ok(files_of(tenant)?.is_empty().then_some(()))).await;
         gone.context(files_of(tenant)?)?;
     }
-    let found = Command::new("grep").args(["-rqs", "--exclude=*.cwasm", "4111-PRIVATE"]).arg(folder.path()).status()?;
-    ensure!(!found.success(), "a file still has the record");
-    Ok(())
+
+    let mut search = Command::new("grep");
+    search.args(["-rqs", "--exclude=*.cwasm", "4111-PRIVATE"]).arg(folder.path());
+    wait::until("no file to have the record", async || Ok((!search.status()?.success()).then_some(()))).await
 }
 
 #[tokio::test]

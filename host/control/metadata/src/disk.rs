@@ -11,7 +11,7 @@ use std::thread::JoinHandle;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::error::MetadataError;
-use crate::store::{Store, Write, WriteError};
+use crate::store::{FileCopy, ReplaceError, Store, Write, WriteError};
 
 /// Maximum number of queued writes. Raft waits for each write, except for snapshot writes.
 const WRITES_MAX: usize = 16;
@@ -56,8 +56,13 @@ impl Fault {
     }
 }
 
+enum Change {
+    Write(Write),
+    Replace(Box<FileCopy>),
+}
+
 struct Job {
-    write: Write,
+    change: Change,
     reply: oneshot::Sender<Result<(), MetadataError>>,
 }
 
@@ -76,9 +81,9 @@ impl Disk {
         let mut writer = Writer { store: store.clone(), fault: fault.clone(), poison: None };
         let thread = std::thread::Builder::new().name("metadata-log".to_owned());
         let thread = thread.spawn(move || {
-            while let Some(Job { write, reply }) = queue.blocking_recv() {
+            while let Some(Job { change, reply }) = queue.blocking_recv() {
                 // The caller may have stopped waiting.
-                let _ = reply.send(writer.write(&write));
+                let _ = reply.send(writer.apply(change));
             }
         })?;
         Ok((Self { jobs, store, fault }, thread))
@@ -86,8 +91,17 @@ impl Disk {
 
     /// Writes, and returns once the write is on disk.
     pub(crate) async fn write(&self, write: Write) -> Result<(), MetadataError> {
+        self.change(Change::Write(write)).await
+    }
+
+    /// Completes a copy between two writes, and replaces the file with it. Only some failures stop the store.
+    pub(crate) async fn replace(&self, copy: FileCopy) -> Result<(), MetadataError> {
+        self.change(Change::Replace(Box::new(copy))).await
+    }
+
+    async fn change(&self, change: Change) -> Result<(), MetadataError> {
         let (reply, answer) = oneshot::channel();
-        self.jobs.send(Job { write, reply }).await.map_err(|_| self.gone())?;
+        self.jobs.send(Job { change, reply }).await.map_err(|_| self.gone())?;
         answer.await.map_err(|_| self.gone())?
     }
 
@@ -118,7 +132,7 @@ impl WeakDisk {
     pub(crate) async fn write(&self, write: Write) -> Result<(), MetadataError> {
         let (reply, answer) = oneshot::channel();
         let jobs = self.0.upgrade().ok_or(MetadataError::Closed)?;
-        jobs.send(Job { write, reply }).await.map_err(|_| MetadataError::Closed)?;
+        jobs.send(Job { change: Change::Write(write), reply }).await.map_err(|_| MetadataError::Closed)?;
         drop(jobs);
         answer.await.map_err(|_| MetadataError::Closed)?
     }
@@ -131,12 +145,23 @@ struct Writer {
 }
 
 impl Writer {
-    fn write(&mut self, write: &Write) -> Result<(), MetadataError> {
+    fn apply(&mut self, change: Change) -> Result<(), MetadataError> {
         let path = || self.store.path().to_owned();
         if let Some(cause) = &self.poison {
             return Err(MetadataError::Poisoned { path: path(), cause: Arc::clone(cause) });
         }
-        let failure = match self.store.write(write) {
+
+        let outcome = match change {
+            Change::Write(write) => self.store.write(&write),
+            Change::Replace(copy) => match self.store.replace_with(*copy) {
+                Ok(()) => Ok(()),
+                Err(ReplaceError::Undecided(cause)) => Err(cause.into()),
+                Err(ReplaceError::Unchanged(cause)) => {
+                    return Err(MetadataError::Internal(format!("its copy cannot be completed: {cause}")));
+                }
+            },
+        };
+        let failure = match outcome {
             Ok(()) => return Ok(()),
             Err(WriteError::Encode(cause)) => MetadataError::Internal(format!("encoding: {cause}")),
             Err(WriteError::Write(cause)) => {

@@ -16,6 +16,7 @@
 //! - [`MetadataHandle::leadership`] and the [`Lease`] end a leader's tenure before a successor can act.
 //! - A member raises its term only if a quorum has lost the leader too.
 //! - A command that is proposed in an epoch is refused once a later epoch has begun.
+//! - Soon after a tenant's removal, each running member replaces its file with one that has none of the tenant's data.
 //! - Log, queue, messages and snapshots have limits. Entries leave the log only when a snapshot on disk includes them.
 //!
 //! No public item mentions Raft's types: the choice of library stays inside this crate.
@@ -28,6 +29,7 @@ mod batcher;
 mod changing;
 mod disk;
 mod elections;
+mod erasing;
 mod error;
 mod founding;
 mod group;

@@ -8,7 +8,7 @@ use std::io::Cursor;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use millrace_metadata_core::MetadataState;
+use millrace_metadata_core::{Command, MetadataState};
 use millrace_types::VersionRange;
 use openraft::entry::EntryPayload;
 use openraft::storage::{RaftSnapshotBuilder, RaftStateMachine, Snapshot};
@@ -17,7 +17,8 @@ use tokio::sync::{Mutex, watch};
 
 use crate::disk::Disk;
 use crate::error::MetadataError;
-use crate::store::{Loaded, PIECE_BYTES, Write, decode_state, read_snapshot_bytes};
+use crate::options::MetadataOptions;
+use crate::store::{Loaded, PIECE_BYTES, Write, decode_state, discard_copy, read_snapshot_bytes};
 use crate::types::{Answers, Entry, LogId, MemberId, RaftTypes, SnapshotMeta, StoredMembership};
 
 type Result<T> = std::result::Result<T, StorageError<MemberId>>;
@@ -54,6 +55,21 @@ impl Snapshots {
         self.bytes.load(Ordering::Relaxed)
     }
 
+    /// Replaces the file with a copy of its live contents.
+    pub(crate) async fn rewrite_file(&self, options: &MetadataOptions) -> std::result::Result<(), String> {
+        // The snapshot is most of the file. While it cannot change, it is copied without holding up the log.
+        let _no_snapshots = self.generation.lock().await;
+        let (store, options) = (self.disk.store.clone(), options.clone());
+        let copied = tokio::task::spawn_blocking(move || store.begin_copy(&options)).await;
+
+        let outcome = match copied {
+            Ok(Ok(copy)) => self.disk.replace(copy).await.map_err(|error| error.to_string()),
+            Ok(Err(error)) => Err(error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        outcome.inspect_err(|_| discard_copy(self.disk.store.path()))
+    }
+
     /// Writes a snapshot unless a newer one exists. Raft may install a newer snapshot while this one is being built.
     async fn write(&self, meta: &SnapshotMeta, bytes: &[u8]) -> std::result::Result<(), MetadataError> {
         let mut generation = self.generation.lock().await;
@@ -84,6 +100,8 @@ pub(crate) struct Machine {
     membership: StoredMembership,
     published: watch::Sender<Arc<MetadataState>>,
     versions: VersionRange,
+    /// An entry from which on the state lacks every tenant that was removed.
+    removals_until: watch::Sender<Option<LogId>>,
 }
 
 impl Machine {
@@ -97,7 +115,22 @@ impl Machine {
         let Loaded { snapshot, state, .. } = loaded;
         let (applied, membership) = snapshot.map(|meta| (meta.last_log_id, meta.last_membership)).unwrap_or_default();
         published.send_replace(Arc::new(state.clone()));
-        Self { disk, snapshots, state, applied, membership, published, versions }
+        let removals_until = watch::Sender::new(None);
+        let machine = Self { disk, snapshots, state, applied, membership, published, versions, removals_until };
+        machine.note_removals_in_snapshot();
+        machine
+    }
+
+    /// Watches the entry up to which the file may have data of removed tenants.
+    pub(crate) fn removals(&self) -> watch::Receiver<Option<LogId>> {
+        self.removals_until.subscribe()
+    }
+
+    /// A snapshot does not say whether the file was rewritten since its tenants were removed.
+    fn note_removals_in_snapshot(&self) {
+        if !self.state.removed_tenants().is_empty() {
+            self.removals_until.send_replace(self.applied);
+        }
     }
 
     /// Ends this member if the cluster's version is beyond it. It would skip fields that it does not know, and so get
@@ -117,6 +150,9 @@ impl Machine {
                 Answers::default()
             }
             EntryPayload::Normal(batch) => {
+                if batch.commands.iter().any(|proposed| matches!(proposed.command, Command::RemoveTenant { .. })) {
+                    self.removals_until.send_replace(self.applied);
+                }
                 let commands = batch.commands.into_iter();
                 let of_commands = commands.map(|proposed| self.state.apply_in(proposed.epoch, proposed.command));
                 Answers { of_commands: of_commands.collect() }
@@ -175,6 +211,7 @@ impl RaftStateMachine<RaftTypes> for Machine {
         self.check_version()?;
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
+        self.note_removals_in_snapshot();
         self.published.send_replace(Arc::new(self.state.clone()));
         Ok(())
     }

@@ -34,7 +34,7 @@ use crate::replicas::{Replica, Roster};
 use crate::store::{Loaded, Store};
 use crate::types::{MemberId, Raft};
 use crate::voter::Voter;
-use crate::{batcher, handover, last_of_two, lead, seeding};
+use crate::{batcher, erasing, handover, last_of_two, lead, seeding};
 
 /// Number of Raft threads. With two, one can block while the other responds.
 const THREADS: usize = 2;
@@ -280,6 +280,7 @@ impl Starting {
         let timing = options.timing;
         let promise = Promise::new(timing.election_timeout, loaded.leader_timeout_ms, log.last(), disk.downgrade());
         let machine = Machine::new(disk, Arc::clone(&snapshots), loaded, published, options.versions);
+        let removals = machine.removals();
         let (blank, blank_members) = mpsc::channel(MEMBERS_MAX);
         let peers = Peers {
             transport,
@@ -313,6 +314,7 @@ impl Starting {
         };
         let lead = tokio::spawn(follower.follow(published_lead)).abort_handle();
         tokio::spawn(bound_entries(raft.clone(), Arc::clone(&snapshots), options.snapshot_entries.max(1)));
+        tokio::spawn(erasing::run(raft.clone(), Arc::clone(&snapshots), removals, options.clone()));
         tokio::spawn(bound_log(raft.clone(), snapshots, appended));
         let member = options.member;
         let is_leaving = Arc::default();

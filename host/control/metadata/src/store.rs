@@ -4,6 +4,7 @@
 //! snapshot's header; `log` has the entries by index; `snapshot` has the pieces of the state by generation. Each change
 //! is one transaction, which is on disk when the call returns.
 
+mod copy;
 mod counting;
 mod create;
 mod load;
@@ -13,13 +14,14 @@ mod write;
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, PoisonError, RwLock};
 
 use millrace_metadata_core::MetadataState;
 use redb::backends::FileBackend;
 use redb::{Database, StorageBackend, TableDefinition, WriteTransaction};
 
+pub(crate) use copy::{FileCopy, ReplaceError, discard_copy};
 use counting::Counting;
 #[cfg(test)]
 pub(crate) use create::{create_on, unfinished};
@@ -57,7 +59,8 @@ const FORMAT: u8 = 2;
 /// An open file. Reads do not wait for writes.
 #[derive(Debug, Clone)]
 pub(crate) struct Store {
-    pub(crate) db: Arc<Database>,
+    /// A copy can take its place.
+    db: Arc<RwLock<Arc<Database>>>,
     pub(crate) path: PathBuf,
     /// How often the file was synced since it was opened.
     pub(crate) syncs: Arc<AtomicU64>,
@@ -118,6 +121,11 @@ impl Store {
             WriteError::Encode(cause) => MetadataError::Internal(format!("encoding: {cause}")),
             WriteError::Write(cause) => MetadataError::WriteFailed { path: self.path.clone(), cause: Arc::new(cause) },
         })
+    }
+
+    /// Returns the current database. Keep it for as long as one of its transactions is in use.
+    pub(crate) fn db(&self) -> Arc<Database> {
+        Arc::clone(&self.db.read().unwrap_or_else(PoisonError::into_inner))
     }
 
     pub(crate) fn path(&self) -> &Path {

@@ -8,6 +8,7 @@ mod crash;
 mod damage;
 mod disk;
 mod elections;
+mod erasing;
 mod group;
 mod hazards;
 mod linearizable;

@@ -64,6 +64,11 @@ pub(crate) fn unfinished(path: &Path) -> PathBuf {
 
 fn publish(unfinished: &Path, path: &Path) -> std::io::Result<()> {
     std::fs::rename(unfinished, path)?;
+    sync_folder_of(path)
+}
+
+/// Makes a file's name durable.
+pub(super) fn sync_folder_of(path: &Path) -> std::io::Result<()> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     File::open(folder)?.sync_all()
 }

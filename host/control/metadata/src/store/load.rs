@@ -2,8 +2,8 @@
 
 use std::ops::{Bound, RangeBounds};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, RwLock};
 
 use openraft::{EntryPayload, RaftLogId};
 use redb::{Database, ReadTransaction, ReadableDatabase, ReadableTable};
@@ -51,7 +51,7 @@ impl Store {
             "opened the metadata store"
         );
         drop(txn);
-        let store = Self { db: Arc::new(db), path: path.clone(), syncs };
+        let store = Self { db: Arc::new(RwLock::new(Arc::new(db))), path: path.clone(), syncs };
         store.skip(&blanks)?;
         Ok((store, loaded))
     }
@@ -171,7 +171,8 @@ pub(crate) fn read_entries(
     let path = store.path();
     let failed = |cause: redb::Error| MetadataError::ReadFailed { path: path.to_owned(), cause: Arc::new(cause) };
     let read = || -> Result<Vec<(u64, Vec<u8>)>, redb::Error> {
-        let table = store.db.begin_read()?.open_table(LOG)?;
+        let db = store.db();
+        let table = db.begin_read()?.open_table(LOG)?;
         let mut bytes = 0;
         let mut found = Vec::new();
         // redb refuses a range that ends before it begins.

@@ -47,7 +47,8 @@ pub(super) fn read_snapshot(txn: &ReadTransaction, path: &Path) -> Result<Loaded
 pub(crate) fn read_snapshot_bytes(store: &Store) -> Result<Option<(SnapshotMeta, Vec<u8>)>, MetadataError> {
     let path = store.path();
     let failed = |cause: redb::Error| MetadataError::ReadFailed { path: path.to_owned(), cause: Arc::new(cause) };
-    let txn = store.db.begin_read().map_err(|cause| failed(cause.into()))?;
+    let db = store.db();
+    let txn = db.begin_read().map_err(|cause| failed(cause.into()))?;
     Ok(read_parts(&txn, path)?.map(|(header, bytes)| (header.meta, bytes)))
 }
 

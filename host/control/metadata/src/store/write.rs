@@ -77,7 +77,8 @@ impl<E: Into<redb::Error>> From<E> for WriteError {
 impl Store {
     /// Writes, and returns once the write is on disk.
     pub(crate) fn write(&self, write: &Write) -> Result<(), WriteError> {
-        let txn = begin(&self.db)?;
+        let db = self.db();
+        let txn = begin(&db)?;
         execute(&txn, write)?;
         txn.commit()?;
         Ok(())
