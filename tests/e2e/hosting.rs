@@ -7,6 +7,7 @@ pub(crate) mod customer_server;
 mod files;
 mod keeping;
 mod kept_logs;
+mod leader_memory;
 mod leftovers;
 mod lost_access;
 mod names;

@@ -23,7 +23,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::{Json, Router};
 use bytes::Bytes;
 use millrace_http::Relay;
-use millrace_jobmanager::{Group, Lead, Services};
+use millrace_jobmanager::{Group, Lead, MemoryBudget, Services};
 use millrace_types::LeaderEpoch;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -79,6 +79,7 @@ pub(crate) struct Gate {
     address: std::net::SocketAddr,
     pages: Arc<Pages>,
     uploads: Uploads,
+    test_uploads: Uploads,
     limits: Arc<Limits>,
     /// The content of `/openapi.json`, created at the first request.
     document: Arc<OnceLock<Bytes>>,
@@ -93,6 +94,7 @@ impl Gate {
     pub(crate) fn new(
         lead: watch::Receiver<Lead>,
         group: Group,
+        memory: MemoryBudget,
         options: Arc<RestOptions>,
         address: std::net::SocketAddr,
     ) -> std::io::Result<Self> {
@@ -102,7 +104,8 @@ impl Gate {
             group,
             address,
             pages: Arc::new(Pages::new(options.allowed_origins.clone(), &options.listen, address)),
-            uploads: Uploads::new(&options.scratch, options.upload_bytes_max),
+            uploads: Uploads::new(&options.scratch, options.upload_bytes_max, memory.clone()),
+            test_uploads: Uploads::new(&options.scratch, options.upload_bytes_max, memory),
             limits: Arc::default(),
             options,
             document: Arc::default(),
@@ -155,9 +158,15 @@ impl Gate {
             _ => {
                 let options = self.options.clone();
                 let events = Hub::default();
-                let (uploads, limits) = (self.uploads.clone(), self.limits.clone());
-                let state =
-                    RestState { services: services.clone(), options, address: self.address, events, uploads, limits };
+                let state = RestState {
+                    services: services.clone(),
+                    options,
+                    address: self.address,
+                    events,
+                    uploads: self.uploads.clone(),
+                    test_uploads: self.test_uploads.clone(),
+                    limits: self.limits.clone(),
+                };
                 let handlers = Handlers { router: routes::router(state.clone()), state: Arc::new(state) };
                 *routes = Some((epoch, handlers.clone()));
                 handlers

@@ -52,7 +52,8 @@ impl RestServer {
         }
         let address = listener.local_addr()?;
         let tls = options.tls.clone();
-        let gate = Gate::new(job_manager.lead(), job_manager.group(), Arc::new(options), address)?;
+        let memory = job_manager.memory_budget();
+        let gate = Gate::new(job_manager.lead(), job_manager.group(), memory, Arc::new(options), address)?;
         Ok(Self { listener, postgres, address, tls, gate })
     }
 

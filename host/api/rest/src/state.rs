@@ -18,6 +18,8 @@ pub(crate) struct RestState {
     pub(crate) address: SocketAddr,
     pub(crate) events: Hub,
     pub(crate) uploads: Uploads,
+    /// Tests and previews have limits of their own, so that no deployment waits for them.
+    pub(crate) test_uploads: Uploads,
     pub(crate) limits: Arc<Limits>,
 }
 

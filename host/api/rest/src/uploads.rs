@@ -3,19 +3,21 @@
 //! Invariants:
 //! - At most [`UPLOADS_MAX`] uploads are in progress at the same time, until they are compiled and stored. One that
 //!   stands still is aborted.
-//! - Memory holds complete uploads of at most [`WHOLE_MAX`] times the size limit, and a buffer for each of the others.
-//!   A tenant has at most [`WHOLE_PER_TENANT_MAX`] complete uploads, so that others do not wait for its queue.
+//! - A complete upload is read only when the memory budget has room for it, and for what it inflates to. A tenant has
+//!   at most [`WHOLE_PER_TENANT_MAX`] complete uploads, so that others do not wait for its queue.
 //! - The files have no names, so that the system frees them however the process ends.
 
 use std::collections::BTreeMap;
-use std::io::{Error, SeekFrom};
+use std::io::{BufReader, Error, Read, Seek, SeekFrom};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
-use millrace_jobmanager::BundleUpload;
+use millrace_jobmanager::{BundleUpload, DispatcherError, MemoryBudget, Reservation, within_mandate};
+use millrace_storage::{BundleLimits, unpacked_bytes};
 use millrace_types::{Quota, TenantId};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt, BufWriter};
@@ -33,15 +35,14 @@ const UPLOADS_MAX: usize = 128;
 /// Maximum number of uploads per tenant, so that other tenants can still upload. A quota can only lower this limit.
 const UPLOADS_PER_TENANT_MAX: u64 = 24;
 
-/// Number of complete uploads of the greatest size that are processed at the same time; others wait on disk.
-const WHOLE_MAX: usize = 4;
+/// Number of a tenant's complete uploads that are processed at the same time; others wait on disk.
 const WHOLE_PER_TENANT_MAX: usize = 2;
 
 /// How long a complete upload waits for its turn.
 const TURN_TIMEOUT: Duration = Duration::from_secs(3_600);
 
-/// How long an upload waits for more memory. It is short, because the upload holds some already.
-const MORE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Besides the upload itself, its unpacked content is in memory this often: as files, and inside a component.
+const UNPACKED_COPIES: u64 = 2;
 
 /// Size of the write buffer of an upload.
 const BUFFER_BYTES: usize = 256 * 1024;
@@ -55,7 +56,7 @@ pub(crate) struct Uploads {
     /// Number of uploads in progress by tenant.
     by_tenant: Arc<Mutex<BTreeMap<TenantId, u64>>>,
     turns: Arc<Limit>,
-    memory_kib: Arc<Limit>,
+    memory: MemoryBudget,
 }
 
 /// Counts an upload of a tenant while it is in progress.
@@ -85,27 +86,20 @@ pub(crate) struct Upload {
 pub(crate) struct UploadPermit {
     counted: OfTenant,
     _place: OwnedSemaphorePermit,
-    shares: Vec<Share>,
-}
-
-fn kib(bytes: u64) -> usize {
-    usize::try_from(bytes.div_ceil(1024).min(u64::from(u32::MAX))).unwrap_or(usize::MAX)
+    _turn: Share,
+    memory_bytes: u64,
+    memory: Option<Reservation>,
 }
 
 impl Uploads {
-    pub(crate) fn new(folder: &Path, bytes_max: u64) -> Self {
-        let memory_kib = |uploads: usize| kib(bytes_max).saturating_mul(uploads);
+    pub(crate) fn new(folder: &Path, bytes_max: u64, memory: MemoryBudget) -> Self {
         Self {
             folder: folder.into(),
             bytes_max,
             under_way: Arc::new(Semaphore::new(UPLOADS_MAX)),
             by_tenant: Arc::default(),
             turns: Arc::new(Limit::new("bundles are being compiled", WHOLE_PER_TENANT_MAX, UPLOADS_MAX)),
-            memory_kib: Arc::new(Limit::new(
-                "KiB of bundles are in memory",
-                memory_kib(WHOLE_PER_TENANT_MAX),
-                memory_kib(WHOLE_MAX),
-            )),
+            memory,
         }
     }
 
@@ -156,20 +150,35 @@ impl Uploads {
 
         let (file, length, mut parts) = self.write(form).await?;
         let turn = self.turns.take_within(tenant, 1, TURN_TIMEOUT).await?;
-        let memory = self.memory_kib.take_within(tenant, kib(length), TURN_TIMEOUT).await?;
+        let mut permit = UploadPermit { counted, _place: place, _turn: turn, memory_bytes: 0, memory: None };
+
+        let ranges = parts.iter().map(|part| part.range.clone()).collect();
+        let (file, unpacked) = unpacked_size(file, ranges).await.map_err(|error| self.storage_error(&error))?;
+        // Content beyond this limit is rejected before it is inflated.
+        let unpacked = unpacked.min(BundleLimits::for_upload_size(self.bytes_max).uncompressed_bytes_max);
+        self.reserve(&mut permit, length + UNPACKED_COPIES * unpacked).await?;
+
         let contents = read(file, length).await.map_err(|error| self.storage_error(&error))?;
 
         for part in parts.iter_mut().filter(|part| part.is_file()) {
             part.content = contents.slice(part.range.clone());
         }
-        Ok((parts, UploadPermit { counted, _place: place, shares: vec![turn, memory] }))
+        Ok((parts, permit))
     }
 
     /// Counts a stored bundle that a form refers to as part of the upload.
     pub(crate) async fn reserve_more(&self, permit: &mut UploadPermit, bytes: u64) -> Result<(), RestError> {
+        self.reserve(permit, bytes + UNPACKED_COPIES * bytes).await
+    }
+
+    async fn reserve(&self, permit: &mut UploadPermit, more_bytes: u64) -> Result<(), RestError> {
+        // Uploads that waited while they held memory could block each other.
+        permit.memory = None;
+        permit.memory_bytes += more_bytes;
+
         let OfTenant(_, tenant) = &permit.counted;
-        let memory = self.memory_kib.take_within(tenant, kib(bytes.min(self.bytes_max)), MORE_TIMEOUT).await?;
-        permit.shares.push(memory);
+        let reserved = within_mandate(self.memory.reserve(tenant, permit.memory_bytes)).await;
+        permit.memory = Some(reserved.map_err(DispatcherError::from)?.map_err(DispatcherError::from)?);
         Ok(())
     }
 
@@ -226,6 +235,22 @@ impl Uploads {
     }
 }
 
+/// Returns the total size of these parts of a file, with each zip among them inflated.
+async fn unpacked_size(file: File, parts: Vec<Range<usize>>) -> std::io::Result<(File, u64)> {
+    let mut file = file.into_std().await;
+    let measuring = tokio::task::spawn_blocking(move || {
+        let mut total_bytes = 0u64;
+        for part in parts {
+            let part_bytes = part.len() as u64;
+            file.seek(SeekFrom::Start(part.start as u64))?;
+            let unpacked = unpacked_bytes(BufReader::new((&file).take(part_bytes)));
+            total_bytes = total_bytes.saturating_add(unpacked.unwrap_or(part_bytes));
+        }
+        Ok((File::from_std(file), total_bytes))
+    });
+    measuring.await?
+}
+
 /// Reads a file back into memory.
 async fn read(mut file: File, length: u64) -> std::io::Result<Bytes> {
     let mut bytes = Vec::with_capacity(usize::try_from(length).map_err(Error::other)?);
@@ -247,7 +272,10 @@ mod tests {
     use super::*;
 
     fn uploads(folder: &Path, bytes_max: u64) -> Uploads {
-        Uploads { under_way: Arc::new(Semaphore::new(1)), ..Uploads::new(folder, bytes_max) }
+        Uploads {
+            under_way: Arc::new(Semaphore::new(1)),
+            ..Uploads::new(folder, bytes_max, MemoryBudget::new(64 << 20))
+        }
     }
 
     /// Returns a form with one part for each disposition. `body` is the content of the last part.
@@ -340,6 +368,25 @@ mod tests {
             let (status, text) = refused(receive_from(start).await);
             assert!(status == StatusCode::PAYLOAD_TOO_LARGE && text.contains("outside of its file"), "{text}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_zip_needs_memory_for_what_it_inflates_to() {
+        let folder = tempfile::tempdir().unwrap();
+        let uploads = Uploads::new(folder.path(), 1 << 20, MemoryBudget::new(4 << 20));
+        let send = async |content_bytes: usize| {
+            let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
+            zip.start_file("table.csv", zip::write::SimpleFileOptions::default()).unwrap();
+            std::io::Write::write_all(&mut zip, &vec![b'a'; content_bytes]).unwrap();
+
+            let body = Body::from([zip.finish().unwrap().into_inner(), b"\r\n--x--\r\n".to_vec()].concat());
+            let parts = ["name=\"file\"; filename=\"first\"", "name=\"jarfile\"; filename=\"app.zip\""];
+            receive(&uploads, form(&parts, body).await).await
+        };
+
+        assert!(send(1 << 20).await.is_ok());
+        let (_, text) = refused(send(3 << 20).await);
+        assert!(text.contains("jobmanager.memory.budget"), "{text}");
     }
 
     #[tokio::test(start_paused = true)]

@@ -72,7 +72,8 @@ pub(crate) struct SentVersion {
 impl<const HAS_INPUT: bool> VersionForm<HAS_INPUT> {
     pub(crate) async fn receive(self, state: &RestState, tenant: &TenantDispatcher) -> Result<SentVersion, RestError> {
         let quota = tenant.quotas().quota(Quota::Uploads);
-        let (parts, mut permit) = state.uploads.receive_parts(tenant.tenant(), quota, self.0).await?;
+        let uploads = if HAS_INPUT { &state.test_uploads } else { &state.uploads };
+        let (parts, mut permit) = uploads.receive_parts(tenant.tenant(), quota, self.0).await?;
 
         let mut fields = Fields::default();
         let mut inputs = Vec::new();
@@ -90,7 +91,7 @@ impl<const HAS_INPUT: bool> VersionForm<HAS_INPUT> {
         let code = match (fields.code, fields.stored) {
             (Some(code), None) => code,
             (None, Some(id)) => {
-                state.uploads.reserve_more(&mut permit, tenant.bundle(&id)?.size_bytes).await?;
+                uploads.reserve_more(&mut permit, tenant.bundle(&id)?.size_bytes).await?;
                 tenant.stored_upload(&id).await?
             }
             (Some(_), Some(_)) => return Err(RestError::bad_request("The form has both code and jar-id: send one")),

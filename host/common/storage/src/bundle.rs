@@ -17,6 +17,7 @@ use millrace_types::Digest;
 
 use crate::digest_of;
 use crate::manifest::{Application, ComponentSpec, Manifest, Runtime, is_component_name};
+pub use archive::unpacked_bytes;
 use archive::{Archive, is_zip};
 pub use error::BundleError;
 pub use files::{ComponentFiles, normalize_path, select_paths};

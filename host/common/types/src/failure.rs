@@ -41,7 +41,7 @@ pub enum FailureKind {
     Checkpoint,
     /// A fault in Millrace itself.
     Internal,
-    /// The bundle storage is temporarily unreadable.
+    /// The bundle storage is temporarily unreadable, or the leader's memory is temporarily used up.
     Storage,
     /// The tenant has reached a quota.
     Quota,

@@ -2,6 +2,7 @@
 
 use millrace_metadata::MetadataError;
 use millrace_metadata_core::Rejection;
+use millrace_sandbox::MemoryError;
 use millrace_storage::{ArchiveError, CheckpointStoreError};
 use millrace_streams::StreamError;
 use millrace_types::{Failure, FailureKind, Quota};
@@ -95,6 +96,12 @@ impl From<Failure> for DispatcherError {
             FailureKind::Storage => Self::Unavailable(failure.to_string()),
             _ => Self::Application(Box::new(failure)),
         }
+    }
+}
+
+impl From<MemoryError> for DispatcherError {
+    fn from(error: MemoryError) -> Self {
+        Failure::from(error).into()
     }
 }
 

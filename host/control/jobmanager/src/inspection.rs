@@ -7,8 +7,9 @@ mod report;
 
 use millrace_job_core::CompletedCheckpoint;
 use millrace_rest_api::{StateReport, StatefulOperator};
+use millrace_sandbox::{MemoryBudget, Reservation};
 use millrace_storage::StorageAccess;
-use millrace_types::suggestion;
+use millrace_types::{TenantId, suggestion};
 
 use crate::checkpoints::checkpoint_files;
 use crate::error::{DispatcherError, blocking};
@@ -19,6 +20,7 @@ pub struct Inspection {
     /// The report without an operator.
     overview: StateReport,
     operator: Option<StoredOperator>,
+    _memory: Option<Reservation>,
 }
 
 fn stateful_operators(checkpoint: &CompletedCheckpoint) -> Vec<StatefulOperator> {
@@ -66,7 +68,15 @@ impl Inspection {
             operators: uid.is_none().then_some(operators),
             ..StateReport::default()
         };
-        Ok(Self { overview, operator })
+        Ok(Self { overview, operator, _memory: None })
+    }
+
+    /// Waits until the budget has the memory that reading takes, and holds it until the inspection is dropped.
+    pub(crate) async fn within(self, budget: &MemoryBudget, tenant: &TenantId) -> Result<Self, DispatcherError> {
+        let bytes = self.operator.as_ref().map_or(0, StoredOperator::reading_bytes);
+        // An estimate is no reason to refuse a request.
+        let memory = budget.reserve(tenant, bytes.min(budget.bytes_max())).await?;
+        Ok(Self { _memory: Some(memory), ..self })
     }
 
     fn operator(&self) -> Result<&StoredOperator, DispatcherError> {

@@ -9,6 +9,7 @@
 
 mod held_snapshots;
 mod idle_instances;
+mod limits;
 mod planning;
 mod postgres;
 mod postgres_host;
@@ -18,4 +19,3 @@ mod running;
 pub(crate) mod service;
 mod streaming_queries;
 mod table_queries;
-pub(crate) mod thread;

@@ -24,11 +24,13 @@ use millrace_connector_registry::environment::secret_names;
 use millrace_graph::{JobGraph, NodeKind};
 use millrace_job_core::{JobCode, JobSpec};
 use millrace_protocol::TaskSamples;
+use millrace_sandbox::Purpose;
 use millrace_types::{Failure, FailureKind, RemedyCode};
 use tokio::time::Instant;
 
 use crate::clock;
 use crate::planning::bundle_store::BundleStore;
+use crate::query_threads::run_guests;
 use accepted::accepted_records;
 use findings::{Cause, Finding};
 use operator::Comparison;
@@ -58,10 +60,18 @@ impl Trial {
             return Ok(Vec::new());
         }
 
+        run_guests(async move {
+            let budget = self.bundles.sandbox().memory_budget();
+            budget.run(&self.running.tenant, Purpose::Deployment, || self.compare_in_time(&samples)).await?
+        })
+        .await
+    }
+
+    async fn compare_in_time(&self, samples: &[TaskSamples]) -> Result<Vec<String>, Failure> {
         let limit_ms = DURATION_MS_MAX.min(self.running.checkpoints.timeout_ms / 2);
         // The search for bad records has to leave time for the experiments.
         let search_deadline = Instant::now() + Duration::from_millis(limit_ms / 2);
-        let comparing = Box::pin(self.compare(&samples, search_deadline));
+        let comparing = Box::pin(self.compare(samples, search_deadline));
         let outcome = tokio::time::timeout(Duration::from_millis(limit_ms), comparing).await;
         outcome.unwrap_or_else(|_| Ok(vec![format!("the trial of the new code took more than {limit_ms} ms")]))
     }

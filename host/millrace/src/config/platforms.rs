@@ -17,7 +17,7 @@ pub(crate) const YARN_USER: &str = "yarn.user";
 pub(crate) const YARN_DIR: &str = "yarn.cluster-dir";
 const YARN_QUEUE: &str = "yarn.application.queue";
 const YARN_CORES: &str = "yarn.containers.vcores";
-const JOB_MANAGER_MEMORY: &str = "jobmanager.memory.process.size";
+pub(super) const JOB_MANAGER_MEMORY: &str = "jobmanager.memory.process.size";
 const TASK_MANAGER_MEMORY: &str = "taskmanager.memory.process.size";
 
 pub(super) const OPTIONS: &[Setting<()>] = &[

@@ -7,8 +7,10 @@ use anyhow::{Context, Result};
 use millrace_sandbox::{CompileLimits, CompilerCommand, SandboxOptions};
 use millrace_types::Setting;
 
-use super::{Configuration, checks};
+use super::platforms::JOB_MANAGER_MEMORY;
+use super::{Configuration, DRIVER, YARN_DRIVER, checks};
 
+const MEMORY_BUDGET: &str = "jobmanager.memory.budget";
 const INSTANCES: &str = "taskmanager.sandbox.max-instances";
 const COMPILE_CPU: &str = "taskmanager.sandbox.compile.cpu";
 const COMPILE_TIMEOUT: &str = "taskmanager.sandbox.compile.timeout";
@@ -25,6 +27,12 @@ const SHARED_RUNTIMES: &str = "taskmanager.sandbox.shared-runtimes";
 const COMPILED: &str = "compiled";
 
 pub(super) const OPTIONS: &[Setting<()>] = &[
+    Setting::new(
+        MEMORY_BUDGET,
+        "0",
+        "memory for tenants' uploads, compilers, plans, tests and queries; 0 means half of the container's or machine's",
+        checks::SIZE,
+    ),
     Setting::new(
         INSTANCES,
         "1000",
@@ -100,6 +108,23 @@ impl Configuration {
             ..options.compile
         };
         Ok(options)
+    }
+
+    /// Returns the memory that a JobManager may spend on its tenants' requests, in bytes.
+    pub(crate) fn memory_budget_bytes(&self) -> Result<u64> {
+        let stated_bytes = self.bytes(MEMORY_BUDGET)?;
+        if stated_bytes > 0 {
+            return Ok(stated_bytes);
+        }
+
+        // YARN may enforce a container's limit without a control group.
+        let process_bytes = if self.text(DRIVER) == YARN_DRIVER {
+            self.bytes(JOB_MANAGER_MEMORY)?
+        } else {
+            millrace_os::memory::machine_bytes().0
+        };
+        // The other half is for the metadata, the caches and the buffers of connections. A size of 0 is unknown.
+        Ok(if process_bytes == 0 { u64::MAX } else { process_bytes / 2 })
     }
 
     /// Returns the directory that keeps compiled code across restarts.

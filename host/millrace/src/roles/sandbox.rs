@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use millrace_sandbox::{CompileUrgency, Sandbox};
+use millrace_sandbox::{CompileUrgency, Sandbox, SandboxOptions};
 
 use crate::config::{self, Configuration};
 use crate::included;
@@ -18,7 +18,9 @@ pub(crate) fn of_job_manager(configuration: &Configuration, data_dir: &Path) -> 
     built_in.push((included::program_adapter, CompileUrgency::Ahead));
     built_in.push((included::connectors, CompileUrgency::Ahead));
 
-    start(configuration, data_dir, built_in)
+    let mut options = configuration.sandbox(data_dir)?;
+    options.memory_budget_bytes = configuration.memory_budget_bytes()?;
+    start(configuration, options, built_in)
 }
 
 /// Returns the sandbox of a TaskManager. A new TaskManager often gets tasks at once, and those have priority.
@@ -28,14 +30,13 @@ pub(crate) fn of_task_manager(configuration: &Configuration, data_dir: &Path) ->
         (included::program_adapter, CompileUrgency::Ahead),
         (included::connectors, CompileUrgency::Ahead),
     ];
-    start(configuration, data_dir, built_in)
+    start(configuration, configuration.sandbox(data_dir)?, built_in)
 }
 
 /// A built-in runtime, and the priority at which to compile it.
 type BuiltIn = (fn() -> included::Component, CompileUrgency);
 
-fn start(configuration: &Configuration, data_dir: &Path, built_in: Vec<BuiltIn>) -> Result<Sandbox> {
-    let options = configuration.sandbox(data_dir)?;
+fn start(configuration: &Configuration, options: SandboxOptions, built_in: Vec<BuiltIn>) -> Result<Sandbox> {
     let prepares_built_in = options.shares_included;
     let sandbox = Sandbox::new(options)?;
 

@@ -9,7 +9,6 @@
 mod cache;
 mod child;
 mod compilation;
-mod cpu_time;
 mod directory;
 mod disk_cache;
 mod loader;
@@ -17,10 +16,11 @@ mod parent;
 mod request;
 mod rewrite;
 mod runtimes;
+mod usage;
 
 pub(crate) use cache::Compiler;
 pub use child::compile_child_main;
 pub use compilation::CompileUrgency;
-pub use cpu_time::with_compiler_time;
 pub use disk_cache::CACHE_SUBDIRECTORY;
 pub use runtimes::LoadedRuntime;
+pub use usage::with_compiler_time;

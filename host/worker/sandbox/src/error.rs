@@ -7,6 +7,7 @@ use std::time::Duration;
 use millrace_types::{Failure, FailureDetail, FailureKind, NodeId};
 
 use crate::host::HostError;
+use crate::memory_budget::MemoryError;
 
 /// Why a sandbox cannot be set up.
 #[derive(Debug, thiserror::Error)]
@@ -96,6 +97,9 @@ pub enum ComponentError {
     /// The compiler cannot run, or its result cannot be stored.
     #[error("the component could not be compiled because of a problem on the host: {message}")]
     Compiler { message: String },
+    /// The compiler got no memory.
+    #[error("the component could not be compiled: {0}")]
+    Budget(#[from] MemoryError),
     /// The component does not fit the contract.
     #[error("the component is incompatible with the guest contract: {message}")]
     Link { message: String },
@@ -132,6 +136,7 @@ impl ComponentError {
             Self::CompileLimit { .. } => {
                 "make the component's functions smaller, or raise taskmanager.sandbox.compile.*"
             }
+            Self::Budget(error) => error.remedy(),
             Self::FilesTooLarge { .. } => "leave out files that the application does not need",
             Self::Compiler { .. } => "look at the TaskManager's disk and memory, then try again",
         }
@@ -143,6 +148,7 @@ impl From<ComponentError> for Failure {
         let kind = match error {
             ComponentError::Compiler { .. } | ComponentError::DigestMismatch { .. } => FailureKind::Internal,
             ComponentError::Compile { .. } | ComponentError::CompileLimit { .. } => FailureKind::Compile,
+            ComponentError::Budget(error) => error.failure_kind(),
             _ => FailureKind::InvalidApplication,
         };
         Failure::new(kind, error.to_string()).with_remedy(error.remedy())
@@ -190,6 +196,10 @@ pub enum GuestErrorKind {
     Capacity,
     /// The instance was discarded before.
     Discarded,
+    /// The work alone needs more than the process's memory budget.
+    OverBudget,
+    /// The work has waited too long for a part of that budget.
+    BudgetBusy,
 }
 
 /// A failed call into a guest. The guest's instance is discarded.
@@ -266,10 +276,30 @@ impl GuestError {
             GuestErrorKind::Capacity => {
                 "raise taskmanager.sandbox.max-instances or add TaskManagers, or raise the tenant's quota if that was reached"
             }
+            GuestErrorKind::OverBudget => MemoryError::TOO_LARGE_REMEDY,
+            GuestErrorKind::BudgetBusy => MemoryError::BUSY_REMEDY,
             GuestErrorKind::Returned | GuestErrorKind::Host | GuestErrorKind::Cancelled | GuestErrorKind::Discarded => {
                 return None;
             }
         })
+    }
+}
+
+impl From<MemoryError> for GuestError {
+    fn from(error: MemoryError) -> Self {
+        let kind = match error {
+            MemoryError::TooLarge { .. } => GuestErrorKind::OverBudget,
+            MemoryError::Busy => GuestErrorKind::BudgetBusy,
+        };
+        Self {
+            kind,
+            call: "build",
+            node: None,
+            operator: None,
+            message: error.to_string(),
+            backtrace: Vec::new(),
+            exceeds_quota: false,
+        }
     }
 }
 
@@ -287,6 +317,8 @@ impl From<GuestError> for Failure {
             }
             GuestErrorKind::NonDeterministicGraph => FailureKind::NonDeterministicGraph,
             GuestErrorKind::Capacity => FailureKind::NoResources,
+            GuestErrorKind::OverBudget => FailureKind::Memory,
+            GuestErrorKind::BudgetBusy => MemoryError::Busy.failure_kind(),
             GuestErrorKind::Host | GuestErrorKind::Cancelled | GuestErrorKind::Discarded => FailureKind::Internal,
         };
         let remedy = error.remedy();

@@ -24,6 +24,7 @@ use crate::error::{GuestError, GuestErrorKind};
 use crate::faults::FaultCounts;
 use crate::host::OperatorHost;
 use crate::log_gate::SharedLog;
+use crate::memory_budget::instance_bytes_of_work;
 use crate::meter::{BlockedTooLong, CallBudget, Meter, metered};
 use crate::program::processes::Processes;
 use crate::shared::Shared;
@@ -125,7 +126,8 @@ impl Guest {
             }
         }
 
-        let mut store = new_store(&sandbox.engine, limits, member.tenant_memory(), host, (wasi.build(), log));
+        let counted_bytes = instance_bytes_of_work().unwrap_or_else(|| Arc::clone(member.tenant_memory()));
+        let mut store = new_store(&sandbox.engine, limits, &counted_bytes, host, (wasi.build(), log));
         let data = store.data_mut();
         data.environment = environment;
         let tree = Tree::read_only(component.files());

@@ -37,7 +37,7 @@
 //!
 //! `engine` (the configuration), `compile` (child, rewriter, directory, cache), `capability` (what a guest may use, one
 //! file each), `store`, `guest` (the steps of every call), `meter`, `limiter` and `log_gate` (usage and limits), `trap`
-//! (converts wasmtime's errors to ours), `program` (WASI programs).
+//! (converts wasmtime's errors to ours), `program` (WASI programs), `memory_budget` (a JobManager's total).
 //!
 //! The batches themselves are opaque here: [`OperatorHost`] checks them.
 
@@ -64,6 +64,7 @@ mod inspect;
 mod instance;
 mod limiter;
 mod log_gate;
+mod memory_budget;
 mod meter;
 mod options;
 mod pool;
@@ -97,6 +98,7 @@ pub use host::{HostError, LogLevel, LogSource, OperatorHost, REJECTED_PORT};
 pub use inspect::{ComponentInfo, InspectLimits, inspect_component};
 pub use instance::program_start::ProgramStart;
 pub use instance::{Care, OpenSpec, OperatorInstance, OperatorSpec, PollStatus, Polled, StateDescriptor};
+pub use memory_budget::{Charge, MemoryBudget, MemoryError, Purpose, Reservation};
 pub use meter::{CallCost, thread_guest_ns};
 pub use millrace_os::process::{ProcessUse, process_use};
 pub use options::{BuilderLimits, CacheLimits, CompileLimits, CompilerCommand, SandboxOptions};

@@ -4,10 +4,12 @@
 //! the refusal until the next call. If the guest aborts, the error names the refusal as the cause.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use millrace_types::{Quota, SandboxLimits, format_bytes};
 use wasmtime::ResourceLimiter;
+
+use crate::memory_budget::Charge;
 
 /// Maximum number of core instances of a component.
 pub(crate) const CORE_INSTANCES_MAX: u32 = 100;
@@ -89,6 +91,8 @@ pub(crate) struct MemoryAccount {
     tenant_bytes_max: u64,
     bytes: AtomicU64,
     pub bytes_max: u64,
+    /// The same bytes, if the instance runs within a memory budget.
+    charge: Mutex<Charge>,
     refusal: Mutex<Option<Refusal>>,
     usage: Arc<Usage>,
 }
@@ -116,7 +120,20 @@ impl MemoryAccount {
 
         self.bytes.fetch_add(growth, Ordering::Relaxed);
         self.usage.memory_bytes.fetch_add(growth, Ordering::Relaxed);
+        self.charge().add(growth);
         Ok(())
+    }
+
+    fn charge(&self) -> MutexGuard<'_, Charge> {
+        self.charge.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Charges the memory to the current work, instead of the work that has created the instance.
+    pub(crate) fn move_to_current_work(&self) {
+        let mut charge = self.charge();
+        let bytes = charge.bytes();
+        *charge = Charge::to_current_work();
+        charge.add(bytes);
     }
 
     fn check_limit(&self, growth: u64) -> Result<(), Refusal> {
@@ -131,6 +148,7 @@ impl MemoryAccount {
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
         self.usage.memory_bytes.fetch_sub(bytes, Ordering::Relaxed);
         self.tenant_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.charge().remove(bytes);
     }
 
     /// Remembers a refusal, to explain a failure that may follow.
@@ -156,6 +174,7 @@ impl Limiter {
             tenant_bytes_max: limits.tenant_memory_bytes_max,
             bytes: AtomicU64::new(0),
             bytes_max: limits.memory_bytes_max,
+            charge: Mutex::new(Charge::to_current_work()),
             refusal: Mutex::default(),
             usage,
         };

@@ -107,6 +107,8 @@ pub struct SandboxOptions {
     /// Maximum number of concurrent instances, including builders. Each reserves address space, not memory. `None` means
     /// a default that fits the address space.
     pub instances_max: Option<u32>,
+    /// Memory for all builders and compilers, and for the other work of a [`crate::MemoryBudget`], in bytes.
+    pub memory_budget_bytes: u64,
     /// Number of guests that run concurrently if several tenants compete.
     pub processors: usize,
     /// Time after which a running guest yields to others.
@@ -143,6 +145,7 @@ impl SandboxOptions {
             cache: CacheLimits::default(),
             builder: BuilderLimits::default(),
             instances_max: None,
+            memory_budget_bytes: u64::MAX,
             processors: std::thread::available_parallelism().map_or(1, usize::from),
             slice: Duration::from_millis(1),
             blocked_time_max: Duration::from_secs(10),

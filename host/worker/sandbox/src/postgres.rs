@@ -43,6 +43,8 @@ impl PostgresInstance {
         tables: &str,
         storage: Box<dyn PostgresStorage>,
     ) -> Result<Vec<u8>, GuestError> {
+        // An instance outlives the statement that has opened it.
+        self.guest.store.data().limiter.account().move_to_current_work();
         let started = self.guest.begin("answer", None)?;
 
         self.guest.store.data_mut().postgres_storage = Some(storage);

@@ -19,6 +19,7 @@ use crate::faults::GuestFaults;
 use crate::guest::Guest;
 use crate::host::OperatorHost;
 use crate::instance::{OpenSpec, OperatorInstance};
+use crate::memory_budget::{MemoryBudget, Purpose};
 use crate::options::SandboxOptions;
 use crate::pool;
 use crate::postgres::PostgresInstance;
@@ -41,11 +42,17 @@ impl Sandbox {
         let (engine, instances_max) = pool::reserve(options.instances_max)?;
         let mut linker = Linker::new(&engine);
         capability::link_all(&mut linker).map_err(|error| SandboxError::Engine(format!("{error:#}"), instances_max))?;
-        let compiler = Arc::new(Compiler::new(&engine, linker, &options)?);
+        let memory = MemoryBudget::new(options.memory_budget_bytes);
+        let compiler = Arc::new(Compiler::new(&engine, linker, &options, memory.clone())?);
         let shares = Shares::new(options.processors, instances_max as usize);
         let ticker = Ticker::start(&engine, options.slice, Arc::clone(&shares));
         let ticker = Arc::new(ticker.map_err(SandboxError::Thread)?);
-        Ok(Self(Arc::new(Shared { engine, ticker, options, faults: Arc::default(), shares, compiler })))
+        Ok(Self(Arc::new(Shared { engine, ticker, options, faults: Arc::default(), shares, compiler, memory })))
+    }
+
+    /// Returns the budget that builders and compilers count against.
+    pub fn memory_budget(&self) -> &MemoryBudget {
+        &self.0.memory
     }
 
     /// Checks and compiles a component, or takes it from the cache. It is compiled only once for all concurrent
@@ -170,10 +177,21 @@ impl Sandbox {
         parallelism: u32,
         environment: Arc<GuestEnvironment>,
     ) -> Result<BuiltJob, GuestError> {
+        let input = BuildInput { args, parallelism };
+        let building = || self.build_job_once(component, input, Arc::clone(&environment));
+        self.0.memory.run(component.tenant(), Purpose::Deployment, building).await?
+    }
+
+    async fn build_job_once(
+        &self,
+        component: &CompiledComponent,
+        input: BuildInput<'_>,
+        environment: Arc<GuestEnvironment>,
+    ) -> Result<BuiltJob, GuestError> {
         let limits = &self.0.options.builder;
         let (mut guest, instance) = Guest::instantiate(&self.0, component, &limits.sandbox, environment, None).await?;
         let program = builder::program(&mut guest, &instance, component)?;
-        let built = builder::build(&mut guest, &program, BuildInput { args, parallelism }, limits).await;
+        let built = builder::build(&mut guest, &program, input, limits).await;
 
         let data = guest.store.data_mut();
         data.finish_log();
@@ -190,9 +208,12 @@ impl Sandbox {
     /// As [`Sandbox::build_graph`], and if the component has no description.
     pub async fn describe(&self, component: &CompiledComponent, args: &[String]) -> Result<String, GuestError> {
         let limits = &self.0.options.builder;
-        let (mut guest, instance) =
-            Guest::instantiate(&self.0, component, &limits.sandbox, Arc::default(), None).await?;
-        builder::describe(&mut guest, &instance, component, args, limits).await
+        let describing = || async {
+            let (mut guest, instance) =
+                Guest::instantiate(&self.0, component, &limits.sandbox, Arc::default(), None).await?;
+            builder::describe(&mut guest, &instance, component, args, limits).await
+        };
+        self.0.memory.run(component.tenant(), Purpose::Deployment, describing).await?
     }
 
     /// Runs a component's builder in an instance that then reads stored state. Returns `None` if the component reads none.
@@ -222,11 +243,14 @@ impl Sandbox {
         node_parallelism: u32,
     ) -> Result<Vec<Bytes>, GuestError> {
         let limits = &self.0.options.builder;
-        let (mut guest, instance) =
-            Guest::instantiate(&self.0, component, &limits.sandbox, Arc::default(), None).await?;
-        let program = builder::program(&mut guest, &instance, component)?;
-        builder::build(&mut guest, &program, BuildInput { args, parallelism }, limits).await?;
-        builder::splits(&mut guest, &program, node, node_parallelism, limits).await
+        let enumerating = || async {
+            let (mut guest, instance) =
+                Guest::instantiate(&self.0, component, &limits.sandbox, Arc::default(), None).await?;
+            let program = builder::program(&mut guest, &instance, component)?;
+            builder::build(&mut guest, &program, BuildInput { args, parallelism }, limits).await?;
+            builder::splits(&mut guest, &program, node, node_parallelism, limits).await
+        };
+        self.0.memory.run(component.tenant(), Purpose::Deployment, enumerating).await?
     }
 
     /// Opens operators in a new instance: instantiates it, runs the builder if there is one and compares its graph, and

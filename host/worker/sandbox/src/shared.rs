@@ -6,6 +6,7 @@ use wasmtime::Engine;
 
 use crate::compile::Compiler;
 use crate::faults::FaultCounts;
+use crate::memory_budget::MemoryBudget;
 use crate::options::SandboxOptions;
 use crate::shares::Shares;
 use crate::ticker::Ticker;
@@ -18,6 +19,7 @@ pub(crate) struct Shared {
     pub faults: Arc<FaultCounts>,
     pub shares: Arc<Shares>,
     pub compiler: Arc<Compiler>,
+    pub memory: MemoryBudget,
 }
 
-millrace_types::prove_once!(Shared { engine, ticker, options, faults, shares, compiler }: Send + Sync);
+millrace_types::prove_once!(Shared { engine, ticker, options, faults, shares, compiler, memory }: Send + Sync);

@@ -5,7 +5,7 @@
 //! inflated.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{Cursor, Read};
+use std::io::{Cursor, Read, Seek};
 
 use zip::CompressionMethod;
 use zip::read::{ArchiveOffset, Config, OwnedZipFileEntry, ZipFileEntry, ZipReadOptions};
@@ -27,6 +27,23 @@ const FILE_MANAGER_NAMES: [&str; 4] = ["__MACOSX", ".DS_Store", "Thumbs.db", "de
 
 pub(super) fn is_zip(bytes: &[u8]) -> bool {
     MAGICS.iter().any(|magic| bytes.starts_with(magic))
+}
+
+/// Returns the size that a zip declares for its inflated files, without reading them. Returns `None` for any other file.
+pub fn unpacked_bytes(mut file: impl Read + Seek) -> Option<u64> {
+    let mut magic = [0; 4];
+    if file.read_exact(&mut magic).is_err() || !is_zip(&magic) {
+        return None;
+    }
+
+    let config = Config { archive_offset: ArchiveOffset::Known(0) };
+    let mut zip = ZipIterable::try_new(file, config).ok()?;
+
+    let mut total_bytes = 0u64;
+    for entry in zip.files().ok()?.take(BundleLimits::highest().entries_max) {
+        total_bytes = total_bytes.saturating_add(entry.ok()?.size());
+    }
+    Some(total_bytes)
 }
 
 /// An open zip.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use millrace_connector_registry::environment::without_secrets;
 use millrace_graph::JobVertex;
 use millrace_protocol::{DeclaredStates, StateDeclaration};
-use millrace_sandbox::OpenSpec;
+use millrace_sandbox::{CompiledComponent, GuestEnvironment, GuestError, OpenSpec, Purpose, Sandbox, StateDescriptor};
 use millrace_types::{Failure, FailureKind, JobEnvironment, NodeId, TenantId};
 
 use crate::in_memory::host::MemoryHost;
@@ -15,6 +15,7 @@ use crate::in_memory::memory::RunMemory;
 use crate::in_memory::specs::{operators_of, single_subtask};
 use crate::planning::bundle_store::BundleStore;
 use crate::planning::planner::Plan;
+use crate::query_threads::run_guests;
 
 /// Maximum size of an application's state declarations, in bytes: they are sent to its tasks.
 const DECLARED_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -50,23 +51,22 @@ pub(crate) async fn declared_states(
                 parallelism: vertex.parallelism,
                 ..single_subtask(operators_of(vertex, segment), vertex.max_parallelism, component.limits.clone())
             };
-            let mut host = MemoryHost::new(vertex.max_parallelism, RunMemory::with_limit(WRITTEN_BYTES_MAX));
-            host.environment = Arc::clone(&environment);
 
-            let opened = match bundles.sandbox().open(&compiled, spec, host).await {
-                Ok(opened) => opened,
+            let opening = open(bundles.sandbox().clone(), compiled, spec, Arc::clone(&environment));
+            let states = match run_guests(opening).await? {
+                Ok(states) => states,
                 Err(error) if lacks_variables => {
                     unverified.push(format!("\"{}\" does not open without secrets: {}", vertex.name, error.message));
                     continue;
                 }
                 Err(error) => return Err(error.into()),
             };
-            for state in opened.states() {
+            for state in states {
                 bytes += state.name.len() + state.fingerprint.len();
                 let Some(uid) = uid_of(vertex, state.node) else { continue };
                 declared.entry(uid.to_owned()).or_default().push(StateDeclaration {
-                    name: state.name.clone(),
-                    fingerprint: state.fingerprint.clone(),
+                    name: state.name,
+                    fingerprint: state.fingerprint,
                     kind: state.kind,
                     expires: state.expires,
                 });
@@ -78,6 +78,21 @@ pub(crate) async fn declared_states(
         return Err(Failure::new(FailureKind::InvalidApplication, message));
     }
     Ok((declared, unverified))
+}
+
+/// Opens operators and returns their states. The outer error means that the leader had no memory for them.
+async fn open(
+    sandbox: Sandbox,
+    component: CompiledComponent,
+    spec: OpenSpec,
+    environment: Arc<GuestEnvironment>,
+) -> Result<Result<Vec<StateDescriptor>, GuestError>, Failure> {
+    let opening = || async {
+        let mut host = MemoryHost::new(spec.max_parallelism, RunMemory::with_limit(WRITTEN_BYTES_MAX));
+        host.environment = Arc::clone(&environment);
+        Ok(sandbox.open(&component, spec.clone(), host).await?.states().to_vec())
+    };
+    Ok(sandbox.memory_budget().run(component.tenant(), Purpose::Deployment, opening).await?)
 }
 
 fn uid_of(vertex: &JobVertex, node: NodeId) -> Option<&str> {

@@ -46,7 +46,7 @@ impl TenantDispatcher {
         while let Some(checkpoint) = self.newest_checkpoint(job).await? {
             match Inspection::open(&self.services.options.storage, checkpoint, uid).await {
                 Err(DispatcherError::Unavailable(_)) if reads < READS_MAX => reads += 1,
-                opened => return opened,
+                opened => return opened?.within(self.services.bundles.sandbox().memory_budget(), &self.tenant).await,
             }
         }
         let info = self.job(job)?;
@@ -62,6 +62,7 @@ impl TenantDispatcher {
 
     /// Like [`Self::inspect_job`], for the id or the path of a savepoint or a retained checkpoint.
     pub async fn inspect_savepoint(&self, savepoint: &str, uid: Option<&str>) -> Result<Inspection, DispatcherError> {
-        Inspection::open(&self.services.options.storage, self.read_state(savepoint).await?.1, uid).await
+        let opened = Inspection::open(&self.services.options.storage, self.read_state(savepoint).await?.1, uid).await?;
+        opened.within(self.services.bundles.sandbox().memory_budget(), &self.tenant).await
     }
 }

@@ -17,6 +17,9 @@ use crate::error::DispatcherError;
 /// Maximum number of a subtask's segments. Each may take some megabytes while it is read.
 const SEGMENTS_MAX: usize = 256;
 
+/// About how much of a segment is in memory while it is read.
+const SEGMENT_READING_BYTES: u64 = 2 * 1024 * 1024;
+
 /// Maximum length of the fingerprints that are parsed, in bytes. Further states are shown as bytes.
 const FINGERPRINTS_BYTES_MAX: usize = 1024 * 1024;
 
@@ -90,6 +93,13 @@ impl StoredOperator {
             unknown: StateType::new("", ""),
             taken_at_ms: taken_at.0.cast_signed(),
         })
+    }
+
+    /// Estimates the memory that reading takes. Only one subtask is open at a time.
+    pub fn reading_bytes(&self) -> u64 {
+        let of_segment = |input: &SegmentInput| input.source.len().min(SEGMENT_READING_BYTES);
+        let keyed = self.keyed.iter().map(|segments| segments.iter().map(of_segment).sum());
+        keyed.chain(self.unkeyed.values().map(|source| source.len())).max().unwrap_or(0)
     }
 
     /// Reads each subtask, for one key or for all. Returns false as soon as `read` does.

@@ -9,8 +9,9 @@ use millrace_connector_api::Leader;
 use millrace_metadata::{MetadataHandle, PEER_PATH, PeerEndpoint};
 use millrace_network::control::{ControlServer, ControlServerOptions, Mounted};
 use millrace_protocol::{CallError, LeaderAnswer, LeaderRequest, ToJobManager};
-use millrace_sandbox::Sandbox;
+use millrace_sandbox::{MemoryBudget, Sandbox};
 use millrace_storage::BlobStore;
+use millrace_types::Quota;
 use millrace_types::TaskManagerId;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -49,6 +50,9 @@ impl JobManager {
     ///
     /// Must be called within a Tokio runtime.
     pub fn start(options: JobManagerOptions, metadata: MetadataHandle, blobs: BlobStore, sandbox: Sandbox) -> Self {
+        let tenants = metadata.clone();
+        sandbox.memory_budget().use_quotas(move |tenant| tenants.state().quota(tenant, Quota::Memory));
+
         let member = Arc::new(Member {
             options: Arc::new(options),
             metadata,
@@ -72,6 +76,11 @@ impl JobManager {
     /// Returns a channel with the current leader. It is updated once this process has handled a change of leader.
     pub fn lead(&self) -> watch::Receiver<Lead> {
         self.member.lead.subscribe()
+    }
+
+    /// Returns the budget for the memory that this process spends on requests.
+    pub fn memory_budget(&self) -> MemoryBudget {
+        self.member.sandbox.memory_budget().clone()
     }
 
     /// Returns the group that this JobManager is a member of.

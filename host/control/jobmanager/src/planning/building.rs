@@ -7,7 +7,20 @@ use millrace_connector_registry::environment::{STAND_IN, with_other_stand_in, wi
 use millrace_sandbox::{BuiltJob, CompiledComponent, GuestErrorKind, Sandbox};
 use millrace_types::{Failure, FailureKind, JobEnvironment};
 
+use crate::query_threads::run_guests;
+
 pub(super) async fn build(
+    sandbox: &Sandbox,
+    builder: &CompiledComponent,
+    args: &[String],
+    parallelism: u32,
+    env: &JobEnvironment,
+) -> Result<BuiltJob, Failure> {
+    let (sandbox, builder, args, env) = (sandbox.clone(), builder.clone(), args.to_vec(), env.clone());
+    run_guests(async move { build_without_secrets(&sandbox, &builder, &args, parallelism, &env).await }).await
+}
+
+async fn build_without_secrets(
     sandbox: &Sandbox,
     builder: &CompiledComponent,
     args: &[String],

@@ -1,31 +1,41 @@
 //! Reads, stores and compiles the bundles of all tenants.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use millrace_connector_registry::{ComponentLoader, JobComponents};
 use millrace_graph::GuestCode;
 use millrace_job_core::JobSpec;
+use millrace_metadata::MetadataHandle;
 use millrace_protocol::ComponentRef;
-use millrace_sandbox::{CompileUrgency, CompiledComponent, Sandbox, is_program};
+use millrace_sandbox::{Charge, CompileUrgency, CompiledComponent, Purpose, Sandbox, is_program};
 use millrace_storage::{BlobStore, Bundle, BundleLimits, Manifest, StorageError, read_manifest};
 use millrace_types::{BlobKey, BlobKind, BundleId, Digest, Failure, FailureKind, NodeId, TenantId, Warning};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::error::{DispatcherError, blocking, lost_task};
 use crate::planning::uploads::{BundleUpload, inspect_components};
+use crate::query_threads::run_guests;
 
 /// The bundles; cheap to clone.
 #[derive(Clone)]
 pub(crate) struct BundleStore {
     blobs: BlobStore,
     sandbox: Sandbox,
+    metadata: MetadataHandle,
     limits: BundleLimits,
+    /// Each tenant's turns to read components that are not compiled yet.
+    loads: Arc<Mutex<BTreeMap<TenantId, Weak<Semaphore>>>>,
 }
 
+/// Maximum number of a tenant's stored components that are in memory while they wait for a compiler.
+const LOADS_PER_TENANT_MAX: usize = 4;
+
 impl BundleStore {
-    pub(crate) fn new(blobs: BlobStore, sandbox: Sandbox, limits: BundleLimits) -> Self {
-        Self { blobs, sandbox, limits }
+    pub(crate) fn new(blobs: BlobStore, sandbox: Sandbox, metadata: MetadataHandle, limits: BundleLimits) -> Self {
+        Self { blobs, sandbox, metadata, limits, loads: Arc::default() }
     }
 
     pub(crate) fn sandbox(&self) -> &Sandbox {
@@ -59,10 +69,21 @@ impl BundleStore {
 
     /// Returns the manifest of a stored bundle. That of a bare component depends on the file name in the id.
     pub(crate) async fn manifest(&self, tenant: &TenantId, id: &BundleId) -> Result<Manifest, Failure> {
-        let bytes = self.bytes(tenant, id).await?;
-        // The operator may have lowered the limit since the upload.
-        read_manifest(&bytes, id.file_name(), &BundleLimits::highest())
-            .map_err(|error| Failure::new(FailureKind::Internal, format!("{}: {error}", error.code())))
+        let budget = self.sandbox.memory_budget();
+        let size_bytes = self.metadata.state().bundle(tenant, id).map_or(0, |bundle| bundle.size_bytes);
+
+        let reading = || async {
+            // A stored bundle has to stay readable, even if the operator has lowered a limit since its upload.
+            let charge = Charge::to_current_work();
+            charge.add(size_bytes.min(budget.bytes_max()));
+            // The budget can stop this work here, before it has read anything.
+            tokio::task::yield_now().await;
+
+            let bytes = self.bytes(tenant, id).await?;
+            read_manifest(&bytes, id.file_name(), &BundleLimits::highest())
+                .map_err(|error| Failure::new(FailureKind::Internal, format!("{}: {error}", error.code())))
+        };
+        budget.run(tenant, Purpose::Deployment, reading).await?
     }
 
     /// Reads a tenant's component, or one of the cluster's runtimes.
@@ -72,7 +93,25 @@ impl BundleStore {
 
     /// Returns a component that is ready to run; reads and compiles it if necessary.
     pub(crate) async fn compiled(&self, tenant: &TenantId, digest: Digest) -> Result<CompiledComponent, Failure> {
+        if let Some(ready) = self.sandbox.compiled(tenant, &digest) {
+            return Ok(ready);
+        }
+
+        let _turn = self.turn_to_load(tenant).await;
         self.sandbox.load(tenant, digest, CompileUrgency::Awaited, |wanted| self.component(tenant, wanted)).await
+    }
+
+    async fn turn_to_load(&self, tenant: &TenantId) -> Option<OwnedSemaphorePermit> {
+        let turns = {
+            let mut loads = self.loads.lock().unwrap_or_else(PoisonError::into_inner);
+            loads.retain(|_, turns| turns.strong_count() > 0);
+            let known = loads.get(tenant).and_then(Weak::upgrade);
+            let turns = known.unwrap_or_else(|| Arc::new(Semaphore::new(LOADS_PER_TENANT_MAX)));
+            loads.insert(tenant.clone(), Arc::downgrade(&turns));
+            turns
+        };
+        // The semaphore is never closed.
+        turns.acquire_owned().await.ok()
     }
 
     /// Returns whether a component is a WASI program, without compiling it.
@@ -81,6 +120,7 @@ impl BundleStore {
             return Ok(ready.program().is_some());
         }
 
+        let _turn = self.turn_to_load(tenant).await;
         let bytes = self.component(tenant, digest).await?;
         tokio::task::spawn_blocking(move || is_program(&bytes)).await.map_err(|error| lost_task(&error))
     }
@@ -119,8 +159,12 @@ impl BundleStore {
             Failure::new(FailureKind::Internal, message)
         })?;
         let compiled = self.compiled(tenant, component.digest).await?;
-        let splits = self.sandbox.enumerate_splits(&compiled, args, default_parallelism, node, readers).await;
-        Ok(splits.map_err(Failure::from)?.into_iter().map(Vec::from).collect())
+        let (sandbox, args) = (self.sandbox.clone(), args.to_vec());
+        run_guests(async move {
+            let splits = sandbox.enumerate_splits(&compiled, &args, default_parallelism, node, readers).await?;
+            Ok(splits.into_iter().map(Vec::from).collect())
+        })
+        .await
     }
 
     /// Returns the code from which a job's connectors are loaded, if they run as guests.

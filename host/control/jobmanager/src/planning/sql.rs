@@ -8,12 +8,12 @@ use std::time::Duration;
 use millrace_rest_api::{SqlDescription, SqlError, SqlOutcome, SqlRequest};
 use millrace_sandbox::{CompiledComponent, Sandbox};
 use millrace_sql_catalog::{CatalogUse, Entry, InputColumns, TablePlan};
-use millrace_types::Failure;
 use serde::Deserialize;
 
 use crate::error::DispatcherError;
 use crate::job::run_settings::RunSettings;
 use crate::monitoring::data_warnings::data_warning;
+use crate::query_threads::run_guests;
 
 /// Maximum size of a script with its declarations. It leaves room for the other arguments of a run.
 pub const SCRIPT_BYTES_MAX: usize = 200 * 1024;
@@ -133,7 +133,9 @@ pub(crate) async fn plan_script(
     runtime: &CompiledComponent,
     args: &[String],
 ) -> Result<PlannedScript, DispatcherError> {
-    let json = sandbox.describe(runtime, args).await.map_err(Failure::from)?;
+    let (sandbox, runtime, args) = (sandbox.clone(), runtime.clone(), args.to_vec());
+    let json = run_guests(async move { Ok(sandbox.describe(&runtime, &args).await?) }).await?;
+
     let Described { mut description, places, work } = serde_json::from_str(&json)
         .map_err(|error| DispatcherError::Internal(format!("the SQL runtime's answer cannot be read: {error}")))?;
     for (key, place) in places {

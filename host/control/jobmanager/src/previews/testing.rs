@@ -18,7 +18,7 @@ use super::records::Record;
 use crate::dispatcher::previewing::LoadedCode;
 use crate::error::DispatcherError;
 use crate::in_memory::host::LOG_LINES_MAX;
-use crate::statements::thread::on_own_thread;
+use crate::query_threads::on_own_thread;
 
 /// Time limit of all attempts of a test, apart from the check of batches.
 const DURATION_MAX: Duration = Duration::from_secs(60);
@@ -45,10 +45,12 @@ pub(super) async fn test_on_own_thread(
     records: Vec<Record>,
     failures_max: usize,
 ) -> Result<Tested, DispatcherError> {
-    let tester = Tester { answers: tester.answers.unassigned(), ..tester };
     on_own_thread(async move || {
-        let mut testing = Box::pin(test(&tester, &loaded, records, failures_max));
-        tester.accounts.metered(testing.as_mut()).await
+        let testing = || async {
+            let tester = Tester { answers: tester.answers.unassigned(), ..tester.clone() };
+            Box::pin(test(&tester, &loaded, records.clone(), failures_max)).await
+        };
+        tester.accounts.metered(testing).await?
     })
     .await
 }

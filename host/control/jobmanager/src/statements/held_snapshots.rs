@@ -11,7 +11,7 @@ use millrace_table_core::READING_MS_MAX;
 use millrace_types::TenantId;
 use tokio::time::Instant;
 
-use super::thread::RUNNING_MAX;
+use super::limits::RUNNING_MAX;
 use crate::tables::pinning::PinnedTables;
 
 /// A transaction's last query has to end before its files may be deleted.

@@ -1,6 +1,5 @@
 //! Hands a statement of the PostgreSQL port to an instance in the sandbox.
 
-use std::pin::pin;
 use std::sync::Arc;
 
 use millrace_metadata_core::MetadataState;
@@ -9,10 +8,10 @@ use millrace_sandbox::GuestErrorKind;
 use millrace_sql_catalog::StoredColumns;
 use millrace_types::{Failure, SandboxLimits, format_bytes};
 
+use super::limits::{RUNNING_MAX, too_much};
 use super::postgres_host::{Checkpoints, PostgresHost, ReadFailure, broken};
 use super::postgres_view::{Setup, View};
 use super::service::TenantStatements;
-use super::thread::{RUNNING_MAX, too_much};
 use crate::error::{DispatcherError, blocking};
 
 /// Adds what only the leader knows to the engine's reply.
@@ -38,7 +37,7 @@ impl TenantStatements {
         if !self.service.dispatcher.has_valid_lease() {
             return Err(DispatcherError::NotLeading("this JobManager may no longer be the leader".to_owned()));
         }
-        self.run_query(pin!(self.ask_engine(request, &view))).await
+        self.run_query(|| self.ask_engine(request, &view)).await
     }
 
     async fn ask_engine(&self, request: &Request, view: &Arc<View>) -> Result<Vec<u8>, DispatcherError> {

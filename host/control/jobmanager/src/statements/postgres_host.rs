@@ -8,8 +8,8 @@ use millrace_postgres_calls::{Error, StoredTable};
 use millrace_sandbox::{HostError, PostgresStorage};
 use tokio::sync::oneshot;
 
+use super::limits::too_much;
 use super::postgres_view::{OpenTables, View};
-use super::thread::too_much;
 use crate::error::DispatcherError;
 use crate::tables::pinning::PinnedTables;
 use crate::tables::rows::TableRows;

@@ -17,7 +17,7 @@ use millrace_wire::{BatchBuilder, BatchFlags};
 use serde::Deserialize;
 
 use self::result::QueryResult;
-use super::thread::too_much;
+use super::limits::too_much;
 use crate::error::DispatcherError;
 use crate::in_memory::graph::GraphRun;
 use crate::in_memory::host::MemoryHost;
@@ -47,7 +47,6 @@ pub(crate) struct Query {
     pub sandbox: Sandbox,
     pub runtime: CompiledComponent,
     pub limits: SandboxLimits,
-    pub memory: Arc<RunMemory>,
     pub args: Vec<String>,
     pub description: SqlDescription,
     pub graph: StreamGraph,
@@ -63,16 +62,16 @@ fn broken(what: &str) -> DispatcherError {
 
 impl Query {
     /// Returns the rows in their order, as JSON arrays.
-    pub(crate) async fn run(&self) -> Result<Vec<String>, DispatcherError> {
-        let mut run = Run::new(&self.chained, Arc::clone(&self.memory), QueryResult::new(self.description.limit));
-        if let Err(error) = self.drive(&mut run).await {
-            return Err(self.memory.exceeded_limit().map_or(error, |limit| too_much(&limit)));
+    pub(crate) async fn run(&self, memory: Arc<RunMemory>) -> Result<Vec<String>, DispatcherError> {
+        let mut run = Run::new(&self.chained, Arc::clone(&memory), QueryResult::new(self.description.limit));
+        if let Err(error) = self.drive(&mut run, &memory).await {
+            return Err(memory.exceeded_limit().map_or(error, |limit| too_much(&limit)));
         }
         run.sinks.rows(&self.description)
     }
 
-    async fn drive(&self, run: &mut Run<'_>) -> Result<(), DispatcherError> {
-        self.open(run).await?;
+    async fn drive(&self, run: &mut Run<'_>, memory: &Arc<RunMemory>) -> Result<(), DispatcherError> {
+        self.open(run, memory).await?;
 
         let mut nodes: Vec<_> = self.chained.vertices.iter().flat_map(|vertex| &vertex.nodes).collect();
         // The row of an aggregate over nothing comes from `VALUES`. Were it first, a count would be 0 for a moment.
@@ -89,7 +88,7 @@ impl Query {
         Ok(())
     }
 
-    async fn open(&self, run: &mut Run<'_>) -> Result<(), Failure> {
+    async fn open(&self, run: &mut Run<'_>, memory: &Arc<RunMemory>) -> Result<(), Failure> {
         for vertex in &self.chained.vertices {
             for segment in vertex.segments.iter().filter(|segment| segment.component.is_some()) {
                 let spec = OpenSpec {
@@ -97,7 +96,7 @@ impl Query {
                     graph_digest: Some(self.graph.digest()),
                     ..single_subtask(operators_of(vertex, segment), vertex.max_parallelism, self.limits.clone())
                 };
-                let host = MemoryHost::new(vertex.max_parallelism, Arc::clone(&self.memory));
+                let host = MemoryHost::new(vertex.max_parallelism, Arc::clone(memory));
                 run.add(host.open(&self.sandbox, &self.runtime, spec).await?);
             }
         }

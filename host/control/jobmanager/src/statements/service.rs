@@ -14,7 +14,6 @@ use super::postgres_view::Views;
 use crate::dispatcher::sql_bundles::sql_runtime;
 use crate::dispatcher::{Dispatcher, TenantDispatcher};
 use crate::error::DispatcherError;
-use crate::in_memory::memory::TenantMemory;
 use crate::job::registry::JobRegistry;
 use crate::monitoring::metering::Meters;
 use crate::planning::planner::Planner;
@@ -46,7 +45,6 @@ pub type TenantStatements = Scoped<Statements>;
 #[derive(Default)]
 pub(crate) struct QueryPool {
     pub(super) scheduler: Arc<QueryScheduler>,
-    pub(super) memory: TenantMemory,
     /// The component of the PostgreSQL query engine.
     pub(super) postgres: OnceCell<(Digest, Bytes)>,
     pub(super) idle_instances: IdleInstances,

@@ -1,22 +1,23 @@
 //! Prepares a `SELECT` on stored tables: its graph, its tenant's limits, and one snapshot of each table.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::sync::Arc;
 
 use millrace_graph::{GraphContext, GraphLimits, JobGraph};
 use millrace_rest_api::SqlDescription;
-use millrace_sandbox::QueryBudget;
+use millrace_sandbox::{Purpose, QueryBudget};
 use millrace_sql_catalog::Entry;
 use millrace_types::{Digest, Failure, Quota, SandboxLimits, Usage};
 
+use super::limits::{RUNNING_MAX, too_much};
 use super::query::{Query, tables_of};
 use super::service::TenantStatements;
-use super::thread::{RUNNING_MAX, on_own_thread, too_much};
 use crate::dispatcher::sql_bundles::{NAME, sql_manifest};
 use crate::error::DispatcherError;
 use crate::in_memory::memory::RunMemory;
 use crate::planning::instance_quotas::InstanceQuotas;
+use crate::query_threads::on_own_thread;
 use crate::tables::snapshot::TableSnapshot;
 
 /// Adds a query's CPU time to its tenant's usage, however the query ends.
@@ -62,7 +63,6 @@ impl TenantStatements {
             sandbox,
             runtime,
             limits: self.query_limits(digest),
-            memory: self.run_memory(),
             args,
             description,
             graph,
@@ -70,7 +70,7 @@ impl TenantStatements {
             tables: names.into_iter().zip(snapshots).collect(),
         };
         let tenant = self.clone();
-        let rows = on_own_thread(async move || tenant.run_query(pin!(query.run())).await).await?;
+        let rows = on_own_thread(async move || tenant.run_query(|| query.run(tenant.run_memory())).await).await?;
         Ok((rows, notices.into_iter().collect()))
     }
 
@@ -82,25 +82,29 @@ impl TenantStatements {
         components.into_values().next().map(|component| component.limits).unwrap_or_default()
     }
 
-    /// Runs a query within its time limit and its tenant's CPU quota.
-    pub(super) async fn run_query<T>(
+    /// Runs a query like [`Self::metered`], within its time limit. Waiting for memory does not count against that.
+    pub(super) async fn run_query<T, F: Future<Output = Result<T, DispatcherError>>>(
         &self,
-        query: Pin<&mut impl Future<Output = Result<T, DispatcherError>>>,
+        query: impl Fn() -> F,
     ) -> Result<T, DispatcherError> {
-        let outcome = tokio::time::timeout(RUNNING_MAX, self.metered(query)).await;
+        let outcome = self.metered(|| tokio::time::timeout(RUNNING_MAX, query())).await?;
         outcome.map_err(|_| too_much(&format!("{} s", RUNNING_MAX.as_secs())))?
     }
 
-    /// Runs guests on the leader within the tenant's CPU quota, and bills their time.
-    pub(crate) async fn metered<T>(&self, work: Pin<&mut impl Future<Output = T>>) -> T {
-        let budget = self.service.pool.scheduler.begin(self.tenant.clone(), self.quota(Quota::ProcessorPercent));
-        let metered = Metered { tenant: self, budget };
-        metered.budget.run(work).await
+    /// Runs guests on the leader within the memory budget and the tenant's quotas, and bills their time. It calls `work`
+    /// again if the budget has stopped it.
+    pub(crate) async fn metered<F: Future>(&self, work: impl Fn() -> F) -> Result<F::Output, DispatcherError> {
+        let attempt = || async {
+            let budget = self.service.pool.scheduler.begin(self.tenant.clone(), self.quota(Quota::ProcessorPercent));
+            let metered = Metered { tenant: self, budget };
+            metered.budget.run(pin!(work())).await
+        };
+        Ok(self.service.sandbox.memory_budget().run(&self.tenant, Purpose::Answer, attempt).await?)
     }
 
-    /// Returns an account for state and output on the leader, which counts against the tenant's quotas.
+    /// Returns an account for state and output on the leader, which the tenant's quotas limit.
     pub(crate) fn run_memory(&self) -> Arc<RunMemory> {
         let quotas = [Quota::Memory, Quota::StateBytes].into_iter().filter_map(|quota| self.quota(quota));
-        self.service.pool.memory.for_run(&self.tenant, quotas.min())
+        RunMemory::with_limit(quotas.min().unwrap_or(u64::MAX))
     }
 }

@@ -21,6 +21,7 @@ use crate::component::CompiledComponent;
 use crate::error::{ComponentError, SandboxError};
 use crate::files;
 use crate::inspect::{ComponentInfo, check_size, describe_component};
+use crate::memory_budget::MemoryBudget;
 use crate::options::SandboxOptions;
 use crate::program::code::CompiledProgram;
 use crate::program::detect::is_program;
@@ -62,8 +63,9 @@ impl Compiler {
         engine: &Engine,
         linker: Linker<StoreData>,
         options: &SandboxOptions,
+        memory: MemoryBudget,
     ) -> Result<Self, SandboxError> {
-        let loader = Arc::new(Loader::new(engine, options)?);
+        let loader = Arc::new(Loader::new(engine, options, memory)?);
         Ok(Self { loader, linker, options: options.clone(), entries: Mutex::default() })
     }
 

@@ -8,9 +8,9 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 
 use rustix::process::{Resource, Rlimit, nice, setrlimit};
 
-use super::cpu_time;
 use super::request::{Request, VARIABLE};
 use super::rewrite::rewrite;
+use super::usage;
 use crate::engine::compile_engine;
 use crate::inspect::{InspectLimits, check_size};
 use crate::program::wrapper::wrap;
@@ -57,8 +57,8 @@ fn run() -> Result<(), String> {
     pool.spawn(move || drop(done.send(catch_unwind(AssertUnwindSafe(|| compile(&request))))));
 
     loop {
-        let received = outcome.recv_timeout(cpu_time::REPORT_INTERVAL);
-        cpu_time::report();
+        let received = outcome.recv_timeout(usage::REPORT_INTERVAL);
+        usage::report();
         match received {
             Ok(Ok(compiled)) => return compiled,
             Ok(Err(_)) | Err(RecvTimeoutError::Disconnected) => return Err("the compiler panicked".to_owned()),

@@ -5,7 +5,6 @@ use std::io::{self, Read, Seek};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use bytes::Bytes;
 use millrace_types::{Digest, TenantId};
@@ -13,13 +12,14 @@ use wasmtime::Engine;
 use wasmtime::component::Component;
 
 use super::compilation::CompileUrgency;
-use super::cpu_time;
 use super::directory::PrivateDirectory;
 use super::disk_cache::{DiskCache, Owner};
 use super::parent;
 use super::request::Request;
+use super::usage::{self, Report};
 use crate::engine;
 use crate::error::{ComponentError, SandboxError};
+use crate::memory_budget::{Charge, MemoryBudget, Purpose};
 use crate::options::SandboxOptions;
 use crate::turns::Turns;
 
@@ -34,6 +34,7 @@ pub(super) struct Loader {
     /// `None` if the cache directory is unusable.
     cache: Option<DiskCache>,
     children: Turns,
+    memory: MemoryBudget,
     /// Number of completed compilations.
     compiled: AtomicU64,
     /// Makes the children's file names distinct: a killed child may still run when the next one starts.
@@ -41,7 +42,7 @@ pub(super) struct Loader {
 }
 
 impl Loader {
-    pub(super) fn new(engine: &Engine, options: &SandboxOptions) -> Result<Self, SandboxError> {
+    pub(super) fn new(engine: &Engine, options: &SandboxOptions, memory: MemoryBudget) -> Result<Self, SandboxError> {
         let scratch = PrivateDirectory::new(&options.scratch_dir)
             .map_err(|source| SandboxError::CacheDirectory { path: options.scratch_dir.clone(), source })?;
 
@@ -58,6 +59,7 @@ impl Loader {
             scratch,
             cache: cache.ok(),
             children: Turns::new(options.compile.children_max),
+            memory,
             compiled: AtomicU64::new(0),
             outputs: AtomicU64::new(0),
         })
@@ -77,7 +79,12 @@ impl Loader {
             return Ok(component);
         }
 
-        let output = self.compile(&owner, bytes, urgency).await?;
+        let tenant = match &owner {
+            Owner::Tenant(tenant) => tenant.clone(),
+            Owner::AllTenants => TenantId::default_tenant(),
+        };
+        let compiling = || self.compile(&owner, &tenant, bytes, urgency);
+        let output = self.memory.run(&tenant, Purpose::Deployment, compiling).await??;
 
         let this = Arc::clone(self);
         blocking(move || this.load_and_cache(&owner, &digest, &output)).await
@@ -105,11 +112,13 @@ impl Loader {
         loaded.ok()
     }
 
-    async fn compile(&self, owner: &Owner, bytes: &[u8], urgency: CompileUrgency) -> Result<Output, ComponentError> {
-        let tenant = match owner {
-            Owner::Tenant(tenant) => tenant.clone(),
-            Owner::AllTenants => TenantId::default_tenant(),
-        };
+    async fn compile(
+        &self,
+        owner: &Owner,
+        tenant: &TenantId,
+        bytes: &[u8],
+        urgency: CompileUrgency,
+    ) -> Result<Output, ComponentError> {
         let directory = self.scratch.subdirectory(tenant.as_str()).map_err(|error| compiler_error(&error))?;
         let number = self.outputs.fetch_add(1, Ordering::Relaxed);
         let output = Output(directory.join(format!("{number}.cwasm")));
@@ -126,11 +135,20 @@ impl Loader {
             output: output.0.clone(),
         };
 
-        let _turn = self.children.take(&tenant).await;
-        let mut used = Duration::ZERO;
-        let outcome = parent::run(&self.options.compiler, &self.options.compile, &request, bytes, &mut used).await;
-        if matches!(owner, Owner::Tenant(_)) {
-            cpu_time::charge(used);
+        let _turn = self.children.take(tenant).await;
+        let is_tenants_code = matches!(owner, Owner::Tenant(_));
+        // The cluster needs its runtimes, so they may take the whole budget but are never refused.
+        let charged_bytes_max = if is_tenants_code { u64::MAX } else { self.memory.bytes_max() };
+
+        let charge = Charge::to_current_work();
+        let mut latest = Report::default();
+        let on_report = |report: Report| {
+            charge.add(report.resident_bytes.min(charged_bytes_max).saturating_sub(charge.bytes()));
+            latest = report;
+        };
+        let outcome = parent::run(&self.options.compiler, &self.options.compile, &request, bytes, on_report).await;
+        if is_tenants_code {
+            usage::bill(latest.cpu_time);
         }
         outcome?;
 

@@ -2,13 +2,12 @@
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitStatus, Stdio};
-use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 
-use super::cpu_time::read_reports;
 use super::request::{Request, VARIABLE};
+use super::usage::{Report, read_reports};
 use crate::error::ComponentError;
 use crate::options::{CompileLimits, CompilerCommand};
 
@@ -23,17 +22,17 @@ const SIGNAL_SEGMENT: i32 = 11;
 const SIGNAL_CPU: i32 = 24;
 const SIGNAL_FILE_SIZE: i32 = 25;
 
-/// Runs a child that compiles `component` into the file that the request names. Sets `cpu_time` even if it fails.
+/// Runs a child that compiles `component` into the file that the request names.
 pub(super) async fn run(
     command: &CompilerCommand,
     limits: &CompileLimits,
     request: &Request,
     component: &[u8],
-    cpu_time: &mut Duration,
+    on_report: impl FnMut(Report),
 ) -> Result<(), ComponentError> {
     let mut child = start(command, request)?;
     // Dropping the child kills it.
-    match tokio::time::timeout(limits.wall_time_max, feed(&mut child, component, cpu_time)).await {
+    match tokio::time::timeout(limits.wall_time_max, feed(&mut child, component, on_report)).await {
         Ok(Ok((status, message))) => judge(status, &message, limits),
         Ok(Err(error)) => Err(compiler(format!("cannot communicate with the compiler process: {error}"))),
         Err(_) => {
@@ -64,7 +63,11 @@ fn start(command: &CompilerCommand, request: &Request) -> Result<Child, Componen
 }
 
 /// Writes the component to the child, reads its output and waits for its end, all concurrently.
-async fn feed(child: &mut Child, component: &[u8], cpu_time: &mut Duration) -> std::io::Result<(ExitStatus, String)> {
+async fn feed(
+    child: &mut Child,
+    component: &[u8],
+    on_report: impl FnMut(Report),
+) -> std::io::Result<(ExitStatus, String)> {
     let stdin = child.stdin.take();
     let stdout = child.stdout.take();
     let stderr = child.stderr.take();
@@ -85,7 +88,7 @@ async fn feed(child: &mut Child, component: &[u8], cpu_time: &mut Duration) -> s
     };
     let measure = async {
         if let Some(stdout) = stdout {
-            read_reports(stdout, cpu_time).await;
+            read_reports(stdout, on_report).await;
         }
     };
     let ((), (), message) = tokio::join!(write, measure, read);

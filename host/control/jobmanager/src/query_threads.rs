@@ -1,27 +1,19 @@
-//! The threads that run queries, since guests never run on those of the control plane.
+//! The threads that run queries and all other guests of a leader, so that heartbeats and requests never wait for those.
 //!
 //! The PostgreSQL port serves its connections on them too, so a key lookup never passes from one thread to another.
 
 use std::sync::LazyLock;
-use std::time::Duration;
 
+use millrace_types::{Failure, FailureKind};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 use crate::error::DispatcherError;
 
-pub(crate) const RUNNING_MAX: Duration = Duration::from_secs(60);
-
 /// One thread per processor, and a pool for [`on_own_thread`].
 static THREADS: LazyLock<std::io::Result<Runtime>> =
     LazyLock::new(|| Builder::new_multi_thread().thread_name("query").enable_all().build());
-
-pub(crate) fn too_much(limit: &str) -> DispatcherError {
-    DispatcherError::Invalid(format!(
-        "the query needs more than {limit}: narrow it with WHERE, or keep its result in a materialized table"
-    ))
-}
 
 fn threads() -> Result<&'static Runtime, DispatcherError> {
     THREADS
@@ -40,6 +32,13 @@ pub async fn on_query_threads<T: Send + 'static>(
     let mut task = JoinSet::new();
     task.spawn_on(work, threads()?.handle());
     task.join_next().await.and_then(Result::ok).ok_or_else(aborted)
+}
+
+/// Like [`on_query_threads`], for guests whose errors are failures of the application.
+pub(crate) async fn run_guests<T: Send + 'static>(
+    work: impl Future<Output = Result<T, Failure>> + Send + 'static,
+) -> Result<T, Failure> {
+    on_query_threads(work).await.map_err(|error| Failure::new(FailureKind::Internal, error.to_string()))?
 }
 
 /// Runs a query that may compute for long without yielding, as in a sort. It ends if the future is dropped.
