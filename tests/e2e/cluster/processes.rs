@@ -224,6 +224,29 @@ async fn a_restarted_job_manager_adopts_the_tasks_that_outlived_it() -> Result<(
 }
 
 #[tokio::test]
+async fn a_leader_that_was_stalled_keeps_the_tasks_of_its_task_managers() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let options = ["-D", "heartbeat.timeout=5 s", "-D", "jobmanager.adoption.timeout=20 s"];
+    let cluster = Processes::start(folder.path(), 1, 2, &options).await?;
+    let run = Run { args: vec!["unbounded"], parallelism: 2, ..Run::default() };
+    let job = cluster.run(&repository::bundle("faulty")?, run).await?;
+    cluster.wait_running(&job).await?;
+    let before = cluster.attempts(&job).await?;
+
+    let task_manager = &cluster.task_managers[0];
+    let has_logged =
+        async |text: &str| wait::until(text, async || Ok(task_manager.log()?.contains(text).then_some(()))).await;
+    cluster.job_managers[0].freeze()?;
+    has_logged("the leading JobManager is lost").await?;
+    cluster.job_managers[0].thaw()?;
+    has_logged("another leader").await?;
+
+    cluster.wait_running(&job).await?;
+    assert_eq!(cluster.attempts(&job).await?, before, "no task was restarted");
+    Ok(())
+}
+
+#[tokio::test]
 async fn tasks_of_a_job_that_ended_while_nobody_could_tell_them_are_stopped() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Processes::start(folder.path(), 2, 1, &ALL_FILES).await?;

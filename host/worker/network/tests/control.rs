@@ -86,6 +86,10 @@ impl LeaderHandler for Handler {
         let _ = self.seen.send(Seen::Disconnected(reason.to_owned())).await;
     }
 
+    async fn stalled(&self) {
+        let _ = self.seen.send(Seen::Disconnected("the leader was stalled".to_owned())).await;
+    }
+
     async fn call(&self, _: millrace_protocol::LeaderRequest) -> Result<LeaderAnswer, CallError> {
         Ok(LeaderAnswer::Done)
     }

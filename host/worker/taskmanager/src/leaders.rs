@@ -227,6 +227,8 @@ mod tests {
 
         async fn disconnected(&self, _: &TaskManagerId, _: &str) {}
 
+        async fn stalled(&self) {}
+
         async fn component(&self, _: &TenantId, _: &Digest) -> Result<Bytes, Failure> {
             Err(Failure::new(FailureKind::Internal, "there is none"))
         }

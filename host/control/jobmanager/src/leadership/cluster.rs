@@ -61,6 +61,7 @@ impl JobManager {
             lead: watch::Sender::new(Lead::Nowhere),
             control_server: ControlServerSlot::default(),
             outdated: Arc::default(),
+            stalled_epoch: watch::Sender::new(None),
             local: watch::Sender::new(None),
         });
         let this = member.clone();
@@ -160,7 +161,8 @@ impl JobManager {
             Box::pin(async move { peers.answer(request).await })
         };
         let mounted = Mounted { path: PEER_PATH, answer: Arc::new(answer) };
-        let server = ControlServer::bind(options, Arc::new(ControlEndpoint(self.lead())), Some(mounted));
+        let endpoint = ControlEndpoint { lead: self.lead(), stalled_epoch: self.member.stalled_epoch.clone() };
+        let server = ControlServer::bind(options, Arc::new(endpoint), Some(mounted));
         let server = server.map_err(|error| DispatcherError::Unavailable(error.to_string()))?;
         let address = server.address();
         self.member.control_server.open(server);

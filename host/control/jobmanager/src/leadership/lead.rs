@@ -5,7 +5,7 @@ use std::sync::Arc;
 use millrace_metadata::{MemberAddresses, MemberId, MetadataHandle};
 use millrace_sandbox::Sandbox;
 use millrace_storage::BlobStore;
-use millrace_types::TaskManagerId;
+use millrace_types::{LeaderEpoch, TaskManagerId};
 use tokio::sync::watch;
 
 use crate::leadership::control_server::ControlServerSlot;
@@ -34,6 +34,8 @@ pub(crate) struct Member {
     pub(crate) lead: watch::Sender<Lead>,
     pub(crate) control_server: ControlServerSlot,
     pub(crate) outdated: Arc<Outdated>,
+    /// The newest epoch in which this process has failed to send its heartbeats.
+    pub(crate) stalled_epoch: watch::Sender<Option<LeaderEpoch>>,
     /// This process's own TaskManager, once it can be reached.
     pub(crate) local: watch::Sender<Option<(TaskManagerId, Arc<dyn TaskManagerGateway>)>>,
 }

@@ -10,12 +10,14 @@
 //! - A tenure has one epoch. Its writes are refused once a later epoch has begun. Its messages to TaskManagers wait
 //!   while its lease is invalid (`gateway.rs`). The lease expires before a successor can be elected.
 //! - Losing the lease suspends a tenure. The tenure ends only if the lease does not return and another member can lead.
+//! - A leader that was stalled until its TaskManagers gave up begins a new tenure, which adopts their tasks.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use millrace_metadata::{GroupStatus, Leadership, Lease, MemberRole, Tenure};
 use millrace_sandbox::ProcessLoad;
+use millrace_types::LeaderEpoch;
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
 
@@ -101,6 +103,7 @@ pub(crate) async fn run(member: Arc<Member>) {
         // process could not follow a new tenure.
         let replaceable = suspended && !is_alone(&member.metadata.status());
         let waits = replaceable || (term.is_none() && matches!(leadership.current(), Leadership::Leader { .. }));
+        let epoch = term.as_ref().and_then(|term| term.services.as_ref()).map(|services| services.epoch());
         tokio::select! {
             changed = leadership.changed() => if changed.is_none() {
                 end(&member, term.take(), Lead::Nowhere);
@@ -121,6 +124,10 @@ pub(crate) async fn run(member: Arc<Member>) {
                 }
             },
             () = member.outdated.raised(), if term.is_some() => end(&member, term.take(), Lead::Nowhere),
+            () = stalls(&member, epoch), if epoch.is_some() => {
+                tracing::warn!("this JobManager was stalled for a heartbeat timeout, and starts again as the leader");
+                end(&member, term.take(), Lead::Nowhere);
+            }
             () = tokio::time::sleep(wait), if waits => {
                 if suspended && matches!(leadership.current(), Leadership::NoLeader) {
                     end(&member, term.take(), Lead::Nowhere);
@@ -128,6 +135,12 @@ pub(crate) async fn run(member: Arc<Member>) {
             }
         }
     }
+}
+
+/// Waits until the leader of an epoch has missed its heartbeats.
+async fn stalls(member: &Member, epoch: Option<LeaderEpoch>) {
+    // The member owns the sender.
+    let _ = member.stalled_epoch.subscribe().wait_for(|stalled| *stalled == epoch).await;
 }
 
 /// Returns whether no other member can be elected.

@@ -26,14 +26,20 @@ use crate::resources::router;
 use crate::tenancy::calls::Calls;
 
 /// Accepts remote TaskManagers while this process is the leader.
-pub(crate) struct ControlEndpoint(pub(crate) watch::Receiver<Lead>);
+#[derive(Clone)]
+pub(crate) struct ControlEndpoint {
+    pub(crate) lead: watch::Receiver<Lead>,
+    /// Reports the epoch of a leader that its TaskManagers have given up on.
+    pub(crate) stalled_epoch: watch::Sender<Option<LeaderEpoch>>,
+}
 
 impl ControlHandler for ControlEndpoint {
     fn leader(&self) -> Result<Arc<dyn LeaderHandler>, Option<String>> {
-        match &*self.0.borrow() {
+        match &*self.lead.borrow() {
             Lead::Here(services) => {
                 let services = &services.jobs;
                 Ok(Arc::new(Handler {
+                    endpoint: self.clone(),
                     records: services.records.clone(),
                     gateways: services.gateways.clone(),
                     bundles: services.bundles.clone(),
@@ -52,6 +58,7 @@ impl ControlHandler for ControlEndpoint {
 
 /// The leader's side of a session.
 struct Handler {
+    endpoint: ControlEndpoint,
     records: Records,
     gateways: Gateways,
     bundles: BundleStore,
@@ -97,6 +104,15 @@ impl LeaderHandler for Handler {
         self.logs.hurry();
         let lost = ResourceInput::TaskManagerLost { task_manager: id.clone(), reason: reason.to_owned() };
         self.resources.send(lost).await;
+    }
+
+    async fn stalled(&self) {
+        let epoch = self.epoch();
+        self.endpoint.stalled_epoch.send_modify(|newest| *newest = Some(epoch).max(*newest));
+
+        // The session stays until the tenure has ended, so that no JobMaster finds its TaskManager unreachable.
+        let mut lead = self.endpoint.lead.clone();
+        let _ = lead.wait_for(|lead| !matches!(lead, Lead::Here(leader) if leader.epoch() == epoch)).await;
     }
 
     async fn component(&self, tenant: &TenantId, digest: &Digest) -> Result<Bytes, Failure> {

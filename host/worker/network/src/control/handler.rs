@@ -61,6 +61,10 @@ pub trait LeaderHandler: Send + Sync + 'static {
     /// Called when the connection of a TaskManager has ended.
     async fn disconnected(&self, id: &TaskManagerId, reason: &str);
 
+    /// Called instead of [`Self::disconnected`] if the leader itself has sent no heartbeats for too long. The TaskManager is
+    /// probably well, and keeps its tasks while it looks for a leader with a newer epoch.
+    async fn stalled(&self);
+
     /// Returns the bytes of a component.
     async fn component(&self, tenant: &TenantId, digest: &Digest) -> Result<Bytes, Failure>;
 

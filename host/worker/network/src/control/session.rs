@@ -7,6 +7,7 @@ use futures::Stream;
 use millrace_protocol::ToJobManager;
 use millrace_types::{TaskManagerId, VersionRange};
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
 use tonic::{Status, Streaming};
 
 use crate::control::error::describe;
@@ -92,8 +93,15 @@ async fn run(
         shared.refuse("not-wanted");
         return FromJobManager::Refused { reason };
     }
-    let reason = serve(shared, leader.as_ref(), id, &mut incoming, link).await;
-    leader.disconnected(id, &reason).await;
+
+    let mut last_heartbeat = Instant::now();
+    let reason = serve(shared, leader.as_ref(), id, &mut incoming, link, &mut last_heartbeat).await;
+    if has_stalled(shared, last_heartbeat) {
+        leader.stalled().await;
+    } else {
+        leader.disconnected(id, &reason).await;
+    }
+
     match shared.handler.leader() {
         Ok(_) => FromJobManager::Refused { reason },
         Err(leader) => FromJobManager::NotLeader { leader },
@@ -122,6 +130,13 @@ async fn hello(
     }
 }
 
+/// Returns whether this side has been silent for so long that the TaskManager gives up on the connection. The margin is
+/// for the time that the next heartbeat would take to arrive.
+fn has_stalled(shared: &Shared, last_heartbeat: Instant) -> bool {
+    let patience = shared.options.heartbeat_timeout.max(2 * shared.options.heartbeat_interval);
+    last_heartbeat.elapsed() >= patience - patience / 10
+}
+
 /// Serves a TaskManager until its connection ends, and returns the reason.
 async fn serve(
     shared: &Shared,
@@ -129,15 +144,26 @@ async fn serve(
     id: &TaskManagerId,
     incoming: &mut Streaming<FromTaskManager>,
     link: &TaskManagerLink,
+    last_heartbeat: &mut Instant,
 ) -> String {
-    let mut alive = tokio::time::interval(shared.options.heartbeat_interval.max(Duration::from_millis(1)));
+    let interval = shared.options.heartbeat_interval.max(Duration::from_millis(1));
+    let mut alive = tokio::time::interval(interval);
     let timeout = shared.options.heartbeat_timeout;
-    let mut silent_at = tokio::time::Instant::now() + timeout;
+    let mut silent_at = Instant::now() + timeout;
     let mut known_job_managers = Vec::new();
     loop {
         let message = tokio::select! {
+            // After a pause of this process, the heartbeat's branch has to see it before the timeout's does.
+            biased;
             reason = link.closed() => return reason,
             _ = alive.tick() => {
+                if has_stalled(shared, *last_heartbeat) {
+                    return "the leader was stalled".to_owned();
+                }
+                // The TaskManager's messages from the time of a pause may still be unread.
+                silent_at += last_heartbeat.elapsed().saturating_sub(2 * interval);
+                *last_heartbeat = Instant::now();
+
                 // The TaskManager may have connected just as the cluster's version rose.
                 if let Err(reason) = link.versions().admit(leader.version()) {
                     return reason;
@@ -150,17 +176,17 @@ async fn serve(
                 }
                 continue;
             }
+            message = incoming.message() => message,
             () = tokio::time::sleep_until(silent_at) => {
                 return format!("it sent no message for {} ms", timeout.as_millis());
             }
-            message = incoming.message() => message,
         };
         match message {
             Ok(Some(message)) => {
                 if let Err(reason) = handle(shared, leader, id, message, link).await {
                     return reason;
                 }
-                silent_at = tokio::time::Instant::now() + timeout;
+                silent_at = Instant::now() + timeout;
             }
             Ok(None) => return "it closed its connection".to_owned(),
             Err(status) => {
