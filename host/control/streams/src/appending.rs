@@ -24,10 +24,6 @@ const QUEUE_MAX: usize = 50_000;
 /// Maximum number of requests in one object. A batch must not push its own keys out.
 const BATCH_MAX: usize = KEYS_MAX / 4;
 
-/// Maximum size and number of the newest objects that stay in memory.
-const RECENT_BYTES_MAX: usize = 1024 * 1024;
-const RECENT_MAX: usize = 1_024;
-
 /// How often a write may find its number taken. Only a former leader's last write can cause that.
 const TAKEN_MAX: u32 = 8;
 
@@ -290,7 +286,12 @@ impl Stream {
         // A successor may have let this number expire, and a deletion may have overtaken the write.
         self.confirm_lease().await?;
         self.record()?;
-        self.remember(StreamRecords { first: at.record, next: next.record, appended_at: head.appended_at, lines });
+        self.recent.remember(StreamRecords {
+            first: at.record,
+            next: next.record,
+            appended_at: head.appended_at,
+            lines,
+        });
         self.advance(writer, head, next);
         self.recharge();
         batch.reserved.clear();
@@ -305,18 +306,6 @@ impl Stream {
             tokio::time::sleep(LEASE_CHECK_INTERVAL).await;
         }
         Err(interrupted())
-    }
-
-    fn remember(&self, records: StreamRecords) {
-        let recent = &mut self.lock().recent;
-        if recent.back().is_some_and(|last| last.next != records.first) {
-            recent.clear();
-        }
-        recent.push_back(records);
-        let mut bytes: usize = recent.iter().map(|records| records.lines.len()).sum();
-        while bytes > RECENT_BYTES_MAX || recent.len() > RECENT_MAX {
-            bytes -= recent.pop_front().map_or(bytes, |oldest| oldest.lines.len());
-        }
     }
 }
 

@@ -17,6 +17,7 @@ mod keys;
 mod large_objects;
 mod object;
 mod reading;
+mod recent;
 mod retention;
 mod staged;
 mod stream;

@@ -67,7 +67,7 @@ impl Stream {
             return Ok(Vec::new());
         }
         self.record()?;
-        let mut found = self.recent_from(from);
+        let mut found = self.recent.starting_at(from);
         if found.is_empty() {
             // The semaphore is never closed.
             let _turn = self.owner.reads.acquire().await;
@@ -86,13 +86,6 @@ impl Stream {
             records.next = until;
         }
         Ok(found)
-    }
-
-    fn recent_from(&self, from: u64) -> Vec<StreamRecords> {
-        let recent = &self.lock().recent;
-        let holding = recent.partition_point(|records| records.next <= from);
-        let has_it = recent.get(holding).is_some_and(|records| records.first <= from);
-        if has_it { recent.range(holding..).cloned().collect() } else { Vec::new() }
     }
 
     /// Returns the object that has a record.

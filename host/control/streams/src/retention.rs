@@ -21,7 +21,7 @@ impl Stream {
             // Once the newest object is gone, nothing says that the parts it names are committed.
             self.delete_committed(&mut *self.writer.lock().await).await?;
             self.owner.catalog.change(TenantChange::TrimStream { stream: stream(), start, deleted_until: 0 }).await?;
-            self.lock().recent.retain(|records| records.first >= start.record);
+            self.recent.forget_before(start.record);
             self.recharge();
         }
         let deleted_until = start.object.min(record.deleted_until + DELETED_AT_ONCE * ROUNDS_MAX);

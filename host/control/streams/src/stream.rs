@@ -14,6 +14,7 @@ use tokio::sync::{OnceCell, Semaphore, oneshot, watch};
 
 use super::keys::Keys;
 use super::object::{self, Decoded, Head};
+use super::recent::Recent;
 use crate::error::StreamError;
 
 /// A file that each stream has. Without it, a storage that is not mounted would pass for an empty stream.
@@ -122,8 +123,6 @@ pub(crate) struct Shared {
     pub(crate) staged: BTreeMap<StagedPart, u64>,
     /// The staged parts that are marked as superseded.
     pub(crate) superseded: BTreeSet<StagedPart>,
-    /// The records of the newest objects, for readers that keep up.
-    pub(crate) recent: VecDeque<StreamRecords>,
     /// Where recent reads have ended: a record, and an object that begins with it.
     pub(crate) bookmarks: VecDeque<(u64, u64)>,
     /// The large objects that are being loaded or kept, by number.
@@ -141,6 +140,7 @@ pub struct Stream {
     /// The place of the next object.
     pub end: watch::Sender<StreamPosition>,
     pub(crate) writer: tokio::sync::Mutex<Writer>,
+    pub(crate) recent: Recent,
     shared: Mutex<Shared>,
 }
 
@@ -152,8 +152,8 @@ impl Drop for Stream {
 
 impl Stream {
     pub fn new(id: StreamId, owner: Arc<Owner>, store: CheckpointStore) -> Self {
-        let (end, writer, shared) = Default::default();
-        Self { id, owner, store, end, writer, shared }
+        let (end, writer, recent, shared) = Default::default();
+        Self { id, owner, store, end, writer, recent, shared }
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Shared> {
