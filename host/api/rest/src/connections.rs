@@ -1,7 +1,8 @@
-//! Limits the connections of clients, so that the cluster's own work always has file descriptors.
+//! Limits the connections of clients, so that the cluster's own work always has file descriptors and memory.
 //!
 //! Invariant: only an idle connection is closed to make room. If all are busy, a new one waits.
 
+use std::cmp::Reverse;
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -20,7 +21,7 @@ use http_body_util::BodyExt;
 use millrace_tls::{Incoming, Stream};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval, timeout};
 
 const CONNECTIONS_MAX: usize = 16_384;
 
@@ -32,6 +33,12 @@ const IDLE_TIME_MIN: Duration = Duration::from_secs(1);
 
 /// How often a server whose connections are all busy looks for an idle one.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A connection's buffer grows with its largest request, to about 400 KiB, and stays so. Above this size it is large.
+const LARGE_REQUEST_BYTES: usize = 32 * 1024;
+
+/// Maximum number of idle connections with a large buffer. One whose request's head is incomplete counts as idle.
+const IDLE_LARGE_BUFFERS_MAX: usize = 128;
 
 /// Returns how many connections this process serves at a time.
 pub(crate) fn connections_max() -> usize {
@@ -49,6 +56,9 @@ struct Usage {
     /// Whether the end of a response waits for the client to read it.
     is_writing: bool,
     idle_since: Instant,
+    /// What was read since the last response ended.
+    request_bytes: usize,
+    has_large_buffer: bool,
     is_closing: bool,
     /// Wakes the task that serves the connection.
     reader: Option<Waker>,
@@ -66,13 +76,31 @@ pub(crate) struct SharedUsage(Arc<Mutex<Usage>>);
 
 impl SharedUsage {
     fn new() -> Self {
-        let usage =
-            Usage { requests: 0, is_writing: false, idle_since: Instant::now(), is_closing: false, reader: None };
+        let usage = Usage {
+            requests: 0,
+            is_writing: false,
+            idle_since: Instant::now(),
+            request_bytes: 0,
+            has_large_buffer: false,
+            is_closing: false,
+            reader: None,
+        };
         Self(Arc::new(Mutex::new(usage)))
     }
 
     fn lock(&self) -> MutexGuard<'_, Usage> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A request may have begun since the caller has chosen this connection.
+    fn close_if_idle(&self) {
+        let mut usage = self.lock();
+        if usage.is_idle() {
+            usage.is_closing = true;
+            if let Some(reader) = usage.reader.take() {
+                reader.wake();
+            }
+        }
     }
 }
 
@@ -86,15 +114,17 @@ impl Connected<IncomingStream<'_, Connections>> for SharedUsage {
 pub(crate) struct Connections {
     incoming: Incoming,
     address: SocketAddr,
-    limit: usize,
     places: Arc<Semaphore>,
     /// The open connections, and some that have ended.
     known: Vec<Weak<Mutex<Usage>>>,
+    sweeps: Interval,
 }
 
 impl Connections {
     pub(crate) fn new(incoming: Incoming, address: SocketAddr, limit: usize) -> Self {
-        Self { incoming, address, limit, places: Arc::new(Semaphore::new(limit)), known: Vec::new() }
+        let mut sweeps = interval(IDLE_TIME_MIN);
+        sweeps.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Self { incoming, address, places: Arc::new(Semaphore::new(limit)), known: Vec::new(), sweeps }
     }
 
     async fn make_room(&mut self) -> OwnedSemaphorePermit {
@@ -108,18 +138,24 @@ impl Connections {
         }
     }
 
-    fn close_longest_idle(&self) {
-        let open = self.known.iter().filter_map(Weak::upgrade).map(SharedUsage);
-        let idle = open.filter(|usage| usage.lock().is_idle());
-        let Some(longest) = idle.min_by_key(|usage| usage.lock().idle_since) else { return };
+    fn idle(&self) -> impl Iterator<Item = SharedUsage> {
+        self.known.iter().filter_map(Weak::upgrade).map(SharedUsage).filter(|usage| usage.lock().is_idle())
+    }
 
-        // A request may have begun during the search.
-        let mut usage = longest.lock();
-        if usage.is_idle() {
-            usage.is_closing = true;
-            if let Some(reader) = usage.reader.take() {
-                reader.wake();
-            }
+    fn close_longest_idle(&self) {
+        if let Some(longest) = self.idle().min_by_key(|usage| usage.lock().idle_since) {
+            longest.close_if_idle();
+        }
+    }
+
+    /// Forgets the connections that have ended, and closes the longest idle ones among those with a large buffer.
+    fn sweep(&mut self) {
+        self.known.retain(|usage| usage.strong_count() > 0);
+
+        let mut large: Vec<_> = self.idle().filter(|usage| usage.lock().has_large_buffer).collect();
+        large.sort_by_cached_key(|usage| Reverse(usage.lock().idle_since));
+        for usage in large.iter().skip(IDLE_LARGE_BUFFERS_MAX) {
+            usage.close_if_idle();
         }
     }
 }
@@ -129,12 +165,14 @@ impl Listener for Connections {
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Connection, SocketAddr) {
-        let (stream, from) = self.incoming.next().await;
+        let (stream, from) = loop {
+            tokio::select! {
+                accepted = self.incoming.next() => break accepted,
+                _ = self.sweeps.tick() => self.sweep(),
+            }
+        };
         let place = self.make_room().await;
 
-        if self.known.len() >= 2 * self.limit {
-            self.known.retain(|usage| usage.strong_count() > 0);
-        }
         let usage = SharedUsage::new();
         self.known.push(Arc::downgrade(&usage.0));
         (Connection { stream, usage, _place: place }, from)
@@ -172,7 +210,13 @@ impl AsyncRead for Connection {
         usage.reader = Some(context.waker().clone());
         drop(usage);
 
-        Pin::new(&mut self.stream).poll_read(context, buffer)
+        let filled_before = buffer.filled().len();
+        let outcome = Pin::new(&mut self.stream).poll_read(context, buffer);
+
+        let mut usage = self.usage.lock();
+        usage.request_bytes = usage.request_bytes.saturating_add(buffer.filled().len() - filled_before);
+        usage.has_large_buffer |= usage.request_bytes > LARGE_REQUEST_BYTES;
+        outcome
     }
 }
 
@@ -224,6 +268,7 @@ impl Drop for RequestInProgress {
     fn drop(&mut self) {
         let mut usage = self.0.lock();
         usage.requests -= 1;
+        usage.request_bytes = 0;
         usage.idle_since = Instant::now();
     }
 }
@@ -235,11 +280,14 @@ pub(crate) fn service(router: Router) -> IntoMakeServiceWithConnectInfo<Router, 
 
 async fn track_request(ConnectInfo(usage): ConnectInfo<SharedUsage>, request: Request, next: Next) -> Response {
     let in_progress = RequestInProgress::begin(usage);
-    let response = next.run(request).await;
+    holding(next.run(request).await, in_progress)
+}
 
+/// Returns a response that keeps a value until its body has been sent or dropped.
+pub(crate) fn holding(response: Response, value: impl Send + 'static) -> Response {
     // The closure lives as long as the body. Unlike the adapters of streams, `map_err` keeps the body's length.
     let hold_until_end = move |error: axum::Error| {
-        let _held = &in_progress;
+        let _held = &value;
         error.into_inner()
     };
     response.map(|body| Body::new(body.map_err(hold_until_end)))
@@ -298,5 +346,27 @@ mod tests {
         assert!(request(idle, "/").await.contains("content-length: 5"));
         release.notify_one();
         read_until(busy, "goodbye").await;
+    }
+
+    #[tokio::test]
+    async fn only_some_connections_may_keep_a_large_unfinished_head() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let connections = Connections::new(Incoming::new(listener, Acceptor::default()), address, CONNECTIONS_MAX);
+        tokio::spawn(axum::serve(connections, service(Router::new().route("/", get(async || "hello")))).into_future());
+
+        let mut small = TcpStream::connect(address).await.unwrap();
+        request(&mut small, "/").await;
+
+        let head = format!("GET / HTTP/1.1\r\nCookie: {}", "a".repeat(LARGE_REQUEST_BYTES));
+        let mut large = Vec::new();
+        for _ in 0..=IDLE_LARGE_BUFFERS_MAX {
+            let mut client = TcpStream::connect(address).await.unwrap();
+            client.write_all(head.as_bytes()).await.unwrap();
+            large.push(client);
+        }
+
+        large[0].read_to_end(&mut Vec::new()).await.unwrap();
+        request(&mut small, "/").await;
     }
 }

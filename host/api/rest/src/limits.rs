@@ -10,6 +10,7 @@ use millrace_jobmanager::{DispatcherError, within_mandate};
 use millrace_types::TenantId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::connections::connections_max;
 use crate::error::RestError;
 
 /// How long a request waits for its share.
@@ -20,9 +21,14 @@ pub(crate) const UNCOUNTED_BYTES: usize = 64 * 1024;
 
 const MIB: usize = 1024 * 1024;
 
+/// It takes this many tenants to keep all connections busy.
+const CONNECTION_SHARES: usize = 4;
+
 /// The limits of a process. They outlast its leadership, as its responses may.
 #[derive(Debug)]
 pub(crate) struct Limits {
+    /// Each keeps a connection busy until its response has ended.
+    pub(crate) requests: Limit,
     /// Bodies that are held in memory.
     pub(crate) body_bytes: Limit,
     /// Records that were read from streams and are not sent yet. A client can hold them for as long as it likes, so a
@@ -52,6 +58,11 @@ pub(crate) struct Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
+            requests: Limit::new(
+                "requests are in progress",
+                connections_max() / CONNECTION_SHARES,
+                Semaphore::MAX_PERMITS,
+            ),
             body_bytes: Limit::new("bytes of request bodies are buffered", 32 * MIB, 256 * MIB),
             read_bytes: Limit::new("bytes of records are buffered for slow readers", 64 * MIB, Semaphore::MAX_PERMITS),
             readers: Limit::new("clients are reading streams", 256, 4_096),

@@ -26,6 +26,7 @@ use millrace_metadata_core::TokenScope;
 use millrace_types::{Quota, Role, TenantId};
 
 use crate::audit::is_query;
+use crate::connections::holding;
 use crate::error::{OverQuota, RestError};
 use crate::oidc::Oidc;
 use crate::open_ended::{self, is_open_ended};
@@ -85,6 +86,7 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
         Some(token) => (identify(&state, &token).await, Some(token)),
         None => (Err(no_token()), None),
     };
+    let mut in_progress = None;
     let asking = owner.clone().and_then(|owner| {
         let is_post = request.method() == Method::POST;
         let appends_to = if is_post { request.uri().path().strip_prefix("/streams/") } else { None };
@@ -92,6 +94,9 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
         let principal = acting(&state.services.access, owner, request.headers())?;
         if !is_exempt_from_rate(request.method(), request.uri().path()) {
             check_rate(&state.services, &principal)?;
+            if principal.role != Role::Admin {
+                in_progress = Some(state.limits.requests.try_take(&principal.tenant, 1)?);
+            }
         }
         Ok(principal)
     });
@@ -117,6 +122,7 @@ pub(crate) async fn authenticate(State(state): State<RestState>, mut request: Re
         let subject = alert_subject(uri.path(), answer.headers());
         Scoped::new(&state.services.alerting, &by.tenant).report_refusal(subject, reason.clone()).await;
     }
+    let answer = holding(answer, in_progress);
     let lasts = is_open_ended(&answer) || answer.headers().contains_key(header::CONTENT_DISPOSITION);
     if lasts { open_ended::until(answer, loses_access(state, by, token)) } else { answer }
 }
