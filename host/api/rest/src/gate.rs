@@ -23,7 +23,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::{Json, Router};
 use bytes::Bytes;
 use millrace_http::Relay;
-use millrace_jobmanager::{Group, Lead, MemoryBudget, Services};
+use millrace_jobmanager::{Group, Lead, MemoryBudget, Purpose, Services};
 use millrace_types::LeaderEpoch;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -104,8 +104,8 @@ impl Gate {
             group,
             address,
             pages: Arc::new(Pages::new(options.allowed_origins.clone(), &options.listen, address)),
-            uploads: Uploads::new(&options.scratch, options.upload_bytes_max, memory.clone()),
-            test_uploads: Uploads::new(&options.scratch, options.upload_bytes_max, memory),
+            uploads: Uploads::new(&options.scratch, options.upload_bytes_max, memory.clone(), Purpose::Deployment),
+            test_uploads: Uploads::new(&options.scratch, options.upload_bytes_max, memory, Purpose::Answer),
             limits: Arc::default(),
             options,
             document: Arc::default(),

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
-use millrace_jobmanager::{BundleUpload, DispatcherError, MemoryBudget, Reservation, within_mandate};
+use millrace_jobmanager::{BundleUpload, DispatcherError, MemoryBudget, Purpose, Reservation, within_mandate};
 use millrace_storage::{BundleLimits, unpacked_bytes};
 use millrace_types::{Quota, TenantId};
 use tokio::fs::File;
@@ -57,6 +57,7 @@ pub(crate) struct Uploads {
     by_tenant: Arc<Mutex<BTreeMap<TenantId, u64>>>,
     turns: Arc<Limit>,
     memory: MemoryBudget,
+    purpose: Purpose,
 }
 
 /// Counts an upload of a tenant while it is in progress.
@@ -92,7 +93,7 @@ pub(crate) struct UploadPermit {
 }
 
 impl Uploads {
-    pub(crate) fn new(folder: &Path, bytes_max: u64, memory: MemoryBudget) -> Self {
+    pub(crate) fn new(folder: &Path, bytes_max: u64, memory: MemoryBudget, purpose: Purpose) -> Self {
         Self {
             folder: folder.into(),
             bytes_max,
@@ -100,6 +101,7 @@ impl Uploads {
             by_tenant: Arc::default(),
             turns: Arc::new(Limit::new("bundles are being compiled", WHOLE_PER_TENANT_MAX, UPLOADS_MAX)),
             memory,
+            purpose,
         }
     }
 
@@ -177,7 +179,7 @@ impl Uploads {
         permit.memory_bytes += more_bytes;
 
         let OfTenant(_, tenant) = &permit.counted;
-        let reserved = within_mandate(self.memory.reserve(tenant, permit.memory_bytes)).await;
+        let reserved = within_mandate(self.memory.reserve(tenant, self.purpose, permit.memory_bytes)).await;
         permit.memory = Some(reserved.map_err(DispatcherError::from)?.map_err(DispatcherError::from)?);
         Ok(())
     }
@@ -274,7 +276,7 @@ mod tests {
     fn uploads(folder: &Path, bytes_max: u64) -> Uploads {
         Uploads {
             under_way: Arc::new(Semaphore::new(1)),
-            ..Uploads::new(folder, bytes_max, MemoryBudget::new(64 << 20))
+            ..Uploads::new(folder, bytes_max, MemoryBudget::new(64 << 20), Purpose::Deployment)
         }
     }
 
@@ -373,7 +375,7 @@ mod tests {
     #[tokio::test]
     async fn a_zip_needs_memory_for_what_it_inflates_to() {
         let folder = tempfile::tempdir().unwrap();
-        let uploads = Uploads::new(folder.path(), 1 << 20, MemoryBudget::new(4 << 20));
+        let uploads = Uploads::new(folder.path(), 1 << 20, MemoryBudget::new(4 << 20), Purpose::Deployment);
         let send = async |content_bytes: usize| {
             let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
             zip.start_file("table.csv", zip::write::SimpleFileOptions::default()).unwrap();

@@ -7,7 +7,7 @@ mod report;
 
 use millrace_job_core::CompletedCheckpoint;
 use millrace_rest_api::{StateReport, StatefulOperator};
-use millrace_sandbox::{MemoryBudget, Reservation};
+use millrace_sandbox::{MemoryBudget, Purpose, Reservation};
 use millrace_storage::StorageAccess;
 use millrace_types::{TenantId, suggestion};
 
@@ -75,7 +75,7 @@ impl Inspection {
     pub(crate) async fn within(self, budget: &MemoryBudget, tenant: &TenantId) -> Result<Self, DispatcherError> {
         let bytes = self.operator.as_ref().map_or(0, StoredOperator::reading_bytes);
         // An estimate is no reason to refuse a request.
-        let memory = budget.reserve(tenant, bytes.min(budget.bytes_max())).await?;
+        let memory = budget.reserve(tenant, Purpose::Answer, bytes.min(budget.bytes_max())).await?;
         Ok(Self { _memory: Some(memory), ..self })
     }
 

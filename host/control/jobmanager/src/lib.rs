@@ -78,7 +78,7 @@ pub use millrace_job_core::{
 };
 pub use millrace_metadata::{GroupStatus, MemberAddresses, MemberId, MemberRole, MemberStatus};
 pub use millrace_resource_core::{SLOTS_PER_TASK_MANAGER_MAX, WORKER_OPTIONS, WorkerId, WorkerOptions};
-pub use millrace_sandbox::{MemoryBudget, Reservation};
+pub use millrace_sandbox::{MemoryBudget, Purpose, Reservation};
 pub use millrace_streams::{Appended, Stream, StreamError};
 pub use mirrors::plan::{MirrorPlan, Snapshots, mirror_name};
 pub use mirrors::service::TenantMirrors;

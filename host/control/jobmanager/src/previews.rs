@@ -86,7 +86,7 @@ impl TenantPreviews {
         let dispatcher = self.service.dispatcher.as_tenant(self.tenant.clone());
         let new = Box::pin(dispatcher.load_upload(request.code, request.binding, request.run)).await?;
         let job = dispatcher.job(job)?;
-        let mut old = Box::pin(dispatcher.load_job(&job)).await?;
+        let mut old = Box::pin(dispatcher.load_job(&job)).await.map_err(of_running_version)?;
 
         let tester = self.tester(PreparedAnswers::parse(&new.code.graph, &request.answers)?);
         let old_sources = endpoints::sources(&old.code.graph);
@@ -109,7 +109,9 @@ impl TenantPreviews {
         let dropped = dropped_inputs(&old.code.graph, &new.code.graph);
         notes.extend(dropped.iter().map(|why| format!("In the new version, {why}.")));
 
-        let old = test_on_own_thread(tester.clone(), old, old_records, RUNNING_FAILED_RECORDS_MAX).await?;
+        let old = test_on_own_thread(tester.clone(), old, old_records, RUNNING_FAILED_RECORDS_MAX)
+            .await
+            .map_err(of_running_version)?;
         let mut new = test_on_own_thread(tester, new, new_records, old.failed.len() + FAILED_RECORDS_MAX).await?;
         new.is_partial |= !dropped.is_empty();
         blocking(move || Ok(comparing::compare(old, new, sample, notes))).await
@@ -123,6 +125,13 @@ impl TenantPreviews {
             answers,
         }
     }
+}
+
+/// Marks a failure as that of the running version, so that its reader does not look for the cause in the new code.
+fn of_running_version(error: DispatcherError) -> DispatcherError {
+    let DispatcherError::Application(mut failure) = error else { return error };
+    failure.message = format!("the running version cannot be previewed: {}", failure.message);
+    DispatcherError::Application(failure)
 }
 
 /// Gives the running version the plain values that the request has in place of its secrets. Returns notes about that.

@@ -34,10 +34,10 @@ tokio::task_local! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum MemoryError {
     #[error(
-        "this request needs at least {} of memory on the JobManager, which has {} for all requests \
-         (jobmanager.memory.budget)",
-        format_bytes(*bytes),
-        format_bytes(*bytes_max)
+        "this request needs more than the {} of memory that the JobManager has for all requests \
+         (jobmanager.memory.budget). It was stopped at {}, and may need much more",
+        format_bytes(*bytes_max),
+        format_bytes(*bytes)
     )]
     TooLarge { bytes: u64, bytes_max: u64 },
     #[error("too many requests are waiting for the JobManager's memory (jobmanager.memory.budget)")]
@@ -150,8 +150,8 @@ impl MemoryBudget {
     ///
     /// # Errors
     /// As [`Self::run`].
-    pub async fn reserve(&self, tenant: &TenantId, bytes: u64) -> Result<Reservation, MemoryError> {
-        let mut claim = self.enter(tenant, Kind::Reservation, bytes)?;
+    pub async fn reserve(&self, tenant: &TenantId, purpose: Purpose, bytes: u64) -> Result<Reservation, MemoryError> {
+        let mut claim = self.enter(tenant, Kind::Reservation(purpose), bytes)?;
         claim.wait_for_turn().await?;
         Ok(Reservation { _claim: claim })
     }
@@ -337,9 +337,9 @@ mod tests {
         let budget = MemoryBudget::new(10 * STEP_BYTES);
         let tenant = TenantId::default_tenant();
 
-        let held = budget.reserve(&tenant, 5 * STEP_BYTES).await.unwrap();
-        assert_eq!(budget.reserve(&tenant, 5 * STEP_BYTES).await.err(), Some(MemoryError::Busy));
+        let held = budget.reserve(&tenant, Purpose::Answer, 5 * STEP_BYTES).await.unwrap();
+        assert_eq!(budget.reserve(&tenant, Purpose::Answer, 5 * STEP_BYTES).await.err(), Some(MemoryError::Busy));
         drop(held);
-        assert!(budget.reserve(&tenant, 5 * STEP_BYTES).await.is_ok());
+        assert!(budget.reserve(&tenant, Purpose::Answer, 5 * STEP_BYTES).await.is_ok());
     }
 }

@@ -16,16 +16,21 @@ const RUNNING_PER_TENANT_MAX: usize = 16;
 /// Maximum number of a tenant's claims, including those that wait.
 const CLAIMS_PER_TENANT_MAX: usize = 1_000;
 
-/// Reservations up to this size never wait, so that source files do not queue behind large bundles.
-const SMALL_RESERVATION_BYTES: u64 = 1024 * 1024;
+/// How often later deployments may end before waiting work. After that it has their priority, so that it cannot starve.
+const OVERTAKES_MAX: u32 = 16;
 
-/// Large reservations together may take one in this many bytes of the budget, and those of one tenant half as much.
-const BYTES_PER_RESERVED_BYTE: u64 = 2;
+/// Reservations up to this size never wait.
+const TINY_RESERVATION_BYTES: u64 = 1024 * 1024;
+
+/// The shares of the budget that a [`Queue`] of small and of large reservations may hold, as divisors. One tenant may
+/// hold half of a share, and a reservation is large if it exceeds that half of the small share.
+const SMALL_QUEUE_DIVISOR: u64 = 16;
+const LARGE_QUEUE_DIVISOR: u64 = 4;
 
 /// Identifies a claim. Later claims have higher numbers.
 pub(super) type ClaimId = u64;
 
-/// Why work runs. Within a tenant, the earlier variant has priority.
+/// What memory is needed for. The earlier variant has priority.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Purpose {
     /// Compiles, plans or checks code, usually to start or change a job.
@@ -39,7 +44,14 @@ pub(super) enum Kind {
     /// Can be stopped and repeated.
     Work(Purpose),
     /// Memory of a known size, which its owner cannot give back early.
-    Reservation,
+    Reservation(Purpose),
+}
+
+/// Reservations wait only behind others of their kind, so that a test or a large bundle holds up no small deployment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Queue {
+    kind: Kind,
+    bytes_max: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,6 +85,8 @@ struct Claim {
     status: Status,
     /// Orders the work of different tenants.
     turn: u64,
+    /// Number of later deployments that have ended while it waited.
+    overtakes: u32,
 }
 
 #[derive(Debug)]
@@ -97,7 +111,7 @@ impl Ledger {
         self.counter += 1;
         let id = self.counter;
         let bytes = demand.bytes;
-        self.claims.insert(id, Claim { demand, status: Status::Waiting, turn: id });
+        self.claims.insert(id, Claim { demand, status: Status::Waiting, turn: id, overtakes: 0 });
         self.grow(id, bytes, changes);
         Some(id)
     }
@@ -131,7 +145,22 @@ impl Ledger {
             self.counter += 1;
             next.turn = self.counter;
         }
+
+        if ended.demand.kind == Kind::Work(Purpose::Deployment) {
+            self.note_overtaking(id);
+        }
         self.schedule(changes);
+    }
+
+    fn note_overtaking(&mut self, deployment: ClaimId) {
+        for (_, claim) in self.claims.range_mut(..deployment) {
+            if claim.demand.kind == Kind::Work(Purpose::Answer) && claim.status == Status::Waiting {
+                claim.overtakes += 1;
+                if claim.overtakes >= OVERTAKES_MAX {
+                    claim.demand.kind = Kind::Work(Purpose::Deployment);
+                }
+            }
+        }
     }
 
     fn set(&mut self, id: ClaimId, status: Status, changes: &mut Changes) {
@@ -151,37 +180,54 @@ impl Ledger {
     }
 
     fn reservations(&self, status: Status) -> impl Iterator<Item = (ClaimId, &Demand)> {
-        let matching = move |claim: &Claim| claim.demand.kind == Kind::Reservation && claim.status == status;
+        let matching = move |claim: &Claim| matches!(claim.demand.kind, Kind::Reservation(_)) && claim.status == status;
         self.claims.iter().filter(move |(_, claim)| matching(claim)).map(|(id, claim)| (*id, &claim.demand))
     }
 
-    /// Returns the waiting reservations that have room. One above a limit has room once it would be the only one.
+    /// Returns `None` for a reservation that never waits.
+    fn queue_of(&self, demand: &Demand) -> Option<Queue> {
+        if demand.bytes <= TINY_RESERVATION_BYTES {
+            return None;
+        }
+
+        let small_bytes_max = self.bytes_max / SMALL_QUEUE_DIVISOR;
+        let is_large = demand.bytes > small_bytes_max / 2;
+        let bytes_max = if is_large { self.bytes_max / LARGE_QUEUE_DIVISOR } else { small_bytes_max };
+        Some(Queue { kind: demand.kind, bytes_max })
+    }
+
+    /// Returns the waiting reservations that have room. One that exceeds a share has room once it would be alone there.
     fn grantable_reservations(&self) -> Vec<ClaimId> {
-        let total_max = self.bytes_max / BYTES_PER_RESERVED_BYTE;
         let fits = |held: u64, more: u64, max: u64| held == 0 || held + more <= max;
 
-        let mut large = Totals::default();
+        let mut held: BTreeMap<Queue, Totals<'_>> = BTreeMap::new();
         for (_, demand) in self.reservations(Status::Running) {
-            if demand.bytes > SMALL_RESERVATION_BYTES {
-                large.add(demand);
+            if let Some(queue) = self.queue_of(demand) {
+                held.entry(queue).or_default().add(demand);
             }
         }
 
         let mut granted = Vec::new();
-        let mut tenants_at_limit = BTreeSet::new();
         // Later reservations must not overtake one that waits, or a large one might never have room.
-        let mut is_full = false;
+        let mut tenants_at_limit = BTreeSet::new();
+        let mut full_queues = BTreeSet::new();
         for (id, demand) in self.reservations(Status::Waiting) {
-            if demand.bytes <= SMALL_RESERVATION_BYTES {
+            let Some(queue) = self.queue_of(demand) else {
                 granted.push(id);
-            } else if tenants_at_limit.contains(&demand.tenant)
-                || !fits(large.of(&demand.tenant), demand.bytes, total_max / 2)
+                continue;
+            };
+            let fits_budget = held.values().map(|held| held.all).sum::<u64>() + demand.bytes <= self.bytes_max;
+            let in_queue = held.entry(queue).or_default();
+
+            if tenants_at_limit.contains(&(queue, &demand.tenant))
+                || !fits(in_queue.of(&demand.tenant), demand.bytes, queue.bytes_max / 2)
             {
-                tenants_at_limit.insert(&demand.tenant);
-            } else if is_full || !fits(large.all, demand.bytes, total_max) {
-                is_full = true;
+                tenants_at_limit.insert((queue, &demand.tenant));
+            } else if full_queues.contains(&queue) || !fits_budget || !fits(in_queue.all, demand.bytes, queue.bytes_max)
+            {
+                full_queues.insert(queue);
             } else {
-                large.add(demand);
+                in_queue.add(demand);
                 granted.push(id);
             }
         }
@@ -190,8 +236,9 @@ impl Ledger {
 
     /// Returns the work with its rank within its tenant. Each tenant's first work precedes any tenant's second.
     fn work_in_order(&self) -> Vec<(usize, ClaimId, &Claim)> {
-        let is_work =
-            |claim: &Claim| claim.demand.kind != Kind::Reservation && !matches!(claim.status, Status::Refused { .. });
+        let is_work = |claim: &Claim| {
+            matches!(claim.demand.kind, Kind::Work(_)) && !matches!(claim.status, Status::Refused { .. })
+        };
         let mut work: Vec<_> =
             self.claims.iter().filter(|(_, claim)| is_work(claim)).map(|(id, claim)| (0, *id, claim)).collect();
 
@@ -202,7 +249,7 @@ impl Ledger {
             }
         }
 
-        work.sort_by_key(|&(rank, _, claim)| (rank, claim.turn));
+        work.sort_by_key(|&(rank, _, claim)| (rank, claim.demand.kind, claim.turn));
         work
     }
 

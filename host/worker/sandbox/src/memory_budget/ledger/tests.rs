@@ -8,6 +8,7 @@ use super::*;
 
 const MIB: u64 = 1024 * 1024;
 const PLAN: Kind = Kind::Work(Purpose::Deployment);
+const UPLOAD: Kind = Kind::Reservation(Purpose::Deployment);
 const TEST: Kind = Kind::Work(Purpose::Answer);
 
 /// A ledger of 100 MiB whose stopped work frees its memory at once.
@@ -102,23 +103,47 @@ fn a_deployment_runs_despite_its_tenants_quota_and_tests() {
 }
 
 #[test]
+fn deployments_go_before_another_tenants_test_but_not_for_ever() {
+    let mut scene = Scene::new(None);
+    let test = scene.enter("a", TEST, 80);
+
+    for _ in 0..OVERTAKES_MAX {
+        let plan = scene.enter("b", PLAN, 30);
+        assert_eq!(scene.running(), [plan]);
+        scene.leave(plan);
+    }
+    scene.enter("b", PLAN, 30);
+    assert_eq!(scene.running(), [test]);
+}
+
+#[test]
 fn reservations_leave_room_for_other_tenants_and_for_work() {
     let mut scene = Scene::new(None);
-    let [first, second] = [(); 2].map(|()| scene.enter("a", Kind::Reservation, 20));
-    let other = scene.enter("b", Kind::Reservation, 20);
-    let large = scene.enter("c", Kind::Reservation, 90);
-    let behind_large = scene.enter("d", Kind::Reservation, 5);
-    let small = scene.enter("a", Kind::Reservation, 1);
-    assert_eq!(scene.running(), [first, other, small]);
+    let [first, second] = [(); 2].map(|()| scene.enter("a", UPLOAD, 10));
+    let other = scene.enter("b", UPLOAD, 10);
+    let huge = scene.enter("c", UPLOAD, 90);
+    let behind_huge = scene.enter("d", UPLOAD, 5);
+    let tiny = scene.enter("a", UPLOAD, 1);
+    assert_eq!(scene.running(), [first, other, tiny]);
 
     for ended in [first, second, other] {
         scene.leave(ended);
     }
     let compiler = scene.enter("c", PLAN, 50);
-    assert_eq!(scene.running(), [large, small, compiler]);
+    assert_eq!(scene.running(), [huge, tiny, compiler]);
 
-    scene.leave(large);
-    assert_eq!(scene.running(), [behind_large, small, compiler]);
+    scene.leave(huge);
+    assert_eq!(scene.running(), [behind_huge, tiny, compiler]);
+}
+
+#[test]
+fn an_upload_waits_for_a_test_or_a_much_larger_upload_only_if_the_budget_is_full() {
+    let mut scene = Scene::new(None);
+    let test = scene.enter("a", Kind::Reservation(Purpose::Answer), 60);
+    let large = scene.enter("a", UPLOAD, 36);
+    let small = scene.enter("b", UPLOAD, 3);
+    let _beyond_budget = scene.enter("c", UPLOAD, 3);
+    assert_eq!(scene.running(), [test, large, small]);
 }
 
 #[test]
